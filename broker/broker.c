@@ -160,9 +160,9 @@ void broker_apply_options(struct broker *broker, const struct metadata_image *im
         workers_resize(broker->api.syncers, (unsigned)broker->options->background_threads) != PST_OK)
         LOG_ERROR("workers.threads", "wanted=%" PRId64 "+%" PRId64, broker->options->num_io_threads,
                   broker->options->background_threads);
-    network_adjust(&broker->network);
-    certificates_renew(broker->api.certificates, broker->options);
-    replicas_reconfigure(&broker->replicas, image);
+    socket_server_adjust(&broker->network);
+    certificates_reload(broker->api.certificates, broker->options);
+    replica_manager_reconfigure(&broker->replicas, image);
 }
 
 static enum pst_status start_http(struct broker *broker, struct buf *messages)
@@ -223,7 +223,7 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
     broker->log_env.workers = broker->api.workers;
     broker->log_env.syncers = broker->api.syncers;
     if (status == PST_OK)
-        status = network_open(&broker->network, &broker->api, messages);
+        status = socket_server_open(&broker->network, &broker->api, messages);
     if (status == PST_OK)
         status = make_security(broker, messages);
     if (status == PST_OK)
@@ -231,13 +231,13 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
                               broker->log_env.clock, messages);
     /* standalone: clients have no other broker, so let them wait */
     if (status == PST_OK && broker->cluster.peers == NULL)
-        status = network_listen(&broker->network, messages);
+        status = socket_server_listen(&broker->network, messages);
     if (status == PST_OK)
         status = open_logs(broker, messages);
     if (status == PST_OK)
         status = broker_join(broker, messages);
     if (status == PST_OK)
-        status = network_start(&broker->network);
+        status = socket_server_start(&broker->network);
     if (status != PST_OK)
         return status;
     readiness_update(&broker->api, &broker->health);
@@ -257,21 +257,21 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
 
     if (broker == NULL)
         return PST_NOMEM;
-    cluster_options_settle(options);
+    cluster_options_normalize(options);
     broker->options = options;
     broker->log_env =
         (struct log_env){.clock = &real_clock,
                          .files = &posix_files,
-                         .map_landing = map_always || (map_auto && options->log_map_landing_enable),
+                         .map_appends = map_always || (map_auto && options->log_map_landing_enable),
                          .map_always = map_always,
                          .mapped_batch_max = MAPPED_BATCH_BYTES};
     broker->api.clock = &real_clock;
     broker->api.options = options;
-    broker->api.making = &broker->replicas.progress;
+    broker->api.creation = &broker->replicas.progress;
     broker->api.node_id = (int32_t)options->node_id;
     broker->api.file_options = &broker->file_options;
     broker->api.health = &broker->health;
-    replicas_init(&broker->replicas, &broker->api);
+    replica_manager_init(&broker->replicas, &broker->api);
     status = start_parts(broker, messages);
     if (status != PST_OK) {
         enum pst_status stopped = broker_stop(broker);
@@ -299,10 +299,10 @@ void broker_announce(const struct broker *broker)
 }
 
 /* Fails the acks that still wait for other replicas. */
-static void end_promises(struct partition *partition, void *arg)
+static void fail_pending_acks(struct partition *partition, void *arg)
 {
     (void)arg;
-    partition_end_promises(partition);
+    partition_cancel_all_acks(partition);
 }
 
 static void forget_partition(struct partition *partition, void *arg)
@@ -314,7 +314,7 @@ static void forget_partition(struct partition *partition, void *arg)
 /* Drains and ends the control thread. A metadata operation may be waiting for requests to release a
  * partition. Those requests end on their loops, which have stopped, so this function delivers the loops'
  * mail meanwhile. */
-static void finish_intents(struct broker *broker)
+static void finish_metadata_ops(struct broker *broker)
 {
     if (broker->api.control == NULL)
         return;
@@ -359,37 +359,37 @@ enum pst_status broker_stop(struct broker *broker)
     /* 2. Cut long work on the logs short, and stop the sources of requests.  HTTP comes first, because its
      * handlers use the other parts and send requests to the loops. */
     if (broker->api.logs != NULL)
-        log_manager_hurry(broker->api.logs);
+        log_manager_begin_shutdown(broker->api.logs);
     http_server_shut(broker->http);
     series_stop(broker->admin.series);
-    network_stop(&broker->network);
+    socket_server_stop(&broker->network);
 
     /* 3. Stop the parts that submit work to the control thread: directory moves, the transaction coordinator
      * (for producer ids) and the peers thread.  The add-partitions manager sends through the peers thread, so
      * it stops before that thread.  Then the control thread can finish. */
-    replica_moves_stop(broker->api.moves);
+    dir_moves_stop(broker->api.moves);
     coordinator_stop(broker->api.txns);
-    txn_desk_stop(broker->api.txn_desk);
+    add_partitions_stop(broker->api.add_partitions_manager);
     cluster_stop(&broker->cluster);
-    finish_intents(broker);
-    replica_moves_free(broker->api.moves);
+    finish_metadata_ops(broker);
+    dir_moves_free(broker->api.moves);
 
     /* 4. Stop the group coordinator, which got its images from the control thread, and let the remaining
      * writes finish.  No follower fetches any more, so acks that wait for the ISR must fail.  This takes two
      * rounds, because an ack that was waiting for a sync begins to wait for the ISR during finish_work. */
     coordinator_stop(broker->api.groups);
     if (broker->api.registry != NULL)
-        registry_each(broker->api.registry, end_promises, NULL);
+        registry_each(broker->api.registry, fail_pending_acks, NULL);
     finish_work(&broker->api);
     if (broker->api.registry != NULL)
-        registry_each(broker->api.registry, end_promises, NULL);
+        registry_each(broker->api.registry, fail_pending_acks, NULL);
 
     /* 5. Free the parts that still hold requests.  The group coordinator returns requests to the transaction
      * coordinator, so it goes first.  All of them post their last responses to the loops, which go last. */
     coordinator_free(broker->api.groups);
     coordinator_free(broker->api.txns);
-    txn_desk_free(broker->api.txn_desk);
-    network_close(&broker->network);
+    add_partitions_free(broker->api.add_partitions_manager);
+    socket_server_close(&broker->network);
 
     /* 6. No request can use a log now.  Close the logs, which writes the clean shutdown markers, and then
      * the metadata, which uses the peers' reactor until it is closed. */
@@ -425,7 +425,7 @@ struct reload {
 
 int64_t broker_tick(struct broker *broker)
 {
-    replicas_tick(&broker->replicas);
+    replica_manager_tick(&broker->replicas);
     if (broker->api.peers != NULL) {
         broker_note_failed_dirs(broker);
         registry_tick(broker->api.registry);

@@ -19,12 +19,12 @@ struct broker {
     struct broker_config_context config_context;
     struct log_env log_env;
     struct api_env api;
-    struct network network;
+    struct socket_server network;
     struct metadata_home metadata_home;
     struct cluster cluster;
     struct acl_authorizer *authorizer; /* NULL: every request is allowed */
-    struct txn_outside txn_outside;
-    struct replicas replicas;
+    struct marker_router marker_router;
+    struct replica_manager replicas;
     struct health health;
     struct admin admin;
     struct http_server *http; /* NULL: not configured */

@@ -37,9 +37,9 @@ static enum pst_status adopt_dir(struct log_dir *dir, int32_t node_id, char **re
     return log_dir_adopt(dir, cluster_id, node_id, ret_text);
 }
 
-static void note_answer(struct metadata_intent *intent)
+static void ignore_offline_completion(struct metadata_op *op)
 {
-    (void)intent; /* the local provider completes the operation before the call returns */
+    (void)op; /* the local provider completes the operation before the call returns */
 }
 
 static enum pst_status alter_in(const struct log_dir *dir, struct metadata_altered_credential *credentials,
@@ -53,14 +53,14 @@ static enum pst_status alter_in(const struct log_dir *dir, struct metadata_alter
                                          .node_id = meta->node_id,
                                          .default_partitions = 1,
                                          .default_replication_factor = 1};
-    struct metadata_intent intent = {.done = note_answer};
+    struct metadata_op op = {.done = ignore_offline_completion};
     struct metadata *metadata;
     enum pst_status status = metadata_open(&settings, &metadata, ret_text);
 
     if (status != PST_OK)
         return status;
-    metadata_alter_credentials(metadata, credentials, count, &intent);
-    if (intent.error != KAFKA_NONE)
+    metadata_alter_credentials(metadata, credentials, count, &op);
+    if (op.error != KAFKA_NONE)
         status = metadata_is_offline(metadata) ? PST_IO : PST_NOSPACE;
     metadata_close(metadata);
     return status;

@@ -32,7 +32,7 @@ static bool logs_have_room(void *arg, unsigned partition_count)
 
 /* Earlier releases ran standalone whatever the options said. A directory that they wrote stays standalone,
  * so that it keeps its topics and records. */
-static void stay_alone(struct broker *broker, const char *dir)
+static void stay_standalone(struct broker *broker, const char *dir)
 {
     LOG_WARN("cluster.alone",
              "reason=\"%s has the metadata of a standalone broker, so this broker stays standalone\" "
@@ -42,7 +42,7 @@ static void stay_alone(struct broker *broker, const char *dir)
     cluster_stop(&broker->cluster);
     cluster_close(&broker->cluster);
     broker->cluster = (struct cluster){0};
-    log_manager_stay_alone(broker->api.logs);
+    log_manager_set_standalone(broker->api.logs);
     broker->options->default_replication_factor = 1;
 }
 
@@ -69,8 +69,8 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
         return status;
     settings.dir = log_dir_path(broker->metadata_home.dir);
     settings.directory = log_dir_id(broker->metadata_home.dir);
-    if (broker->cluster.peers != NULL && metadata_was_alone(settings.dir, broker->api.node_id))
-        stay_alone(broker, settings.dir);
+    if (broker->cluster.peers != NULL && metadata_was_standalone(settings.dir, broker->api.node_id))
+        stay_standalone(broker, settings.dir);
     settings.peers = broker->api.peers = broker->cluster.peers;
     broker->api.copy_limits = broker->cluster.peers == NULL ? NULL : &broker->cluster.limits;
     broker->config_context =
@@ -91,16 +91,16 @@ static void report_dirs_again(void *dirs)
 
 static enum pst_status start_moves(struct broker *broker)
 {
-    struct replica_moves_settings settings = {.registry = broker->api.registry,
-                                              .logs = broker->api.logs,
-                                              .move_failed = report_dirs_again,
-                                              .arg = &broker->replicas.dirs,
-                                              .metadata = broker->api.metadata,
-                                              .control = broker->api.control,
-                                              .options = broker->options,
-                                              .clock = broker->log_env.clock};
+    struct dir_moves_settings settings = {.registry = broker->api.registry,
+                                          .logs = broker->api.logs,
+                                          .move_failed = report_dirs_again,
+                                          .arg = &broker->replicas.dirs,
+                                          .metadata = broker->api.metadata,
+                                          .control = broker->api.control,
+                                          .options = broker->options,
+                                          .clock = broker->log_env.clock};
 
-    return replica_moves_start(&settings, &broker->api.moves);
+    return dir_moves_start(&settings, &broker->api.moves);
 }
 
 /* ---- coordinators ---- */
@@ -121,7 +121,7 @@ static enum pst_status start_coordinator(struct broker *broker, const struct sha
                                             .registry = broker->api.registry,
                                             .workers = broker->api.workers,
                                             .thread_count = (unsigned)thread_count,
-                                            .has_others = broker->api.peers != NULL};
+                                            .is_clustered = broker->api.peers != NULL};
     enum pst_status status = coordinator_start(&settings, ret);
 
     if (status == PST_OK)
@@ -134,32 +134,32 @@ static enum pst_status start_coordinator(struct broker *broker, const struct sha
 /* The two coordinators call each other, so both must exist before either begins to load. */
 static enum pst_status start_coordinators(struct broker *broker)
 {
-    struct txn_desk_settings desk = {.metadata = broker->api.metadata,
-                                     .peers = broker->api.peers,
-                                     .options = broker->options,
-                                     .node_id = broker->api.node_id};
+    struct add_partitions_settings add_partitions = {.metadata = broker->api.metadata,
+                                                     .peers = broker->api.peers,
+                                                     .options = broker->options,
+                                                     .node_id = broker->api.node_id};
     const struct metadata_image *image;
     enum pst_status status = start_coordinator(
         broker, &group_shard_kind, NULL, broker->options->group_coordinator_threads, &broker->api.groups);
 
     if (status == PST_OK)
         status =
-            start_coordinator(broker, &txn_shard_kind, &broker->txn_outside.context, 1, &broker->api.txns);
+            start_coordinator(broker, &txn_shard_kind, &broker->marker_router.context, 1, &broker->api.txns);
     if (status != PST_OK)
         return status;
-    broker->txn_outside = (struct txn_outside){.clock = broker->log_env.clock,
-                                               .registry = broker->api.registry,
-                                               .peers = broker->api.peers,
-                                               .node_id = broker->api.node_id,
-                                               .producer_ids = broker->api.producer_ids,
-                                               .txns = broker->api.txns,
-                                               .groups = broker->api.groups,
-                                               .groups_topic = OFFSETS_TOPIC,
-                                               .write_offsets_marker = offset_write_marker};
-    txn_outside_init(&broker->txn_outside);
-    desk.txns = broker->api.txns;
-    broker->api.txn_desk = txn_desk_new(&desk);
-    if (broker->api.txn_desk == NULL)
+    broker->marker_router = (struct marker_router){.clock = broker->log_env.clock,
+                                                   .registry = broker->api.registry,
+                                                   .peers = broker->api.peers,
+                                                   .node_id = broker->api.node_id,
+                                                   .producer_ids = broker->api.producer_ids,
+                                                   .txns = broker->api.txns,
+                                                   .groups = broker->api.groups,
+                                                   .groups_topic = OFFSETS_TOPIC,
+                                                   .write_offsets_marker = offset_write_marker};
+    marker_router_init(&broker->marker_router);
+    add_partitions.txns = broker->api.txns;
+    broker->api.add_partitions_manager = add_partitions_new(&add_partitions);
+    if (broker->api.add_partitions_manager == NULL)
         return PST_NOMEM;
     image = metadata_acquire(broker->api.metadata);
     coordinator_image_changed(broker->api.groups, image, NULL);
@@ -183,7 +183,7 @@ struct metadata_start {
     struct broker *broker;
     struct buf *messages;
     struct worker_job job;
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct metadata_registration registration;
     struct metadata_endpoint endpoints[LISTENERS_MAX];
     struct uuid directories[LOG_DIRS_MAX];
@@ -197,13 +197,13 @@ static void end_metadata_start(struct metadata_start *start, enum pst_status sta
     sem_post(&start->ended);
 }
 
-static void broker_unfenced(struct metadata_intent *intent)
+static void broker_unfenced(struct metadata_op *op)
 {
-    struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
+    struct metadata_start *start = CONTAINER_OF(op, struct metadata_start, op);
 
-    if (intent->error != KAFKA_NONE)
-        buf_printf(start->messages, "error: joining the cluster: %s\n", intent->error_text);
-    end_metadata_start(start, intent->error == KAFKA_NONE ? PST_OK : PST_CLOSED);
+    if (op->error != KAFKA_NONE)
+        buf_printf(start->messages, "error: joining the cluster: %s\n", op->error_text);
+    end_metadata_start(start, op->error == KAFKA_NONE ? PST_OK : PST_CLOSED);
 }
 
 static void epochs_settled(void *arg)
@@ -215,13 +215,13 @@ static void epochs_settled(void *arg)
     if (status == PST_OK)
         status = start_coordinators(broker);
     if (status == PST_OK)
-        status = network_listen(&broker->network, start->messages);
+        status = socket_server_listen(&broker->network, start->messages);
     if (status != PST_OK) {
         end_metadata_start(start, status);
         return;
     }
-    start->intent.done = broker_unfenced;
-    metadata_unfence(broker->api.metadata, &start->intent);
+    start->op.done = broker_unfenced;
+    metadata_unfence(broker->api.metadata, &start->op);
 }
 
 /* Calls the subscriber with the current image, and subscribes it to later ones. */
@@ -246,11 +246,11 @@ static enum pst_status follow_security(struct broker *broker)
 }
 
 /* Maps the error of a failed operation to the closest status. */
-static enum pst_status status_of_intent(const struct broker *broker, const struct metadata_intent *intent)
+static enum pst_status status_of_metadata_op(const struct broker *broker, const struct metadata_op *op)
 {
-    if (!metadata_is_alone(broker->api.metadata))
-        return intent->error == KAFKA_REQUEST_TIMED_OUT ? PST_TIMEOUT : PST_INVALID;
-    if (intent->error != KAFKA_KAFKA_STORAGE_ERROR)
+    if (!metadata_is_standalone(broker->api.metadata))
+        return op->error == KAFKA_REQUEST_TIMED_OUT ? PST_TIMEOUT : PST_INVALID;
+    if (op->error != KAFKA_KAFKA_STORAGE_ERROR)
         return PST_NOMEM;
     return metadata_is_offline(broker->api.metadata) ? PST_OFFLINE : PST_NOSPACE;
 }
@@ -276,13 +276,13 @@ static enum pst_status begin_replication(struct broker *broker)
     return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
 }
 
-static void registered_as_unclean(struct metadata_intent *intent)
+static void registered_as_unclean(struct metadata_op *op)
 {
-    struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
+    struct metadata_start *start = CONTAINER_OF(op, struct metadata_start, op);
 
-    if (intent->error != KAFKA_NONE) {
-        buf_printf(start->messages, "error: registering the broker: %s\n", intent->error_text);
-        end_metadata_start(start, status_of_intent(start->broker, intent));
+    if (op->error != KAFKA_NONE) {
+        buf_printf(start->messages, "error: registering the broker: %s\n", op->error_text);
+        end_metadata_start(start, status_of_metadata_op(start->broker, op));
         return;
     }
     start->broker->has_unreported_loss = false;
@@ -298,8 +298,8 @@ static void register_as_unclean(struct metadata_start *start)
              "reason=\"the last shutdown was clean, but records may be missing from the logs\" effect=\"the "
              "broker registers again as after a crash, which takes one session timeout\"");
     start->registration.previous_broker_epoch = -1;
-    start->intent.done = registered_as_unclean;
-    metadata_register(start->broker->api.metadata, &start->registration, &start->intent);
+    start->op.done = registered_as_unclean;
+    metadata_register(start->broker->api.metadata, &start->registration, &start->op);
 }
 
 /* The broker is still fenced, and the controllers now know which replicas they must not elect. */
@@ -331,15 +331,15 @@ static enum pst_status check_stored_settings(const struct broker *broker, struct
     return status;
 }
 
-static void broker_registered(struct metadata_intent *intent)
+static void broker_registered(struct metadata_op *op)
 {
-    struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
+    struct metadata_start *start = CONTAINER_OF(op, struct metadata_start, op);
     struct broker *broker = start->broker;
     enum pst_status status;
 
-    if (intent->error != KAFKA_NONE) {
-        buf_printf(start->messages, "error: registering the broker: %s\n", intent->error_text);
-        end_metadata_start(start, status_of_intent(broker, intent));
+    if (op->error != KAFKA_NONE) {
+        buf_printf(start->messages, "error: registering the broker: %s\n", op->error_text);
+        end_metadata_start(start, status_of_metadata_op(broker, op));
         return;
     }
     status = check_stored_settings(broker, start->messages);
@@ -350,7 +350,7 @@ static void broker_registered(struct metadata_intent *intent)
     if (broker->api.peers != NULL)
         status = begin_replication(broker);
     if (status == PST_OK) {
-        status = replicas_load(&broker->replicas);
+        status = replica_manager_load(&broker->replicas);
         broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
     }
     if (status == PST_OK && broker->api.peers != NULL)
@@ -384,7 +384,7 @@ static void register_broker(struct metadata_start *start)
         .previous_broker_epoch = log_manager_last_broker_epoch(broker->api.logs)};
     if (fstat(log_dir_descriptor(broker->metadata_home.dir), &registration->lock) != 0)
         registration->lock = (struct stat){0};
-    network_fill_ports(&broker->network);
+    socket_server_fill_ports(&broker->network);
     for (unsigned i = 0; i < broker->network.advertised.count; i++) {
         const struct listener_address *address = &broker->network.advertised.at[i];
 
@@ -400,8 +400,8 @@ static void register_broker(struct metadata_start *start)
         if (!log_dir_is_offline(dir))
             start->directories[registration->directory_count++] = log_dir_id(dir);
     }
-    start->intent.done = broker_registered;
-    metadata_register(broker->api.metadata, registration, &start->intent);
+    start->op.done = broker_registered;
+    metadata_register(broker->api.metadata, registration, &start->op);
 }
 
 static void run_metadata_start(struct worker_job *job)
@@ -471,28 +471,28 @@ void broker_cordon_dirs(struct broker *broker)
 
 struct leaving {
     struct worker_job job;
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct broker *broker;
     int64_t timeout_ms;
     sem_t left;
 };
 
-static void broker_left(struct metadata_intent *intent)
+static void broker_left(struct metadata_op *op)
 {
-    sem_post(&CONTAINER_OF(intent, struct leaving, intent)->left);
+    sem_post(&CONTAINER_OF(op, struct leaving, op)->left);
 }
 
 static void run_leaving(struct worker_job *job)
 {
     struct leaving *leaving = CONTAINER_OF(job, struct leaving, job);
 
-    metadata_leave(leaving->broker->api.metadata, leaving->timeout_ms, &leaving->intent);
+    metadata_leave(leaving->broker->api.metadata, leaving->timeout_ms, &leaving->op);
 }
 
 void broker_leave(struct broker *broker, int64_t timeout_ms)
 {
     struct leaving leaving = {
-        .job.run = run_leaving, .intent.done = broker_left, .broker = broker, .timeout_ms = timeout_ms};
+        .job.run = run_leaving, .op.done = broker_left, .broker = broker, .timeout_ms = timeout_ms};
     int64_t epoch;
 
     if (broker->options->controlled_shutdown_enable) {

@@ -12,7 +12,7 @@
 
 /* A child is NULL, a node, or a value tagged with LEAF_TAG. At DEPTH_MAX all children of a node are values
  * with the same hash. */
-struct shared_map_node {
+struct persistent_map_node {
     _Atomic unsigned references;
     void *children[FANOUT];
 };
@@ -38,19 +38,20 @@ static unsigned slot_of_hash(uint64_t hash, unsigned depth)
     return (unsigned)(hash >> (depth * FANOUT_BITS)) & (FANOUT - 1);
 }
 
-static void child_ref(const struct shared_map_kind *kind, void *child)
+static void child_ref(const struct persistent_map_kind *kind, void *child)
 {
     if (child == NULL)
         return;
     if (is_leaf(child))
         kind->ref(leaf_value(child));
     else
-        atomic_fetch_add_explicit(&((struct shared_map_node *)child)->references, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&((struct persistent_map_node *)child)->references, 1,
+                                  memory_order_relaxed);
 }
 
-static void child_unref(const struct shared_map_kind *kind, void *child)
+static void child_unref(const struct persistent_map_kind *kind, void *child)
 {
-    struct shared_map_node *node = child;
+    struct persistent_map_node *node = child;
 
     if (child == NULL)
         return;
@@ -65,31 +66,31 @@ static void child_unref(const struct shared_map_kind *kind, void *child)
     free(node);
 }
 
-void shared_map_init(struct shared_map *map, const struct shared_map_kind *kind)
+void persistent_map_init(struct persistent_map *map, const struct persistent_map_kind *kind)
 {
-    *map = (struct shared_map){.kind = kind};
+    *map = (struct persistent_map){.kind = kind};
 }
 
-void shared_map_copy(struct shared_map *to, const struct shared_map *from)
+void persistent_map_copy(struct persistent_map *to, const struct persistent_map *from)
 {
     *to = *from;
     child_ref(from->kind, from->root);
 }
 
-void shared_map_drop(struct shared_map *map)
+void persistent_map_drop(struct persistent_map *map)
 {
     child_unref(map->kind, map->root);
     map->root = NULL;
     map->count = 0;
 }
 
-static bool leaf_has_key(const struct shared_map *map, const void *child, struct str key)
+static bool leaf_has_key(const struct persistent_map *map, const void *child, struct str key)
 {
     return str_equal(map->kind->key_of(leaf_value(child)), key);
 }
 
 /* For a node at DEPTH_MAX: returns the key's slot, otherwise the first free slot, otherwise FANOUT. */
-static unsigned last_level_slot(const struct shared_map *map, const struct shared_map_node *node,
+static unsigned last_level_slot(const struct persistent_map *map, const struct persistent_map_node *node,
                                 struct str key)
 {
     unsigned free_slot = FANOUT;
@@ -105,20 +106,20 @@ static unsigned last_level_slot(const struct shared_map *map, const struct share
     return free_slot;
 }
 
-static unsigned place_of(const struct shared_map *map, const struct shared_map_node *node, struct str key,
-                         uint64_t hash, unsigned depth)
+static unsigned slot_for_key(const struct persistent_map *map, const struct persistent_map_node *node,
+                             struct str key, uint64_t hash, unsigned depth)
 {
     return depth < DEPTH_MAX ? slot_of_hash(hash, depth) : last_level_slot(map, node, key);
 }
 
-void *shared_map_find(const struct shared_map *map, struct str key)
+void *persistent_map_find(const struct persistent_map *map, struct str key)
 {
     uint64_t hash = str_hash(key);
     const void *child = map->root;
 
     for (unsigned depth = 0; child != NULL && !is_leaf(child); depth++) {
-        const struct shared_map_node *node = child;
-        unsigned slot = place_of(map, node, key, hash, depth);
+        const struct persistent_map_node *node = child;
+        unsigned slot = slot_for_key(map, node, key, hash, depth);
 
         child = slot < FANOUT ? node->children[slot] : NULL;
     }
@@ -127,10 +128,10 @@ void *shared_map_find(const struct shared_map *map, struct str key)
 
 /* Returns the node at *at, after copying it if it is shared. Returns NULL, with nothing changed, if out of
  * memory. */
-static struct shared_map_node *own_node(const struct shared_map_kind *kind, void **at)
+static struct persistent_map_node *own_node(const struct persistent_map_kind *kind, void **at)
 {
-    struct shared_map_node *node = *at;
-    struct shared_map_node *copy;
+    struct persistent_map_node *node = *at;
+    struct persistent_map_node *copy;
 
     if (atomic_load_explicit(&node->references, memory_order_acquire) == 1)
         return node;
@@ -148,9 +149,9 @@ static struct shared_map_node *own_node(const struct shared_map_kind *kind, void
 }
 
 /* Replaces a leaf by a node that contains it. */
-static struct shared_map_node *push_down(const struct shared_map *map, void **at, unsigned depth)
+static struct persistent_map_node *push_down(const struct persistent_map *map, void **at, unsigned depth)
 {
-    struct shared_map_node *node = calloc(1, sizeof *node);
+    struct persistent_map_node *node = calloc(1, sizeof *node);
     uint64_t hash;
 
     if (node == NULL)
@@ -162,7 +163,7 @@ static struct shared_map_node *push_down(const struct shared_map *map, void **at
     return node;
 }
 
-enum pst_status shared_map_put(struct shared_map *map, void *value)
+enum pst_status persistent_map_put(struct persistent_map *map, void *value)
 {
     struct str key = map->kind->key_of(value);
     uint64_t hash = str_hash(key);
@@ -170,12 +171,12 @@ enum pst_status shared_map_put(struct shared_map *map, void *value)
     void *old;
 
     for (unsigned depth = 0; *at != NULL && !(is_leaf(*at) && leaf_has_key(map, *at, key)); depth++) {
-        struct shared_map_node *node = is_leaf(*at) ? push_down(map, at, depth) : own_node(map->kind, at);
+        struct persistent_map_node *node = is_leaf(*at) ? push_down(map, at, depth) : own_node(map->kind, at);
         unsigned slot;
 
         if (node == NULL)
             return PST_NOMEM;
-        slot = place_of(map, node, key, hash, depth);
+        slot = slot_for_key(map, node, key, hash, depth);
         BUG_ON(slot == FANOUT); /* needs 17 keys with the same seeded 64-bit hash */
         at = &node->children[slot];
     }
@@ -187,7 +188,7 @@ enum pst_status shared_map_put(struct shared_map *map, void *value)
     return PST_OK;
 }
 
-static bool node_is_empty(const struct shared_map_node *node)
+static bool node_is_empty(const struct persistent_map_node *node)
 {
     for (unsigned i = 0; i < FANOUT; i++) {
         if (node->children[i] != NULL)
@@ -198,10 +199,10 @@ static bool node_is_empty(const struct shared_map_node *node)
 
 /* Removes the key, which must exist below *at. Frees nodes that become empty, so removed keys use no
  * memory. */
-static enum pst_status remove_below(struct shared_map *map, void **at, struct str key, uint64_t hash,
+static enum pst_status remove_below(struct persistent_map *map, void **at, struct str key, uint64_t hash,
                                     unsigned depth)
 {
-    struct shared_map_node *node;
+    struct persistent_map_node *node;
     enum pst_status status;
 
     if (is_leaf(*at)) {
@@ -213,7 +214,8 @@ static enum pst_status remove_below(struct shared_map *map, void **at, struct st
     node = own_node(map->kind, at);
     if (node == NULL)
         return PST_NOMEM;
-    status = remove_below(map, &node->children[place_of(map, node, key, hash, depth)], key, hash, depth + 1);
+    status =
+        remove_below(map, &node->children[slot_for_key(map, node, key, hash, depth)], key, hash, depth + 1);
     if (status == PST_OK && node_is_empty(node)) {
         child_unref(map->kind, node);
         *at = NULL;
@@ -221,16 +223,16 @@ static enum pst_status remove_below(struct shared_map *map, void **at, struct st
     return status;
 }
 
-enum pst_status shared_map_remove(struct shared_map *map, struct str key)
+enum pst_status persistent_map_remove(struct persistent_map *map, struct str key)
 {
-    if (shared_map_find(map, key) == NULL)
+    if (persistent_map_find(map, key) == NULL)
         return PST_NOT_FOUND;
     return remove_below(map, &map->root, key, str_hash(key), 0);
 }
 
 static bool child_each(void *child, bool (*fn)(void *arg, void *value), void *arg)
 {
-    struct shared_map_node *node = child;
+    struct persistent_map_node *node = child;
 
     if (child == NULL)
         return true;
@@ -243,7 +245,7 @@ static bool child_each(void *child, bool (*fn)(void *arg, void *value), void *ar
     return true;
 }
 
-bool shared_map_each(const struct shared_map *map, bool (*fn)(void *arg, void *value), void *arg)
+bool persistent_map_each(const struct persistent_map *map, bool (*fn)(void *arg, void *value), void *arg)
 {
     return child_each(map->root, fn, arg);
 }

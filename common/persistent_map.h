@@ -15,30 +15,30 @@
 
 #include <stdbool.h>
 
-struct shared_map_kind {
+struct persistent_map_kind {
     struct str (*key_of)(const void *value); /* lives as long as the value */
     void (*ref)(void *value);
     void (*unref)(void *value);
 };
 
-struct shared_map {
-    const struct shared_map_kind *kind;
+struct persistent_map {
+    const struct persistent_map_kind *kind;
     void *root; /* a node, or the only value; NULL: empty */
     size_t count;
 };
 
-void shared_map_init(struct shared_map *map, const struct shared_map_kind *kind);
-void shared_map_copy(struct shared_map *to, const struct shared_map *from);
-void shared_map_drop(struct shared_map *map); /* leaves the map empty */
+void persistent_map_init(struct persistent_map *map, const struct persistent_map_kind *kind);
+void persistent_map_copy(struct persistent_map *to, const struct persistent_map *from);
+void persistent_map_drop(struct persistent_map *map); /* leaves the map empty */
 
 /* Returns NULL if the key is absent. */
-void *shared_map_find(const struct shared_map *map, struct str key);
+void *persistent_map_find(const struct persistent_map *map, struct str key);
 /* Adds the value, or replaces the value with the same key. The map takes its own reference. On PST_NOMEM
  * the map is unchanged. */
-MUST_CHECK enum pst_status shared_map_put(struct shared_map *map, void *value);
+MUST_CHECK enum pst_status persistent_map_put(struct persistent_map *map, void *value);
 /* Returns PST_NOT_FOUND if the key is absent. On PST_NOMEM the map is unchanged. */
-MUST_CHECK enum pst_status shared_map_remove(struct shared_map *map, struct str key);
+MUST_CHECK enum pst_status persistent_map_remove(struct persistent_map *map, struct str key);
 /* Calls `fn` for each value, in no particular order. Stops and returns false if `fn` returns false. */
-bool shared_map_each(const struct shared_map *map, bool (*fn)(void *arg, void *value), void *arg);
+bool persistent_map_each(const struct persistent_map *map, bool (*fn)(void *arg, void *value), void *arg);
 
 #endif

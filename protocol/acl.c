@@ -31,12 +31,12 @@ int acl_code_of(enum acl_field field, struct str name)
     return 0;
 }
 
-static bool code_fits(int8_t code, int8_t wanted)
+static bool acl_code_matches(int8_t code, int8_t wanted)
 {
     return wanted == ACL_ANY || wanted == code;
 }
 
-static bool text_fits(struct str text, struct str wanted)
+static bool acl_string_matches(struct str text, struct str wanted)
 {
     return str_is_null(wanted) || str_equal(text, wanted);
 }
@@ -46,19 +46,21 @@ static bool begins_with_str(struct str text, struct str start)
     return text.length >= start.length && memcmp(text.at, start.at, start.length) == 0;
 }
 
-static bool name_fits(const struct acl *acl, const struct acl *filter)
+static bool acl_name_matches(const struct acl *acl, const struct acl *filter)
 {
     if (filter->pattern != ACL_MATCH)
-        return code_fits(acl->pattern, filter->pattern) && text_fits(acl->name, filter->name);
-    if (text_fits(acl->name, filter->name))
+        return acl_code_matches(acl->pattern, filter->pattern) && acl_string_matches(acl->name, filter->name);
+    if (acl_string_matches(acl->name, filter->name))
         return true;
     return acl->pattern == ACL_PREFIXED ? begins_with_str(filter->name, acl->name)
                                         : str_equal_text(acl->name, ACL_EVERY_NAME);
 }
 
-bool acl_fits(const struct acl *acl, const struct acl *filter)
+bool acl_matches_filter(const struct acl *acl, const struct acl *filter)
 {
-    return code_fits(acl->resource, filter->resource) && code_fits(acl->operation, filter->operation) &&
-           code_fits(acl->permission, filter->permission) && name_fits(acl, filter) &&
-           text_fits(acl->principal, filter->principal) && text_fits(acl->host, filter->host);
+    return acl_code_matches(acl->resource, filter->resource) &&
+           acl_code_matches(acl->operation, filter->operation) &&
+           acl_code_matches(acl->permission, filter->permission) && acl_name_matches(acl, filter) &&
+           acl_string_matches(acl->principal, filter->principal) &&
+           acl_string_matches(acl->host, filter->host);
 }

@@ -67,7 +67,7 @@ struct acl {
 
 /* A filter is an entry with ACL_ANY and null strings as wildcards. Its other fields are compared exactly,
  * so a filter for ACL_READ does not match an entry for ACL_ALL. */
-bool acl_fits(const struct acl *acl, const struct acl *filter);
+bool acl_matches_filter(const struct acl *acl, const struct acl *filter);
 
 /* The four codes in an entry. Their values have Kafka's names, such as "TOPIC", "PREFIXED", "READ",
  * "DENY". */

@@ -58,7 +58,7 @@ uint32_t record_batch_crc(const void *bytes, size_t size_bytes)
     return crc32c(0, (const uint8_t *)bytes + RECORD_BATCH_CRC_FROM, size_bytes - RECORD_BATCH_CRC_FROM);
 }
 
-bool record_batch_crc_fits(const void *bytes, size_t size_bytes)
+bool record_batch_crc_matches(const void *bytes, size_t size_bytes)
 {
     const struct record_batch_header *header = bytes;
 
@@ -412,29 +412,30 @@ static int64_t timestamp_of(const struct record_batch_info *info, int64_t delta)
     return (int64_t)((uint64_t)info->base_timestamp_ms + (uint64_t)delta);
 }
 
-static void survey_record(struct record_batch_survey *survey, const struct record_outline *outline,
-                          int32_t index, int64_t timestamp_ms, int64_t time_min_ms, int64_t time_max_ms)
+static void summarize_record(struct record_batch_summary *summary, const struct record_outline *outline,
+                             int32_t index, int64_t timestamp_ms, int64_t time_min_ms, int64_t time_max_ms)
 {
-    if (!outline->has_key && survey->first_null_key < 0)
-        survey->first_null_key = index;
-    if (timestamp_ms > survey->max_timestamp_ms) {
-        survey->max_timestamp_ms = timestamp_ms;
-        survey->offset_of_max_timestamp_delta = outline->offset_delta;
+    if (!outline->has_key && summary->first_null_key < 0)
+        summary->first_null_key = index;
+    if (timestamp_ms > summary->max_timestamp_ms) {
+        summary->max_timestamp_ms = timestamp_ms;
+        summary->offset_of_max_timestamp_delta = outline->offset_delta;
     }
-    if (index == 0 || timestamp_ms < survey->min_timestamp_ms)
-        survey->min_timestamp_ms = timestamp_ms;
+    if (index == 0 || timestamp_ms < summary->min_timestamp_ms)
+        summary->min_timestamp_ms = timestamp_ms;
     if (timestamp_ms != NO_TIMESTAMP && (timestamp_ms < time_min_ms || timestamp_ms > time_max_ms) &&
-        survey->first_time_outside < 0)
-        survey->first_time_outside = index;
+        summary->first_bad_timestamp < 0)
+        summary->first_bad_timestamp = index;
 }
 
-enum pst_status record_batch_survey(const void *bytes, size_t size_bytes, size_t inflated_max,
-                                    int64_t time_min_ms, int64_t time_max_ms, struct record_batch_survey *ret)
+enum pst_status record_batch_summarize(const void *bytes, size_t size_bytes, size_t inflated_max,
+                                       int64_t time_min_ms, int64_t time_max_ms,
+                                       struct record_batch_summary *ret)
 {
-    struct record_batch_survey survey = {.max_timestamp_ms = NO_TIMESTAMP,
-                                         .min_timestamp_ms = NO_TIMESTAMP,
-                                         .first_null_key = -1,
-                                         .first_time_outside = -1};
+    struct record_batch_summary summary = {.max_timestamp_ms = NO_TIMESTAMP,
+                                           .min_timestamp_ms = NO_TIMESTAMP,
+                                           .first_null_key = -1,
+                                           .first_bad_timestamp = -1};
     struct record_batch_info info;
     struct record_source source;
     enum pst_status status = record_batch_read_header(bytes, size_bytes, &info);
@@ -450,15 +451,15 @@ enum pst_status record_batch_survey(const void *bytes, size_t size_bytes, size_t
         read_outline(&source, &outline);
         if (source.status == PST_OK && outline.offset_delta != i)
             source_fail(&source, PST_CORRUPT);
-        survey_record(&survey, &outline, i, timestamp_of(&info, outline.timestamp_delta), time_min_ms,
-                      time_max_ms);
+        summarize_record(&summary, &outline, i, timestamp_of(&info, outline.timestamp_delta), time_min_ms,
+                         time_max_ms);
     }
     if (source.status == PST_OK && !source_at_end(&source))
         source_fail(&source, PST_CORRUPT);
     status = source.status;
     source_close(&source);
     if (status == PST_OK)
-        *ret = survey;
+        *ret = summary;
     return status;
 }
 

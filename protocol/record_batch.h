@@ -79,7 +79,7 @@ MUST_CHECK enum pst_status record_batch_read_header(const void *bytes, size_t le
                                                     struct record_batch_info *ret);
 
 /* Returns whether the stored CRC is correct. The whole batch must be at `bytes`. */
-bool record_batch_crc_fits(const void *bytes, size_t size_bytes);
+bool record_batch_crc_matches(const void *bytes, size_t size_bytes);
 /* Computes the CRC-32C that belongs in the header of a complete batch. */
 uint32_t record_batch_crc(const void *bytes, size_t size_bytes);
 
@@ -128,12 +128,12 @@ bool record_header_next(struct str *raw_headers, struct record_header *ret);
 
 /* What the broker needs to know about the records before it accepts a batch. The scan uses bounded memory:
  * it decompresses incrementally and skips keys and values. */
-struct record_batch_survey {
+struct record_batch_summary {
     int64_t max_timestamp_ms; /* NO_TIMESTAMP when no record has one */
     int64_t min_timestamp_ms;
     int64_t offset_of_max_timestamp_delta; /* offset delta of the first record with the largest timestamp */
     int32_t first_null_key;                /* index of the first record with a null key, or -1 */
-    int32_t first_time_outside;            /* index of the first record outside the time range, or -1 */
+    int32_t first_bad_timestamp;           /* index of the first record outside the time range, or -1 */
 };
 
 /* Validates the records and summarizes them. Errors:
@@ -141,12 +141,12 @@ struct record_batch_survey {
  *   or failed decompression.
  * - PST_FULL: the decompressed size exceeds `inflated_max`.
  * - PST_NOMEM. */
-MUST_CHECK enum pst_status record_batch_survey(const void *bytes, size_t size_bytes, size_t inflated_max,
-                                               int64_t time_min_ms, int64_t time_max_ms,
-                                               struct record_batch_survey *ret);
+MUST_CHECK enum pst_status record_batch_summarize(const void *bytes, size_t size_bytes, size_t inflated_max,
+                                                  int64_t time_min_ms, int64_t time_max_ms,
+                                                  struct record_batch_summary *ret);
 
 /* Finds the first record with timestamp >= target_ms. Returns PST_OK, PST_NOT_FOUND, or an error of
- * record_batch_survey. */
+ * record_batch_summarize. */
 MUST_CHECK enum pst_status record_batch_find_time(const void *bytes, size_t size_bytes, size_t inflated_max,
                                                   int64_t target_ms, int64_t *ret_offset,
                                                   int64_t *ret_timestamp_ms);

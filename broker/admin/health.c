@@ -5,9 +5,9 @@
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
 
-void answer_health_live(struct http_call *call)
+void handle_get_health_live(struct http_call *call)
 {
-    buf_append_text(&call->answer, "ok\n");
+    buf_append_text(&call->response_body, "ok\n");
     http_respond(call, 200, PLAIN_TEXT);
 }
 
@@ -26,26 +26,26 @@ static const char *const memberships[] = {
     [MEMBERSHIP_UNREGISTERED] = "unregistered, or replaced by another broker with this node.id\n",
 };
 
-void answer_health(struct http_call *call)
+void handle_get_health(struct http_call *call)
 {
     int state = call->health->state;
     int membership = call->health->membership;
 
     switch ((enum health_state)state) {
     case HEALTH_STARTING:
-        buf_append_text(&call->answer, "starting\n");
+        buf_append_text(&call->response_body, "starting\n");
         break;
     case HEALTH_RECOVERING:
-        describe_recovery(call->health, &call->answer);
+        describe_recovery(call->health, &call->response_body);
         break;
     case HEALTH_SERVING:
-        buf_append_text(&call->answer, memberships[membership]);
+        buf_append_text(&call->response_body, memberships[membership]);
         break;
     case HEALTH_FAILED:
-        buf_append_text(&call->answer, "every log directory has failed\n");
+        buf_append_text(&call->response_body, "every log directory has failed\n");
         break;
     case HEALTH_STOPPING:
-        buf_append_text(&call->answer, "stopping\n");
+        buf_append_text(&call->response_body, "stopping\n");
         break;
     }
     http_respond(call, state == HEALTH_SERVING && membership == MEMBERSHIP_FULL ? 200 : 503, PLAIN_TEXT);

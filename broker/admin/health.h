@@ -4,8 +4,8 @@
 
 struct http_call;
 
-void answer_health_live(struct http_call *call); /* 200 as long as the process responds */
+void handle_get_health_live(struct http_call *call); /* 200 as long as the process responds */
 /* 200 while clients are served; otherwise 503 with the reason */
-void answer_health(struct http_call *call);
+void handle_get_health(struct http_call *call);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "msg/api_versions.h"
 
-static bool is_word(char c)
+static bool is_alphanumeric(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
 }
@@ -17,10 +17,10 @@ static bool is_word(char c)
 /* [a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])? */
 static bool is_software_name(struct str name)
 {
-    if (name.length == 0 || !is_word(name.at[0]) || !is_word(name.at[name.length - 1]))
+    if (name.length == 0 || !is_alphanumeric(name.at[0]) || !is_alphanumeric(name.at[name.length - 1]))
         return false;
     for (size_t i = 0; i < name.length; i++) {
-        if (!is_word(name.at[i]) && name.at[i] != '-' && name.at[i] != '.')
+        if (!is_alphanumeric(name.at[i]) && name.at[i] != '-' && name.at[i] != '.')
             return false;
     }
     return true;
@@ -66,13 +66,13 @@ void api_handle_api_versions(struct call *call)
         return;
     }
     rows = dispatch_rows(&count);
-    login_note_versions(call->session);
+    sasl_session_note_versions(call->session);
     session_note_text(&call->session->software, request->client_software_name);
     session_note_text(&call->session->software_version, request->client_software_version);
     respond_versions(call, KAFKA_NONE, rows, count);
 }
 
-void api_answer_unsupported_api_versions(struct call *call)
+void api_respond_unsupported_api_versions(struct call *call)
 {
     call->version = 0; /* the only version that every client can parse (KIP-511) */
     respond_versions(call, KAFKA_UNSUPPORTED_VERSION, dispatch_find(API_API_VERSIONS), 1);

@@ -8,7 +8,7 @@
 /* Uses only the names in `topics`. Calls done(call, errors) when the controller has responded, or after
  * one second without a response. The topics may reach this broker's metadata a moment later, so clients
  * have to retry. Thread: any. */
-void wished_topics_create(struct call *call, const struct metadata_new_topic *topics, unsigned count,
-                          void (*done)(struct call *call, const int16_t *errors), const int16_t *errors);
+void auto_create_topics(struct call *call, const struct metadata_new_topic *topics, unsigned count,
+                        void (*done)(struct call *call, const int16_t *errors), const int16_t *errors);
 
 #endif

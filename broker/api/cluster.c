@@ -24,7 +24,7 @@ static const struct {
     {"eligible.leader.replicas.version", 0, 1},
     {"kraft.version", 0, 1},
 };
-#define FEATURES_ALONE 3
+#define FEATURES_STANDALONE 3
 
 /* Levels are advertised only for supported features; a metadata log that Kafka wrote may contain others. A
  * standalone broker supports the consumer protocol regardless of what the log says. */
@@ -38,8 +38,8 @@ static int16_t find_feature_level(const struct call *call, const struct metadata
 
 void api_fill_features(struct call *call, struct api_versions_response *response)
 {
-    const size_t count =
-        call->env->peers == NULL ? FEATURES_ALONE : sizeof supported_features / sizeof supported_features[0];
+    const size_t count = call->env->peers == NULL ? FEATURES_STANDALONE
+                                                  : sizeof supported_features / sizeof supported_features[0];
     const struct metadata_image *image = call_image(call);
 
     response->supported_features = arena_array(call->arena, count, sizeof *response->supported_features);

@@ -16,7 +16,7 @@ typedef struct describe_topic_partitions_response_partition page_partition;
 struct page {
     struct call *call;
     const struct metadata_image *image;
-    struct reach reach;
+    struct reachable_brokers reachable;
     struct describe_topic_partitions_response *response;
     struct str from_topic; /* null: from the start */
     int32_t from_partition;
@@ -34,7 +34,8 @@ static bool fill_page_partition(const struct page *page, const struct metadata_p
 {
     message_init(&describe_topic_partitions_response_partition_schema, ret);
     ret->partition_index = partition->index;
-    ret->leader_id = reach_has(&page->reach, partition->leader) ? partition->leader : METADATA_NO_LEADER;
+    ret->leader_id =
+        reachable_has(&page->reachable, partition->leader) ? partition->leader : METADATA_NO_LEADER;
     ret->leader_epoch = partition->leader_epoch;
     ret->replica_nodes = partition->replicas;
     ret->replica_nodes_count = partition->replica_count;
@@ -44,8 +45,8 @@ static bool fill_page_partition(const struct page *page, const struct metadata_p
     ret->eligible_leader_replicas_count = partition->eligible_count;
     ret->last_known_elr = partition->last_eligible;
     ret->last_known_elr_count = partition->last_eligible_count;
-    return reach_offline_replicas(&page->reach, page->image, partition, page->call->arena,
-                                  &ret->offline_replicas, &ret->offline_replicas_count);
+    return find_offline_replicas(&page->reachable, page->image, partition, page->call->arena,
+                                 &ret->offline_replicas, &ret->offline_replicas_count);
 }
 
 static bool stop_at(struct page *page, struct str topic, int32_t partition)
@@ -187,7 +188,7 @@ void api_handle_describe_topic_partitions(struct call *call)
         page.from_topic = request->cursor->topic_name;
         page.from_partition = request->cursor->partition_index;
     }
-    if (page.image == NULL || !call_reach(call, page.image, &page.reach) ||
+    if (page.image == NULL || !call_reachable_brokers(call, page.image, &page.reachable) ||
         !wanted_names(&page, &names, &count))
         goto fail;
     response.topics = arena_alloc(call->arena, count * sizeof *response.topics);

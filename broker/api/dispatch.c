@@ -132,7 +132,7 @@ void session_free(struct session *session)
 {
     if (session == NULL)
         return;
-    login_free(session->login);
+    sasl_session_free(session->auth);
     principal_unref(session->principal);
     free((char *)(uintptr_t)session->client_id.at);
     free((char *)(uintptr_t)session->software.at);
@@ -151,7 +151,7 @@ void session_note_text(struct str *kept, struct str text)
         *kept = str_null();
 }
 
-struct session *session_new_inside(struct api_env *env, struct principal *principal)
+struct session *session_new_internal(struct api_env *env, struct principal *principal)
 {
     struct session *session = calloc(1, sizeof *session);
 
@@ -181,7 +181,7 @@ static struct session *session_of(struct conn *conn)
     session->listener = context->index;
     session->conn = conn;
     list_init(&session->calls);
-    if (!login_begin(session)) {
+    if (!sasl_session_begin(session)) {
         session_free(session);
         return NULL;
     }
@@ -298,14 +298,14 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
     struct wire_reader reader = wire_reader_of(frame, length);
     const struct api_row *row;
     struct request_header header;
-    enum login_verdict login;
+    enum sasl_verdict auth;
     struct call *call;
     bool known_version;
 
     if (session == NULL)
         return FRAME_CLOSE;
-    if (login_wants_token(session))
-        return login_take_token(session, str_of_bytes(frame, length));
+    if (sasl_session_expects_token(session))
+        return sasl_session_handle_token(session, str_of_bytes(frame, length));
     if (request_header_decode(&reader, &header) != PST_OK)
         return refuse_frame(conn, "request header malformed", length >= 2 ? (int16_t)load_be16(frame) : -1,
                             -1);
@@ -318,8 +318,8 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
         return refuse_version(session, row, &header);
     if (must_wait(session, row))
         return FRAME_WAIT;
-    login = login_judge(session, header.api_key);
-    if (login == LOGIN_CLOSE)
+    auth = sasl_session_check_request(session, header.api_key);
+    if (auth == AUTH_CLOSE)
         return refuse_frame(conn, session->open ? "the SASL session has expired" : "not authenticated",
                             header.api_key, header.api_version);
 
@@ -338,18 +338,18 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
     call->client_id = header.client_id;
     session_note_text(&session->client_id, header.client_id);
     if (!known_version) {
-        api_answer_unsupported_api_versions(call);
+        api_respond_unsupported_api_versions(call);
         return FRAME_TAKEN;
     }
     if (!decode_body(call, &reader))
         return refuse_frame(conn, "request body malformed", header.api_key, header.api_version);
-    call_begin_answer(call);
-    if (login == LOGIN_OUT_OF_TURN)
+    call_begin_response(call);
+    if (auth == AUTH_ILLEGAL_STATE)
         refuse_request(call, KAFKA_ILLEGAL_SASL_STATE);
     else
         serve_call(call);
-    if (login == LOGIN_OUT_OF_TURN)
-        login_refuse(session, STR_LITERAL("unexpected request during SASL authentication"));
+    if (auth == AUTH_ILLEGAL_STATE)
+        sasl_session_refuse(session, STR_LITERAL("unexpected request during SASL authentication"));
     return FRAME_TAKEN;
 }
 

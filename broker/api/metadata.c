@@ -19,10 +19,10 @@ typedef struct metadata_response_topic response_topic;
 typedef struct metadata_response_partition response_partition;
 
 /* The inputs from which the response is built. */
-struct view {
+struct metadata_view {
     struct call *call;
     const struct metadata_image *image;
-    struct reach reach;
+    struct reachable_brokers reachable;
 };
 
 static bool wants_all(const struct call *call)
@@ -45,7 +45,7 @@ static bool is_offline(struct call *call, const struct metadata_topic *topic, in
 }
 
 /* Returns the error for a partition whose leader the client cannot reach. */
-static int16_t no_leader_error(const struct view *view, int32_t leader)
+static int16_t no_leader_error(const struct metadata_view *view, int32_t leader)
 {
     return view->call->version >= VERSION_OF_LISTENERS && metadata_broker_find(view->image, leader) != NULL
                ? KAFKA_LISTENER_NOT_FOUND
@@ -53,13 +53,13 @@ static int16_t no_leader_error(const struct view *view, int32_t leader)
 }
 
 /* Removes unreachable brokers from the list. Returns false if memory runs out. */
-static bool keep_live(const struct view *view, int32_t **ids, int32_t *count)
+static bool keep_live(const struct metadata_view *view, int32_t **ids, int32_t *count)
 {
     int32_t *live = arena_array(view->call->arena, (size_t)*count, sizeof *live);
     int32_t kept = 0;
 
     for (int32_t i = 0; i < *count && live != NULL; i++) {
-        if (reach_has(&view->reach, (*ids)[i]))
+        if (reachable_has(&view->reachable, (*ids)[i]))
             live[kept++] = (*ids)[i];
     }
     *ids = live;
@@ -69,7 +69,7 @@ static bool keep_live(const struct view *view, int32_t **ids, int32_t *count)
 
 /* Version 0 clients fail on a replica that is not in the broker list, so such replicas are removed and the
  * partition gets REPLICA_NOT_AVAILABLE. */
-static bool warn_of_missing_replicas(const struct view *view, response_partition *ret)
+static bool warn_of_missing_replicas(const struct metadata_view *view, response_partition *ret)
 {
     int32_t replicas = ret->replica_nodes_count, in_sync = ret->isr_nodes_count;
 
@@ -82,7 +82,7 @@ static bool warn_of_missing_replicas(const struct view *view, response_partition
     return true;
 }
 
-static bool fill_metadata_partition(const struct view *view, const struct metadata_topic *topic,
+static bool fill_metadata_partition(const struct metadata_view *view, const struct metadata_topic *topic,
                                     int32_t index, response_partition *ret)
 {
     const struct metadata_partition *partition = topic->partitions[index];
@@ -99,20 +99,20 @@ static bool fill_metadata_partition(const struct view *view, const struct metada
         ret->leader_id = METADATA_NO_LEADER;
         ret->offline_replicas = partition->replicas;
         ret->offline_replicas_count = partition->replica_count;
-    } else if (!reach_offline_replicas(&view->reach, view->image, partition, view->call->arena,
-                                       &ret->offline_replicas, &ret->offline_replicas_count)) {
+    } else if (!find_offline_replicas(&view->reachable, view->image, partition, view->call->arena,
+                                      &ret->offline_replicas, &ret->offline_replicas_count)) {
         return false;
     }
     if (ret->leader_id == METADATA_NO_LEADER) {
         ret->error_code = KAFKA_LEADER_NOT_AVAILABLE;
-    } else if (!reach_has(&view->reach, partition->leader)) {
+    } else if (!reachable_has(&view->reachable, partition->leader)) {
         ret->error_code = no_leader_error(view, partition->leader);
         ret->leader_id = METADATA_NO_LEADER;
     }
     return view->call->version > 0 || warn_of_missing_replicas(view, ret);
 }
 
-static bool fill_metadata_topic(const struct view *view, const struct metadata_topic *topic,
+static bool fill_metadata_topic(const struct metadata_view *view, const struct metadata_topic *topic,
                                 response_topic *ret)
 {
     struct call *call = view->call;
@@ -134,13 +134,13 @@ static bool fill_metadata_topic(const struct view *view, const struct metadata_t
     return true;
 }
 
-static bool fill_brokers(const struct view *view, struct metadata_response *response)
+static bool fill_brokers(const struct metadata_view *view, struct metadata_response *response)
 {
-    response->brokers = arena_array(view->call->arena, view->reach.count, sizeof *response->brokers);
+    response->brokers = arena_array(view->call->arena, view->reachable.count, sizeof *response->brokers);
     if (response->brokers == NULL)
         return false;
-    for (uint32_t i = 0; i < view->reach.count; i++) {
-        const struct metadata_broker *broker = metadata_broker_find(view->image, view->reach.ids[i]);
+    for (uint32_t i = 0; i < view->reachable.count; i++) {
+        const struct metadata_broker *broker = metadata_broker_find(view->image, view->reachable.ids[i]);
         const struct metadata_endpoint *endpoint = call_endpoint(view->call, broker);
         struct metadata_response_broker *to = &response->brokers[response->brokers_count++];
 
@@ -152,7 +152,7 @@ static bool fill_brokers(const struct view *view, struct metadata_response *resp
     return true;
 }
 
-static bool fill_all_topics(const struct view *view, struct metadata_response *response)
+static bool fill_all_topics(const struct metadata_view *view, struct metadata_response *response)
 {
     size_t count;
     const struct metadata_topic **topics = metadata_topics_sorted(view->image, &count);
@@ -216,7 +216,7 @@ static void fill_missing(struct call *call, const struct metadata_request_topic 
 }
 
 /* `errors` holds the result of auto-creation for each topic, and is NULL if none was attempted. */
-static bool fill_wanted_topics(const struct view *view, const int16_t *errors,
+static bool fill_wanted_topics(const struct metadata_view *view, const int16_t *errors,
                                struct metadata_response *response)
 {
     struct call *call = view->call;
@@ -284,10 +284,11 @@ static void refuse_metadata(struct call *call)
 static void respond_metadata(struct call *call, const int16_t *errors)
 {
     const struct metadata_request *request = call->request;
-    struct view view = {.call = call, .image = call_image(call)};
+    struct metadata_view view = {.call = call, .image = call_image(call)};
 
     CALL_RESPONSE(metadata_response, response);
-    if (view.image == NULL || !call_reach(call, view.image, &view.reach) || !fill_brokers(&view, &response))
+    if (view.image == NULL || !call_reachable_brokers(call, view.image, &view.reachable) ||
+        !fill_brokers(&view, &response))
         goto fail;
     response.cluster_id = str_of(metadata_cluster_id(call->env->metadata));
     response.controller_id = call_controller(call, view.image);
@@ -303,8 +304,8 @@ fail:
 }
 
 /* The topics that a request auto-creates. The principal needs CREATE on the cluster or on each topic. */
-struct missing {
-    struct metadata_intent intent;
+struct missing_topics {
+    struct metadata_op op;
     struct call *call;
     struct metadata_new_topic *topics;
     int32_t *wanted; /* their indexes in the request */
@@ -312,9 +313,9 @@ struct missing {
     int16_t *errors; /* one for each topic of the request */
 };
 
-static void answer_created_topics(struct metadata_intent *intent)
+static void respond_auto_created_topics(struct metadata_op *op)
 {
-    const struct missing *missing = CONTAINER_OF(intent, struct missing, intent);
+    const struct missing_topics *missing = CONTAINER_OF(op, struct missing_topics, op);
     uint32_t created = 0;
 
     for (unsigned k = 0; k < missing->count; k++) {
@@ -322,7 +323,7 @@ static void answer_created_topics(struct metadata_intent *intent)
             missing->errors[missing->wanted[k]] = missing->topics[k].error;
         if (missing->topics[k].error == KAFKA_NONE) {
             created += (uint32_t)missing->topics[k].ret_partition_count;
-            change_log_first_use(missing->call, missing->topics[k].name);
+            change_log_auto_created(missing->call, missing->topics[k].name);
         }
     }
     /* counts against the quota, but never rejects */
@@ -343,7 +344,7 @@ static void create_missing(struct call *call)
 {
     const struct metadata_request *request = call->request;
     const struct metadata_image *image = call_image(call);
-    struct missing *missing = arena_alloc_zero(call->arena, sizeof *missing);
+    struct missing_topics *missing = arena_alloc_zero(call->arena, sizeof *missing);
     struct metadata_new_topic *topics =
         arena_array(call->arena, (size_t)request->topics_count, sizeof *topics);
     int16_t *errors = arena_array(call->arena, (size_t)request->topics_count, sizeof *errors);
@@ -371,16 +372,16 @@ static void create_missing(struct call *call)
         }
     }
     if (call->env->peers != NULL) {
-        wished_topics_create(call, topics, count, respond_metadata, errors);
+        auto_create_topics(call, topics, count, respond_metadata, errors);
         return;
     }
-    *missing = (struct missing){.intent = {.done = answer_created_topics},
-                                .call = call,
-                                .topics = topics,
-                                .wanted = wanted,
-                                .count = count,
-                                .errors = errors};
-    metadata_create_topics(call->env->metadata, topics, count, false, call->arena, &missing->intent);
+    *missing = (struct missing_topics){.op = {.done = respond_auto_created_topics},
+                                       .call = call,
+                                       .topics = topics,
+                                       .wanted = wanted,
+                                       .count = count,
+                                       .errors = errors};
+    metadata_create_topics(call->env->metadata, topics, count, false, call->arena, &missing->op);
 }
 
 static bool has_missing(const struct call *call, const struct metadata_image *image)

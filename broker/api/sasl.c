@@ -12,32 +12,32 @@
 
 #include <stdlib.h>
 
-#define ANSWER_BYTES_MAX     (2u << 20)         /* an error message may quote what the client sent */
-#define FOREVER_MS           (INT64_MAX / 2000) /* the same bound as in the options */
-#define NAME_BYTES_MAX       (64u << 10)
-#define LOGIN_AGAIN_AFTER_US 1000000 /* a client may re-authenticate once a second */
+#define REPLY_BYTES_MAX    (2u << 20)         /* an error message may quote what the client sent */
+#define FOREVER_MS         (INT64_MAX / 2000) /* the same bound as in the options */
+#define NAME_BYTES_MAX     (64u << 10)
+#define REAUTH_INTERVAL_US 1000000 /* a client may re-authenticate once a second */
 
-enum login_state {
-    LOGIN_AT_START,     /* expects ApiVersions or SaslHandshake */
-    LOGIN_AT_HANDSHAKE, /* expects SaslHandshake */
-    LOGIN_AT_TOKENS,    /* expects SaslAuthenticate */
-    LOGIN_AT_BARE_TOKENS,
-    LOGIN_AT_FOREIGN_TOKENS, /* re-authentication with another mechanism: the next frame ends the session */
-    LOGIN_IS_DONE,
+enum sasl_session_state {
+    AUTH_AT_START,     /* expects ApiVersions or SaslHandshake */
+    AUTH_AT_HANDSHAKE, /* expects SaslHandshake */
+    AUTH_AT_TOKENS,    /* expects SaslAuthenticate */
+    AUTH_AT_RAW_TOKENS,
+    AUTH_MECHANISM_CHANGED, /* re-authentication with another mechanism: the next frame ends the session */
+    AUTH_COMPLETE,
 };
 
-struct login {
-    enum login_state state;
+struct sasl_session {
+    enum sasl_session_state state;
     const struct listener_logins *rules;
     const struct login_mechanism *mechanism; /* the most recently chosen */
     struct sasl_exchange *exchange;          /* NULL if none is in progress */
     int64_t ends_us;                         /* when the client must re-authenticate; 0: never */
-    int64_t renewed_us;                      /* when the last re-authentication began; 0: none yet */
+    int64_t reauth_us;                       /* when the last re-authentication began; 0: none yet */
 };
 
-static bool is_renewal(const struct login *login)
+static bool is_reauthentication(const struct sasl_session *auth)
 {
-    return login->renewed_us != 0;
+    return auth->reauth_us != 0;
 }
 
 static int64_t now_us(const struct session *session)
@@ -59,7 +59,7 @@ static bool set_principal(struct session *session, struct str name)
 }
 
 /* Without SASL, the principal comes from the subject of the client's certificate, if there is one. */
-static bool be_certified(struct session *session, struct str subject)
+static bool set_certificate_principal(struct session *session, struct str subject)
 {
     enum pst_status status;
     struct buf name;
@@ -67,8 +67,7 @@ static bool be_certified(struct session *session, struct str subject)
 
     buf_init(&name, NAME_BYTES_MAX);
     status = certificates_user(session->env->certificates, session->listener, subject, &name);
-    fine =
-        status == PST_OK && login_may_be_called(buf_view(&name)) && set_principal(session, buf_view(&name));
+    fine = status == PST_OK && is_valid_user_name(buf_view(&name)) && set_principal(session, buf_view(&name));
     if (!fine)
         audit_login_refused(conn_peer(session->conn), "certificate", subject,
                             STR_LITERAL("no rule of ssl.principal.mapping.rules matches the subject"));
@@ -76,7 +75,7 @@ static bool be_certified(struct session *session, struct str subject)
     return fine;
 }
 
-bool login_begin(struct session *session)
+bool sasl_session_begin(struct session *session)
 {
     const struct listener_logins *rules = logins_of_listener(session->env->logins, session->listener);
     const char *subject = conn_certificate(session->conn);
@@ -84,83 +83,83 @@ bool login_begin(struct session *session)
     session->principal = &principal_anonymous;
     session->open = !rules->needed;
     if (!rules->needed && subject != NULL)
-        return be_certified(session, str_of(subject));
+        return set_certificate_principal(session, str_of(subject));
     if (!rules->needed) /* a principal of its own, because ACLs and the audit log need the host */
         return set_principal(session, principal_anonymous.name);
-    session->login = calloc(1, sizeof *session->login);
-    if (session->login == NULL)
+    session->auth = calloc(1, sizeof *session->auth);
+    if (session->auth == NULL)
         return false;
-    session->login->rules = rules;
+    session->auth->rules = rules;
     return true;
 }
 
-static void end_exchange(struct login *login)
+static void end_exchange(struct sasl_session *auth)
 {
-    if (login->exchange != NULL)
-        login->exchange->end(login->exchange);
-    login->exchange = NULL;
+    if (auth->exchange != NULL)
+        auth->exchange->end(auth->exchange);
+    auth->exchange = NULL;
 }
 
-void login_free(struct login *login)
+void sasl_session_free(struct sasl_session *auth)
 {
-    if (login != NULL)
-        end_exchange(login);
-    free(login);
+    if (auth != NULL)
+        end_exchange(auth);
+    free(auth);
 }
 
 /* ---- which requests each state allows ---- */
 
-enum login_verdict login_judge(struct session *session, int16_t api_key)
+enum sasl_verdict sasl_session_check_request(struct session *session, int16_t api_key)
 {
-    const struct login *login = session->login;
+    const struct sasl_session *auth = session->auth;
 
-    if (login == NULL)
-        return LOGIN_SERVE;
-    switch (login->state) {
-    case LOGIN_AT_START:
-        return api_key == API_API_VERSIONS || api_key == API_SASL_HANDSHAKE ? LOGIN_SERVE : LOGIN_CLOSE;
-    case LOGIN_AT_HANDSHAKE:
-        return api_key == API_SASL_HANDSHAKE ? LOGIN_SERVE : LOGIN_CLOSE;
-    case LOGIN_AT_TOKENS:
-        return api_key == API_SASL_AUTHENTICATE ? LOGIN_SERVE : LOGIN_OUT_OF_TURN;
-    case LOGIN_IS_DONE:
-        return login->ends_us == 0 || api_key == API_SASL_HANDSHAKE || now_us(session) <= login->ends_us
-                   ? LOGIN_SERVE
-                   : LOGIN_CLOSE;
-    case LOGIN_AT_BARE_TOKENS:
-    case LOGIN_AT_FOREIGN_TOKENS:
+    if (auth == NULL)
+        return AUTH_SERVE;
+    switch (auth->state) {
+    case AUTH_AT_START:
+        return api_key == API_API_VERSIONS || api_key == API_SASL_HANDSHAKE ? AUTH_SERVE : AUTH_CLOSE;
+    case AUTH_AT_HANDSHAKE:
+        return api_key == API_SASL_HANDSHAKE ? AUTH_SERVE : AUTH_CLOSE;
+    case AUTH_AT_TOKENS:
+        return api_key == API_SASL_AUTHENTICATE ? AUTH_SERVE : AUTH_ILLEGAL_STATE;
+    case AUTH_COMPLETE:
+        return auth->ends_us == 0 || api_key == API_SASL_HANDSHAKE || now_us(session) <= auth->ends_us
+                   ? AUTH_SERVE
+                   : AUTH_CLOSE;
+    case AUTH_AT_RAW_TOKENS:
+    case AUTH_MECHANISM_CHANGED:
         break;
     }
-    return LOGIN_CLOSE;
+    return AUTH_CLOSE;
 }
 
-bool login_wants_token(const struct session *session)
+bool sasl_session_expects_token(const struct session *session)
 {
-    const struct login *login = session->login;
+    const struct sasl_session *auth = session->auth;
 
-    return login != NULL && (login->state == LOGIN_AT_BARE_TOKENS || login->state == LOGIN_AT_FOREIGN_TOKENS);
+    return auth != NULL && (auth->state == AUTH_AT_RAW_TOKENS || auth->state == AUTH_MECHANISM_CHANGED);
 }
 
-void login_note_versions(struct session *session)
+void sasl_session_note_versions(struct session *session)
 {
-    if (session->login != NULL && session->login->state == LOGIN_AT_START)
-        session->login->state = LOGIN_AT_HANDSHAKE;
+    if (session->auth != NULL && session->auth->state == AUTH_AT_START)
+        session->auth->state = AUTH_AT_HANDSHAKE;
 }
 
 static void log_refusal(const struct session *session, struct str user, struct str why)
 {
-    const struct login *login = session->login;
+    const struct sasl_session *auth = session->auth;
 
     audit_login_refused(conn_peer(session->conn),
-                        login->mechanism == NULL ? "none" : login->mechanism->sasl->name, user, why);
+                        auth->mechanism == NULL ? "none" : auth->mechanism->sasl->name, user, why);
 }
 
 static void end_refused(struct session *session)
 {
-    conn_end(session->conn, session->login->rules->refusal_ms, NULL);
+    conn_end(session->conn, session->auth->rules->failure_delay_ms, NULL);
 }
 
-void login_refuse(struct session *session, struct str why)
+void sasl_session_refuse(struct session *session, struct str why)
 {
     log_refusal(session, str_null(), why);
     end_refused(session);
@@ -170,14 +169,14 @@ void login_refuse(struct session *session, struct str why)
 
 /* Checks a user name that the mechanism has verified. If the name is rejected, returns false and writes
  * the reason to the buffer. */
-static bool may_be(const struct session *session, struct str user, struct buf *reply)
+static bool check_authenticated_user(const struct session *session, struct str user, struct buf *reply)
 {
     struct str known = session->principal->name;
 
-    if (login_may_be_called(user) && (!is_renewal(session->login) || str_equal(user, known)))
+    if (is_valid_user_name(user) && (!is_reauthentication(session->auth) || str_equal(user, known)))
         return true;
     buf_reset(reply); /* the mechanism's final message is only for an accepted user */
-    if (!login_may_be_called(user))
+    if (!is_valid_user_name(user))
         buf_append_text(reply, "Authentication failed: a user cannot be called *");
     else
         buf_printf(reply, "Cannot change principals during re-authentication from User.%.*s: User.%.*s",
@@ -189,63 +188,64 @@ static bool may_be(const struct session *session, struct str user, struct buf *r
  * whichever is first. Returns the lifetime in milliseconds, or 0 if it is unlimited. */
 static int64_t begin_lifetime(struct session *session, const struct sasl_step *step)
 {
-    struct login *login = session->login;
-    int64_t lifetime_ms =
-        login->mechanism->session_ms_max > 0 ? login->mechanism->session_ms_max : FOREVER_MS;
+    struct sasl_session *auth = session->auth;
+    int64_t lifetime_ms = auth->mechanism->session_ms_max > 0 ? auth->mechanism->session_ms_max : FOREVER_MS;
 
     if (step->valid_to_ms != 0 && step->valid_to_ms - step->now_ms < lifetime_ms)
         lifetime_ms = step->valid_to_ms - step->now_ms;
-    login->ends_us = lifetime_ms >= FOREVER_MS ? 0 : now_us(session) + lifetime_ms * 1000;
+    auth->ends_us = lifetime_ms >= FOREVER_MS ? 0 : now_us(session) + lifetime_ms * 1000;
     return lifetime_ms >= FOREVER_MS ? 0 : lifetime_ms;
 }
 
 /* Processes one token from the client. With SASL_REFUSED, the buffer holds the error message and the
  * failure is logged. */
-static enum sasl_outcome take_login_token(struct session *session, struct str token, struct buf *reply,
-                                          int64_t *ret_lifetime_ms)
+static enum sasl_outcome process_sasl_token(struct session *session, struct str token, struct buf *reply,
+                                            int64_t *ret_lifetime_ms)
 {
-    struct login *login = session->login;
-    struct sasl_step step = {.answer = reply, .now_ms = clock_wall_ms(session->env->clock)};
-    enum sasl_outcome outcome = login->exchange->step(login->exchange, token, &step);
+    struct sasl_session *auth = session->auth;
+    struct sasl_step step = {.response = reply, .now_ms = clock_wall_ms(session->env->clock)};
+    enum sasl_outcome outcome = auth->exchange->step(auth->exchange, token, &step);
 
     *ret_lifetime_ms = 0;
-    if (outcome == SASL_GOES_ON)
+    if (outcome == SASL_CONTINUE)
         return outcome;
-    if (outcome == SASL_DONE && !may_be(session, step.user, reply))
+    if (outcome == SASL_DONE && !check_authenticated_user(session, step.user, reply))
         outcome = SASL_REFUSED;
     if (outcome == SASL_DONE && !set_principal(session, step.user))
-        outcome = SASL_BROKEN;
+        outcome = SASL_NOMEM;
     if (outcome == SASL_DONE) {
         *ret_lifetime_ms = begin_lifetime(session, &step);
-        login->state = LOGIN_IS_DONE;
+        auth->state = AUTH_COMPLETE;
         session->open = true;
         conn_set_frame_max(session->conn, 0);
     }
     if (outcome == SASL_REFUSED && reply->length == 0) /* Kafka's text, which reveals nothing */
         buf_printf(reply, "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
-                   is_renewal(login) ? "re-authentication" : "authentication", login->mechanism->sasl->name);
+                   is_reauthentication(auth) ? "re-authentication" : "authentication",
+                   auth->mechanism->sasl->name);
     if (outcome == SASL_REFUSED)
         log_refusal(session, step.user, step.reason != NULL ? str_of(step.reason) : buf_view(reply));
-    end_exchange(login);
+    end_exchange(auth);
     return outcome;
 }
 
-enum frame_verdict login_take_token(struct session *session, struct str token)
+enum frame_verdict sasl_session_handle_token(struct session *session, struct str token)
 {
     struct response_slot *slot;
     enum sasl_outcome outcome;
     int64_t lifetime_ms;
     struct buf reply;
 
-    if (session->login->state == LOGIN_AT_FOREIGN_TOKENS) {
-        login_refuse(session, STR_LITERAL("the SASL mechanism cannot change during re-authentication"));
+    if (session->auth->state == AUTH_MECHANISM_CHANGED) {
+        sasl_session_refuse(session,
+                            STR_LITERAL("the SASL mechanism cannot change during re-authentication"));
         return FRAME_TAKEN;
     }
-    buf_init(&reply, ANSWER_BYTES_MAX);
-    outcome = take_login_token(session, token, &reply, &lifetime_ms);
+    buf_init(&reply, REPLY_BYTES_MAX);
+    outcome = process_sasl_token(session, token, &reply, &lifetime_ms);
     if (outcome == SASL_REFUSED)
         end_refused(session);
-    slot = outcome == SASL_GOES_ON || outcome == SASL_DONE ? conn_slot_open(session->conn) : NULL;
+    slot = outcome == SASL_CONTINUE || outcome == SASL_DONE ? conn_slot_open(session->conn) : NULL;
     if (slot != NULL)
         conn_slot_send(slot, &reply, NULL, 0);
     buf_free(&reply);
@@ -255,30 +255,30 @@ enum frame_verdict login_take_token(struct session *session, struct str token)
 /* ---- requests ---- */
 
 /* Returns true if an authenticated client may re-authenticate now. Only sessions that expire can do so. */
-static bool may_renew(const struct session *session)
+static bool may_reauthenticate(const struct session *session)
 {
-    const struct login *login = session->login;
+    const struct sasl_session *auth = session->auth;
 
-    return login->ends_us != 0 &&
-           (!is_renewal(login) || now_us(session) - login->renewed_us >= LOGIN_AGAIN_AFTER_US);
+    return auth->ends_us != 0 &&
+           (!is_reauthentication(auth) || now_us(session) - auth->reauth_us >= REAUTH_INTERVAL_US);
 }
 
 static bool begin_exchange(struct session *session, const struct login_mechanism *mechanism, int16_t version)
 {
-    struct login *login = session->login;
+    struct sasl_session *auth = session->auth;
 
-    if (login->state == LOGIN_IS_DONE) {
-        login->renewed_us = now_us(session);
+    if (auth->state == AUTH_COMPLETE) {
+        auth->reauth_us = now_us(session);
         session->open = false;
-        if (mechanism != login->mechanism) {
-            login->state = LOGIN_AT_FOREIGN_TOKENS;
+        if (mechanism != auth->mechanism) {
+            auth->state = AUTH_MECHANISM_CHANGED;
             return true;
         }
     }
-    login->mechanism = mechanism;
-    login->exchange = mechanism->sasl->begin(mechanism->sasl);
-    login->state = version == 0 ? LOGIN_AT_BARE_TOKENS : LOGIN_AT_TOKENS;
-    return login->exchange != NULL;
+    auth->mechanism = mechanism;
+    auth->exchange = mechanism->sasl->begin(mechanism->sasl);
+    auth->state = version == 0 ? AUTH_AT_RAW_TOKENS : AUTH_AT_TOKENS;
+    return auth->exchange != NULL;
 }
 
 void api_handle_sasl_handshake(struct call *call)
@@ -289,11 +289,11 @@ void api_handle_sasl_handshake(struct call *call)
     const struct login_mechanism *mechanism;
 
     CALL_RESPONSE(sasl_handshake_response, response);
-    if (session->login == NULL || (session->login->state == LOGIN_IS_DONE && !may_renew(session))) {
+    if (session->auth == NULL || (session->auth->state == AUTH_COMPLETE && !may_reauthenticate(session))) {
         call_refuse(call, KAFKA_ILLEGAL_SASL_STATE);
         return;
     }
-    rules = session->login->rules;
+    rules = session->auth->rules;
     mechanism = logins_find(rules, request->mechanism);
     response.mechanisms = arena_array(call->arena, rules->mechanism_count, sizeof *response.mechanisms);
     if (response.mechanisms == NULL ||
@@ -307,7 +307,8 @@ void api_handle_sasl_handshake(struct call *call)
     response.error_code = mechanism == NULL ? KAFKA_UNSUPPORTED_SASL_MECHANISM : KAFKA_NONE;
     call_respond(call, &response);
     if (mechanism == NULL)
-        login_refuse(session, STR_LITERAL("the client's SASL mechanism is not in sasl.enabled.mechanisms"));
+        sasl_session_refuse(session,
+                            STR_LITERAL("the client's SASL mechanism is not in sasl.enabled.mechanisms"));
 }
 
 void api_handle_sasl_authenticate(struct call *call)
@@ -318,13 +319,13 @@ void api_handle_sasl_authenticate(struct call *call)
     struct buf reply;
 
     CALL_RESPONSE(sasl_authenticate_response, response);
-    if (session->login == NULL || session->login->state != LOGIN_AT_TOKENS) {
+    if (session->auth == NULL || session->auth->state != AUTH_AT_TOKENS) {
         call_refuse(call, KAFKA_ILLEGAL_SASL_STATE);
         return;
     }
-    buf_init(&reply, ANSWER_BYTES_MAX);
-    outcome = take_login_token(session, request->auth_bytes, &reply, &response.session_lifetime_ms);
-    if (outcome == SASL_BROKEN || reply.status != PST_OK) {
+    buf_init(&reply, REPLY_BYTES_MAX);
+    outcome = process_sasl_token(session, request->auth_bytes, &reply, &response.session_lifetime_ms);
+    if (outcome == SASL_NOMEM || reply.status != PST_OK) {
         call_discard(call);
         conn_close(session->conn, "out of memory");
     } else if (outcome == SASL_REFUSED) {

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define BATCH_BYTES_MIN 1048588  /* Kafka's default of max.message.bytes */
-#define BATCH_BYTES_MAX 16777216 /* enough for a group with tens of thousands of members */
-#define WAIT_MS_MAX     60000
-#define TASK_LANE       UINT64_MAX /* tasks run one at a time, because workers have other jobs */
+#define BATCH_BYTES_MIN   1048588  /* Kafka's default of max.message.bytes */
+#define BATCH_BYTES_MAX   16777216 /* enough for a group with tens of thousands of members */
+#define WAIT_MS_MAX       60000
+#define TASK_ORDERING_KEY UINT64_MAX /* tasks run one at a time, because workers have other jobs */
 
 /* ---- tasks ---- */
 
@@ -42,7 +42,7 @@ static void start_task(void *arg, int32_t partition, struct shard_task *task)
 
     task->thread = &coordinator->threads[(unsigned)partition % coordinator->settings.thread_count];
     task->partition = partition;
-    task->job = (struct worker_job){.run = run_task, .lane = TASK_LANE};
+    task->job = (struct worker_job){.run = run_task, .ordering_key = TASK_ORDERING_KEY};
     task->mail = (struct mail){.deliver = task_done};
     workers_submit(coordinator->settings.workers, &task->job);
 }

@@ -25,7 +25,7 @@ struct coordinator_settings { /* all pointers must outlive the coordinator */
     struct registry *registry;
     struct workers *workers;
     unsigned thread_count;
-    bool has_others; /* false on a standalone broker, which leads every partition */
+    bool is_clustered; /* false on a standalone broker, which leads every partition */
 };
 
 /* Starts the threads. There are no shards before the first coordinator_image_changed. Fails with PST_NOMEM

@@ -13,12 +13,12 @@ struct metadata_partition;
 /* The wait until a shard's writes are committed. The slot's thread owns it, except that other threads use
  * the ack, `partition` and `error` while is_open is set. */
 struct slot_commit {
-    struct partition_promise promise;
+    struct pending_ack ack;
     struct partition *partition; /* a reference */
     int16_t error;
     struct mail ended;
-    uint64_t turn;    /* the shard's last turn before the wait */
-    int64_t asked_us; /* when the first of the awaited writes began */
+    uint64_t turn;          /* the shard's last turn before the wait */
+    int64_t first_write_us; /* when the first of the awaited writes began */
     bool is_open;
     bool is_stale;    /* the shard that started the wait is gone */
     bool is_synced;   /* a write since the wait began needs a sync */

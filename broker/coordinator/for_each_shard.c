@@ -5,38 +5,39 @@
 
 #include <semaphore.h>
 
-struct shard_visit {
+struct shard_call {
     struct shard_request request;
     void (*fn)(void *arg, struct shard *shard);
     void *arg;
     sem_t done;
 };
 
-static void visit_shard(struct shard *shard, struct shard_request *request)
+static void run_shard_call(struct shard *shard, struct shard_request *request)
 {
-    const struct shard_visit *visit = CONTAINER_OF(request, struct shard_visit, request);
+    const struct shard_call *call = CONTAINER_OF(request, struct shard_call, request);
 
-    visit->fn(visit->arg, shard);
+    call->fn(call->arg, shard);
     shard_done(shard, request);
 }
 
-static void shard_visited(struct shard_request *request, int16_t error)
+static void shard_call_done(struct shard_request *request, int16_t error)
 {
     (void)error;
-    sem_post(&CONTAINER_OF(request, struct shard_visit, request)->done);
+    sem_post(&CONTAINER_OF(request, struct shard_call, request)->done);
 }
 
-void coordinator_visit(struct coordinator *coordinator, void (*fn)(void *arg, struct shard *shard), void *arg)
+void coordinator_for_each_shard(struct coordinator *coordinator, void (*fn)(void *arg, struct shard *shard),
+                                void *arg)
 {
     for (int32_t i = 0; i < coordinator_partition_count(coordinator); i++) {
-        struct shard_visit visit = {
-            .request = {.run = visit_shard, .sent = shard_visited}, .fn = fn, .arg = arg};
+        struct shard_call call = {
+            .request = {.run = run_shard_call, .sent = shard_call_done}, .fn = fn, .arg = arg};
 
-        sem_init(&visit.done, 0, 0);
-        if (coordinator_submit(coordinator, i, &visit.request) == KAFKA_NONE) {
-            while (sem_wait(&visit.done) != 0) /* interrupted by a signal */
+        sem_init(&call.done, 0, 0);
+        if (coordinator_submit(coordinator, i, &call.request) == KAFKA_NONE) {
+            while (sem_wait(&call.done) != 0) /* interrupted by a signal */
                 ;
         }
-        sem_destroy(&visit.done);
+        sem_destroy(&call.done);
     }
 }

@@ -9,7 +9,7 @@ struct shard;
 
 /* Calls fn for one shard after another, each on the shard's own thread. fn must be quick and must not call
  * the coordinator. Shards that are being loaded are skipped. */
-void coordinator_visit(struct coordinator *coordinator, void (*fn)(void *arg, struct shard *shard),
-                       void *arg);
+void coordinator_for_each_shard(struct coordinator *coordinator, void (*fn)(void *arg, struct shard *shard),
+                                void *arg);
 
 #endif

@@ -9,7 +9,7 @@
 
 #define LOAD_BYTES (4u << 20) /* per read; a larger batch is still read whole */
 
-struct loading {
+struct shard_loader {
     struct shard *shard;
     struct log *log;
     int64_t offset; /* the next offset to replay */
@@ -17,7 +17,7 @@ struct loading {
     struct buf bytes;
 };
 
-static enum pst_status replay_shard_batch(struct loading *loading, const uint8_t *at,
+static enum pst_status replay_shard_batch(struct shard_loader *loading, const uint8_t *at,
                                           const struct record_batch_info *info)
 {
     struct record_walker *walker;
@@ -36,7 +36,7 @@ static enum pst_status replay_shard_batch(struct loading *loading, const uint8_t
 }
 
 /* The buffer holds whole batches, as log_read returns them. */
-static enum pst_status replay_bytes(struct loading *loading)
+static enum pst_status replay_bytes(struct shard_loader *loading)
 {
     struct str left = buf_view(&loading->bytes);
 
@@ -45,11 +45,11 @@ static enum pst_status replay_bytes(struct loading *loading)
         enum pst_status status = record_batch_read_header(left.at, left.length, &info);
 
         if (status != PST_OK || info.size_bytes > left.length) {
-            log_suspect(loading->log, loading->offset, true);
+            log_report_damage(loading->log, loading->offset, true);
             return PST_CORRUPT;
         }
-        if (!record_batch_crc_fits(left.at, info.size_bytes) &&
-            log_suspect(loading->log, loading->offset, true))
+        if (!record_batch_crc_matches(left.at, info.size_bytes) &&
+            log_report_damage(loading->log, loading->offset, true))
             return PST_CORRUPT; /* the load is retried, and succeeds after the repair */
         status = replay_shard_batch(loading, (const uint8_t *)left.at, &info);
         if (status != PST_OK)
@@ -60,7 +60,7 @@ static enum pst_status replay_bytes(struct loading *loading)
     return PST_OK;
 }
 
-static enum pst_status load_slice(struct loading *loading, const struct log_slice *slice)
+static enum pst_status load_slice(struct shard_loader *loading, const struct log_slice *slice)
 {
     buf_reset(&loading->bytes);
     if (buf_reserve(&loading->bytes, slice->length_bytes) == NULL)
@@ -79,7 +79,7 @@ static enum pst_status load_slice(struct loading *loading, const struct log_slic
     return PST_OK;
 }
 
-static enum pst_status load_next(struct loading *loading)
+static enum pst_status load_next(struct shard_loader *loading)
 {
     struct log_slice slice;
     enum pst_status status = log_read(loading->log, loading->offset, loading->end, LOAD_BYTES, true, &slice);
@@ -102,7 +102,7 @@ static enum pst_status load_next(struct loading *loading)
 enum pst_status shard_load(struct shard *shard, struct log *log, const _Atomic bool *stop)
 {
     struct log_offsets offsets = log_offsets(log);
-    struct loading loading = {.shard = shard, .log = log, .offset = offsets.start, .end = offsets.end};
+    struct shard_loader loading = {.shard = shard, .log = log, .offset = offsets.start, .end = offsets.end};
     enum pst_status status = PST_OK;
 
     buf_init(&loading.bytes, INT32_MAX);

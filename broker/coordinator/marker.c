@@ -1,9 +1,9 @@
 #include "broker/coordinator/marker.h"
 
-#define PATIENCE_US 30000000 /* for followers; after that the marker is written again */
+#define REPLICATION_TIMEOUT_US 30000000 /* for followers; after that the marker is written again */
 
 enum append_outcome marker_write(struct partition *partition, const struct txn_marker *marker,
-                                 const struct clock *clock, struct partition_promise *ret_promise)
+                                 const struct clock *clock, struct pending_ack *ret_ack)
 {
     uint8_t batch[TXN_MARKER_BYTES];
     struct log_append append = {.bytes = batch,
@@ -14,7 +14,7 @@ enum append_outcome marker_write(struct partition *partition, const struct txn_m
 
     txn_marker_encode(marker, clock_wall_ms(clock), batch);
     partition_append_blocking(partition, &append);
-    *ret_promise = partition_promise_of(&append);
-    ret_promise->deadline_us = clock_monotonic_us(clock) + PATIENCE_US;
+    *ret_ack = pending_ack_of(&append);
+    ret_ack->deadline_us = clock_monotonic_us(clock) + REPLICATION_TIMEOUT_US;
     return append.outcome;
 }

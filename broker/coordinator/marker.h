@@ -5,10 +5,10 @@
 #include "broker/partition/partition.h"
 #include "protocol/txn_marker.h"
 
-/* Appends the marker, blocking on the write. After APPEND_OK, if partition_promise_is_open(ret_promise),
+/* Appends the marker, blocking on the write. After APPEND_OK, if pending_ack_must_wait(ret_ack),
  * the marker counts as written only when that ack completes. The caller then sets `done` and calls
- * partition_wait_safe. */
+ * partition_await_ack. */
 enum append_outcome marker_write(struct partition *partition, const struct txn_marker *marker,
-                                 const struct clock *clock, struct partition_promise *ret_promise);
+                                 const struct clock *clock, struct pending_ack *ret_ack);
 
 #endif

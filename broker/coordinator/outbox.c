@@ -16,7 +16,7 @@ void outbox_init(struct shard *shard)
 {
     buf_init(&shard->records, RECORDS_BYTES_MAX);
     shard->operation_at = OPERATION_NONE;
-    list_init(&shard->answers);
+    list_init(&shard->responses);
     shard->turn = 1;
     shard->awaited_end = NOTHING_AWAITED;
 }
@@ -231,9 +231,9 @@ int16_t shard_write_marker(struct shard *shard, const struct txn_marker *marker)
 
 /* ---- responses ---- */
 
-void shard_answer(struct shard *shard, struct shard_request *request, const void *response)
+void shard_respond(struct shard *shard, struct shard_request *request, const void *response)
 {
-    request->answered(request, response);
+    request->on_response(request, response);
     shard_done(shard, request);
 }
 
@@ -246,13 +246,13 @@ void shard_refuse(struct shard *shard, struct shard_request *request, int16_t er
 void shard_done(struct shard *shard, struct shard_request *request)
 {
     request->turn = shard->turn;
-    list_push_back(&shard->answers, &request->link);
+    list_push_back(&shard->responses, &request->link);
 }
 
 void outbox_send(struct shard *shard, uint64_t turn, int16_t error)
 {
-    while (!list_is_empty(&shard->answers)) {
-        struct shard_request *request = CONTAINER_OF(shard->answers.next, struct shard_request, link);
+    while (!list_is_empty(&shard->responses)) {
+        struct shard_request *request = CONTAINER_OF(shard->responses.next, struct shard_request, link);
 
         if (request->turn > turn)
             return;
@@ -278,8 +278,8 @@ void shard_fail(struct shard *shard, int16_t error)
 static bool is_turn_used(const struct shard *shard)
 {
     return shard->records.length > 0 ||
-           (!list_is_empty(&shard->answers) &&
-            CONTAINER_OF(shard->answers.previous, struct shard_request, link)->turn == shard->turn);
+           (!list_is_empty(&shard->responses) &&
+            CONTAINER_OF(shard->responses.previous, struct shard_request, link)->turn == shard->turn);
 }
 
 int16_t shard_flush(struct shard *shard)

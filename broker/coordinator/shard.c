@@ -118,7 +118,7 @@ void shard_committed(struct shard *shard, int64_t end_offset, uint64_t turn)
     shard->committed_turn = turn;
 }
 
-void shard_give_up_answers(struct shard *shard, uint64_t turn, int16_t error)
+void shard_fail_responses(struct shard *shard, uint64_t turn, int16_t error)
 {
     outbox_send(shard, turn, error);
 }

@@ -79,7 +79,7 @@ struct shard_env {
 /* A request, or its part for this shard, from arrival to response. The owner embeds it, and keeps
  * everything that it points to until `sent`. */
 struct shard_request {
-    /* Handles the request on the shard's thread. Exactly one of shard_answer, shard_refuse and shard_done
+    /* Handles the request on the shard's thread. Exactly one of shard_respond, shard_refuse and shard_done
      * must end it, either now or after other requests or timers. */
     void (*run)(struct shard *shard, struct shard_request *request);
     const void *body;       /* the request's generated struct */
@@ -91,7 +91,7 @@ struct shard_request {
     struct arena *arena;                 /* for building the response */
     /* Copies or encodes the response, a generated struct whose pointers are valid only during this call.
      * The owner must not send the response before `sent`. */
-    void (*answered)(struct shard_request *request, const void *response);
+    void (*on_response)(struct shard_request *request, const void *response);
     /* The final callback. With KAFKA_NONE the records are committed and the response may be sent. With an
      * error the request was rejected or its records were not written, and the stored response must not be
      * sent. It may free the request. */
@@ -107,7 +107,7 @@ struct shard_request {
 };
 
 /* Ends a request with a response. */
-void shard_answer(struct shard *shard, struct shard_request *request, const void *response);
+void shard_respond(struct shard *shard, struct shard_request *request, const void *response);
 /* Ends a request with an error code, from which its owner builds the response. */
 void shard_refuse(struct shard *shard, struct shard_request *request, int16_t error);
 /* Ends a request without a response. This is for parts of a larger request, whose owner collects the
@@ -163,8 +163,8 @@ struct shard {
     /* Encoded operations. Each is a be32 length and its records: be32 key length, be32 value length, key,
      * value. */
     struct buf records;
-    size_t operation_at; /* start of the open operation, or OPERATION_NONE */
-    struct list answers; /* struct shard_request, oldest first */
+    size_t operation_at;   /* start of the open operation, or OPERATION_NONE */
+    struct list responses; /* struct shard_request, oldest first */
     struct record_batch_builder *builder;
     int16_t failure; /* KAFKA_NONE, or why the state is invalid */
 
@@ -214,7 +214,7 @@ static inline uint64_t shard_flushed_turn(const struct shard *shard)
 void shard_committed(struct shard *shard, int64_t end_offset, uint64_t turn);
 /* Fails the requests of the turns up to `turn`, because their commit takes too long. Their state changes
  * remain. */
-void shard_give_up_answers(struct shard *shard, uint64_t turn, int16_t error);
+void shard_fail_responses(struct shard *shard, uint64_t turn, int16_t error);
 
 /* Marks the state as invalid, e.g. when memory runs out in the middle of a change. shard_flush returns
  * this error. */

@@ -20,7 +20,7 @@ static enum pst_status load_slot(struct slot *slot)
 {
     struct coordinator *coordinator = slot->coordinator;
     struct partition *partition;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
     enum pst_status status = shard_new(&coordinator->env, slot->partition, &slot->fresh);
 
@@ -29,15 +29,15 @@ static enum pst_status load_slot(struct slot *slot)
                                &partition);
     if (status != PST_OK)
         return status;
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     status = log == NULL ? PST_OFFLINE : shard_load(slot->fresh, log, &slot->stop_loading);
     delay_point(DELAY_SHARD_LOAD);
     /* The end of the log may be uncommitted, and leadership may have been lost. The wait covers both
      * cases. */
-    if (status == PST_OK && coordinator->settings.has_others)
+    if (status == PST_OK && coordinator->settings.is_clustered)
         shard_await(slot->fresh, log_offsets(log).end);
     if (log != NULL)
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     partition_unref(partition);
     return status;
 }
@@ -127,7 +127,7 @@ void slot_resign(struct slot *slot, const struct metadata_partition *assigned)
 void slot_assign(struct slot *slot, const struct metadata_partition *assigned)
 {
     const struct coordinator_settings *settings = &slot->coordinator->settings;
-    bool is_led = !settings->has_others || assigned->leader == (int32_t)settings->options->node_id;
+    bool is_led = !settings->is_clustered || assigned->leader == (int32_t)settings->options->node_id;
 
     if (assigned->leader_epoch <= slot->leader_epoch)
         return;

@@ -6,7 +6,8 @@
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
-#define PATIENCE_US 5000000 /* how long clients wait for followers: Kafka's offsets.commit.timeout.ms */
+#define REPLICATION_TIMEOUT_US                                                                               \
+    5000000 /* how long clients wait for followers: Kafka's offsets.commit.timeout.ms */
 
 static int16_t error_of_write(enum append_outcome outcome)
 {
@@ -39,7 +40,7 @@ static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log
 {
     struct coordinator *coordinator = slot->coordinator;
     int64_t begun_us = clock_monotonic_us(coordinator->settings.clock);
-    struct partition_promise promise;
+    struct pending_ack ack;
     struct partition *partition;
     int16_t error;
 
@@ -48,12 +49,12 @@ static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log
         return KAFKA_NOT_COORDINATOR;
     append->origin = APPEND_FROM_COORDINATOR;
     append->leader_epoch = shard->leader_epoch;
-    partition_append_patiently(partition, append);
+    partition_append_across_move(partition, append);
     error = error_of_write(append->outcome);
-    promise = partition_promise_of(append);
-    if (error == KAFKA_NONE && partition_promise_is_open(&promise)) {
-        shard_await(shard, promise.end_offset);
-        slot->commit.is_synced |= promise.synced;
+    ack = pending_ack_of(append);
+    if (error == KAFKA_NONE && pending_ack_must_wait(&ack)) {
+        shard_await(shard, ack.end_offset);
+        slot->commit.is_synced |= ack.synced;
         slot->commit.begun_us = slot->commit.begun_us == 0 ? begun_us : slot->commit.begun_us;
     } else {
         note_write(slot, begun_us);
@@ -68,7 +69,7 @@ bool slot_is_writable(void *arg, const struct shard *shard)
     struct partition *partition;
     bool is_writable;
 
-    if (!coordinator->settings.has_others ||
+    if (!coordinator->settings.is_clustered ||
         registry_find(coordinator->settings.registry, internal_topic(coordinator), shard->partition,
                       &partition) != PST_OK)
         return true; /* standalone, or the write itself will report the error */
@@ -107,17 +108,17 @@ static void commit_ended(struct mail *mail)
         slot->touched = shard != NULL; /* a new shard may need its own wait by now */
         return;
     }
-    note_write(slot, commit->asked_us);
+    note_write(slot, commit->first_write_us);
     switch (commit->error) {
     case KAFKA_NONE:
-        shard_committed(shard, commit->promise.end_offset, commit->turn);
+        shard_committed(shard, commit->ack.end_offset, commit->turn);
         slot->touched = true;
         break;
     case KAFKA_REQUEST_TIMED_OUT:
         LOG_WARN("coordinator.commit",
                  "topic=%s partition=%d reason=\"timed out waiting for the in-sync replicas\"",
                  slot->coordinator->settings.kind->topic, slot->partition);
-        shard_give_up_answers(shard, commit->turn, KAFKA_COORDINATOR_NOT_AVAILABLE);
+        shard_fail_responses(shard, commit->turn, KAFKA_COORDINATOR_NOT_AVAILABLE);
         slot->touched = true;
         break;
     default:
@@ -126,9 +127,9 @@ static void commit_ended(struct mail *mail)
 }
 
 /* Any thread. */
-static void commit_done(struct partition_promise *promise, int16_t error)
+static void commit_done(struct pending_ack *ack, int16_t error)
 {
-    struct slot *slot = CONTAINER_OF(promise, struct slot, commit.promise);
+    struct slot *slot = CONTAINER_OF(ack, struct slot, commit.ack);
 
     slot->commit.error = error;
     partition_unref(slot->commit.partition);
@@ -143,7 +144,7 @@ void slot_await_commit(struct slot *slot)
     if (slot->shard->awaited_end == NOTHING_AWAITED)
         return;
     if (!slot_is_writable(coordinator, slot->shard)) /* do not keep clients waiting in vain */
-        shard_give_up_answers(slot->shard, shard_flushed_turn(slot->shard), KAFKA_COORDINATOR_NOT_AVAILABLE);
+        shard_fail_responses(slot->shard, shard_flushed_turn(slot->shard), KAFKA_COORDINATOR_NOT_AVAILABLE);
     if (commit->is_open)
         return;
     if (registry_find(coordinator->settings.registry, internal_topic(coordinator), slot->partition,
@@ -151,21 +152,21 @@ void slot_await_commit(struct slot *slot)
         slot_fail(slot, KAFKA_NOT_COORDINATOR);
         return;
     }
-    commit->promise = (struct partition_promise){
-        .end_offset = slot->shard->awaited_end,
-        .leader_epoch = slot->shard->leader_epoch,
-        .synced = commit->is_synced,
-        .replicated = true,
-        .deadline_us = clock_monotonic_us(coordinator->settings.clock) + PATIENCE_US,
-        .done = commit_done};
+    commit->ack = (struct pending_ack){.end_offset = slot->shard->awaited_end,
+                                       .leader_epoch = slot->shard->leader_epoch,
+                                       .synced = commit->is_synced,
+                                       .replicated = true,
+                                       .deadline_us = clock_monotonic_us(coordinator->settings.clock) +
+                                                      REPLICATION_TIMEOUT_US,
+                                       .done = commit_done};
     commit->ended.deliver = commit_ended;
     commit->turn = shard_flushed_turn(slot->shard);
-    commit->asked_us = commit->begun_us;
+    commit->first_write_us = commit->begun_us;
     commit->begun_us = 0;
     commit->is_synced = false;
     commit->is_stale = false;
     commit->is_open = true;
-    partition_wait_safe(commit->partition, &commit->promise);
+    partition_await_ack(commit->partition, &commit->ack);
 }
 
 void slot_cancel_commit(struct slot *slot)
@@ -176,6 +177,6 @@ void slot_cancel_commit(struct slot *slot)
     if (!slot->commit.is_open || registry_find(coordinator->settings.registry, internal_topic(coordinator),
                                                slot->partition, &partition) != PST_OK)
         return; /* a deleted partition fails its pending acks itself */
-    partition_wait_cancel(partition, &slot->commit.promise);
+    partition_cancel_ack(partition, &slot->commit.ack);
     partition_unref(partition);
 }

@@ -31,8 +31,8 @@ static void list_consumer_assigned(const struct consumer_group *consumer, const 
     }
 }
 
-/* Unlike embedded_read_assignment this ignores the assignor's user data.  Every version of the message begins
- * with the fields of version 0. */
+/* Unlike consumer_protocol_read_assignment this ignores the assignor's user data.  Every version of the
+ * message begins with the fields of version 0. */
 static void list_classic_assigned(const struct classic_group *classic, const struct metadata_image *image,
                                   struct arena *arena, struct buf *to)
 {

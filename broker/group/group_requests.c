@@ -116,7 +116,7 @@ void group_describe(struct shard *shard, struct shard_request *request)
             request->arena, group == NULL ? "Group %.*s not found." : "Group %.*s is not a classic group.",
             STR_FORMAT(*id)));
     }
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }
 
 void group_delete(struct shard *shard, struct shard_request *request)
@@ -136,7 +136,7 @@ void group_delete(struct shard *shard, struct shard_request *request)
         shard_refuse(shard, request, KAFKA_COORDINATOR_NOT_AVAILABLE);
         return;
     }
-    group_forget(shard, group);
+    group_delete_with_offsets(shard, group);
     shard_done(shard, request);
 }
 
@@ -176,5 +176,5 @@ void group_list(struct shard *shard, struct shard_request *request)
                 .group_state = str_of(state),
                 .group_type = str_of(group->protocol->type)};
     }
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }

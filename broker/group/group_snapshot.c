@@ -4,57 +4,57 @@
 #include "broker/group/core/group.h"
 #include "broker/group/core/table.h"
 
-struct groups_visit {
+struct all_groups_snapshot {
     void (*fn)(void *arg, const struct group *group);
     void *arg;
 };
 
-static void survey_groups_of(void *arg, struct shard *shard)
+static void snapshot_shard_groups(void *arg, struct shard *shard)
 {
-    const struct groups_visit *visit = arg;
+    const struct all_groups_snapshot *snapshot = arg;
     size_t cursor = 0;
     void *value;
 
     while (hashmap_next(group_table(shard)->groups, &cursor, NULL, &value))
-        visit->fn(visit->arg, value);
+        snapshot->fn(snapshot->arg, value);
 }
 
-void groups_survey_all(struct coordinator *groups, void (*fn)(void *arg, const struct group *group),
-                       void *arg)
+void group_snapshot_all(struct coordinator *groups, void (*fn)(void *arg, const struct group *group),
+                        void *arg)
 {
-    struct groups_visit visit = {fn, arg};
+    struct all_groups_snapshot snapshot = {fn, arg};
 
-    coordinator_visit(groups, survey_groups_of, &visit);
+    coordinator_for_each_shard(groups, snapshot_shard_groups, &snapshot);
 }
 
-struct named_survey {
+struct named_groups_snapshot {
     const struct str *ids;
     int32_t count;
     void (*fn)(void *arg, int32_t index, const struct group *group);
     void *arg;
 };
 
-static void survey_named_of(void *arg, struct shard *shard)
+static void snapshot_shard_named_groups(void *arg, struct shard *shard)
 {
-    const struct named_survey *survey = arg;
+    const struct named_groups_snapshot *snapshot = arg;
 
-    for (int32_t i = 0; i < survey->count; i++) {
-        const struct group *group = hashmap_get(group_table(shard)->groups, survey->ids[i]);
+    for (int32_t i = 0; i < snapshot->count; i++) {
+        const struct group *group = hashmap_get(group_table(shard)->groups, snapshot->ids[i]);
 
         if (group != NULL)
-            survey->fn(survey->arg, i, group);
+            snapshot->fn(snapshot->arg, i, group);
     }
 }
 
-void groups_survey_named(struct coordinator *groups, const struct str *ids, int32_t count,
-                         void (*fn)(void *arg, int32_t index, const struct group *group), void *arg)
+void group_snapshot_named(struct coordinator *groups, const struct str *ids, int32_t count,
+                          void (*fn)(void *arg, int32_t index, const struct group *group), void *arg)
 {
-    struct named_survey survey = {ids, count, fn, arg};
+    struct named_groups_snapshot snapshot = {ids, count, fn, arg};
 
-    coordinator_visit(groups, survey_named_of, &survey);
+    coordinator_for_each_shard(groups, snapshot_shard_named_groups, &snapshot);
 }
 
-bool group_has_left(const struct group *group, struct str topic)
+bool group_has_unsubscribed(const struct group *group, struct str topic)
 {
     return str_equal_text(str_of(group->protocol->state(group)), "Stable") &&
            str_equal_text(group->protocol->protocol_type(group), "consumer") &&

@@ -122,7 +122,7 @@ static void group_shard_loaded(struct shard *shard)
 static void image_changed(struct shard *shard)
 {
     if (!group_table(shard)->knows_topics)
-        offset_topics_missed(shard);
+        offset_delete_stale_topics(shard);
     group_table(shard)->knows_topics = true;
 }
 

@@ -284,7 +284,7 @@ static void select_first(struct api_item *items, size_t count, size_t wanted)
     }
 }
 
-void api_list_cut(struct api_list *list)
+void api_list_select_page(struct api_list *list)
 {
     size_t left = 0; /* items on this page and the following ones */
 
@@ -312,20 +312,20 @@ void api_list_open(struct http_call *call, const struct api_list *list)
                 ? last->name
                 : str_of(arena_printf(call->arena, "%" PRId64 " %.*s", last->rank, STR_FORMAT(last->name)));
     }
-    json_open(&call->answer, NULL, '{');
-    json_put_number(&call->answer, "total", (int64_t)list->count);
-    json_put_text(&call->answer, "next", next);
+    json_open(&call->response_body, NULL, '{');
+    json_put_number(&call->response_body, "total", (int64_t)list->count);
+    json_put_text(&call->response_body, "next", next);
 }
 
 void api_list_end(struct http_call *call)
 {
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, '}');
     api_respond(call);
 }
 
 void api_respond(struct http_call *call)
 {
-    buf_put_u8(&call->answer, '\n');
+    buf_put_u8(&call->response_body, '\n');
     http_respond(call, 200, API_JSON);
 }
 

@@ -81,7 +81,7 @@ struct api_list {
     size_t count;           /* all items that were added */
     struct str find;        /* a substring that names must contain; null matches all */
     size_t limit;           /* the page size */
-    /* the page, set by api_list_cut */
+    /* the page, set by api_list_select_page */
     const struct api_item *page;
     size_t page_count;
     bool at_end; /* this is the last page */
@@ -100,7 +100,7 @@ bool api_list_wants(const struct api_list *list, struct str name);
 /* Returns false if out of memory, without ending the call. */
 bool api_list_add(struct http_call *call, struct api_list *list, int64_t rank, struct str name,
                   const void *item);
-void api_list_cut(struct api_list *list);
+void api_list_select_page(struct api_list *list);
 /* Opens the response's JSON object and writes `total` and `next`. */
 void api_list_open(struct http_call *call, const struct api_list *list);
 /* Closes the object and sends the response. */

@@ -4,12 +4,12 @@
 
 struct api_env;
 struct bookmarks;
-struct network;
+struct socket_server;
 struct series;
 
 struct admin {
     struct api_env *api;
-    struct network *network;
+    struct socket_server *network;
     struct bookmarks *bookmarks;
     struct series *series; /* if NULL, the charts are empty */
 };

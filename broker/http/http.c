@@ -219,7 +219,7 @@ enum pst_status http_server_start(const struct http_settings *settings, struct h
     server = calloc(1, sizeof *server);
     if (server == NULL)
         return PST_NOMEM;
-    list_init(&server->late);
+    list_init(&server->delayed);
     pthread_mutex_init(&server->lock, NULL);
     pthread_cond_init(&server->moved, NULL);
     buf_init(&reason, REASON_BYTES_MAX);
@@ -297,8 +297,8 @@ void http_server_stop(struct http_server *server)
         event_free(server->box_event);
     if (server->http != NULL)
         evhttp_free(server->http);
-    while (!list_is_empty(&server->late))
-        http_exchange_free(CONTAINER_OF(server->late.next, struct http_exchange, late_link));
+    while (!list_is_empty(&server->delayed))
+        http_exchange_free(CONTAINER_OF(server->delayed.next, struct http_exchange, delayed_link));
     http_connections_free(server->connections);
     http_delays_free(server->delays);
     if (server->accept_again != NULL)

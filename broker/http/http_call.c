@@ -16,13 +16,13 @@
 #include <stdlib.h>
 #include <zlib.h>
 
-#define GZIP_FROM_BYTES  1024u
-#define UNSENT_BYTES_MAX (1u << 20) /* a stream's handler blocks above this */
-#define LATE_US          250000
-#define DETAIL_BYTES_MAX 4096u
+#define GZIP_FROM_BYTES   1024u
+#define UNSENT_BYTES_MAX  (1u << 20) /* a stream's handler blocks above this */
+#define RESPONSE_DELAY_US 250000
+#define DETAIL_BYTES_MAX  4096u
 /* Limits the total size of responses that wait for slow clients. Above it, only small responses are sent. */
-#define HELD_BYTES_MAX   (256u << 20)
-#define SMALL_BYTES      (64u << 10)
+#define HELD_BYTES_MAX    (256u << 20)
+#define SMALL_BYTES       (64u << 10)
 
 static struct http_exchange *exchange_of(struct http_call *call)
 {
@@ -116,10 +116,10 @@ static void put_body(struct http_exchange *exchange)
     char length[24];
 
     if (!exchange->head_only) {
-        give_away(exchange->server, &exchange->call.answer,
+        give_away(exchange->server, &exchange->call.response_body,
                   evhttp_request_get_output_buffer(exchange->request));
     } else if (exchange->status != 304) {
-        snprintf(length, sizeof length, "%zu", exchange->call.answer.length);
+        snprintf(length, sizeof length, "%zu", exchange->call.response_body.length);
         evhttp_add_header(evhttp_request_get_output_headers(exchange->request), "Content-Length", length);
     }
 }
@@ -144,7 +144,7 @@ static void respond(struct http_exchange *exchange)
     http_exchange_free(exchange);
 }
 
-static void on_late(evutil_socket_t fd, short what, void *arg)
+static void on_response_delay(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd;
     (void)what;
@@ -153,17 +153,17 @@ static void on_late(evutil_socket_t fd, short what, void *arg)
 
 static void respond_now(struct mail *mail)
 {
-    const struct timeval delay = {.tv_usec = LATE_US};
+    const struct timeval delay = {.tv_usec = RESPONSE_DELAY_US};
     struct http_exchange *exchange = CONTAINER_OF(mail, struct http_exchange, end_mail);
 
     http_exchange_handled(exchange);
-    if (exchange->late)
-        exchange->late_event = evtimer_new(exchange->server->base, on_late, exchange);
-    if (exchange->late_event == NULL || evtimer_add(exchange->late_event, &delay) != 0) {
+    if (exchange->delayed)
+        exchange->delay_event = evtimer_new(exchange->server->base, on_response_delay, exchange);
+    if (exchange->delay_event == NULL || evtimer_add(exchange->delay_event, &delay) != 0) {
         respond(exchange);
         return;
     }
-    list_push_back(&exchange->server->late, &exchange->late_link);
+    list_push_back(&exchange->server->delayed, &exchange->delayed_link);
 }
 
 static void begin_now(struct mail *mail)
@@ -220,11 +220,11 @@ void http_write_metrics(struct http_call *call)
 {
     const struct http_server *server = exchange_of(call)->server;
 
-    http_times_write(&server->times, &call->answer);
-    metric_single(&call->answer, "penstock_http_searches", "gauge",
+    http_times_write(&server->times, &call->response_body);
+    metric_single(&call->response_body, "penstock_http_searches", "gauge",
                   "Record searches that are running or queued.",
                   server->pools[HTTP_ON_SEARCHER].requests + server->pools[HTTP_ON_FOLLOWER].requests);
-    metrics_write_tls(call->admin->api->certificates, server->certificates, &call->answer);
+    metrics_write_tls(call->admin->api->certificates, server->certificates, &call->response_body);
 }
 
 void http_header(struct http_call *call, const char *name, const char *value)
@@ -247,7 +247,7 @@ static void end_call(struct http_exchange *exchange)
 }
 
 /* Gzips the response body, or leaves it unchanged if that fails. */
-static void pack_answer(struct http_call *call)
+static void gzip_response(struct http_call *call)
 {
     z_stream stream = {0};
     struct buf packed;
@@ -255,16 +255,16 @@ static void pack_answer(struct http_call *call)
 
     if (deflateInit2(&stream, 1, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY) != Z_OK)
         return;
-    buf_init(&packed, call->answer.length);
-    to = buf_reserve(&packed, call->answer.length);
-    stream.next_in = call->answer.at;
-    stream.avail_in = (uInt)call->answer.length;
+    buf_init(&packed, call->response_body.length);
+    to = buf_reserve(&packed, call->response_body.length);
+    stream.next_in = call->response_body.at;
+    stream.avail_in = (uInt)call->response_body.length;
     stream.next_out = to;
-    stream.avail_out = (uInt)call->answer.length;
+    stream.avail_out = (uInt)call->response_body.length;
     if (to != NULL && deflate(&stream, Z_FINISH) == Z_STREAM_END) {
         packed.length = stream.total_out;
-        buf_free(&call->answer);
-        call->answer = packed;
+        buf_free(&call->response_body);
+        call->response_body = packed;
         http_header(call, "Content-Encoding", "gzip");
     } else {
         buf_free(&packed);
@@ -282,31 +282,32 @@ void http_respond(struct http_call *call, int status, const char *content_type)
 {
     struct http_exchange *exchange = exchange_of(call);
 
-    if (is_too_much(exchange->server, call->answer.length)) {
+    if (is_too_much(exchange->server, call->response_body.length)) {
         http_header(call, "Retry-After", "10");
         http_problem(call, 503, NULL, NULL,
                      "too many large responses are waiting for slow clients; try again later");
         return;
     }
-    if (call->answer.status != PST_OK) {
-        enum pst_status reason = call->answer.status;
+    if (call->response_body.status != PST_OK) {
+        enum pst_status reason = call->response_body.status;
 
-        buf_reset(&call->answer);
+        buf_reset(&call->response_body);
         http_problem(call, 500, NULL, NULL, "cannot build the response: %s", pst_status_text(reason));
         return;
     }
     exchange->status = status;
-    exchange->body_bytes = call->answer.length;
+    exchange->body_bytes = call->response_body.length;
     http_header(call, "Content-Type", content_type);
-    if (exchange->takes_gzip && call->answer.length >= GZIP_FROM_BYTES && call->answer.length <= UINT32_MAX)
-        pack_answer(call);
+    if (exchange->takes_gzip && call->response_body.length >= GZIP_FROM_BYTES &&
+        call->response_body.length <= UINT32_MAX)
+        gzip_response(call);
     end_call(exchange);
 }
 
-void http_respond_packed(struct http_call *call, int status, const char *content_type)
+void http_respond_gzipped(struct http_call *call, int status, const char *content_type)
 {
     struct http_exchange *exchange = exchange_of(call);
-    struct buf packed = call->answer;
+    struct buf packed = call->response_body;
 
     if (exchange->takes_gzip) {
         exchange->status = status;
@@ -315,9 +316,9 @@ void http_respond_packed(struct http_call *call, int status, const char *content
         end_call(exchange);
         return;
     }
-    buf_init(&call->answer, packed.length_max);
-    if (decompress_append(COMPRESS_GZIP, buf_view(&packed), &call->answer) != PST_OK)
-        buf_reset(&call->answer);
+    buf_init(&call->response_body, packed.length_max);
+    if (decompress_append(COMPRESS_GZIP, buf_view(&packed), &call->response_body) != PST_OK)
+        buf_reset(&call->response_body);
     buf_free(&packed);
     http_respond(call, status, content_type);
 }
@@ -331,24 +332,25 @@ void http_problem(struct http_call *call, int status, const char *code, const ch
     va_start(arguments, format);
     vsnprintf(detail, sizeof detail, format, arguments);
     va_end(arguments);
-    buf_reset_to(&call->answer, SMALL_BYTES);
-    buf_printf(&call->answer, "{\"title\":\"%s\",\"status\":%d,\"detail\":", reason_of(status), status);
-    json_append_text(&call->answer, str_of(detail));
+    buf_reset_to(&call->response_body, SMALL_BYTES);
+    buf_printf(&call->response_body, "{\"title\":\"%s\",\"status\":%d,\"detail\":", reason_of(status),
+               status);
+    json_append_text(&call->response_body, str_of(detail));
     if (code != NULL)
-        buf_printf(&call->answer, ",\"code\":\"%s\"", code);
+        buf_printf(&call->response_body, ",\"code\":\"%s\"", code);
     if (field != NULL) {
-        buf_append_text(&call->answer, ",\"field\":");
-        json_append_text(&call->answer, str_of(field));
+        buf_append_text(&call->response_body, ",\"field\":");
+        json_append_text(&call->response_body, str_of(field));
     }
-    buf_append_text(&call->answer, "}\n");
+    buf_append_text(&call->response_body, "}\n");
     exchange_of(call)->status = status;
     http_header(call, "Content-Type", "application/problem+json");
     end_call(exchange_of(call));
 }
 
-void http_answer_late(struct http_call *call)
+void http_delay_response(struct http_call *call)
 {
-    exchange_of(call)->late = true;
+    exchange_of(call)->delayed = true;
 }
 
 void http_stream_begin(struct http_call *call, const char *content_type)
@@ -367,7 +369,7 @@ bool http_stream_send(struct http_call *call)
 {
     struct http_exchange *exchange = exchange_of(call);
     struct http_server *server = exchange->server;
-    size_t length = call->answer.length;
+    size_t length = call->response_body.length;
     struct http_part *part;
     bool goes_on;
 
@@ -377,8 +379,8 @@ bool http_stream_send(struct http_call *call)
     if (part != NULL) {
         part->mail.deliver = send_part_now;
         part->exchange = exchange;
-        part->bytes = call->answer;
-        buf_init(&call->answer, call->answer.length_max);
+        part->bytes = call->response_body;
+        buf_init(&call->response_body, call->response_body.length_max);
     }
     pthread_mutex_lock(&server->lock);
     exchange->unsent_bytes += part == NULL ? 0 : length;

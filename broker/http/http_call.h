@@ -26,7 +26,7 @@ enum http_method {
 };
 
 /* Each executor has its own threads and queue, so that no kind of request can starve another. */
-enum http_place {
+enum http_executor {
     HTTP_ON_WORKER,   /* short tasks, and tasks that wait for a Kafka response */
     HTTP_ON_SCRAPER,  /* metrics */
     HTTP_ON_SEARCHER, /* record searches */
@@ -56,7 +56,7 @@ enum http_audience {
 struct http_route {
     enum http_method method;
     const char *path; /* "{}" matches any segment */
-    enum http_place place;
+    enum http_executor executor;
     enum http_audience audience;
     void (*handler)(struct http_call *call);
     /* The accepted query parameters, separated by commas; if NULL, they are not checked. If the list has
@@ -80,7 +80,7 @@ struct http_call {
     struct str if_none_match; /* the If-None-Match header; null if absent */
 
     /* The handler writes the response body here. */
-    struct buf answer;
+    struct buf response_body;
 };
 
 /* ---- exactly one of these ends the call, which must not be used afterwards ---- */
@@ -89,7 +89,7 @@ struct http_call {
 void http_respond(struct http_call *call, int status, const char *content_type);
 /* Like http_respond, for a body that is already gzipped. Decompresses it if the client does not accept
  * gzip. */
-void http_respond_packed(struct http_call *call, int status, const char *content_type);
+void http_respond_gzipped(struct http_call *call, int status, const char *content_type);
 /* Sends an error as application/problem+json. `code` is Kafka's name for the error, and `field` names the
  * invalid field or parameter. Both may be NULL. */
 void http_problem(struct http_call *call, int status, const char *code, const char *field, const char *format,
@@ -105,7 +105,7 @@ void http_write_metrics(struct http_call *call);
 /* Adds a response header. Copies both strings. */
 void http_header(struct http_call *call, const char *name, const char *value);
 /* Delays the response without blocking a thread, which slows down password guessing. */
-void http_answer_late(struct http_call *call);
+void http_delay_response(struct http_call *call);
 /* Starts a streamed response. */
 void http_stream_begin(struct http_call *call, const char *content_type);
 /* Sends the buffered part of the body and empties the buffer. Blocks while the client is slow. Returns

@@ -59,13 +59,13 @@ static bool is_private_name(struct str name)
 
 bool http_host_is_known(const char *host, const char *hosts, const char *name)
 {
-    struct str asked = http_host_name(str_of(host));
+    struct str requested = http_host_name(str_of(host));
     struct str item;
 
-    if (is_private_name(asked) || names_address(asked) || same_name(asked, str_of(name)))
+    if (is_private_name(requested) || names_address(requested) || same_name(requested, str_of(name)))
         return true;
     for (struct str rest = str_items(str_of(hosts)); str_next_item(&rest, &item);) {
-        if (same_name(asked, http_host_name(item)))
+        if (same_name(requested, http_host_name(item)))
             return true;
     }
     return false;

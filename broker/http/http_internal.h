@@ -43,9 +43,9 @@ struct http_exchange {
     struct quota_client *quota_client;
     int64_t charged_cpu_us; /* the handler thread's CPU time at the last charge */
     size_t body_bytes;      /* size of the response before compression */
-    bool late;
-    struct event *late_event;
-    struct list late_link; /* in the server's list of delayed responses */
+    bool delayed;
+    struct event *delay_event;
+    struct list delayed_link; /* in the server's list of delayed responses */
     bool takes_gzip;
     bool streaming;
     int status;
@@ -81,7 +81,7 @@ struct http_server {
     struct evhttp *http;
     struct event *box_event;
     struct http_connections *connections;
-    struct list late;        /* exchanges whose response is delayed */
+    struct list delayed;     /* exchanges whose response is delayed */
     struct event *tls_watch; /* a timer; NULL without HTTPS */
     struct evhttp_bound_socket *bound[LISTEN_SOCKETS_MAX];
     unsigned bound_count;

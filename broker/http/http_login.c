@@ -152,7 +152,7 @@ static void map_certificate(struct attempt *attempt)
     if (!str_is_null(attempt->user) &&
         certificates_user(call->admin->api->certificates, attempt->rules->listener, attempt->user, &name) ==
             PST_OK &&
-        login_may_be_called(buf_view(&name)))
+        is_valid_user_name(buf_view(&name)))
         attempt->principal = principal_new(STR_LITERAL("User"), buf_view(&name), call->principal->host);
     if (attempt->principal == NULL)
         refuse_attempt(attempt, "no rule of ssl.principal.mapping.rules matches the subject",
@@ -334,7 +334,7 @@ bool http_login(struct http_call *call)
 
     if (attempt.refusal != NULL) {
         log_attempt(&attempt);
-        http_answer_late(call);
+        http_delay_response(call);
         respond_refused(exchange, attempt.checked_login, attempt.advice);
         return false;
     }

@@ -48,7 +48,7 @@ static bool next_segment(struct str *path, struct str *ret)
     return true;
 }
 
-bool http_path_fits(struct str path, const char *pattern, struct arena *arena, struct str *ret_values)
+bool http_path_matches(struct str path, const char *pattern, struct arena *arena, struct str *ret_values)
 {
     struct str wanted = str_of(pattern);
     struct str segment;

@@ -14,7 +14,7 @@ struct str http_decode(struct str text, bool in_query, struct arena *arena);
 
 /* Returns whether the raw path matches a pattern such as "/api/v1/topics/{}/records". The segments that
  * match "{}" are decoded separately, so a name may contain a slash. */
-bool http_path_fits(struct str path, const char *pattern, struct arena *arena, struct str *ret_values);
+bool http_path_matches(struct str path, const char *pattern, struct arena *arena, struct str *ret_values);
 
 struct http_parameter {
     struct str name;

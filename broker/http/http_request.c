@@ -16,14 +16,14 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define REASON_BYTES_MAX 1024
-#define ANSWER_BYTES_MAX (256u << 20) /* enough for the metrics of a million partitions */
-#define ARENA_BYTES_MAX  (64u << 20)
+#define REASON_BYTES_MAX   1024
+#define RESPONSE_BYTES_MAX (256u << 20) /* enough for the metrics of a million partitions */
+#define ARENA_BYTES_MAX    (64u << 20)
 
-#define API_REQUESTS_MAX 48u
-#define SCRAPES_MAX      16u
-#define SEARCHES_MAX     32u
-#define FOLLOWERS_MAX    64u
+#define API_REQUESTS_MAX   48u
+#define SCRAPES_MAX        16u
+#define SEARCHES_MAX       32u
+#define FOLLOWERS_MAX      64u
 
 _Static_assert(API_REQUESTS_MAX + SCRAPES_MAX + SEARCHES_MAX + FOLLOWERS_MAX < HTTP_CONNECTIONS_MAX,
                "a health probe must find a connection that can be closed for it");
@@ -52,13 +52,13 @@ static void free_request_body(struct http_call *call)
 void http_exchange_free(struct http_exchange *exchange)
 {
     free_request_body(&exchange->call);
-    if (exchange->late_event != NULL) {
-        event_free(exchange->late_event);
-        list_remove(&exchange->late_link);
+    if (exchange->delay_event != NULL) {
+        event_free(exchange->delay_event);
+        list_remove(&exchange->delayed_link);
     }
     http_certificate_free(exchange->certificate);
     principal_unref(exchange->call.principal);
-    buf_free(&exchange->call.answer);
+    buf_free(&exchange->call.response_body);
     arena_free(exchange->call.arena);
     free(exchange);
 }
@@ -148,10 +148,10 @@ static void run_handler(struct worker_job *job)
 
 /* Submits under the lock, so that http_server_shut either waits for the job or prevents it. Returns false
  * during startup and shutdown. */
-static bool submit(struct http_exchange *exchange, enum http_place place)
+static bool submit(struct http_exchange *exchange, enum http_executor executor)
 {
     struct http_server *server = exchange->server;
-    struct http_pool *pool = &server->pools[place];
+    struct http_pool *pool = &server->pools[executor];
     bool serves;
 
     pthread_mutex_lock(&server->lock);
@@ -160,7 +160,7 @@ static bool submit(struct http_exchange *exchange, enum http_place place)
         exchange->call.admin = server->admin;
         exchange->call.series = server->admin->series;
         exchange->pool = pool;
-        if (++pool->requests > pool->threads && pool->threads < pool_limits[place].threads_max &&
+        if (++pool->requests > pool->threads && pool->threads < pool_limits[executor].threads_max &&
             workers_resize(pool->workers, pool->threads + 1) == PST_OK)
             pool->threads++;
         http_connections_set_phase(server->connections, socket_of(exchange->request), HTTP_HANDLING);
@@ -173,17 +173,17 @@ static bool submit(struct http_exchange *exchange, enum http_place place)
 static void run(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;
-    enum http_place place = call->route->place;
+    enum http_executor executor = call->route->executor;
 
-    if (place == HTTP_ON_SEARCHER && http_query_flag(&call->query, "follow"))
-        place = HTTP_ON_FOLLOWER;
-    if (place == HTTP_ON_THREAD) {
+    if (executor == HTTP_ON_SEARCHER && http_query_flag(&call->query, "follow"))
+        executor = HTTP_ON_FOLLOWER;
+    if (executor == HTTP_ON_THREAD) {
         call->route->handler(call);
-    } else if (exchange->server->pools[place].requests >= pool_limits[place].requests_max) {
+    } else if (exchange->server->pools[executor].requests >= pool_limits[executor].requests_max) {
         http_header(call, "Retry-After", "5");
         http_problem(call, 429, NULL, NULL, "%u %s are running; try again when one has ended",
-                     pool_limits[place].requests_max, pool_limits[place].what);
-    } else if (!submit(exchange, place)) {
+                     pool_limits[executor].requests_max, pool_limits[executor].what);
+    } else if (!submit(exchange, executor)) {
         http_header(call, "Retry-After", "1");
         http_problem(call, 503, NULL, NULL,
                      "the broker is starting or stopping; /health/ready shows its state");
@@ -220,7 +220,7 @@ static const struct http_route *find_route(struct http_exchange *exchange, struc
     for (unsigned i = 0; i < settings->route_count; i++) {
         const struct http_route *route = &settings->routes[i];
 
-        if (!http_path_fits(path, route->path, exchange->call.arena, exchange->call.values))
+        if (!http_path_matches(path, route->path, exchange->call.arena, exchange->call.values))
             continue;
         *ret_methods |= route->method;
         if (route->method == method)
@@ -253,12 +253,12 @@ static bool has_header(const struct evkeyvalq *headers, const char *name, const 
  * do. */
 static bool is_proxied(struct evhttp_request *request)
 {
-    static const char *const marks[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
-                                        "X-Forwarded-Proto", "X-Real-IP",       "Via"};
+    static const char *const proxy_headers[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
+                                                "X-Forwarded-Proto", "X-Real-IP",       "Via"};
     const struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
 
-    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
-        if (evhttp_find_header(headers, marks[i]) != NULL)
+    for (size_t i = 0; i < sizeof proxy_headers / sizeof proxy_headers[0]; i++) {
+        if (evhttp_find_header(headers, proxy_headers[i]) != NULL)
             return true;
     }
     return request->major == 1 && request->minor == 0 && has_header(headers, "Connection", "close");
@@ -328,8 +328,9 @@ static void serve(struct http_exchange *exchange)
     struct http_head head =
         read_head(exchange, evbuffer_get_length(evhttp_request_get_input_buffer(request)) > 0);
     struct str target = str_of(evhttp_request_get_uri(request));
-    const char *question = memchr(target.at, '?', target.length);
-    struct str path = question == NULL ? target : str_of_bytes(target.at, (size_t)(question - target.at));
+    const char *question_mark = memchr(target.at, '?', target.length);
+    struct str path =
+        question_mark == NULL ? target : str_of_bytes(target.at, (size_t)(question_mark - target.at));
     unsigned methods;
     struct buf detail;
     int refused;
@@ -355,8 +356,8 @@ static void serve(struct http_exchange *exchange)
         refuse_method(call, methods);
     else if (call->route == NULL)
         http_problem(call, 404, NULL, NULL, "path not found");
-    else if (question != NULL &&
-             !http_query_parse(str_of_bytes(question + 1, target.length - path.length - 1), call->arena,
+    else if (question_mark != NULL &&
+             !http_query_parse(str_of_bytes(question_mark + 1, target.length - path.length - 1), call->arena,
                                &call->query))
         http_problem(call, 400, NULL, NULL, "the query string is malformed, or has too many parameters");
     else if (!copy_body(exchange))
@@ -407,8 +408,8 @@ void http_on_request(struct evhttp_request *request, void *arg)
     exchange->call.arena = arena;
     exchange->call.health = server->settings.health;
     exchange->call.options = server->settings.options;
-    list_init(&exchange->late_link);
-    buf_init(&exchange->call.answer, ANSWER_BYTES_MAX);
+    list_init(&exchange->delayed_link);
+    buf_init(&exchange->call.response_body, RESPONSE_BYTES_MAX);
     evhttp_connection_set_closecb(connection, on_client_left, exchange);
     put_common_headers(request);
     serve(exchange);

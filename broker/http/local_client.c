@@ -12,9 +12,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define REQUEST_BYTES_MAX (64u << 20)
-#define ANSWER_TIMEOUT_MS 60000
-#define CORRELATION_ID    1
+#define REQUEST_BYTES_MAX   (64u << 20)
+#define RESPONSE_TIMEOUT_MS 60000
+#define CORRELATION_ID      1
 
 static bool wait_for_socket(int fd, short events, int timeout_ms)
 {
@@ -33,7 +33,7 @@ static enum pst_status send_frame(int fd, struct str bytes)
         ssize_t sent = send(fd, bytes.at, bytes.length, MSG_NOSIGNAL);
 
         if (sent < 0 && errno == EAGAIN) {
-            if (!wait_for_socket(fd, POLLOUT, ANSWER_TIMEOUT_MS))
+            if (!wait_for_socket(fd, POLLOUT, RESPONSE_TIMEOUT_MS))
                 return PST_TIMEOUT;
         } else if (sent < 0 && errno != EINTR) {
             return PST_DENIED;
@@ -107,11 +107,11 @@ static enum pst_status receive_response(int fd, const struct api *api, int16_t v
     return status == PST_OK ? message_decode(api->response, version, &reader, arena, ret_response) : status;
 }
 
-enum pst_status ask_broker_within(struct http_call *call, int timeout_ms, int16_t api_key, int16_t version,
-                                  const void *request, void *ret_response)
+enum pst_status local_client_send_within(struct http_call *call, int timeout_ms, int16_t api_key,
+                                         int16_t version, const void *request, void *ret_response)
 {
     const struct api *api = api_find(api_key);
-    int fd = network_connect_inside(call->admin->network, call->principal);
+    int fd = socket_server_connect_inside(call->admin->network, call->principal);
     enum pst_status status;
 
     if (fd < 0)
@@ -123,16 +123,16 @@ enum pst_status ask_broker_within(struct http_call *call, int timeout_ms, int16_
     return status;
 }
 
-enum pst_status ask_broker(struct http_call *call, int16_t api_key, int16_t version, const void *request,
-                           void *ret_response)
+enum pst_status local_client_send(struct http_call *call, int16_t api_key, int16_t version,
+                                  const void *request, void *ret_response)
 {
-    return ask_broker_within(call, ANSWER_TIMEOUT_MS, api_key, version, request, ret_response);
+    return local_client_send_within(call, RESPONSE_TIMEOUT_MS, api_key, version, request, ret_response);
 }
 
-bool ask_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
-                 void *ret_response)
+bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
+                               void *ret_response)
 {
-    enum pst_status status = ask_broker(call, api_key, version, request, ret_response);
+    enum pst_status status = local_client_send(call, api_key, version, request, ret_response);
 
     if (status == PST_OK)
         return true;
@@ -175,7 +175,7 @@ static int status_of_error(int16_t error)
 
 void http_kafka_problem(struct http_call *call, int16_t error, struct str text, const char *field)
 {
-    struct str said = text.length > 0 ? text : str_of(kafka_error_text(error));
+    struct str message = text.length > 0 ? text : str_of(kafka_error_text(error));
 
-    http_problem(call, status_of_error(error), kafka_error_name(error), field, "%.*s", STR_FORMAT(said));
+    http_problem(call, status_of_error(error), kafka_error_name(error), field, "%.*s", STR_FORMAT(message));
 }

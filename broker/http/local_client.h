@@ -15,14 +15,14 @@
  * The response's data lives in the call's arena. Returns PST_DENIED if the broker closed the connection
  * without a response, PST_INVALID if the response is malformed, PST_OUT_OF_RANGE if a string is too long
  * for the protocol, or PST_TIMEOUT, PST_NOMEM or PST_FULL. */
-MUST_CHECK enum pst_status ask_broker(struct http_call *call, int16_t api_key, int16_t version,
-                                      const void *request, void *ret_response);
-/* Like ask_broker with another timeout, for requests that depend on other nodes, which may be down. */
-MUST_CHECK enum pst_status ask_broker_within(struct http_call *call, int timeout_ms, int16_t api_key,
-                                             int16_t version, const void *request, void *ret_response);
-/* Like ask_broker, but ends the call with an error and returns false if there is no response. */
-bool ask_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
-                 void *ret_response);
+MUST_CHECK enum pst_status local_client_send(struct http_call *call, int16_t api_key, int16_t version,
+                                             const void *request, void *ret_response);
+/* Like local_client_send with another timeout, for requests that depend on other nodes, which may be down. */
+MUST_CHECK enum pst_status local_client_send_within(struct http_call *call, int timeout_ms, int16_t api_key,
+                                                    int16_t version, const void *request, void *ret_response);
+/* Like local_client_send, but ends the call with an error and returns false if there is no response. */
+bool local_client_send_or_fail(struct http_call *call, int16_t api_key, int16_t version, const void *request,
+                               void *ret_response);
 
 /* Ends the call with the HTTP status that corresponds to a Kafka error code. `text` is the broker's error
  * message; if it is null, the code's standard text is used. */

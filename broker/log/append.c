@@ -9,11 +9,11 @@
 
 #include <stdlib.h>
 
-#define TOGETHER_MAX LANDING_PARTS_MAX /* the most batches in one write */
+#define TOGETHER_MAX WRITE_PARTS_MAX /* the most batches in one write */
 
 /* Whether the transaction that the batch would open has ended since it was verified with the coordinator.
  * No marker would ever end it again. */
-static bool comes_too_late(const struct log *log, const struct append_batch *batch)
+static bool txn_ended_since_verification(const struct log *log, const struct append_batch *batch)
 {
     const struct log_append *append = batch->append;
     int64_t producer_id = batch->info.producer_id;
@@ -39,7 +39,7 @@ static bool check_producer(struct log *log, struct append_batch *batch)
     else if ((batch->info.attributes & RECORD_BATCH_CONTROL) == 0)
         verdict = producer_state_check(log->producers, &batch->info, append->origin, append->txn_verified,
                                        append->txn_version, &duplicate);
-    if (verdict == PRODUCER_OK && comes_too_late(log, batch))
+    if (verdict == PRODUCER_OK && txn_ended_since_verification(log, batch))
         verdict = PRODUCER_INVALID_TXN_STATE;
     switch (verdict) {
     case PRODUCER_OK:
@@ -198,8 +198,8 @@ bool append_publish(struct log *log, const struct append_batch *batch)
 void append_end(struct log *log, int64_t size_bytes, unsigned batches)
 {
     window_note(log, size_bytes, batches);
-    if (log->role != LOG_ALONE)
-        producer_marks_note(log, size_bytes);
+    if (log->role != LOG_STANDALONE)
+        producer_checkpoints_note(log, size_bytes);
 }
 
 static void settle_batch(struct log *log, const struct append_batch *batch)
@@ -221,16 +221,16 @@ static int64_t bytes_of(const struct append_batch *batches, unsigned count)
     return size_bytes;
 }
 
-static enum pst_status land(struct log *log, const struct append_batch *batches, unsigned count)
+static enum pst_status write_batches(struct log *log, const struct append_batch *batches, unsigned count)
 {
     struct iovec parts[TOGETHER_MAX];
 
     for (unsigned i = 0; i < count; i++)
         parts[i] = (struct iovec){batches[i].bytes, batches[i].info.size_bytes};
-    return land_parts(log, parts, count, bytes_of(batches, count));
+    return write_to_active(log, parts, count, bytes_of(batches, count));
 }
 
-static void place_batch(struct append_batch *batch, int64_t base_offset)
+static void assign_offsets(struct append_batch *batch, int64_t base_offset)
 {
     record_batch_set_offsets(batch->bytes, base_offset, batch->append->leader_epoch);
     batch->info.base_offset = base_offset;
@@ -274,7 +274,7 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
         fail_write(log, append, status);
         return false;
     }
-    place_batch(batch, base_offset);
+    assign_offsets(batch, base_offset);
     return true;
 }
 
@@ -284,12 +284,12 @@ static bool check_state(struct log *log, struct append_batch *batch)
 {
     struct log_append *append = batch->append;
 
-    if (log->paused || log->cutting || log->gap_sealing) {
+    if (log->paused || log->truncating || log->gap_sealing) {
         append_refuse(append, APPEND_MOVING, NULL);
     } else if (log->offline || log->deleted) {
         append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
-    } else if (log->role == LOG_FOLLOWS ||
-               (log->role == LOG_LEADS && append->leader_epoch != log->lead_epoch)) {
+    } else if (log->role == LOG_FOLLOWER ||
+               (log->role == LOG_LEADER && append->leader_epoch != log->leader_epoch)) {
         append_refuse(append, APPEND_STALE_LEADER, "the partition has another leader or a new leader epoch");
     } else if (append->leader_epoch >= 0 && append->leader_epoch < epoch_cache_latest(log->epochs)) {
         /* Recovery would truncate a batch whose leader epoch falls. */
@@ -329,7 +329,7 @@ static unsigned join_batches(const struct log *log, struct append_batch *batches
             !batch_follows(&last->info, &next->info) ||
             append_roll_is_due(log, &next->info, position, last->info.last_offset + 1, joined))
             break;
-        place_batch(next, last->info.last_offset + 1);
+        assign_offsets(next, last->info.last_offset + 1);
     }
     return joined;
 }
@@ -346,10 +346,10 @@ static unsigned append_next(struct log *log, struct append_batch *batches, unsig
         return 1;
     if (make_segment_room(log, first, log->end_offset)) {
         count = join_batches(log, batches, count);
-        status = land(log, batches, count);
+        status = write_batches(log, batches, count);
         if (status == PST_NOSPACE && count > 1) { /* there may be room for one */
             count = 1;
-            status = land(log, batches, 1);
+            status = write_batches(log, batches, 1);
         }
         if (status == PST_OK) {
             for (unsigned i = 0; i < count; i++)

@@ -58,7 +58,7 @@ static bool check_header(const struct log_config *config, struct log_append *app
     } else if (append->origin == APPEND_FROM_CLIENT &&
                (int64_t)info->size_bytes > config->max_message_bytes) {
         append_refuse(append, APPEND_TOO_LARGE, "the batch is larger than max.message.bytes");
-    } else if (!record_batch_crc_fits(append->bytes, append->size_bytes)) {
+    } else if (!record_batch_crc_matches(append->bytes, append->size_bytes)) {
         append_refuse(append, APPEND_CORRUPT, "the CRC of the batch does not match");
     } else {
         return true;
@@ -101,9 +101,9 @@ static bool check_batch_records(const struct log *log, const struct log_config *
     int64_t earliest =
         by_create_time ? time_bound(now_ms, config->timestamp_before_max_ms, false) : INT64_MIN;
     int64_t latest = by_create_time ? time_bound(now_ms, config->timestamp_after_max_ms, true) : INT64_MAX;
-    struct record_batch_survey survey;
-    enum pst_status status = record_batch_survey(append->bytes, append->size_bytes, BATCH_INFLATED_BYTES_MAX,
-                                                 earliest, latest, &survey);
+    struct record_batch_summary summary;
+    enum pst_status status = record_batch_summarize(append->bytes, append->size_bytes,
+                                                    BATCH_INFLATED_BYTES_MAX, earliest, latest, &summary);
 
     if (status == PST_NOMEM)
         append_refuse(append, APPEND_NOMEM, NULL);
@@ -111,13 +111,13 @@ static bool check_batch_records(const struct log *log, const struct log_config *
         append_refuse(append, APPEND_TOO_LARGE, "the decompressed batch is larger than the broker accepts");
     else if (status != PST_OK)
         append_refuse(append, APPEND_INVALID_RECORD, "the records of the batch are malformed");
-    else if (config->compact && survey.first_null_key >= 0)
+    else if (config->compact && summary.first_null_key >= 0)
         refuse_records(append, APPEND_INVALID_RECORD, earliest, latest,
                        "a compacted topic does not accept records without a key");
     else if ((info->attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0 && config->log_append_time)
         append_refuse(append, APPEND_INVALID_TIMESTAMP,
                       "producers may not send batches with timestamp type LogAppendTime");
-    else if (survey.first_time_outside >= 0)
+    else if (summary.first_bad_timestamp >= 0)
         refuse_records(
             append, APPEND_INVALID_TIMESTAMP, earliest, latest,
             "the timestamp is outside what message.timestamp.before.max.ms and .after.max.ms allow");
@@ -130,10 +130,10 @@ static bool check_batch_records(const struct log *log, const struct log_config *
         record_batch_set_append_time(append->bytes, append->size_bytes, now_ms);
         info->max_timestamp_ms = now_ms;
         append->append_time_ms = now_ms;
-    } else if (survey.max_timestamp_ms != info->max_timestamp_ms ||
+    } else if (summary.max_timestamp_ms != info->max_timestamp_ms ||
                (info->attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0) {
-        record_batch_set_max_timestamp(append->bytes, append->size_bytes, survey.max_timestamp_ms);
-        info->max_timestamp_ms = survey.max_timestamp_ms;
+        record_batch_set_max_timestamp(append->bytes, append->size_bytes, summary.max_timestamp_ms);
+        info->max_timestamp_ms = summary.max_timestamp_ms;
         info->attributes &= (uint16_t)~RECORD_BATCH_LOG_APPEND_TIME;
     }
     return true;

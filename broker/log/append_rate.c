@@ -2,7 +2,7 @@
 
 #define SECOND_US          INT64_C(1000000)
 #define RECENT_SECONDS     24
-#define FORGOTTEN_SECONDS  300
+#define RESET_SECONDS      300
 
 /* Writeback writes the zeros of dirty pages ahead of the end, and the same pages again once they hold
  * records.  So the dirty part of a window is this fraction of what is appended between two writebacks. */
@@ -49,7 +49,7 @@ bool append_rate_advance(struct append_rate *rate, int64_t now_us)
     rate->second_us += seconds * SECOND_US;
     rate->previous_second_bytes = seconds == 1 ? rate->second_bytes : 0;
     rate->second_bytes = 0;
-    if (seconds >= FORGOTTEN_SECONDS)
+    if (seconds >= RESET_SECONDS)
         rate->recent_bytes = 0;
     for (; seconds > 0 && rate->recent_bytes >= RECENT_SECONDS; seconds--)
         rate->recent_bytes -= rate->recent_bytes / RECENT_SECONDS;

@@ -4,12 +4,12 @@
 #include "broker/log/write.h"
 
 /* The unprocessed part of a fetch response. */
-struct received {
+struct received_batches {
     const uint8_t *at;
     const uint8_t *end;
 };
 
-static bool next_received(const struct received *rest, struct record_batch_info *ret)
+static bool next_received(const struct received_batches *rest, struct record_batch_info *ret)
 {
     return rest->at < rest->end &&
            record_batch_read_header(rest->at, (size_t)(rest->end - rest->at), ret) == PST_OK;
@@ -41,7 +41,7 @@ static bool is_old_format(const uint8_t *at, size_t length)
  * therefore left out if the next batch contradicts it. */
 static size_t check_received(struct log_replicated *append, int64_t end_offset, int32_t latest_epoch)
 {
-    struct received rest = {append->bytes, append->bytes + append->size_bytes};
+    struct received_batches rest = {append->bytes, append->bytes + append->size_bytes};
     const uint8_t *jumped = NULL; /* the previous batch, if it jumped ahead */
     int32_t epoch = NO_EPOCH;
     int64_t next_offset = 0;
@@ -62,7 +62,7 @@ static size_t check_received(struct log_replicated *append, int64_t end_offset, 
             refuse_replicated(append, APPEND_CORRUPT, "the header of the batch is damaged");
         else if (info.leader_epoch > append->leader_epoch)
             break; /* the sender has truncated and changed leaders since the request */
-        else if (!record_batch_crc_fits(rest.at, info.size_bytes))
+        else if (!record_batch_crc_matches(rest.at, info.size_bytes))
             refuse_replicated(append, APPEND_CORRUPT, "the CRC of the batch does not match");
         else if (info.base_offset < next_offset || info.last_offset < info.base_offset ||
                  info.last_offset == INT64_MAX)
@@ -118,10 +118,10 @@ static enum pst_status expect_batch(struct log *log, const uint8_t *bytes, struc
 
 /* Returns the length of the batches that go into the active segment with one write. The first batch is
  * always included. */
-static int64_t measure_run(const struct log *log, const struct received *rest,
+static int64_t measure_run(const struct log *log, const struct received_batches *rest,
                            const struct record_batch_info *first)
 {
-    struct received next = {rest->at + first->size_bytes, rest->end};
+    struct received_batches next = {rest->at + first->size_bytes, rest->end};
     int64_t position = log_active(log)->size_bytes;
     struct record_batch_info info;
 
@@ -136,7 +136,7 @@ static int64_t measure_run(const struct log *log, const struct received *rest,
 }
 
 /* Writes and publishes one run of batches. The caller holds append_lock. */
-static enum pst_status append_run(struct log *log, struct received *rest, bool *flush)
+static enum pst_status append_run(struct log *log, struct received_batches *rest, bool *flush)
 {
     struct append_batch batch = {0};
     enum pst_status status;
@@ -152,7 +152,7 @@ static enum pst_status append_run(struct log *log, struct received *rest, bool *
         return status;
     run = (struct iovec){(void *)(uintptr_t)begin, (size_t)measure_run(log, rest, &batch.info)};
     end = begin + run.iov_len;
-    status = land_parts(log, &run, 1, (int64_t)run.iov_len);
+    status = write_to_active(log, &run, 1, (int64_t)run.iov_len);
     while (status == PST_OK && rest->at < end) {
         if (!next_received(rest, &batch.info))
             return PST_CORRUPT;
@@ -171,7 +171,7 @@ static enum pst_status append_run(struct log *log, struct received *rest, bool *
 static bool follows_end(struct log *log, struct log_replicated *append, const struct record_batch_info *first)
 {
     log_forget_empty_epochs(log);
-    if (log->paused || log->cutting) {
+    if (log->paused || log->truncating) {
         refuse_replicated(append, APPEND_MOVING, NULL);
     } else if (log->offline || log->deleted) {
         refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
@@ -212,7 +212,7 @@ static enum pst_status undo_unsealed_gap(struct log *log)
 
 void log_append_replicated(struct log *log, struct log_replicated *append)
 {
-    struct received rest = {append->bytes, NULL};
+    struct received_batches rest = {append->bytes, NULL};
     struct record_batch_info first;
     enum pst_status status = PST_OK;
     bool flush = false;

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Syncs the segments between the recovery point and `end`. A sync error is final (law 6). */
+/* Syncs the segments between the recovery point and `end`. A sync error is final (invariant 6). */
 static enum pst_status sync_segments(struct log *log, int64_t end, bool sync_dir)
 {
     int64_t from = log->recovery_point;
@@ -168,7 +168,7 @@ static struct log_flush_waiter *take_lost(struct log *log)
     return lost;
 }
 
-static void tell_flushed(struct log_flush_waiter *waiters, enum pst_status status)
+static void complete_waiters(struct log_flush_waiter *waiters, enum pst_status status)
 {
     while (waiters != NULL) {
         struct log_flush_waiter *next = waiters->next;
@@ -191,8 +191,8 @@ static void flush_job(struct worker_job *job)
     served = take_served(log, status, end);
     lost = take_lost(log);
     pthread_mutex_unlock(&log->flush_lock);
-    tell_flushed(served, status);
-    tell_flushed(lost, PST_OUT_OF_RANGE);
+    complete_waiters(served, status);
+    complete_waiters(lost, PST_OUT_OF_RANGE);
     pthread_mutex_lock(&log->flush_lock);
     again = log->flush_waiters != NULL;
     if (!again) {

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-static _Atomic uint64_t lanes;
+static _Atomic uint64_t ordering_keys;
 
 struct segment *log_active(const struct log *log)
 {
@@ -99,7 +99,7 @@ static void log_free(struct log *log)
         segment_unref(log->segments[i]);
     free(log->segments);
     producer_state_free(log->producers);
-    producer_marks_cut(&log->marks, -1);
+    producer_checkpoints_truncate(&log->checkpoints, -1);
     epoch_cache_free(log->epochs);
     pthread_mutex_destroy(&log->seal_lock);
     pthread_mutex_destroy(&log->files_lock);
@@ -134,7 +134,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     log->dir = dir;
     log->config = *config;
     atomic_init(&log->codec, config->compression_codec);
-    log->ordering_key = atomic_fetch_add(&lanes, 1) + 1;
+    log->ordering_key = atomic_fetch_add(&ordering_keys, 1) + 1;
     pthread_mutex_init(&log->seal_lock, NULL);
     pthread_mutex_init(&log->files_lock, NULL);
     pthread_mutex_init(&log->append_lock, NULL);
@@ -331,7 +331,7 @@ unsigned log_list_files(struct log *log, uint64_t *to, unsigned count_max)
 
 #define CLOSED_AT_ONCE 32u /* segments whose descriptors are taken under the lock and closed after it */
 
-struct closing {
+struct file_closing {
     uint64_t used_until;
     unsigned count_max;
     unsigned next;   /* index of the next segment to examine */
@@ -341,7 +341,7 @@ struct closing {
 };
 
 /* Takes the descriptors of idle, synced segments. The caller holds state_lock. */
-static unsigned take_unused(struct log *log, struct closing *closing)
+static unsigned take_unused(struct log *log, struct file_closing *closing)
 {
     int64_t synced = log_offsets(log).recovery_point;
     unsigned count = 0;
@@ -365,7 +365,7 @@ static unsigned take_unused(struct log *log, struct closing *closing)
     return count;
 }
 
-static unsigned close_unused(struct log *log, struct closing *closing)
+static unsigned close_unused(struct log *log, struct file_closing *closing)
 {
     unsigned closed = 0;
     unsigned taken;
@@ -390,7 +390,7 @@ static unsigned close_unused(struct log *log, struct closing *closing)
 
 unsigned log_close_files(struct log *log, uint64_t used_until, unsigned count_max)
 {
-    struct closing closing = {.used_until = used_until, .count_max = count_max};
+    struct file_closing closing = {.used_until = used_until, .count_max = count_max};
     unsigned closed = close_unused(log, &closing);
 
     if (closing.unsynced && log_flush(log) == PST_OK)
@@ -725,7 +725,7 @@ enum pst_status log_close(struct log *log)
 
 enum pst_status log_delete(struct log *log)
 {
-    char *to = log_dir_aside(log->path, DELETED_DIR_SUFFIX);
+    char *to = log_dir_unique_path(log->path, DELETED_DIR_SUFFIX);
     enum pst_status status = to == NULL ? PST_NOMEM : PST_OK;
 
     atomic_store(&log->deleted, true);

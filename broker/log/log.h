@@ -47,8 +47,8 @@ struct log_env {
     /* If true, other brokers have replicas, and the high watermark stays at its checkpointed value until
      * log_set_high_watermark raises it. If false, the high watermark follows the log end. */
     bool replicated;
-    bool map_landing;         /* if false, appends never use a mapping */
-    bool map_always;          /* with map_landing: map even where writing is cheaper */
+    bool map_appends;         /* if false, appends never use a mapping */
+    bool map_always;          /* with map_appends: map even where writing is cheaper */
     int64_t mapped_batch_max; /* a log with a larger average batch size is not mapped */
 };
 
@@ -95,7 +95,7 @@ struct log_opening {
     int64_t high_watermark_checkpoint; /* 0 or below: none */
     int32_t leader_epoch;              /* recorded in the epoch cache at the first append */
     _Atomic int64_t *verified_bytes;   /* recovery adds the bytes it has verified; may be NULL */
-    int64_t *cut_bytes;                /* recovery adds the bytes it truncates from segments; may be NULL */
+    int64_t *truncated_bytes;          /* recovery adds the bytes it truncates from segments; may be NULL */
 };
 
 /* Opens the log for appending. After an unclean shutdown it recovers the log and durably truncates a torn
@@ -206,16 +206,16 @@ enum log_txn_state log_txn_of(struct log *log, int64_t producer_id, int16_t prod
 uint32_t log_txn_guard(struct log *log, int64_t producer_id);
 
 /* ---- replication: a standalone broker calls none of these ----
- * Before the first call of log_lead or log_follow, the log accepts any append whose leader epoch is not
- * below that of its records. */
+ * Before the first call of log_become_leader or log_become_follower, the log accepts any append whose leader
+ * epoch is not below that of its records. */
 
 /* Makes this broker the leader in `epoch`, which begins at the log end. The epoch is recorded at once and
  * becomes durable with the next flush. log_append then accepts only this epoch. Returns the log end
  * offset. Any thread. */
-int64_t log_lead(struct log *log, int32_t epoch);
+int64_t log_become_leader(struct log *log, int32_t epoch);
 /* Makes this broker a follower: log_append refuses with APPEND_STALE_LEADER. Once this returns, no append
  * that was in progress can still reach the log. Any thread. */
-void log_follow(struct log *log);
+void log_become_follower(struct log *log);
 
 /* Consecutive batches from the leader. The last one may be incomplete, and is then ignored. */
 struct log_replicated {

@@ -35,9 +35,9 @@ struct tail_batch {
 
 /* Decides which appends log_append accepts. */
 enum log_role {
-    LOG_ALONE, /* no role was set: any epoch that is not below the log's latest */
-    LOG_LEADS, /* only appends in the current leader epoch */
-    LOG_FOLLOWS,
+    LOG_STANDALONE, /* no role was set: any epoch that is not below the log's latest */
+    LOG_LEADER,     /* only appends in the current leader epoch */
+    LOG_FOLLOWER,
 };
 
 struct log {
@@ -47,13 +47,13 @@ struct log {
     uint64_t ordering_key; /* of its worker jobs, which run one at a time and in order */
 
     pthread_mutex_t append_lock;
-    struct log_config config;         /* append_lock */
-    struct producer_state *producers; /* append_lock */
-    struct producer_marks marks;      /* append_lock */
-    struct epoch_cache *epochs;       /* read under state_lock, changed under both locks */
-    enum log_role role;               /* append_lock */
-    int32_t lead_epoch;               /* append_lock */
-    int64_t unflushed_records;        /* append_lock */
+    struct log_config config;                /* append_lock */
+    struct producer_state *producers;        /* append_lock */
+    struct producer_checkpoints checkpoints; /* append_lock */
+    struct epoch_cache *epochs;              /* read under state_lock, changed under both locks */
+    enum log_role role;                      /* append_lock */
+    int32_t leader_epoch;                    /* append_lock */
+    int64_t unflushed_records;               /* append_lock */
     bool epochs_unsaved; /* state_lock; the file lacks epochs that the batches above recovery_point have */
     /* append_lock; the end offset at which the files are in the clean-shutdown state, or -1 */
     int64_t closed_end;
@@ -105,11 +105,12 @@ struct log {
     _Atomic bool active_closed;
     _Atomic bool mapped; /* the last batch was copied into the window; written under append_lock */
     _Atomic bool offline;
-    _Atomic bool paused;        /* a move refuses appends for a few milliseconds; written under append_lock */
-    _Atomic bool cutting;       /* a truncation refuses appends; written under append_lock */
-    _Atomic unsigned cuts;      /* counts truncations and repairs, so that a long reader notices stale data */
-    _Atomic uint64_t suspicion; /* suspected damage, encoded by repair.c; 0: none */
-    _Atomic bool repaired;      /* a repair has completed since log_take_repaired */
+    _Atomic bool paused;     /* a move refuses appends for a few milliseconds; written under append_lock */
+    _Atomic bool truncating; /* a truncation refuses appends; written under append_lock */
+    _Atomic unsigned
+        truncations; /* counts truncations and repairs, so that a long reader notices stale data */
+    _Atomic uint64_t damage_report; /* suspected damage, encoded by repair.c; 0: none */
+    _Atomic bool repaired;          /* a repair has completed since log_take_repaired */
     _Atomic bool deleted;
     _Atomic bool stopping; /* the log is about to be closed or deleted, so long jobs end early */
 
@@ -132,7 +133,7 @@ struct log {
 
 /* Returns the last segment. The caller holds append_lock or state_lock. */
 struct segment *log_active(const struct log *log);
-/* Takes the log and its directory offline after an I/O error (law 6). */
+/* Takes the log and its directory offline after an I/O error (invariant 6). */
 void log_fail(struct log *log, const char *operation, enum pst_status status);
 /* Returns PST_OK or PST_NOMEM. The caller holds both locks. */
 MUST_CHECK enum pst_status log_add_segment(struct log *log, struct segment *segment);
@@ -155,7 +156,7 @@ static inline int64_t log_segment_ms(const struct log_config *config)
 void log_settle_txns(struct log *log);
 /* Copies the role and the high watermark from the paused log that this log replaces. Call it before the
  * log is shared. */
-void log_succeed(struct log *log, const struct log *before);
+void log_inherit_role(struct log *log, const struct log *before);
 /* Starts a new segment at the end offset and has the old one sealed. The caller holds append_lock. */
 MUST_CHECK enum pst_status log_roll(struct log *log);
 /* Like log_roll, but the new segment starts at `base_offset`, and the log end moves up to it. */

@@ -2,56 +2,57 @@
 
 #include "broker/log/log_internal.h"
 
-#define MARK_BYTES           (INT64_C(8) << 20) /* appended between two checkpoints */
-#define MARKS_IN_SEGMENT_MIN 4
+#define CHECKPOINT_INTERVAL_BYTES   (INT64_C(8) << 20) /* appended between two checkpoints */
+#define CHECKPOINTS_PER_SEGMENT_MIN 4
 
-static void drop_mark(struct producer_mark *mark)
+static void drop_producer_checkpoint(struct producer_checkpoint *checkpoint)
 {
-    buf_free(&mark->snapshot);
-    *mark = (struct producer_mark){0};
+    buf_free(&checkpoint->snapshot);
+    *checkpoint = (struct producer_checkpoint){0};
 }
 
-static bool mark_is_due(const struct log *log)
+static bool producer_checkpoint_is_due(const struct log *log)
 {
-    const struct producer_marks *marks = &log->marks;
-    int64_t most = log->config.segment_bytes / MARKS_IN_SEGMENT_MIN;
+    const struct producer_checkpoints *checkpoints = &log->checkpoints;
+    int64_t most = log->config.segment_bytes / CHECKPOINTS_PER_SEGMENT_MIN;
 
-    return marks->bytes >= (most < MARK_BYTES ? most : MARK_BYTES) &&
-           marks->newer.offset <= log_offsets(log).high_watermark;
+    return checkpoints->bytes >= (most < CHECKPOINT_INTERVAL_BYTES ? most : CHECKPOINT_INTERVAL_BYTES) &&
+           checkpoints->newer.offset <= log_offsets(log).high_watermark;
 }
 
-void producer_marks_note(struct log *log, int64_t size_bytes)
+void producer_checkpoints_note(struct log *log, int64_t size_bytes)
 {
-    struct producer_marks *marks = &log->marks;
-    struct producer_mark mark = {.offset = log->end_offset};
+    struct producer_checkpoints *checkpoints = &log->checkpoints;
+    struct producer_checkpoint checkpoint = {.offset = log->end_offset};
 
-    marks->bytes += size_bytes;
-    if (!mark_is_due(log))
+    checkpoints->bytes += size_bytes;
+    if (!producer_checkpoint_is_due(log))
         return;
-    marks->bytes = 0;
-    buf_init(&mark.snapshot, PRODUCERS_MARKED_MAX * 46u);
-    if (producer_snapshot_encode(log->producers, &mark.snapshot) != PST_OK) {
-        buf_free(&mark.snapshot);
+    checkpoints->bytes = 0;
+    buf_init(&checkpoint.snapshot, CHECKPOINTED_PRODUCERS_MAX * 46u);
+    if (producer_snapshot_encode(log->producers, &checkpoint.snapshot) != PST_OK) {
+        buf_free(&checkpoint.snapshot);
         return;
     }
-    if (marks->newer.offset > 0) {
-        drop_mark(&marks->older);
-        marks->older = marks->newer;
+    if (checkpoints->newer.offset > 0) {
+        drop_producer_checkpoint(&checkpoints->older);
+        checkpoints->older = checkpoints->newer;
     }
-    marks->newer = mark;
+    checkpoints->newer = checkpoint;
 }
 
-const struct producer_mark *producer_marks_find(const struct producer_marks *marks, int64_t offset)
+const struct producer_checkpoint *producer_checkpoints_find(const struct producer_checkpoints *checkpoints,
+                                                            int64_t offset)
 {
-    if (marks->newer.offset > 0 && marks->newer.offset <= offset)
-        return &marks->newer;
-    return marks->older.offset > 0 && marks->older.offset <= offset ? &marks->older : NULL;
+    if (checkpoints->newer.offset > 0 && checkpoints->newer.offset <= offset)
+        return &checkpoints->newer;
+    return checkpoints->older.offset > 0 && checkpoints->older.offset <= offset ? &checkpoints->older : NULL;
 }
 
-void producer_marks_cut(struct producer_marks *marks, int64_t offset)
+void producer_checkpoints_truncate(struct producer_checkpoints *checkpoints, int64_t offset)
 {
-    if (marks->newer.offset > offset)
-        drop_mark(&marks->newer);
-    if (marks->older.offset > offset)
-        drop_mark(&marks->older);
+    if (checkpoints->newer.offset > offset)
+        drop_producer_checkpoint(&checkpoints->newer);
+    if (checkpoints->older.offset > offset)
+        drop_producer_checkpoint(&checkpoints->older);
 }

@@ -2,7 +2,7 @@
  * usually above the high watermark, so it then replays a few megabytes of batches instead of a whole
  * segment.
  *
- * Only leaders and followers keep checkpoints, and only with at most PRODUCERS_MARKED_MAX producers.
+ * Only leaders and followers keep checkpoints, and only with at most CHECKPOINTED_PRODUCERS_MAX producers.
  * Threads: the caller holds the log's append_lock, or knows that nothing is being appended. */
 #ifndef PENSTOCK_BROKER_LOG_PRODUCER_CHECKPOINTS_H
 #define PENSTOCK_BROKER_LOG_PRODUCER_CHECKPOINTS_H
@@ -13,25 +13,26 @@
 
 struct log;
 
-#define PRODUCERS_MARKED_MAX 4096u /* encoding this many takes a tenth of a millisecond */
+#define CHECKPOINTED_PRODUCERS_MAX 4096u /* encoding this many takes a tenth of a millisecond */
 
-struct producer_mark {
+struct producer_checkpoint {
     int64_t offset; /* the snapshot covers everything below; 0: there is none */
     struct buf snapshot;
 };
 
 /* The older checkpoint is not above the high watermark. */
-struct producer_marks {
-    struct producer_mark older;
-    struct producer_mark newer;
+struct producer_checkpoints {
+    struct producer_checkpoint older;
+    struct producer_checkpoint newer;
     int64_t bytes; /* appended since the newer checkpoint */
 };
 
 /* Counts appended bytes, and takes a checkpoint if one is due. */
-void producer_marks_note(struct log *log, int64_t size_bytes);
+void producer_checkpoints_note(struct log *log, int64_t size_bytes);
 /* Returns the newest checkpoint that is not above `offset`, or NULL. */
-const struct producer_mark *producer_marks_find(const struct producer_marks *marks, int64_t offset);
+const struct producer_checkpoint *producer_checkpoints_find(const struct producer_checkpoints *checkpoints,
+                                                            int64_t offset);
 /* Drops the checkpoints above `offset`. */
-void producer_marks_cut(struct producer_marks *marks, int64_t offset);
+void producer_checkpoints_truncate(struct producer_checkpoints *checkpoints, int64_t offset);
 
 #endif

@@ -19,7 +19,7 @@
 #define NO_ROOM_PAUSE_US 1000
 
 /* A position from which to scan for an offset. */
-struct place {
+struct scan_start {
     struct segment *segment; /* referenced */
     int64_t position;
     uint32_t batch_bytes; /* size of the batch there if it is known to hold the offset; 0: a scan is needed */
@@ -27,15 +27,15 @@ struct place {
     int64_t next_offset;  /* base offset of the next segment; INT64_MAX for the active one */
 };
 
-static bool find_in_tail(const struct log *log, int64_t offset, struct place *place)
+static bool find_in_tail(const struct log *log, int64_t offset, struct scan_start *origin)
 {
     for (unsigned i = 0; i < LOG_TAIL_BATCHES; i++) {
         const struct tail_batch *batch = &log->tail[i];
 
         if (batch->size_bytes > 0 && batch->base_offset <= offset && offset <= batch->last_offset &&
-            batch->segment_base_offset == place->segment->base_offset) {
-            place->position = batch->position;
-            place->batch_bytes = batch->size_bytes;
+            batch->segment_base_offset == origin->segment->base_offset) {
+            origin->position = batch->position;
+            origin->batch_bytes = batch->size_bytes;
             return true;
         }
     }
@@ -54,7 +54,8 @@ static void note_consumed(struct log *log, int64_t end_offset)
 
 /* Finds where to scan for a reader that may read up to end_offset. Returns PST_AGAIN if the segment is
  * closed or its indexes are not loaded (see log_read_warm), and PST_OUT_OF_RANGE if it has been deleted. */
-static enum pst_status find_read_place(struct log *log, int64_t offset, int64_t end_offset, struct place *ret)
+static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t end_offset,
+                                       struct scan_start *ret)
 {
     enum pst_status status = PST_OK;
     unsigned index;
@@ -91,21 +92,21 @@ static enum pst_status find_read_place(struct log *log, int64_t offset, int64_t 
 
 /* Scans from an index position to the batch that holds `offset`, or to the next batch if the log has a gap
  * there. */
-static enum pst_status scan_to(const struct place *place, int64_t offset, bool wait, int64_t *ret_position,
-                               uint32_t *ret_batch_bytes)
+static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, bool wait,
+                               int64_t *ret_position, uint32_t *ret_batch_bytes)
 {
-    int64_t position = place->position;
+    int64_t position = origin->position;
     struct record_batch_info batch = {.last_offset = -1, .magic = RECORD_BATCH_MAGIC};
 
     while (batch.last_offset < offset) {
         enum pst_status status;
 
         position += batch.size_bytes;
-        status = segment_read_header(place->segment, position, place->size_bytes, wait, &batch);
+        status = segment_read_header(origin->segment, position, origin->size_bytes, wait, &batch);
         if (status == PST_CORRUPT) /* the rest of the log stays readable */
             LOG_ERROR(
                 "log.damaged", "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"",
-                place->segment->path, position, offset,
+                origin->segment->path, position, offset,
                 batch.magic < RECORD_BATCH_MAGIC ? "no batch, or one older than format 2" : "no whole batch");
         if (status != PST_OK)
             return status;
@@ -135,89 +136,89 @@ static enum pst_status next_segment_start(struct log *log, int64_t offset, int64
 }
 
 /* Returns the position in the segment at which a reader limited to end_offset has to stop. */
-static int64_t last_position_before(struct log *log, const struct place *place, int64_t end_offset, bool wait,
-                                    enum pst_status *status)
+static int64_t last_position_before(struct log *log, const struct scan_start *origin, int64_t end_offset,
+                                    bool wait, enum pst_status *status)
 {
-    struct place end = *place;
+    struct scan_start end = *origin;
     uint32_t batch_bytes;
     int64_t position;
 
     *status = PST_OK;
-    if (end_offset >= place->next_offset || end_offset >= atomic_load(&log->end_offset))
-        return place->size_bytes;
+    if (end_offset >= origin->next_offset || end_offset >= atomic_load(&log->end_offset))
+        return origin->size_bytes;
     pthread_mutex_lock(&log->state_lock);
-    end.position = place->segment->indexes_loaded ? segment_find(place->segment, end_offset - 1) : 0;
+    end.position = origin->segment->indexes_loaded ? segment_find(origin->segment, end_offset - 1) : 0;
     pthread_mutex_unlock(&log->state_lock);
     *status = scan_to(&end, end_offset, wait, &position, &batch_bytes);
     if (*status == PST_EOF) { /* the whole segment is below end_offset */
         *status = PST_OK;
-        return place->size_bytes;
+        return origin->size_bytes;
     }
     return position;
 }
 
 /* Returns how many bytes of [from, bound) go into the slice. */
-static uint32_t cut_slice(struct log *log, const struct place *place, int64_t from, uint32_t first_bytes,
-                          int64_t bound, const struct log_fetch *fetch)
+static uint32_t slice_length(struct log *log, const struct scan_start *origin, int64_t from,
+                             uint32_t first_bytes, int64_t bound, const struct log_fetch *fetch)
 {
-    int64_t cut;
+    int64_t boundary;
 
     if (bound - from <= (int64_t)fetch->length_max)
         return (uint32_t)(bound - from);
     pthread_mutex_lock(&log->state_lock);
-    cut = place->segment->indexes_loaded
-              ? segment_cut(place->segment, from, from + (int64_t)fetch->length_max)
-              : -1;
+    boundary = origin->segment->indexes_loaded
+                   ? segment_find_boundary(origin->segment, from, from + (int64_t)fetch->length_max)
+                   : -1;
     pthread_mutex_unlock(&log->state_lock);
-    if (cut > from && cut <= bound)
-        return (uint32_t)(cut - from);
+    if (boundary > from && boundary <= bound)
+        return (uint32_t)(boundary - from);
     return first_bytes <= fetch->length_max || fetch->first_whole ? first_bytes : 0;
 }
 
 static enum pst_status read_log_slice(struct log *log, int64_t offset, struct log_fetch *fetch)
 {
-    struct place place;
+    struct scan_start origin;
     int64_t position;
     uint32_t batch_bytes;
     int64_t bound;
-    enum pst_status status = find_read_place(log, offset, fetch->end_offset, &place);
+    enum pst_status status = find_scan_start(log, offset, fetch->end_offset, &origin);
 
     if (status == PST_CORRUPT)
-        log_suspect(log, offset, true);
+        log_report_damage(log, offset, true);
     if (status != PST_OK)
         return status;
-    position = place.position;
-    batch_bytes = place.batch_bytes;
+    position = origin.position;
+    batch_bytes = origin.batch_bytes;
     if (batch_bytes == 0)
-        status = scan_to(&place, offset, false, &position, &batch_bytes);
+        status = scan_to(&origin, offset, false, &position, &batch_bytes);
     if (status == PST_EOF) { /* compaction left nothing from `offset` on in this segment */
-        status = next_segment_start(log, place.segment->base_offset, &offset);
-        segment_unref(place.segment);
+        status = next_segment_start(log, origin.segment->base_offset, &offset);
+        segment_unref(origin.segment);
         if (status != PST_OK)
             return PST_OK; /* nothing to read yet */
         return offset >= fetch->end_offset ? PST_OK : read_log_slice(log, offset, fetch);
     }
     if (status != PST_OK)
         goto done;
-    bound = last_position_before(log, &place, fetch->end_offset, false, &status);
+    bound = last_position_before(log, &origin, fetch->end_offset, false, &status);
     if (status != PST_OK || bound <= position) /* the batch is not entirely below end_offset yet */
         goto done;
-    fetch->readable_bytes = fetch->end_offset > place.next_offset ? INT64_MAX : bound - position;
-    fetch->slice.length_bytes = cut_slice(log, &place, position, batch_bytes, bound, fetch);
+    fetch->readable_bytes = fetch->end_offset > origin.next_offset ? INT64_MAX : bound - position;
+    fetch->slice.length_bytes = slice_length(log, &origin, position, batch_bytes, bound, fetch);
     if (fetch->slice.length_bytes == 0)
         goto done;
-    fetch->slice.segment = place.segment;
-    fetch->slice.fd = place.segment->fd;
+    fetch->slice.segment = origin.segment;
+    fetch->slice.fd = origin.segment->fd;
     fetch->slice.position_bytes = position;
-    fetch->slice.hot = place.next_offset == INT64_MAX && place.size_bytes - position <= HOT_TAIL_BYTES;
-    fetch->slice.segment_base_offset = place.segment->base_offset;
+    fetch->slice.hot = origin.next_offset == INT64_MAX && origin.size_bytes - position <= HOT_TAIL_BYTES;
+    fetch->slice.segment_base_offset = origin.segment->base_offset;
     fetch->slice.cold_bytes = log_dir_cold_bytes(log->dir);
     return PST_OK;
 
 done:
     if (status == PST_CORRUPT)
-        log_suspect(log, offset, true);
-    segment_unref(place.segment);
+        log_report_damage(log, offset, true);
+    segment_unref(origin.segment);
     return status;
 }
 
@@ -342,7 +343,7 @@ static void note_missing(struct log *log, struct segment *segment)
     pthread_mutex_lock(&log->state_lock);
     segment->missing = true;
     pthread_mutex_unlock(&log->state_lock);
-    log_suspect(log, segment->base_offset, true);
+    log_report_damage(log, segment->base_offset, true);
 }
 
 /* Opens the segment for `offset`, loads its indexes and returns it with a reference. Blocks. Returns
@@ -391,7 +392,7 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
 
     do { /* like log_read, continue in the next segment if compaction left nothing here */
         struct segment *segment;
-        struct place place;
+        struct scan_start origin;
         int64_t position;
         uint32_t batch_bytes;
 
@@ -401,19 +402,19 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
         if (status != PST_OK)
             return;
         segment_unref(segment);
-        if (find_read_place(log, offset, 0, &place) != PST_OK)
+        if (find_scan_start(log, offset, 0, &origin) != PST_OK)
             return;
-        status = scan_to(&place, offset, true, &position, &batch_bytes); /* loads the pages */
+        status = scan_to(&origin, offset, true, &position, &batch_bytes); /* loads the pages */
         if (status == PST_OK) {
             enum pst_status end_status; /* ignored: log_read will get the same error */
 
-            last_position_before(log, &place, end_offset, true, &end_status);
-            readahead(place.segment->fd, position, 1u << 20);
+            last_position_before(log, &origin, end_offset, true, &end_status);
+            readahead(origin.segment->fd, position, 1u << 20);
         } else if (status == PST_EOF &&
-                   next_segment_start(log, place.segment->base_offset, &offset) != PST_OK) {
+                   next_segment_start(log, origin.segment->base_offset, &offset) != PST_OK) {
             status = PST_OK; /* the end of the log */
         }
-        segment_unref(place.segment);
+        segment_unref(origin.segment);
     } while (status == PST_EOF);
 }
 
@@ -499,7 +500,7 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
                                       int32_t *ret_epoch, int64_t *ret_next)
 {
     struct segment *segment;
-    struct place place;
+    struct scan_start origin;
     int64_t scan_offset;
     int64_t max_ms;
     enum pst_status status = warm_segment(log, segment_offset, &segment);
@@ -511,15 +512,15 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
     pthread_mutex_lock(&log->state_lock);
     max_ms = segment->max_timestamp_ms;
     scan_offset = segment_find_time(segment, timestamp_ms);
-    place.position = segment_find(segment, scan_offset);
-    place.size_bytes = segment->size_bytes;
+    origin.position = segment_find(segment, scan_offset);
+    origin.size_bytes = segment->size_bytes;
     pthread_mutex_unlock(&log->state_lock);
     status = PST_EOF;
     if (max_ms >= timestamp_ms)
-        status = find_time_in(segment, place.position, place.size_bytes, timestamp_ms, start_offset,
+        status = find_time_in(segment, origin.position, origin.size_bytes, timestamp_ms, start_offset,
                               ret_offset, ret_timestamp_ms, ret_epoch);
     if (status == PST_CORRUPT)
-        log_suspect(log, scan_offset, true);
+        log_report_damage(log, scan_offset, true);
     if (status == PST_EOF && next_segment_start(log, segment->base_offset, ret_next) != PST_OK)
         status = PST_NOT_FOUND;
     segment_unref(segment);

@@ -46,7 +46,7 @@ struct scan {
     int64_t replay_from;  /* the producer state covers everything below */
     int64_t snapshot_offset;
     _Atomic int64_t *verified_bytes; /* may be NULL */
-    int64_t *cut_bytes;              /* may be NULL */
+    int64_t *truncated_bytes;        /* may be NULL */
     bool has_snapshots;
     bool trusted;     /* the files are as a clean shutdown leaves them */
     bool epochs_lost; /* the epoch cache is empty or contradicts the batches */
@@ -120,7 +120,7 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
         status = read_exactly(segment, scan->position, scan->batch, info.size_bytes);
         if (status != PST_OK)
             return status;
-        if (verify && !record_batch_crc_fits(scan->batch, info.size_bytes))
+        if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes))
             return PST_CORRUPT;
     }
     status = replay_producer(scan, &info);
@@ -160,7 +160,7 @@ static bool ends_in_zeros(const struct segment *segment, int64_t position)
 /* Truncates the segment to its valid part, before any append or read. The truncation is synced, or a power
  * loss could bring back old bytes after new ones. A tail of zeros is not synced: zeros are harmless if
  * they return, and syncing a busy log's recent writes is slow. */
-static enum pst_status cut_segment_tail(struct log *log, struct segment *segment, int64_t position)
+static enum pst_status truncate_segment_tail(struct log *log, struct segment *segment, int64_t position)
 {
     bool durably = !ends_in_zeros(segment, position);
 
@@ -200,9 +200,9 @@ static enum pst_status drop_after(struct log *log, unsigned keep)
     return status;
 }
 
-/* Verifies one segment batch by batch and rebuilds its indexes. Sets *ret_cut if invalid bytes follow the
+/* Verifies one segment batch by batch and rebuilds its indexes. Sets *ret_torn if invalid bytes follow the
  * valid part. */
-static enum pst_status verify_segment(struct scan *scan, bool *ret_cut)
+static enum pst_status verify_segment(struct scan *scan, bool *ret_torn)
 {
     struct segment *segment = scan->segment;
     enum pst_status status;
@@ -215,7 +215,7 @@ static enum pst_status verify_segment(struct scan *scan, bool *ret_cut)
     do
         status = scan_batch(scan, true);
     while (status == PST_OK);
-    *ret_cut = status == PST_CORRUPT;
+    *ret_torn = status == PST_CORRUPT;
     if (status == PST_EOF || status == PST_CORRUPT)
         return PST_OK;
     return status;
@@ -361,7 +361,7 @@ static enum pst_status trust_last(struct scan *scan)
 }
 
 /* Adds the listed segments to the log. Their files are opened on first use. */
-static enum pst_status take_segments(struct log *log, const struct listing *listing)
+static enum pst_status take_segments(struct log *log, const struct segment_listing *listing)
 {
     int64_t now_ms = clock_wall_ms(log->env.clock);
     enum pst_status status = PST_OK;
@@ -392,12 +392,12 @@ static bool is_sealed(const struct log *log, unsigned i)
 
 /* Whether segment i + 1 continues where segment i ends. Compaction leaves gaps on purpose, but only after
  * a sealed segment: a follower does not append after such a gap until the seal is complete. */
-static bool next_follows(const struct scan *scan, unsigned i, bool was_sealed, bool cut)
+static bool next_follows(const struct scan *scan, unsigned i, bool was_sealed, bool torn)
 {
     const struct log *log = scan->log;
 
     return i + 1 == log->segment_count || log->segments[i + 1]->base_offset == scan->next_offset ||
-           (was_sealed && !cut);
+           (was_sealed && !torn);
 }
 
 /* Completes a seal that the crash interrupted. The producer state is that at `end`. */
@@ -432,23 +432,23 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
     for (unsigned i = first; i < log->segment_count && status == PST_OK; i++) {
         struct segment *segment = log->segments[i];
         bool was_sealed = is_sealed(log, i);
-        bool cut = false;
+        bool torn = false;
 
         scan->segment = segment;
         if (scan->next_offset < segment->base_offset)
             scan->next_offset = segment->base_offset;
         scan->offset_limit = i + 1 < log->segment_count ? log->segments[i + 1]->base_offset : INT64_MAX;
-        status = verify_segment(scan, &cut);
+        status = verify_segment(scan, &torn);
         if (status == PST_OK && scan->old_magic)
             return PST_CORRUPT;
         /* The index was rebuilt and may lie below the recovery point, where no flush would sync it. */
         if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
             status = PST_IO;
-        if (cut && scan->cut_bytes != NULL)
-            *scan->cut_bytes += segment->size_bytes - scan->position;
-        if (status == PST_OK && cut)
-            status = cut_segment_tail(log, segment, scan->position);
-        if (status == PST_OK && !next_follows(scan, i, was_sealed, cut)) {
+        if (torn && scan->truncated_bytes != NULL)
+            *scan->truncated_bytes += segment->size_bytes - scan->position;
+        if (status == PST_OK && torn)
+            status = truncate_segment_tail(log, segment, scan->position);
+        if (status == PST_OK && !next_follows(scan, i, was_sealed, torn)) {
             status = drop_after(log, i + 1);
             segment->sealed = false;
         }
@@ -618,9 +618,9 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
                         .epoch = NO_EPOCH,
                         .snapshot_offset = -1,
                         .verified_bytes = opening->verified_bytes,
-                        .cut_bytes = opening->cut_bytes};
+                        .truncated_bytes = opening->truncated_bytes};
     const char *reason = NULL;
-    struct listing listing = {0};
+    struct segment_listing listing = {0};
     int64_t start;
     enum pst_status status = epoch_cache_load(log->epochs, log->path, &reason);
 

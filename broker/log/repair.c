@@ -50,41 +50,41 @@ struct log_repair {
 
 /* ---- suspected damage ---- */
 
-static _Atomic unsigned suspicion_count;
+static _Atomic unsigned damage_report_count;
 
-bool log_suspect(struct log *log, int64_t offset, bool is_certain)
+bool log_report_damage(struct log *log, int64_t offset, bool is_certain)
 {
     uint64_t none = 0;
     uint64_t value = ((uint64_t)offset + 1) << 1 | is_certain;
 
     /* A standalone broker never clears this; see log_has_unchecked_damage. */
     if (is_certain)
-        atomic_store(&log->suspicion, value);
+        atomic_store(&log->damage_report, value);
     if (!log->env.replicated)
         return false;
-    if (!is_certain && !atomic_compare_exchange_strong(&log->suspicion, &none, value))
+    if (!is_certain && !atomic_compare_exchange_strong(&log->damage_report, &none, value))
         return true;
-    atomic_fetch_add(&suspicion_count, 1);
+    atomic_fetch_add(&damage_report_count, 1);
     return true;
 }
 
 bool log_has_unchecked_damage(struct log *log)
 {
-    uint64_t value = atomic_load(&log->suspicion);
+    uint64_t value = atomic_load(&log->damage_report);
 
     return (value & 1) != 0 && (int64_t)(value >> 1) - 1 >= log_offsets(log).start;
 }
 
-unsigned log_suspicion_count(void)
+unsigned log_damage_report_count(void)
 {
-    return atomic_load(&suspicion_count);
+    return atomic_load(&damage_report_count);
 }
 
-bool log_take_suspicion(struct log *log, struct log_suspicion *ret)
+bool log_take_damage_report(struct log *log, struct log_damage_report *ret)
 {
-    uint64_t value = atomic_exchange(&log->suspicion, 0);
+    uint64_t value = atomic_exchange(&log->damage_report, 0);
 
-    *ret = (struct log_suspicion){.offset = (int64_t)(value >> 1) - 1, .is_certain = (value & 1) != 0};
+    *ret = (struct log_damage_report){.offset = (int64_t)(value >> 1) - 1, .is_certain = (value & 1) != 0};
     return value != 0;
 }
 
@@ -97,7 +97,7 @@ bool log_take_repaired(struct log *log)
 
 /* Starts a job of the log and takes files_lock. Fails for a paused log, which holds that lock until its
  * move is over. */
-static enum pst_status enter_repair(struct log *log)
+static enum pst_status lock_for_repair(struct log *log)
 {
     enum pst_status status;
 
@@ -113,7 +113,7 @@ static enum pst_status enter_repair(struct log *log)
     return status;
 }
 
-static void leave_repair(struct log *log)
+static void unlock_after_repair(struct log *log)
 {
     pthread_mutex_unlock(&log->files_lock);
     log_job_ended(log);
@@ -187,10 +187,10 @@ enum pst_status log_repair_open(struct log *log, int64_t offset, const _Atomic b
     repair->dir_path = str_dup(str_of(log->path));
     repair->epochs = epoch_cache_new();
     if (repair->dir_path != NULL && repair->epochs != NULL)
-        status = enter_repair(log);
+        status = lock_for_repair(log);
     if (status == PST_OK) {
         status = hold_source(log, repair);
-        leave_repair(log);
+        unlock_after_repair(log);
     }
     if (status != PST_OK) {
         log_repair_free(repair);
@@ -293,7 +293,7 @@ enum pst_status log_repair_prepare(struct log *log, struct log_repair *repair)
     }
     log_append_prepare(log);
     pthread_mutex_lock(&log->append_lock);
-    if (log_active(log) == repair->source && !log->paused && !log->cutting && !log->deleted)
+    if (log_active(log) == repair->source && !log->paused && !log->truncating && !log->deleted)
         status = log_roll(log);
     pthread_mutex_unlock(&log->append_lock);
     return status == PST_OK ? PST_AGAIN : status;
@@ -365,7 +365,7 @@ static enum pst_status new_twin(const struct log_repair *repair, int64_t size_by
     return segment_new_listed(repair->files, repair->dir_path, &listed, repair->source->created_ms, ret);
 }
 
-enum pst_status log_repair_survey(struct log_repair *repair, struct log_gap *ret)
+enum pst_status log_repair_find_gap(struct log_repair *repair, struct log_gap *ret)
 {
     struct segment *indexed;
     enum pst_status status = new_twin(repair, repair->size_bytes, false, &indexed);
@@ -413,8 +413,8 @@ enum pst_status log_repair_add(struct log_repair *repair, const uint8_t *bytes, 
 
     while (repair->next_offset < repair->gap.end &&
            record_batch_read_header(bytes + taken, size_bytes - taken, &batch) == PST_OK &&
-           batch.size_bytes <= size_bytes - taken && record_batch_crc_fits(bytes + taken, batch.size_bytes) &&
-           has_our_epoch(repair, &batch)) {
+           batch.size_bytes <= size_bytes - taken &&
+           record_batch_crc_matches(bytes + taken, batch.size_bytes) && has_our_epoch(repair, &batch)) {
         size_t end = taken + batch.size_bytes;
 
         if (batch.base_offset > repair->next_offset &&
@@ -446,7 +446,7 @@ static bool fills_gap_exactly(const struct log_repair *repair)
 
 /* Whether the fetched batches can replace the damaged ones. Replicas hold the same bytes, except that each
  * compacts on its own and may start at another offset. */
-static bool may_stand_in(const struct log_repair *repair)
+static bool may_replace_damage(const struct log_repair *repair)
 {
     int64_t first = repair->gap.first > repair->log_start ? repair->gap.first : repair->log_start;
 
@@ -491,7 +491,7 @@ enum pst_status log_repair_finish(struct log_repair *repair)
     struct stat info;
     enum pst_status status;
 
-    if (missing.first < missing.end || !may_stand_in(repair) ||
+    if (missing.first < missing.end || !may_replace_damage(repair) ||
         repair->size_bytes - (repair->gap_to - repair->gap_from) + repair->added_bytes > INT32_MAX)
         return PST_INVALID;
     status = write_repaired(repair, NULL, 0, 0); /* the new file may be empty */
@@ -549,7 +549,7 @@ static enum pst_status swap_repaired(struct log *log, struct log_repair *repair,
     log->segments[log_segment_index(log, source->base_offset)] = repaired;
     source->replaced = true;
     atomic_fetch_add(&log->size_bytes, repaired->size_bytes - source->size_bytes);
-    atomic_fetch_add(&log->cuts, 1); /* restarts a move or compaction in progress */
+    atomic_fetch_add(&log->truncations, 1); /* restarts a move or compaction in progress */
     pthread_mutex_unlock(&log->state_lock);
     pthread_mutex_unlock(&log->append_lock);
     segment_unref(source); /* the list's reference */
@@ -564,7 +564,7 @@ enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)
     int64_t size_bytes = repair->size_bytes - (repair->gap_to - repair->gap_from) + repair->added_bytes;
     unsigned txn_count = txn_index_count(repair->source->txns);
     struct segment *repaired = NULL;
-    enum pst_status status = enter_repair(log);
+    enum pst_status status = lock_for_repair(log);
 
     if (status != PST_OK)
         return status;
@@ -579,6 +579,6 @@ enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)
     if (status == PST_OK)
         status = swap_repaired(log, repair, repaired);
     segment_unref(repaired);
-    leave_repair(log);
+    unlock_after_repair(log);
     return status;
 }

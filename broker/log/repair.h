@@ -1,19 +1,19 @@
 /* Finds a damaged batch in a segment and replaces it with another replica's copy.
  *
- * A repair never truncates the log and never writes into a published file (law 1). It builds a new file
+ * A repair never truncates the log and never writes into a published file (invariant 1). It builds a new file
  * from the good bytes before the damage, the other replica's batches and the good bytes after the damage,
  * syncs it and renames it over the segment. A crash leaves one of the two files, and the log end does not
  * change.
  *
- * Threads: log_suspect, log_take_suspicion and log_take_repaired run on any thread and never block. The
- * other functions block and run on one worker at a time. The functions without a `log` argument do the
+ * Threads: log_report_damage, log_take_damage_report and log_take_repaired run on any thread and never block.
+ * The other functions block and run on one worker at a time. The functions without a `log` argument do the
  * long work, and may run while the log is being closed or deleted. */
 #ifndef PENSTOCK_BROKER_LOG_REPAIR_H
 #define PENSTOCK_BROKER_LOG_REPAIR_H
 
 #include "broker/log/log.h"
 
-struct log_suspicion {
+struct log_damage_report {
     int64_t offset;
     /* true: a read failed between `offset` and the segment's end; false: only that batch is suspect */
     bool is_certain;
@@ -21,12 +21,12 @@ struct log_suspicion {
 
 /* Requests a check for damage. A log holds one report, and a certain one replaces an uncertain one.
  * Returns false on a standalone broker, where no check follows. */
-bool log_suspect(struct log *log, int64_t offset, bool is_certain);
+bool log_report_damage(struct log *log, int64_t offset, bool is_certain);
 /* Whether a read has found damage that is neither being checked nor deleted yet. Any thread. */
 bool log_has_unchecked_damage(struct log *log);
 /* Counts the damage reports of all logs. While the count is unchanged, no log has a new report. */
-unsigned log_suspicion_count(void);
-bool log_take_suspicion(struct log *log, struct log_suspicion *ret);
+unsigned log_damage_report_count(void);
+bool log_take_damage_report(struct log *log, struct log_damage_report *ret);
 /* Whether a repair has completed since the last call. The cleaner calls this. */
 bool log_take_repaired(struct log *log);
 
@@ -60,7 +60,7 @@ MUST_CHECK enum pst_status log_repair_check(struct log_repair *repair, bool is_c
 MUST_CHECK enum pst_status log_repair_prepare(struct log *log, struct log_repair *repair);
 /* Reads the segment to find the extent of the damage.  The gap is empty if only an index is damaged or the
  * batches lie below the log start. */
-MUST_CHECK enum pst_status log_repair_survey(struct log_repair *repair, struct log_gap *ret);
+MUST_CHECK enum pst_status log_repair_find_gap(struct log_repair *repair, struct log_gap *ret);
 /* Returns the offsets that are still missing. */
 struct log_gap log_repair_missing(const struct log_repair *repair);
 /* Adds the batches that another replica has sent for the first missing offset, as long as their CRCs match
@@ -73,7 +73,7 @@ MUST_CHECK enum pst_status log_repair_finish(struct log_repair *repair);
 /* Replaces the segment with the new file. Returns PST_AGAIN if the segment was replaced meanwhile or the
  * log is being moved, PST_INVALID if the segment's transaction index is damaged too, or PST_IO. */
 MUST_CHECK enum pst_status log_repair_commit(struct log *log, struct log_repair *repair);
-/* Takes the log directory offline (law 6). Call it after PST_IO from any function above. */
+/* Takes the log directory offline (invariant 6). Call it after PST_IO from any function above. */
 void log_repair_fail(struct log *log);
 
 #endif

@@ -4,15 +4,15 @@
 
 #include <inttypes.h>
 
-int64_t log_lead(struct log *log, int32_t epoch)
+int64_t log_become_leader(struct log *log, int32_t epoch)
 {
     enum pst_status status = PST_EXISTS;
     int64_t end;
 
     pthread_mutex_lock(&log->append_lock);
     end = log->end_offset;
-    log->role = LOG_LEADS;
-    log->lead_epoch = epoch;
+    log->role = LOG_LEADER;
+    log->leader_epoch = epoch;
     log_forget_empty_epochs(log);
     if (epoch >= epoch_cache_latest(log->epochs)) /* otherwise all appends are refused */
         status = log_note_epoch(log, epoch, end);
@@ -23,10 +23,10 @@ int64_t log_lead(struct log *log, int32_t epoch)
     return end;
 }
 
-void log_follow(struct log *log)
+void log_become_follower(struct log *log)
 {
     pthread_mutex_lock(&log->append_lock);
-    log->role = LOG_FOLLOWS;
+    log->role = LOG_FOLLOWER;
     pthread_mutex_unlock(&log->append_lock);
 }
 
@@ -56,10 +56,10 @@ void log_set_high_watermark(struct log *log, int64_t offset)
     pthread_mutex_unlock(&log->append_lock);
 }
 
-void log_succeed(struct log *log, const struct log *before)
+void log_inherit_role(struct log *log, const struct log *before)
 {
     log->role = before->role;
-    log->lead_epoch = before->lead_epoch;
+    log->leader_epoch = before->leader_epoch;
     log->last_high_watermark = before->last_high_watermark;
     atomic_store(&log->high_watermark, before->high_watermark);
 }

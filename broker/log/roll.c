@@ -32,7 +32,7 @@ static void note_sealed(struct log *log, int64_t next_offset)
 
 /* Writes the sealed segment's indexes and the producer snapshot at the start of the next segment. A
  * segment that was deleted or compacted meanwhile needs no indexes. */
-static enum pst_status write_sisters(struct log *log, const struct seal_job *job)
+static enum pst_status write_seal_files(struct log *log, const struct seal_job *job)
 {
     struct segment *segment = job->segment;
     enum pst_status status = PST_OK;
@@ -115,7 +115,7 @@ static void seal(struct worker_job *job)
     if (status == PST_OK && log->env.files->fdatasync(seal_job->segment->fd) != 0)
         status = PST_IO;
     if (status == PST_OK)
-        status = write_sisters(log, seal_job);
+        status = write_seal_files(log, seal_job);
     if (status == PST_OK && seal_job->before_gap)
         atomic_store(&log->unsealed_gap_end, 0);
     if (status == PST_NOSPACE || status == PST_NOMEM) { /* the missing files are rebuilt from the log */
@@ -182,7 +182,7 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
         atomic_store(&log->gap_sealing, true);
         atomic_store(&log->unsealed_gap_end, base_offset);
     }
-    job->job = (struct worker_job){.run = close_window_and_seal, .lane = log->ordering_key};
+    job->job = (struct worker_job){.run = close_window_and_seal, .ordering_key = log->ordering_key};
     job->log = log;
     job->segment = old;
     job->window = window_take(log);
@@ -223,7 +223,7 @@ void log_roll_overdue(struct log *log)
     if (log_is_offline(log) || log->deleted)
         return;
     pthread_mutex_lock(&log->append_lock);
-    if (!log->cutting && is_overdue(log))
+    if (!log->truncating && is_overdue(log))
         status = log_roll(log);
     pthread_mutex_unlock(&log->append_lock);
     if (status == PST_IO)

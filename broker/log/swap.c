@@ -144,7 +144,7 @@ static struct leftover classify(const char *name)
     return ret;
 }
 
-struct recovery {
+struct swap_recovery {
     const struct file_ops *files;
     const char *dir_path;
     int64_t first_cleaned; /* smallest base offset of a "….cleaned" file */
@@ -154,8 +154,8 @@ struct recovery {
 };
 
 /* Calls fn for every entry of the directory until a call fails. */
-static enum pst_status each_name(struct recovery *recovery,
-                                 enum pst_status (*fn)(struct recovery *recovery, const char *path,
+static enum pst_status each_name(struct swap_recovery *recovery,
+                                 enum pst_status (*fn)(struct swap_recovery *recovery, const char *path,
                                                        const struct leftover *leftover))
 {
     DIR *dir = opendir(recovery->dir_path);
@@ -179,12 +179,12 @@ static enum pst_status each_name(struct recovery *recovery,
     return status;
 }
 
-static enum pst_status remove_file(const struct recovery *recovery, const char *path)
+static enum pst_status remove_file(const struct swap_recovery *recovery, const char *path)
 {
     return recovery->files->unlink(path) == 0 || errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
 }
 
-static enum pst_status remove_unfinished(struct recovery *recovery, const char *path,
+static enum pst_status remove_unfinished(struct swap_recovery *recovery, const char *path,
                                          const struct leftover *leftover)
 {
     if (strcmp(leftover->ending, CLEANED_FILE_SUFFIX) == 0 && leftover->base_offset >= 0 &&
@@ -199,8 +199,8 @@ static enum pst_status remove_unfinished(struct recovery *recovery, const char *
 
 /* Removes a "….swap" file if its segment was incomplete, which a remaining "….cleaned" file shows.
  * Otherwise records the offsets that it replaces. */
-static enum pst_status weigh_swap(struct recovery *recovery, const char *path,
-                                  const struct leftover *leftover)
+static enum pst_status examine_swap_file(struct swap_recovery *recovery, const char *path,
+                                         const struct leftover *leftover)
 {
     struct segment *segment;
     struct record_batch_info batch;
@@ -215,8 +215,8 @@ static enum pst_status weigh_swap(struct recovery *recovery, const char *path,
     recovery->found = true;
     if (!leftover->is_log)
         return PST_OK;
-    status = segment_open_aside(recovery->files, recovery->dir_path, leftover->base_offset, SWAP_FILE_SUFFIX,
-                                false, &segment);
+    status = segment_open_suffixed(recovery->files, recovery->dir_path, leftover->base_offset,
+                                   SWAP_FILE_SUFFIX, false, &segment);
     if (status != PST_OK)
         return status;
     while ((status = segment_read_header(segment, position, segment->size_bytes, true, &batch)) == PST_OK) {
@@ -233,7 +233,7 @@ static enum pst_status weigh_swap(struct recovery *recovery, const char *path,
 
 /* Removes a replaced segment. The .log goes last, because its presence shows that the other files are old
  * too. */
-static enum pst_status remove_replaced(struct recovery *recovery, const char *path,
+static enum pst_status remove_replaced(struct swap_recovery *recovery, const char *path,
                                        const struct leftover *leftover)
 {
     enum pst_status status = PST_OK;
@@ -251,7 +251,7 @@ static enum pst_status remove_replaced(struct recovery *recovery, const char *pa
     return status;
 }
 
-static enum pst_status put_in_place(struct recovery *recovery, const char *path,
+static enum pst_status put_in_place(struct swap_recovery *recovery, const char *path,
                                     const struct leftover *leftover)
 {
     char *to;
@@ -272,15 +272,15 @@ static enum pst_status put_in_place(struct recovery *recovery, const char *path,
 
 enum pst_status swap_recover(const struct file_ops *files, const char *dir_path)
 {
-    struct recovery recovery = {.files = files,
-                                .dir_path = dir_path,
-                                .first_cleaned = INT64_MAX,
-                                .replaced_from = INT64_MAX,
-                                .replaced_before = -1};
+    struct swap_recovery recovery = {.files = files,
+                                     .dir_path = dir_path,
+                                     .first_cleaned = INT64_MAX,
+                                     .replaced_from = INT64_MAX,
+                                     .replaced_before = -1};
     enum pst_status status = each_name(&recovery, remove_unfinished);
 
     if (status == PST_OK)
-        status = each_name(&recovery, weigh_swap);
+        status = each_name(&recovery, examine_swap_file);
     if (status != PST_OK || !recovery.found)
         return status;
     status = each_name(&recovery, remove_replaced);

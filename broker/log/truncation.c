@@ -27,29 +27,30 @@ void log_forget_empty_epochs(struct log *log)
 
 /* The segments that a truncation has removed, in reverse order. Unless the whole log is removed, the last
  * entry shares its file names with `kept`. */
-struct removed {
+struct removed_segments {
     struct segment **segments;
     unsigned count;
 };
 
 /* The caller holds append_lock and state_lock. */
-static void replace_tail(struct log *log, const struct cut *cut, bool restart, struct removed *removed)
+static void replace_tail(struct log *log, const struct truncation_plan *plan, bool restart,
+                         struct removed_segments *removed)
 {
-    int64_t base_offset = cut->kept->base_offset;
+    int64_t base_offset = plan->kept->base_offset;
 
-    while (log->segment_count > cut->index) {
+    while (log->segment_count > plan->index) {
         struct segment *segment = log->segments[--log->segment_count];
 
         atomic_fetch_sub(&log->size_bytes, segment->size_bytes);
         removed->segments[removed->count++] = segment;
     }
-    segment_ref(cut->kept);
-    log->segments[log->segment_count++] = cut->kept;
-    atomic_fetch_add(&log->size_bytes, cut->kept->size_bytes);
+    segment_ref(plan->kept);
+    log->segments[log->segment_count++] = plan->kept;
+    atomic_fetch_add(&log->size_bytes, plan->kept->size_bytes);
     memset(log->tail, 0, sizeof log->tail);
     if (log->plain_until > base_offset)
         log->plain_until = log->plain_from < base_offset ? base_offset : log->plain_from;
-    log_cancel_seals(log, restart ? INT64_MIN : cut->end);
+    log_cancel_seals(log, restart ? INT64_MIN : plan->end);
     if (log->unsealed_from >= base_offset)
         atomic_store(&log->unsealed_from, INT64_MAX);
 }
@@ -62,14 +63,14 @@ static void lower_to(_Atomic int64_t *offset, int64_t end)
 
 /* The truncated segment becomes active or is sealed again, so it no longer counts as compacted. The caller
  * holds append_lock and state_lock. */
-static void settle_offsets(struct log *log, const struct cut *cut, bool restart)
+static void settle_offsets(struct log *log, const struct truncation_plan *plan, bool restart)
 {
-    int64_t end = cut->end;
+    int64_t end = plan->end;
 
     atomic_store(&log->end_offset, end);
     lower_to(&log->high_watermark, end);
     lower_to(&log->recovery_point, end);
-    lower_to(&log->cleaned_offset, cut->kept->base_offset);
+    lower_to(&log->cleaned_offset, plan->kept->base_offset);
     lower_to(&log->start_offset, end);
     if (log->consumed > end)
         log->consumed = end;
@@ -84,25 +85,25 @@ static void settle_offsets(struct log *log, const struct cut *cut, bool restart)
 
 /* Applies the plan in memory. Returns false, and changes nothing, if a consumer has read bytes that would
  * be truncated in place. */
-static bool switch_tail(struct cut *cut, bool restart, struct removed *removed)
+static bool switch_tail(struct truncation_plan *plan, bool restart, struct removed_segments *removed)
 {
-    struct log *log = cut->log;
+    struct log *log = plan->log;
     struct producer_state *producers = log->producers;
     bool untouched;
 
     pthread_mutex_lock(&log->append_lock);
     pthread_mutex_lock(&log->state_lock);
-    untouched = log->consumed <= cut->end || cut->log_copy != NULL;
+    untouched = log->consumed <= plan->end || plan->log_copy != NULL;
     if (untouched) {
-        atomic_fetch_add(&log->cuts, 1);
-        replace_tail(log, cut, restart, removed);
-        settle_offsets(log, cut, restart);
-        log->epochs_unsaved |= epoch_cache_truncate_from_end(log->epochs, restart ? 0 : cut->end) || restart;
+        atomic_fetch_add(&log->truncations, 1);
+        replace_tail(log, plan, restart, removed);
+        settle_offsets(log, plan, restart);
+        log->epochs_unsaved |= epoch_cache_truncate_from_end(log->epochs, restart ? 0 : plan->end) || restart;
         log->closed_end = -1;
         atomic_store_explicit(&log->active_closed, false, memory_order_relaxed);
-        log->producers = cut->producers;
-        producer_marks_cut(&log->marks, restart ? -1 : cut->end);
-        cut->producers = producers;
+        log->producers = plan->producers;
+        producer_checkpoints_truncate(&log->checkpoints, restart ? -1 : plan->end);
+        plan->producers = producers;
     }
     pthread_mutex_unlock(&log->state_lock);
     if (untouched)
@@ -130,11 +131,12 @@ static enum pst_status put_copy(const struct log *log, const char *copy, int64_t
 
 /* Removes the segments after the truncated one, or all segments. This is durable before the truncated one
  * shrinks. */
-static enum pst_status remove_files(const struct cut *cut, bool restart, struct removed *removed)
+static enum pst_status remove_files(const struct truncation_plan *plan, bool restart,
+                                    struct removed_segments *removed)
 {
-    struct log *log = cut->log;
-    int64_t base_offset = cut->kept->base_offset;
-    int64_t snapshots_from = cut->end > base_offset ? cut->end : base_offset + 1;
+    struct log *log = plan->log;
+    int64_t base_offset = plan->kept->base_offset;
+    int64_t snapshots_from = plan->end > base_offset ? plan->end : base_offset + 1;
     struct segment *first = removed->segments[removed->count - 1];
     enum pst_status status;
 
@@ -153,10 +155,10 @@ static enum pst_status remove_files(const struct cut *cut, bool restart, struct 
 
 /* Whether trimming the file can be left to its seal, because recovery would trust nothing beyond the new
  * end. Trimming it at once waits until all kept bytes are synced. */
-static bool may_seal_later(const struct log *log, const struct cut *cut, int64_t recovery_point)
+static bool may_seal_later(const struct log *log, const struct truncation_plan *plan, int64_t recovery_point)
 {
-    return cut->log_copy == NULL && recovery_point <= cut->end &&
-           cut->kept->size_bytes > log->config.segment_bytes / SYNCED_AT_ONCE_DIVISOR;
+    return plan->log_copy == NULL && recovery_point <= plan->end &&
+           plan->kept->size_bytes > log->config.segment_bytes / SYNCED_AT_ONCE_DIVISOR;
 }
 
 static enum pst_status begin_segment(struct log *log)
@@ -169,25 +171,25 @@ static enum pst_status begin_segment(struct log *log)
     return status;
 }
 
-static enum pst_status change_files(struct cut *cut, bool restart, struct removed *removed,
-                                    int64_t recovery_point)
+static enum pst_status change_files(struct truncation_plan *plan, bool restart,
+                                    struct removed_segments *removed, int64_t recovery_point)
 {
-    struct log *log = cut->log;
-    struct segment *kept = cut->kept;
-    bool seal_later = may_seal_later(log, cut, recovery_point);
-    bool renames = cut->log_copy != NULL || cut->txns_copy != NULL;
+    struct log *log = plan->log;
+    struct segment *kept = plan->kept;
+    bool seal_later = may_seal_later(log, plan, recovery_point);
+    bool renames = plan->log_copy != NULL || plan->txns_copy != NULL;
     enum pst_status status = restart ? log_save_epochs(log) : PST_OK;
 
     /* the next flush saves the epochs */
     if (status == PST_OK || status == PST_NOSPACE || status == PST_NOMEM)
-        status = remove_files(cut, restart, removed);
-    if (status == PST_OK && cut->log_copy != NULL)
-        status = put_copy(log, cut->log_copy, kept->base_offset, ".log", false);
+        status = remove_files(plan, restart, removed);
+    if (status == PST_OK && plan->log_copy != NULL)
+        status = put_copy(log, plan->log_copy, kept->base_offset, ".log", false);
     else if (status == PST_OK && !seal_later)
         status = segment_trim(kept);
-    if (status == PST_OK && cut->txns_copy != NULL)
+    if (status == PST_OK && plan->txns_copy != NULL)
         status =
-            put_copy(log, cut->txns_copy, kept->base_offset, ".txnindex", txn_index_count(kept->txns) == 0);
+            put_copy(log, plan->txns_copy, kept->base_offset, ".txnindex", txn_index_count(kept->txns) == 0);
     if (status == PST_OK && renames)
         status = file_sync_dir(log->env.files, log->path);
     if (status != PST_OK || !seal_later)
@@ -199,12 +201,12 @@ static enum pst_status change_files(struct cut *cut, bool restart, struct remove
 /* ---- the steps ---- */
 
 /* Returns PST_EOF if there is nothing to truncate. */
-static enum pst_status begin_cut(struct log *log, int64_t offset, bool restart)
+static enum pst_status begin_truncation(struct log *log, int64_t offset, bool restart)
 {
     enum pst_status status = PST_OK;
 
     pthread_mutex_lock(&log->append_lock);
-    if (log->paused || log->cutting) {
+    if (log->paused || log->truncating) {
         status = PST_AGAIN;
     } else if (log_is_offline(log) || log->deleted) {
         status = PST_OFFLINE;
@@ -212,7 +214,7 @@ static enum pst_status begin_cut(struct log *log, int64_t offset, bool restart)
         log_forget_empty_epochs(log);
         status = PST_EOF;
     } else {
-        atomic_store(&log->cutting, true);
+        atomic_store(&log->truncating, true);
     }
     pthread_mutex_unlock(&log->append_lock);
     return status;
@@ -220,51 +222,53 @@ static enum pst_status begin_cut(struct log *log, int64_t offset, bool restart)
 
 /* Applies the plan in memory, before any file changes. If consumers have read beyond the new end, the kept
  * bytes are first copied to a new file. */
-static enum pst_status prepare_and_switch(struct cut *cut, bool restart, struct removed *removed)
+static enum pst_status prepare_and_switch(struct truncation_plan *plan, bool restart,
+                                          struct removed_segments *removed)
 {
     enum pst_status status;
 
-    removed->segments = malloc(cut->log->segment_count * sizeof(struct segment *));
+    removed->segments = malloc(plan->log->segment_count * sizeof(struct segment *));
     status = removed->segments == NULL ? PST_NOMEM : PST_OK;
-    if (status == PST_OK && cut->log_copy == NULL)
-        status = segment_ready(cut->kept);
-    while (status == PST_OK && !switch_tail(cut, restart, removed))
-        status = cut_copy_log(cut);
+    if (status == PST_OK && plan->log_copy == NULL)
+        status = segment_ready(plan->kept);
+    while (status == PST_OK && !switch_tail(plan, restart, removed))
+        status = truncation_plan_copy_log(plan);
     return status;
 }
 
 /* The caller holds seal_lock, sync_lock and files_lock. */
-static enum pst_status cut_locked(struct log *log, int64_t offset, bool restart, bool *ret_lowered)
+static enum pst_status truncate_locked(struct log *log, int64_t offset, bool restart, bool *ret_lowered)
 {
     struct log_offsets before = log_offsets(log);
     int64_t recovery_point = log->recovery_point;
     int64_t cleaned = log->cleaned_offset;
-    struct removed removed = {0};
-    struct cut cut;
-    enum pst_status status = restart ? cut_plan_restart(log, offset, &cut) : cut_plan(log, offset, &cut);
+    struct removed_segments removed = {0};
+    struct truncation_plan plan;
+    enum pst_status status =
+        restart ? truncation_plan_init_restart(log, offset, &plan) : truncation_plan_init(log, offset, &plan);
 
     if (status == PST_OK)
-        status = prepare_and_switch(&cut, restart, &removed);
+        status = prepare_and_switch(&plan, restart, &removed);
     if (status != PST_OK) {
         free(removed.segments);
-        cut_discard(&cut);
+        truncation_plan_discard(&plan);
         if (status == PST_NOSPACE || status == PST_NOMEM)
             return status;
         log_fail(log, "preparing a truncation", status);
         return PST_OFFLINE;
     }
-    *ret_lowered = recovery_point > cut.end || before.start > cut.end || before.high_watermark > cut.end ||
-                   cleaned > cut.kept->base_offset;
-    LOG_INFO("log.truncated", "path=%s end=%" PRId64 " segments=%u", log->path, cut.end, removed.count);
-    status = change_files(&cut, restart, &removed, recovery_point);
-    cut_discard(&cut);
+    *ret_lowered = recovery_point > plan.end || before.start > plan.end || before.high_watermark > plan.end ||
+                   cleaned > plan.kept->base_offset;
+    LOG_INFO("log.truncated", "path=%s end=%" PRId64 " segments=%u", log->path, plan.end, removed.count);
+    status = change_files(&plan, restart, &removed, recovery_point);
+    truncation_plan_discard(&plan);
     if (status == PST_OK)
         return PST_OK;
     log_fail(log, "truncating", status);
     return PST_OFFLINE;
 }
 
-static enum pst_status run_cut(struct log *log, int64_t offset, bool restart)
+static enum pst_status run_truncation(struct log *log, int64_t offset, bool restart)
 {
     struct log_env env = log->env;
     bool lowered = false;
@@ -272,16 +276,16 @@ static enum pst_status run_cut(struct log *log, int64_t offset, bool restart)
 
     log_make_room(log);
     log_job_started(log);
-    status = begin_cut(log, offset, restart);
+    status = begin_truncation(log, offset, restart);
     if (status == PST_OK) {
         pthread_mutex_lock(&log->seal_lock);
         pthread_mutex_lock(&log->sync_lock);
         pthread_mutex_lock(&log->files_lock);
-        status = cut_locked(log, offset, restart, &lowered);
+        status = truncate_locked(log, offset, restart, &lowered);
         pthread_mutex_unlock(&log->files_lock);
         pthread_mutex_unlock(&log->sync_lock);
         pthread_mutex_unlock(&log->seal_lock);
-        atomic_store(&log->cutting, false);
+        atomic_store(&log->truncating, false);
     }
     log_job_ended(log);
     if (lowered && env.checkpoint != NULL)
@@ -291,10 +295,10 @@ static enum pst_status run_cut(struct log *log, int64_t offset, bool restart)
 
 enum pst_status log_truncate(struct log *log, int64_t offset)
 {
-    return run_cut(log, offset, offset < log->start_offset);
+    return run_truncation(log, offset, offset < log->start_offset);
 }
 
 enum pst_status log_restart(struct log *log, int64_t offset)
 {
-    return run_cut(log, offset, true);
+    return run_truncation(log, offset, true);
 }

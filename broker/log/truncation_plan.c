@@ -62,9 +62,9 @@ static enum pst_status copy_entries(const struct segment *from, int64_t offset, 
 
 /* Scans from the last kept index entry to the first batch to remove, or to damage, after which nothing can
  * be kept. */
-static enum pst_status find_end(const struct segment *from, int64_t offset, struct cut *cut)
+static enum pst_status find_end(const struct segment *from, int64_t offset, struct truncation_plan *plan)
 {
-    struct segment *kept = cut->kept;
+    struct segment *kept = plan->kept;
     int64_t position =
         kept->offset_count == 0 ? 0 : load_be32(kept->offsets[kept->offset_count - 1].position.bytes);
     struct record_batch_info batch;
@@ -80,7 +80,7 @@ static enum pst_status find_end(const struct segment *from, int64_t offset, stru
         }
         kept->bytes_since_index += batch.size_bytes;
         position += batch.size_bytes;
-        cut->end = batch.last_offset + 1;
+        plan->end = batch.last_offset + 1;
     }
     atomic_store(&kept->size_bytes, position);
     return status == PST_EOF || status == PST_CORRUPT ? PST_OK : status;
@@ -88,9 +88,9 @@ static enum pst_status find_end(const struct segment *from, int64_t offset, stru
 
 /* Copies the transaction index without the aborts whose marker is truncated. Those transactions are open
  * again. */
-static enum pst_status cut_txns(const struct segment *from, struct cut *cut)
+static enum pst_status copy_kept_txns(const struct segment *from, struct truncation_plan *plan)
 {
-    struct log *log = cut->log;
+    struct log *log = plan->log;
     struct txn_index *txns = NULL;
     enum pst_status status;
     char *path;
@@ -98,14 +98,14 @@ static enum pst_status cut_txns(const struct segment *from, struct cut *cut)
     if (txn_index_count(from->txns) == 0)
         return PST_OK;
     path = segment_file_path(log->path, from->base_offset, ".txnindex.tmp");
-    status = path == NULL ? PST_NOMEM : txn_index_copy(from->txns, cut->end, path, &txns);
+    status = path == NULL ? PST_NOMEM : txn_index_copy(from->txns, plan->end, path, &txns);
     if (status != PST_OK) {
         free(path);
         return status;
     }
-    cut->txns_copy = path;
-    txn_index_close(cut->kept->txns);
-    cut->kept->txns = txns;
+    plan->txns_copy = path;
+    txn_index_close(plan->kept->txns);
+    plan->kept->txns = txns;
     /* The existing file begins with the same entries. */
     path = segment_file_path(log->path, from->base_offset, ".txnindex");
     status = path == NULL ? PST_NOMEM : txn_index_renamed(txns, path);
@@ -113,29 +113,29 @@ static enum pst_status cut_txns(const struct segment *from, struct cut *cut)
     return status;
 }
 
-static enum pst_status new_kept(struct cut *cut, int64_t base_offset, int64_t created_ms)
+static enum pst_status new_kept(struct truncation_plan *plan, int64_t base_offset, int64_t created_ms)
 {
     struct listed_segment listed = {.base_offset = base_offset};
 
-    return segment_new_listed(cut->log->env.files, cut->log->path, &listed, created_ms, &cut->kept);
+    return segment_new_listed(plan->log->env.files, plan->log->path, &listed, created_ms, &plan->kept);
 }
 
-static enum pst_status keep_segment(struct cut *cut, int64_t offset)
+static enum pst_status keep_segment(struct truncation_plan *plan, int64_t offset)
 {
-    struct log *log = cut->log;
-    struct segment *from = cut->from;
+    struct log *log = plan->log;
+    struct segment *from = plan->from;
     enum pst_status status = segment_ready(from);
 
     if (status == PST_OK && !from->indexes_loaded)
         status = log_load_indexes(log, from);
     if (status == PST_OK)
-        status = new_kept(cut, from->base_offset, from->created_ms);
+        status = new_kept(plan, from->base_offset, from->created_ms);
     if (status == PST_OK)
-        status = copy_entries(from, offset, cut->kept);
+        status = copy_entries(from, offset, plan->kept);
     if (status == PST_OK)
-        status = find_end(from, offset, cut);
+        status = find_end(from, offset, plan);
     if (status == PST_OK)
-        status = cut_txns(from, cut);
+        status = copy_kept_txns(from, plan);
     return status;
 }
 
@@ -162,18 +162,19 @@ static enum pst_status replay_kept_marker(struct producer_state *producers, cons
 }
 
 /* Replays the batches from offset `from` up to the new log end. */
-static enum pst_status replay_producers(struct cut *cut, const struct segment *segment, int64_t from)
+static enum pst_status replay_producers(struct truncation_plan *plan, const struct segment *segment,
+                                        int64_t from)
 {
     int64_t position = segment->indexes_loaded ? segment_find(segment, from) : 0;
     struct record_batch_info info;
     enum pst_status status;
 
     while ((status = segment_read_header(segment, position, segment->size_bytes, true, &info)) == PST_OK &&
-           info.last_offset < cut->end) {
+           info.last_offset < plan->end) {
         if (info.producer_id >= 0 && info.last_offset >= from)
             status = (info.attributes & RECORD_BATCH_CONTROL) != 0
-                         ? replay_kept_marker(cut->producers, segment, position, &info)
-                         : producer_state_update(cut->producers, &info);
+                         ? replay_kept_marker(plan->producers, segment, position, &info)
+                         : producer_state_update(plan->producers, &info);
         if (status != PST_OK)
             return status;
         position += info.size_bytes;
@@ -184,39 +185,40 @@ static enum pst_status replay_producers(struct cut *cut, const struct segment *s
 
 /* Loads the producers from a snapshot in memory or on disk. *ret_from is the snapshot's offset, or -1 if
  * there is none. */
-static enum pst_status load_snapshot(const struct cut *cut, int64_t *ret_from)
+static enum pst_status load_snapshot(const struct truncation_plan *plan, int64_t *ret_from)
 {
-    const struct log *log = cut->log;
-    const struct producer_mark *mark = producer_marks_find(&log->marks, cut->end);
-    int64_t base_offset = cut->from->base_offset;
+    const struct log *log = plan->log;
+    const struct producer_checkpoint *checkpoint = producer_checkpoints_find(&log->checkpoints, plan->end);
+    int64_t base_offset = plan->from->base_offset;
     int64_t now_ms = clock_wall_ms(log->env.clock);
 
-    if (mark != NULL && (mark->offset >= base_offset || !producer_snapshot_exists(log->path, base_offset))) {
-        *ret_from = mark->offset;
-        return producer_snapshot_decode(cut->producers, buf_view(&mark->snapshot), now_ms);
+    if (checkpoint != NULL &&
+        (checkpoint->offset >= base_offset || !producer_snapshot_exists(log->path, base_offset))) {
+        *ret_from = checkpoint->offset;
+        return producer_snapshot_decode(plan->producers, buf_view(&checkpoint->snapshot), now_ms);
     }
-    return producer_snapshot_load(cut->producers, log->env.files, log->path, log->segments[0]->base_offset,
-                                  cut->end, now_ms, ret_from);
+    return producer_snapshot_load(plan->producers, log->env.files, log->path, log->segments[0]->base_offset,
+                                  plan->end, now_ms, ret_from);
 }
 
 /* Restores the producers as recovery does, from the newest snapshot and the batches after it. */
-static enum pst_status restore_producers(struct cut *cut)
+static enum pst_status restore_producers(struct truncation_plan *plan)
 {
-    struct log *log = cut->log;
+    struct log *log = plan->log;
     int64_t from = -1;
     enum pst_status status;
 
-    cut->producers = producer_state_new(log->config.producer_id_expiration_ms);
-    if (cut->producers == NULL)
+    plan->producers = producer_state_new(log->config.producer_id_expiration_ms);
+    if (plan->producers == NULL)
         return PST_NOMEM;
-    status = load_snapshot(cut, &from);
+    status = load_snapshot(plan, &from);
     if (from <= 0)
         from = log->segments[0]->base_offset;
-    for (unsigned i = log_segment_index(log, from); i <= cut->index && status == PST_OK; i++) {
+    for (unsigned i = log_segment_index(log, from); i <= plan->index && status == PST_OK; i++) {
         struct segment *segment = log->segments[i];
 
         segment_ref(segment);
-        status = replay_producers(cut, segment, from);
+        status = replay_producers(plan, segment, from);
         segment_unref(segment);
     }
     return status;
@@ -224,12 +226,12 @@ static enum pst_status restore_producers(struct cut *cut)
 
 /* ---- plans ---- */
 
-enum pst_status cut_plan(struct log *log, int64_t offset, struct cut *ret)
+enum pst_status truncation_plan_init(struct log *log, int64_t offset, struct truncation_plan *ret)
 {
     unsigned index = log_segment_index(log, offset);
     enum pst_status status;
 
-    *ret = (struct cut){.log = log, .index = index, .from = log->segments[index]};
+    *ret = (struct truncation_plan){.log = log, .index = index, .from = log->segments[index]};
     ret->end = ret->from->base_offset;
     segment_ref(ret->from);
     status = keep_segment(ret, offset);
@@ -258,46 +260,46 @@ static enum pst_status copy_prefix(const struct file_ops *files, const struct se
     return status;
 }
 
-enum pst_status cut_copy_log(struct cut *cut)
+enum pst_status truncation_plan_copy_log(struct truncation_plan *plan)
 {
-    struct log *log = cut->log;
-    struct segment *kept = cut->kept;
+    struct log *log = plan->log;
+    struct segment *kept = plan->kept;
 
     segment_close_files(kept);
-    cut->log_copy = segment_file_path(log->path, kept->base_offset, ".log.tmp");
-    if (cut->log_copy == NULL)
+    plan->log_copy = segment_file_path(log->path, kept->base_offset, ".log.tmp");
+    if (plan->log_copy == NULL)
         return PST_NOMEM;
-    log->env.files->unlink(cut->log_copy);
-    if (open_files_get(log->env.files, cut->log_copy, O_CREAT, &kept->fd) < 0)
+    log->env.files->unlink(plan->log_copy);
+    if (open_files_get(log->env.files, plan->log_copy, O_CREAT, &kept->fd) < 0)
         return pst_status_of_errno(errno);
-    return copy_prefix(log->env.files, cut->from, kept->fd, kept->size_bytes);
+    return copy_prefix(log->env.files, plan->from, kept->fd, kept->size_bytes);
 }
 
-enum pst_status cut_plan_restart(struct log *log, int64_t offset, struct cut *ret)
+enum pst_status truncation_plan_init_restart(struct log *log, int64_t offset, struct truncation_plan *ret)
 {
     enum pst_status status;
 
-    *ret = (struct cut){.log = log, .end = offset};
+    *ret = (struct truncation_plan){.log = log, .end = offset};
     ret->producers = producer_state_new(log->config.producer_id_expiration_ms);
     if (ret->producers == NULL)
         return PST_NOMEM;
     status = new_kept(ret, offset, clock_wall_ms(log->env.clock));
-    return status == PST_OK ? cut_copy_log(ret) : status;
+    return status == PST_OK ? truncation_plan_copy_log(ret) : status;
 }
 
-static void discard_copy(const struct cut *cut, char *path)
+static void discard_copy(const struct truncation_plan *plan, char *path)
 {
     if (path != NULL)
-        cut->log->env.files->unlink(path);
+        plan->log->env.files->unlink(path);
     free(path);
 }
 
-void cut_discard(struct cut *cut)
+void truncation_plan_discard(struct truncation_plan *plan)
 {
-    discard_copy(cut, cut->log_copy);
-    discard_copy(cut, cut->txns_copy);
-    segment_unref(cut->from);
-    segment_unref(cut->kept);
-    producer_state_free(cut->producers);
-    *cut = (struct cut){.log = cut->log};
+    discard_copy(plan, plan->log_copy);
+    discard_copy(plan, plan->txns_copy);
+    segment_unref(plan->from);
+    segment_unref(plan->kept);
+    producer_state_free(plan->producers);
+    *plan = (struct truncation_plan){.log = plan->log};
 }

@@ -4,7 +4,7 @@
 
 #include "broker/log/log_internal.h"
 
-struct cut {
+struct truncation_plan {
     struct log *log;
     int64_t end;    /* the new log end offset */
     unsigned index; /* index of the segment that holds `end` */
@@ -18,14 +18,15 @@ struct cut {
 
 /* Plans to remove everything from `offset` on, including the whole batch that contains it. The offset is
  * inside the log. Blocks. The caller holds seal_lock and files_lock, prevents appends, and calls
- * cut_discard even after a failure. */
-MUST_CHECK enum pst_status cut_plan(struct log *log, int64_t offset, struct cut *ret);
+ * truncation_plan_discard even after a failure. */
+MUST_CHECK enum pst_status truncation_plan_init(struct log *log, int64_t offset, struct truncation_plan *ret);
 /* Plans to remove everything and to begin the log at `offset`. */
-MUST_CHECK enum pst_status cut_plan_restart(struct log *log, int64_t offset, struct cut *ret);
+MUST_CHECK enum pst_status truncation_plan_init_restart(struct log *log, int64_t offset,
+                                                        struct truncation_plan *ret);
 /* Copies the kept bytes to a new file and syncs it. Needed when consumers may hold bytes beyond the new
  * end. */
-MUST_CHECK enum pst_status cut_copy_log(struct cut *cut);
+MUST_CHECK enum pst_status truncation_plan_copy_log(struct truncation_plan *plan);
 /* Frees what the log has not taken over, and removes the temporary files. */
-void cut_discard(struct cut *cut);
+void truncation_plan_discard(struct truncation_plan *plan);
 
 #endif

@@ -28,9 +28,9 @@ struct window {
     struct log *log;
     struct segment *segment; /* referenced */
     enum window_kind kind;
-    unsigned cuts;      /* the log's truncation count when the window was opened */
-    int64_t page_bytes; /* every position below, except `end`, is a multiple of this */
-    int64_t begin;      /* start of the mapping */
+    unsigned truncations; /* the log's truncation count when the window was opened */
+    int64_t page_bytes;   /* every position below, except `end`, is a multiple of this */
+    int64_t begin;        /* start of the mapping */
     int64_t end;
     int64_t held_bytes;      /* taken from the budget; append_lock */
     struct window_plan plan; /* set by the append path for the next job */
@@ -75,7 +75,7 @@ static uint8_t *mapped_at(const struct window *window, int64_t position)
     return window->at + (position - window->begin);
 }
 
-uint8_t *window_place(const struct log *log, int64_t position, int64_t size_bytes)
+uint8_t *window_address(const struct log *log, int64_t position, int64_t size_bytes)
 {
     const struct window *window = log->window;
 
@@ -96,9 +96,9 @@ static int64_t tail_page(const struct window *window)
 
 /* The second argument is the truncation count from before the file was found too short. If the count has
  * changed, the log truncated the file itself. */
-static void fail_if_truncated_outside(struct log *log, unsigned cuts)
+static void fail_if_truncated_externally(struct log *log, unsigned truncations)
 {
-    if (log->cuts == cuts)
+    if (log->truncations == truncations)
         log_fail(log, "append (another process has truncated the segment)", PST_IO);
 }
 
@@ -112,7 +112,7 @@ static bool file_is_whole(const struct window *window)
         return false;
     if (info.st_size >= tail && info.st_size >= window->allocated_to)
         return true;
-    fail_if_truncated_outside(window->log, window->cuts);
+    fail_if_truncated_externally(window->log, window->truncations);
     return false;
 }
 
@@ -289,18 +289,18 @@ static void trim_active(struct log *log)
     struct segment *segment;
     enum pst_status status;
     int64_t size_bytes;
-    unsigned cuts;
+    unsigned truncations;
 
     pthread_mutex_lock(&log->append_lock);
     log->window_closing = false;
     segment = log_active(log);
-    if (log->cutting || log->paused || log->deleted || log_is_offline(log) || segment->fd < 0) {
+    if (log->truncating || log->paused || log->deleted || log_is_offline(log) || segment->fd < 0) {
         pthread_mutex_unlock(&log->append_lock);
         return;
     }
     segment_ref(segment);
     size_bytes = segment->size_bytes;
-    cuts = log->cuts;
+    truncations = log->truncations;
     pthread_mutex_lock(&log->trim_lock);
     atomic_store(&log->trimming, true);
     pthread_mutex_unlock(&log->append_lock);
@@ -309,7 +309,7 @@ static void trim_active(struct log *log)
     pthread_mutex_unlock(&log->trim_lock);
     segment_unref(segment);
     if (status == PST_EOF)
-        fail_if_truncated_outside(log, cuts);
+        fail_if_truncated_externally(log, truncations);
     else if (status == PST_IO)
         log_fail(log, "trimming a segment to its last batch", status);
 }
@@ -331,7 +331,7 @@ static void submit_window(struct window *window, void (*run)(struct worker_job *
     struct log *log = window->log;
 
     atomic_store(&window->busy, true);
-    window->job = (struct worker_job){.run = run, .lane = log->ordering_key};
+    window->job = (struct worker_job){.run = run, .ordering_key = log->ordering_key};
     log_job_started(log);
     workers_submit(log->env.workers, &window->job);
 }
@@ -351,7 +351,7 @@ static struct window_plan plan_window(const struct log *log)
     bool suits = !log_is_offline(log) &&
                  (log->dir == NULL || (log_dir_can_map(log->dir) && !log_dir_is_full(log->dir)));
     struct window_terms terms = {
-        .may_map = log->env.map_landing,
+        .may_map = log->env.map_appends,
         .map_always = log->env.map_always,
         .mapped_batch_max = log->env.mapped_batch_max,
         .flush_messages = log->config.flush_messages,
@@ -365,7 +365,7 @@ static struct window_plan plan_window(const struct log *log)
     return append_rate_plan(&log->rate, &terms);
 }
 
-/* Includes the page that window_place needs after the last batch. */
+/* Includes the page that window_address needs after the last batch. */
 static int64_t segment_end(const struct log *log)
 {
     return round_up(log->config.segment_bytes, small_page_bytes()) + small_page_bytes();
@@ -391,7 +391,7 @@ static struct window *new_window(struct log *log, const struct window_plan *plan
     window->kind = plan->kind;
     window->plan = *plan;
     window->held_bytes = plan->ahead_bytes;
-    window->cuts = log->cuts;
+    window->truncations = log->truncations;
     window->page_bytes = plan->kind == WINDOW_SMALL_PAGES ? small_page_bytes() : HUGE_PAGE_BYTES;
     window->begin = window->unmapped_to = tail_page(window);
     window->end = clamp(window->begin + round_up(SPAN_WINDOWS * plan->ahead_bytes, window->page_bytes), 0,
@@ -494,7 +494,7 @@ void window_tick(struct log *log)
 {
     int64_t now_us = clock_monotonic_us(log->env.clock);
 
-    if (log->window == NULL || is_busy(log->window) || log->cutting)
+    if (log->window == NULL || is_busy(log->window) || log->truncating)
         return;
     append_rate_advance(&log->rate, now_us);
     review_window(log, now_us);

@@ -19,7 +19,7 @@ struct window;
 /* Returns the mapped memory for this range of the active segment, or NULL if the caller has to write.
  * Access it only through common/os/mapped_copy.h. The page after the range is mapped too, for
  * mapped_file_reaches. */
-uint8_t *window_place(const struct log *log, int64_t position, int64_t size_bytes);
+uint8_t *window_address(const struct log *log, int64_t position, int64_t size_bytes);
 /* Returns once no worker is trimming the active segment. A write must call this first, under append_lock.
  * A thread that may block also calls it before it takes that lock. */
 void window_await_trim(struct log *log);

@@ -14,7 +14,7 @@
 #define BYTES_MAX          (INT64_C(512) << 20)
 #define SHARE_DIVISOR      8
 #define LARGE_WINDOW_BYTES (INT64_C(256) << 10)
-#define KEPT_DIVISOR       16 /* this fraction of the slots is reserved for large windows */
+#define RESERVED_DIVISOR   16 /* this fraction of the slots is reserved for large windows */
 
 static _Atomic int64_t windows_max, bytes_max;
 static _Atomic int64_t windows_used, bytes_used;
@@ -96,7 +96,7 @@ bool window_budget_open(int64_t bytes)
     int64_t windows = window_budget_limits().windows;
 
     if (!add_within(&windows_used, 1,
-                    bytes < LARGE_WINDOW_BYTES ? windows - windows / KEPT_DIVISOR : windows))
+                    bytes < LARGE_WINDOW_BYTES ? windows - windows / RESERVED_DIVISOR : windows))
         return false;
     if (window_budget_resize(0, bytes))
         return true;

@@ -13,7 +13,7 @@
 #define FULL_DISK_BYTES (2 * HUGE_PAGE_BYTES)
 
 static struct {
-    alignas(64) _Atomic uint64_t bytes[LANDING_METHOD_COUNT];
+    alignas(64) _Atomic uint64_t bytes[WRITE_METHOD_COUNT];
 } counters[COUNTER_COUNT];
 
 /* The signal does not name its cause.  One cause is not an error of the device: XFS needs new blocks for a
@@ -50,10 +50,10 @@ static enum pst_status write_parts(struct log *log, struct iovec *parts, unsigne
     return file_write_parts(log->env.files, segment->fd, parts, (int)count, segment->size_bytes);
 }
 
-enum pst_status land_parts(struct log *log, struct iovec *parts, unsigned count, int64_t size_bytes)
+enum pst_status write_to_active(struct log *log, struct iovec *parts, unsigned count, int64_t size_bytes)
 {
-    uint8_t *at = window_place(log, log_active(log)->size_bytes, size_bytes);
-    enum landing_method method = at != NULL ? LANDING_MMAP : LANDING_WRITE;
+    uint8_t *at = window_address(log, log_active(log)->size_bytes, size_bytes);
+    enum write_method method = at != NULL ? WRITE_MMAP : WRITE_PWRITEV;
     enum pst_status status =
         at != NULL ? copy_parts(log, at, parts, count, size_bytes) : write_parts(log, parts, count);
 
@@ -64,7 +64,7 @@ enum pst_status land_parts(struct log *log, struct iovec *parts, unsigned count,
     return status;
 }
 
-uint64_t landing_total_bytes(enum landing_method method)
+uint64_t write_total_bytes(enum write_method method)
 {
     uint64_t total = 0;
 

@@ -10,16 +10,16 @@
 
 struct log;
 
-#define LANDING_PARTS_MAX 16u
+#define WRITE_PARTS_MAX 16u
 
 /* Stores the parts consecutively at the end of the active segment, where the next append overwrites them
  * unless they are published. A fault in the mapping returns PST_IO, or PST_NOSPACE on a full disk. May
  * modify `parts`. The caller holds append_lock. */
-MUST_CHECK enum pst_status land_parts(struct log *log, struct iovec *parts, unsigned count,
-                                      int64_t size_bytes);
+MUST_CHECK enum pst_status write_to_active(struct log *log, struct iovec *parts, unsigned count,
+                                           int64_t size_bytes);
 
-enum landing_method { LANDING_MMAP, LANDING_WRITE, LANDING_METHOD_COUNT };
+enum write_method { WRITE_MMAP, WRITE_PWRITEV, WRITE_METHOD_COUNT };
 /* Returns the bytes that all logs of the process have appended by this method. Any thread. */
-uint64_t landing_total_bytes(enum landing_method method);
+uint64_t write_total_bytes(enum write_method method);
 
 #endif

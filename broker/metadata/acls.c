@@ -57,7 +57,7 @@ static bool read_acl(void *arg, void *value)
     const struct acl_walk *walk = arg;
     struct acl acl;
 
-    return metadata_acl_read(((struct kept_record *)value)->record, walk->scratch, &acl) == PST_OK &&
+    return metadata_acl_read(((struct opaque_record *)value)->record, walk->scratch, &acl) == PST_OK &&
            walk->fn(walk->arg, &acl);
 }
 
@@ -65,7 +65,7 @@ bool metadata_acl_each(const struct metadata_image *image, bool (*fn)(void *arg,
                        void *arg)
 {
     struct acl_walk walk = {fn, arg, arena_new(SCRATCH_BYTES)};
-    bool whole = walk.scratch != NULL && shared_map_each(&image->acls, read_acl, &walk);
+    bool whole = walk.scratch != NULL && persistent_map_each(&image->acls, read_acl, &walk);
 
     arena_free(walk.scratch);
     return whole;
@@ -84,11 +84,11 @@ static void fill_record(const struct acl *acl, struct access_control_entry_recor
 }
 
 /* Returns the stored record that equals `acl`, or NULL. */
-static struct kept_record *find_acl(const struct metadata_image *image, const struct acl *acl)
+static struct opaque_record *find_acl(const struct metadata_image *image, const struct acl *acl)
 {
     struct access_control_entry_record record;
-    struct kept_record same = {0};
-    struct kept_record *found = NULL;
+    struct opaque_record same = {0};
+    struct opaque_record *found = NULL;
     struct buf frame;
 
     fill_record(acl, &record);
@@ -96,7 +96,7 @@ static struct kept_record *find_acl(const struct metadata_image *image, const st
     if (record_frame(RECORD_ACCESS_CONTROL_ENTRY, 0, &access_control_entry_record_schema, &record, &frame) ==
         PST_OK) {
         same.record = buf_view(&frame);
-        found = shared_map_find(&image->acls, acls_kind.key_of(&same));
+        found = persistent_map_find(&image->acls, acls_kind.key_of(&same));
     }
     buf_free(&frame);
     return found;
@@ -131,49 +131,49 @@ static const char *new_acl_fault(const struct acl *acl, struct arena *arena)
 }
 
 void metadata_create_acls(struct metadata *md, struct metadata_new_acl *acls, unsigned count,
-                          struct arena *arena, struct metadata_intent *intent)
+                          struct arena *arena, struct metadata_op *op)
 {
     struct access_control_entry_record record;
-    struct md_write write;
+    struct local_write write;
     unsigned created = 0;
 
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++) {
         acls[i].error_text = new_acl_fault(&acls[i].acl, arena);
         acls[i].error = acls[i].error_text == NULL ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
         acls[i].is_new =
-            acls[i].error == KAFKA_NONE && find_acl(md_write_image(&write), &acls[i].acl) == NULL;
+            acls[i].error == KAFKA_NONE && find_acl(local_write_image(&write), &acls[i].acl) == NULL;
         if (!acls[i].is_new)
             continue;
         fill_record(&acls[i].acl, &record);
         record.id = uuid_random();
         if (++created <= METADATA_ACL_CHANGES_MAX)
-            md_write_add(&write, RECORD_ACCESS_CONTROL_ENTRY, 0, &access_control_entry_record_schema,
-                         &record);
+            local_write_add(&write, RECORD_ACCESS_CONTROL_ENTRY, 0, &access_control_entry_record_schema,
+                            &record);
     }
-    md_write_end(&write, created > METADATA_ACL_CHANGES_MAX, intent);
+    local_write_end(&write, created > METADATA_ACL_CHANGES_MAX, op);
     if (created > METADATA_ACL_CHANGES_MAX) {
-        intent->error = KAFKA_POLICY_VIOLATION;
-        intent->error_text = "Unable to perform excessively large batch operation.";
+        op->error = KAFKA_POLICY_VIOLATION;
+        op->error_text = "Unable to perform excessively large batch operation.";
     }
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++) {
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (acls[i].error == KAFKA_NONE) {
-            acls[i].error = intent->error;
-            acls[i].error_text = intent->error_text;
+            acls[i].error = op->error;
+            acls[i].error_text = op->error_text;
         }
     }
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }
 
 /* ---- deleting ---- */
 
 struct listed_acl {
     struct acl acl;
-    const struct kept_record *kept;
+    const struct opaque_record *opaque;
 };
 
-struct deleting {
-    struct md_write write;
+struct acl_removal {
+    struct local_write write;
     const struct metadata_image *image; /* the image before the deletion */
     struct arena *scratch;
     struct listed_acl *listed; /* all ACLs; decoded when the first filter has to scan them */
@@ -200,69 +200,69 @@ static bool is_exact(const struct acl *filter)
            !str_is_null(filter->principal) && !str_is_null(filter->host);
 }
 
-static void remove_acl(struct deleting *deleting, const struct kept_record *kept)
+static void remove_acl(struct acl_removal *removal, const struct opaque_record *opaque)
 {
     struct remove_access_control_entry_record record;
 
-    if (shared_map_find(&md_write_image(&deleting->write)->kept, kept->key) == NULL)
+    if (persistent_map_find(&local_write_image(&removal->write)->opaque, opaque->key) == NULL)
         return; /* an earlier filter has already removed it */
     message_init(&remove_access_control_entry_record_schema, &record);
-    memcpy(&record.id, kept->key.at + sizeof ACE_KEY_START - 1, sizeof record.id);
-    if (++deleting->removed_count <= METADATA_ACL_CHANGES_MAX)
-        md_write_add(&deleting->write, RECORD_REMOVE_ACCESS_CONTROL_ENTRY, 0,
-                     &remove_access_control_entry_record_schema, &record);
+    memcpy(&record.id, opaque->key.at + sizeof ACE_KEY_START - 1, sizeof record.id);
+    if (++removal->removed_count <= METADATA_ACL_CHANGES_MAX)
+        local_write_add(&removal->write, RECORD_REMOVE_ACCESS_CONTROL_ENTRY, 0,
+                        &remove_access_control_entry_record_schema, &record);
 }
 
 static bool list_acl(void *arg, void *value)
 {
-    struct deleting *deleting = arg;
-    struct listed_acl *listed = &deleting->listed[deleting->listed_count++];
+    struct acl_removal *removal = arg;
+    struct listed_acl *listed = &removal->listed[removal->listed_count++];
 
-    listed->kept = value;
-    return metadata_acl_read(listed->kept->record, deleting->scratch, &listed->acl) == PST_OK;
+    listed->opaque = value;
+    return metadata_acl_read(listed->opaque->record, removal->scratch, &listed->acl) == PST_OK;
 }
 
-static bool list_acls(struct deleting *deleting)
+static bool list_acls(struct acl_removal *removal)
 {
-    if (deleting->listed != NULL)
+    if (removal->listed != NULL)
         return true;
-    deleting->scratch = arena_new(SCRATCH_BYTES);
-    deleting->listed = calloc(metadata_acl_count(deleting->image) + 1, sizeof *deleting->listed);
-    return deleting->scratch != NULL && deleting->listed != NULL &&
-           shared_map_each(&deleting->image->acls, list_acl, deleting);
+    removal->scratch = arena_new(SCRATCH_BYTES);
+    removal->listed = calloc(metadata_acl_count(removal->image) + 1, sizeof *removal->listed);
+    return removal->scratch != NULL && removal->listed != NULL &&
+           persistent_map_each(&removal->image->acls, list_acl, removal);
 }
 
 /* Returns false if out of memory. */
-static bool delete_found(struct deleting *deleting, struct metadata_acl_deletion *deletion,
+static bool delete_found(struct acl_removal *removal, struct metadata_acl_deletion *deletion,
                          struct arena *arena)
 {
     unsigned found = 0;
 
-    if (!list_acls(deleting))
+    if (!list_acls(removal))
         return false;
-    for (size_t i = 0; i < deleting->listed_count; i++)
-        found += acl_fits(&deleting->listed[i].acl, &deletion->filter);
+    for (size_t i = 0; i < removal->listed_count; i++)
+        found += acl_matches_filter(&removal->listed[i].acl, &deletion->filter);
     deletion->deleted = arena_array(arena, found, sizeof *deletion->deleted);
     if (deletion->deleted == NULL)
         return false;
-    for (size_t i = 0; i < deleting->listed_count; i++) {
-        if (!acl_fits(&deleting->listed[i].acl, &deletion->filter))
+    for (size_t i = 0; i < removal->listed_count; i++) {
+        if (!acl_matches_filter(&removal->listed[i].acl, &deletion->filter))
             continue;
-        deletion->deleted[deletion->deleted_count++] = deleting->listed[i].acl;
-        remove_acl(deleting, deleting->listed[i].kept);
+        deletion->deleted[deletion->deleted_count++] = removal->listed[i].acl;
+        remove_acl(removal, removal->listed[i].opaque);
     }
     return true;
 }
 
-static void delete_same(struct deleting *deleting, struct metadata_acl_deletion *deletion)
+static void delete_same(struct acl_removal *removal, struct metadata_acl_deletion *deletion)
 {
-    const struct kept_record *kept = find_acl(deleting->image, &deletion->filter);
+    const struct opaque_record *opaque = find_acl(removal->image, &deletion->filter);
 
-    if (kept == NULL)
+    if (opaque == NULL)
         return;
     deletion->deleted = &deletion->filter;
     deletion->deleted_count = 1;
-    remove_acl(deleting, kept);
+    remove_acl(removal, opaque);
 }
 
 static void release_deleted(void *arg)
@@ -271,36 +271,36 @@ static void release_deleted(void *arg)
 }
 
 void metadata_delete_acls(struct metadata *md, struct metadata_acl_deletion *deletions, unsigned count,
-                          struct arena *arena, struct metadata_intent *intent)
+                          struct arena *arena, struct metadata_op *op)
 {
-    struct deleting deleting = {.image = metadata_acquire(md)};
-    bool has_memory = arena_on_clear(arena, release_deleted, (void *)(uintptr_t)deleting.image) == PST_OK;
+    struct acl_removal removal = {.image = metadata_acquire(md)};
+    bool has_memory = arena_on_clear(arena, release_deleted, (void *)(uintptr_t)removal.image) == PST_OK;
 
     if (!has_memory)
-        metadata_release(deleting.image);
-    md_write_begin(md, &deleting.write);
+        metadata_release(removal.image);
+    local_write_begin(md, &removal.write);
     for (unsigned i = 0; i < count && has_memory; i++) {
         struct metadata_acl_deletion *deletion = &deletions[i];
 
         deletion->error_text = acl_filter_fault(&deletion->filter);
         deletion->error = deletion->error_text == NULL ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
         if (deletion->error == KAFKA_NONE && is_exact(&deletion->filter))
-            delete_same(&deleting, deletion);
+            delete_same(&removal, deletion);
         else if (deletion->error == KAFKA_NONE)
-            has_memory = delete_found(&deleting, deletion, arena);
+            has_memory = delete_found(&removal, deletion, arena);
     }
-    md_write_end(&deleting.write, !has_memory || deleting.removed_count > METADATA_ACL_CHANGES_MAX, intent);
+    local_write_end(&removal.write, !has_memory || removal.removed_count > METADATA_ACL_CHANGES_MAX, op);
     if (!has_memory) {
-        intent->error = KAFKA_UNKNOWN_SERVER_ERROR;
-        intent->error_text = pst_status_text(PST_NOMEM);
-    } else if (deleting.removed_count > METADATA_ACL_CHANGES_MAX) {
-        intent->error = KAFKA_INVALID_REQUEST;
-        intent->error_text = "Cannot remove more than 10000 acls in a single delete operation.";
+        op->error = KAFKA_UNKNOWN_SERVER_ERROR;
+        op->error_text = pst_status_text(PST_NOMEM);
+    } else if (removal.removed_count > METADATA_ACL_CHANGES_MAX) {
+        op->error = KAFKA_INVALID_REQUEST;
+        op->error_text = "Cannot remove more than 10000 acls in a single delete operation.";
     }
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++)
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++)
         deletions[i] = (struct metadata_acl_deletion){
-            .filter = deletions[i].filter, .error = intent->error, .error_text = intent->error_text};
-    free(deleting.listed);
-    arena_free(deleting.scratch);
-    md_answer(md, intent);
+            .filter = deletions[i].filter, .error = op->error, .error_text = op->error_text};
+    free(removal.listed);
+    arena_free(removal.scratch);
+    metadata_complete(md, op);
 }

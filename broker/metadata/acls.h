@@ -29,7 +29,7 @@ struct metadata_new_acl {
 
 /* A metadata operation (metadata.h). Creating an ACL that already exists succeeds and adds no duplicate. */
 void metadata_create_acls(struct metadata *md, struct metadata_new_acl *acls, unsigned count,
-                          struct arena *arena, struct metadata_intent *intent);
+                          struct arena *arena, struct metadata_op *op);
 
 struct metadata_acl_deletion {
     struct acl filter;
@@ -41,6 +41,6 @@ struct metadata_acl_deletion {
 
 /* A metadata operation. Deletes all ACLs that match the filters, or none. */
 void metadata_delete_acls(struct metadata *md, struct metadata_acl_deletion *deletions, unsigned count,
-                          struct arena *arena, struct metadata_intent *intent);
+                          struct arena *arena, struct metadata_op *op);
 
 #endif

@@ -16,7 +16,7 @@
 
 /* ---- reading ---- */
 
-struct reading {
+struct credential_collector {
     struct arena *arena;
     struct metadata_credential *credentials;
     size_t count;
@@ -25,24 +25,24 @@ struct reading {
 
 static bool count_credential(void *arg, void *value)
 {
-    struct str record = ((struct kept_record *)value)->record;
+    struct str record = ((struct opaque_record *)value)->record;
 
-    ((struct reading *)arg)->room += record_is_of(record, RECORD_USER_SCRAM_CREDENTIAL);
+    ((struct credential_collector *)arg)->room += record_is_of(record, RECORD_USER_SCRAM_CREDENTIAL);
     return true;
 }
 
 static bool read_credential(void *arg, void *value)
 {
-    struct reading *reading = arg;
-    struct str frame = ((struct kept_record *)value)->record;
+    struct credential_collector *collector = arg;
+    struct str frame = ((struct opaque_record *)value)->record;
     const struct user_scram_credential_record *record;
 
     if (!record_is_of(frame, RECORD_USER_SCRAM_CREDENTIAL))
         return true;
-    record = record_read(frame, &user_scram_credential_record_schema, reading->arena);
+    record = record_read(frame, &user_scram_credential_record_schema, collector->arena);
     if (record == NULL)
         return false;
-    reading->credentials[reading->count++] =
+    collector->credentials[collector->count++] =
         (struct metadata_credential){record->name, record->mechanism, record->iterations};
     return true;
 }
@@ -59,42 +59,42 @@ static int compare_credentials(const void *a, const void *b)
 bool metadata_credentials(const struct metadata_image *image, struct arena *arena,
                           struct metadata_credential **ret, size_t *ret_count)
 {
-    struct reading reading = {.arena = arena};
+    struct credential_collector collector = {.arena = arena};
 
-    image_each_kept(image, count_credential, &reading);
-    reading.credentials = arena_array(arena, reading.room, sizeof *reading.credentials);
-    if (reading.credentials == NULL || !image_each_kept(image, read_credential, &reading))
+    image_each_opaque(image, count_credential, &collector);
+    collector.credentials = arena_array(arena, collector.room, sizeof *collector.credentials);
+    if (collector.credentials == NULL || !image_each_opaque(image, read_credential, &collector))
         return false;
-    if (reading.count > 1)
-        qsort(reading.credentials, reading.count, sizeof *reading.credentials, compare_credentials);
-    *ret = reading.credentials;
-    *ret_count = reading.count;
+    if (collector.count > 1)
+        qsort(collector.credentials, collector.count, sizeof *collector.credentials, compare_credentials);
+    *ret = collector.credentials;
+    *ret_count = collector.count;
     return true;
 }
 
 /* The key must match the one that image/record.c builds. */
-static struct kept_record *find_credential(const struct metadata_image *image, struct str user,
-                                           int8_t mechanism)
+static struct opaque_record *find_credential(const struct metadata_image *image, struct str user,
+                                             int8_t mechanism)
 {
-    struct kept_record *kept = NULL;
+    struct opaque_record *opaque = NULL;
     struct buf key;
 
     buf_init(&key, CREDENTIAL_KEY_BYTES_MAX);
     buf_printf(&key, "scram:%d:", mechanism);
     buf_append_str(&key, user);
     if (key.status == PST_OK)
-        kept = shared_map_find(&image->kept, buf_view(&key));
+        opaque = persistent_map_find(&image->opaque, buf_view(&key));
     buf_free(&key);
-    return kept;
+    return opaque;
 }
 
 const struct user_scram_credential_record *metadata_credential_find(const struct metadata_image *image,
                                                                     struct str user, int8_t mechanism,
                                                                     struct arena *arena)
 {
-    const struct kept_record *kept = find_credential(image, user, mechanism);
+    const struct opaque_record *opaque = find_credential(image, user, mechanism);
 
-    return kept == NULL ? NULL : record_read(kept->record, &user_scram_credential_record_schema, arena);
+    return opaque == NULL ? NULL : record_read(opaque->record, &user_scram_credential_record_schema, arena);
 }
 
 /* ---- altering: rules, error codes and messages are those of Kafka's controller ---- */
@@ -133,18 +133,18 @@ static void check_credential(const struct metadata_image *image,
                           "Salted password does not have the length of the mechanism's hash");
 }
 
-static void add_removal(struct md_write *write, const struct metadata_altered_credential *credential)
+static void add_removal(struct local_write *write, const struct metadata_altered_credential *credential)
 {
     struct remove_user_scram_credential_record record;
 
     message_init(&remove_user_scram_credential_record_schema, &record);
     record.name = credential->user;
     record.mechanism = credential->mechanism;
-    md_write_add(write, RECORD_REMOVE_USER_SCRAM_CREDENTIAL, 0, &remove_user_scram_credential_record_schema,
-                 &record);
+    local_write_add(write, RECORD_REMOVE_USER_SCRAM_CREDENTIAL, 0,
+                    &remove_user_scram_credential_record_schema, &record);
 }
 
-static void add_credential(struct md_write *write, const struct metadata_altered_credential *credential)
+static void add_credential(struct local_write *write, const struct metadata_altered_credential *credential)
 {
     enum scram_mechanism mechanism = (enum scram_mechanism)credential->mechanism;
     unsigned key_bytes = scram_key_bytes(mechanism);
@@ -162,19 +162,19 @@ static void add_credential(struct md_write *write, const struct metadata_altered
     record.stored_key = str_of_bytes(keys.stored, key_bytes);
     record.server_key = str_of_bytes(keys.server, key_bytes);
     record.iterations = credential->iterations;
-    md_write_add(write, RECORD_USER_SCRAM_CREDENTIAL, 0, &user_scram_credential_record_schema, &record);
+    local_write_add(write, RECORD_USER_SCRAM_CREDENTIAL, 0, &user_scram_credential_record_schema, &record);
     OPENSSL_cleanse(&keys, sizeof keys);
 }
 
 void metadata_alter_credentials(struct metadata *md, struct metadata_altered_credential *credentials,
-                                unsigned count, struct metadata_intent *intent)
+                                unsigned count, struct metadata_op *op)
 {
-    struct md_write write;
+    struct local_write write;
 
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++) {
         if (credentials[i].error == KAFKA_NONE)
-            check_credential(md_write_image(&write), &credentials[i]);
+            check_credential(local_write_image(&write), &credentials[i]);
         if (credentials[i].error != KAFKA_NONE)
             continue;
         if (credentials[i].remove)
@@ -182,10 +182,10 @@ void metadata_alter_credentials(struct metadata *md, struct metadata_altered_cre
         else
             add_credential(&write, &credentials[i]);
     }
-    md_write_end(&write, false, intent);
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++) {
+    local_write_end(&write, false, op);
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (credentials[i].error == KAFKA_NONE)
-            refuse_credential(&credentials[i], intent->error, intent->error_text);
+            refuse_credential(&credentials[i], op->error, op->error_text);
     }
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }

@@ -38,6 +38,6 @@ struct metadata_altered_credential {
 
 /* A metadata operation (metadata.h). The list must not name a credential twice. */
 void metadata_alter_credentials(struct metadata *md, struct metadata_altered_credential *credentials,
-                                unsigned count, struct metadata_intent *intent);
+                                unsigned count, struct metadata_op *op);
 
 #endif

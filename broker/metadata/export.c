@@ -37,7 +37,7 @@ static bool export_topic(void *arg, const struct metadata_topic *topic)
     for (int32_t i = 0; i < topic->partition_count; i++) {
         struct partition_record record;
 
-        md_partition_record(export->change.base, topic, topic->partitions[i], &record);
+        local_partition_record(export->change.base, topic, topic->partitions[i], &record);
         record.leader = METADATA_NO_LEADER;
         record.eligible_leader_replicas_count = -1;
         record.last_known_elr_count = -1;
@@ -70,11 +70,11 @@ static void export_brokers(struct export *export, int32_t node_id)
 static bool forget_controller(void *arg, void *value)
 {
     struct export *export = arg;
-    struct str key = ((const struct kept_record *)value)->key;
+    struct str key = ((const struct opaque_record *)value)->key;
 
     if (key.length >= sizeof CONTROLLER_KEY - 1 &&
         memcmp(key.at, CONTROLLER_KEY, sizeof CONTROLLER_KEY - 1) == 0)
-        export->status = change_forget(&export->change, key);
+        export->status = change_remove_opaque(&export->change, key);
     return export->status == PST_OK;
 }
 
@@ -106,11 +106,11 @@ enum pst_status metadata_export(const struct metadata_image *image, int32_t node
     if (export.status == PST_OK)
         metadata_topic_each(image, export_topic, &export);
     if (export.status == PST_OK)
-        shared_map_each(&image->kept, forget_controller, &export);
+        persistent_map_each(&image->opaque, forget_controller, &export);
     lower_features(&export);
     if (export.status == PST_OK) {
         source.image = export.change.next;
-        export.status = md_write_snapshot(&source, out);
+        export.status = metadata_encode_snapshot(&source, out);
     }
     status = export.status;
     buf_append_text(reason, export.change.text);

@@ -31,7 +31,7 @@
 
 static enum pst_status read_local_voters(void *arg, struct str value, char *reason)
 {
-    struct md_local *local = arg;
+    struct local_metadata *local = arg;
     struct wire_reader reader = wire_reader_of(value.at, value.length);
     struct arena *arena = arena_new(READ_ARENA_BYTES);
     struct voters_record voters;
@@ -42,7 +42,7 @@ static enum pst_status read_local_voters(void *arg, struct str value, char *reas
         status = message_decode(&voters_record_schema, 0, &reader, arena, &voters);
     if (status == PST_OK &&
         (voters.voters_count != 1 || voters.voters[0].voter_id != local->md.settings.node_id)) {
-        snprintf(reason, MD_REASON_MAX, "the metadata log has voters other than this node (%d voters)",
+        snprintf(reason, METADATA_REASON_MAX, "the metadata log has voters other than this node (%d voters)",
                  voters.voters_count);
         status = PST_UNSUPPORTED;
     }
@@ -74,7 +74,7 @@ static enum pst_status settle_locally(struct replay *replay)
 
 /* ---- writing ---- */
 
-static struct record_batch_settings batch_settings(const struct md_local *local, int64_t base_offset,
+static struct record_batch_settings batch_settings(const struct local_metadata *local, int64_t base_offset,
                                                    uint16_t attributes)
 {
     return (struct record_batch_settings){
@@ -90,26 +90,26 @@ static struct record_batch_settings batch_settings(const struct md_local *local,
     };
 }
 
-void md_write_begin(struct metadata *md, struct md_write *write)
+void local_write_begin(struct metadata *md, struct local_write *write)
 {
-    struct md_local *local = md_local_of(md);
+    struct local_metadata *local = local_metadata_of(md);
     struct record_batch_settings settings;
 
-    if (!metadata_is_alone(md)) {
-        *write = (struct md_write){.md = md, .status = PST_DENIED};
+    if (!metadata_is_standalone(md)) {
+        *write = (struct local_write){.md = md, .status = PST_DENIED};
         return;
     }
-    *write = (struct md_write){.md = md, .now_ms = clock_wall_ms(md->settings.clock)};
+    *write = (struct local_write){.md = md, .now_ms = clock_wall_ms(md->settings.clock)};
     write->status = image_change_begin(md->image, &write->change);
     write->begun = write->status == PST_OK;
-    settings = batch_settings(local, md_log_end(local->log), 0);
+    settings = batch_settings(local, local_log_end(local->log), 0);
     record_batch_builder_reset(local->builder, &settings);
 }
 
-void md_write_add(struct md_write *write, enum metadata_record_type type, int16_t version,
-                  const struct message_schema *schema, const void *message)
+void local_write_add(struct local_write *write, enum metadata_record_type type, int16_t version,
+                     const struct message_schema *schema, const void *message)
 {
-    struct md_local *local = md_local_of(write->md);
+    struct local_metadata *local = local_metadata_of(write->md);
     struct str value;
 
     if (write->status != PST_OK)
@@ -125,12 +125,12 @@ void md_write_add(struct md_write *write, enum metadata_record_type type, int16_
         write->status = record_apply(&write->change, value);
 }
 
-const struct metadata_image *md_write_image(const struct md_write *write)
+const struct metadata_image *local_write_image(const struct local_write *write)
 {
     return write->begun ? write->change.next : write->md->image;
 }
 
-static void md_write_abandon(struct md_write *write)
+static void local_write_abandon(struct local_write *write)
 {
     if (write->begun)
         image_change_end(&write->change);
@@ -139,10 +139,10 @@ static void md_write_abandon(struct md_write *write)
 
 /* Appends the batch, syncs it, publishes the image and notifies the subscribers. Writes nothing if no
  * record was added. Ends the write in either case. */
-static enum pst_status md_write_commit(struct md_write *write)
+static enum pst_status local_write_commit(struct local_write *write)
 {
     struct metadata *md = write->md;
-    struct md_local *local = md_local_of(md);
+    struct local_metadata *local = local_metadata_of(md);
     enum pst_status status = write->status;
     struct str batch;
     int32_t count;
@@ -160,20 +160,20 @@ static enum pst_status md_write_commit(struct md_write *write)
     if (status == PST_OK)
         status = record_batch_builder_finish(local->builder, &batch);
     if (status == PST_OK)
-        status = md_log_append(local->log, batch, md_log_end(local->log) + count);
+        status = local_log_append(local->log, batch, local_log_end(local->log) + count);
     if (status != PST_OK) {
         LOG_ERROR("metadata.write", "reason=\"%s\" detail=\"%s\"", pst_status_text(status),
                   write->change.text);
         goto end;
     }
-    write->change.next->offset = md_log_end(local->log) - 1;
+    write->change.next->offset = local_log_end(local->log) - 1;
     write->change.next->epoch = local->epoch;
     write->change.next->timestamp_ms = write->now_ms;
-    md_publish(md, &write->change);
+    metadata_publish(md, &write->change);
 
 end:
-    md_write_abandon(write);
-    if (status == PST_OK && md_log_grown(local->log) >= md->settings.snapshot_bytes) {
+    local_write_abandon(write);
+    if (status == PST_OK && local_log_grown(local->log) >= md->settings.snapshot_bytes) {
         enum pst_status snapshot = metadata_snapshot(md);
 
         if (snapshot != PST_OK)
@@ -208,19 +208,19 @@ static int16_t write_error(enum pst_status status, const char **ret_text)
     }
 }
 
-int16_t md_write_end(struct md_write *write, bool validate_only, struct metadata_intent *intent)
+int16_t local_write_end(struct local_write *write, bool validate_only, struct metadata_op *op)
 {
     enum pst_status status = PST_OK;
 
     if (validate_only)
-        md_write_abandon(write);
+        local_write_abandon(write);
     else
-        status = md_write_commit(write);
-    intent->error = write_error(status, &intent->error_text);
-    return intent->error;
+        status = local_write_commit(write);
+    op->error = write_error(status, &op->error_text);
+    return op->error;
 }
 
-int16_t md_partition_version(const struct metadata_image *image, bool has_eligible)
+int16_t local_partition_version(const struct metadata_image *image, bool has_eligible)
 {
     if (has_eligible || metadata_feature_level(image, STR_LITERAL("eligible.leader.replicas.version")) > 0)
         return PARTITION_ELR_VERSION;
@@ -239,10 +239,10 @@ static enum pst_status add_control(struct record_batch_builder *builder, int64_t
     return record_batch_builder_add(builder, now_ms, str_of_bytes(key, sizeof key), value, NULL, 0);
 }
 
-static enum pst_status append_leader_change(struct md_local *local)
+static enum pst_status append_leader_change(struct local_metadata *local)
 {
     struct record_batch_settings settings =
-        batch_settings(local, md_log_end(local->log), RECORD_BATCH_CONTROL);
+        batch_settings(local, local_log_end(local->log), RECORD_BATCH_CONTROL);
     struct leader_change_message_voter voter;
     struct leader_change_message message;
     struct str batch;
@@ -267,7 +267,7 @@ static enum pst_status append_leader_change(struct md_local *local)
     if (status == PST_OK)
         status = record_batch_builder_finish(local->builder, &batch);
     if (status == PST_OK)
-        status = md_log_append(local->log, batch, md_log_end(local->log) + 1);
+        status = local_log_append(local->log, batch, local_log_end(local->log) + 1);
     return status;
 }
 
@@ -282,7 +282,7 @@ static const struct {
 };
 
 /* Adds the first records of a new cluster, as Kafka's controller writes them. */
-static void add_bootstrap_records(struct md_write *write)
+static void add_bootstrap_records(struct local_write *write)
 {
     struct begin_transaction_record begin;
     struct feature_level_record feature;
@@ -294,44 +294,44 @@ static void add_bootstrap_records(struct md_write *write)
     message_init(&zk_migration_state_record_schema, &migration);
     message_init(&end_transaction_record_schema, &end);
     begin.name = STR_LITERAL("Bootstrap records");
-    md_write_add(write, RECORD_BEGIN_TRANSACTION, 0, &begin_transaction_record_schema, &begin);
+    local_write_add(write, RECORD_BEGIN_TRANSACTION, 0, &begin_transaction_record_schema, &begin);
     for (size_t i = 0; i < sizeof new_features / sizeof new_features[0]; i++) {
         feature.name = str_of(new_features[i].name);
         feature.feature_level = new_features[i].level;
-        md_write_add(write, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &feature);
+        local_write_add(write, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &feature);
     }
-    md_write_add(write, RECORD_ZK_MIGRATION_STATE, 0, &zk_migration_state_record_schema, &migration);
-    md_write_add(write, RECORD_END_TRANSACTION, 0, &end_transaction_record_schema, &end);
+    local_write_add(write, RECORD_ZK_MIGRATION_STATE, 0, &zk_migration_state_record_schema, &migration);
+    local_write_add(write, RECORD_END_TRANSACTION, 0, &end_transaction_record_schema, &end);
 }
 
-static enum pst_status begin_epoch(struct md_local *local, bool abort_transaction)
+static enum pst_status begin_epoch(struct local_metadata *local, bool abort_transaction)
 {
     struct abort_transaction_record abort_record;
-    struct md_write write;
+    struct local_write write;
     enum pst_status status;
 
-    if (md_log_epoch(local->log) == INT32_MAX)
+    if (local_log_epoch(local->log) == INT32_MAX)
         return PST_FULL;
-    status = md_log_begin_epoch(local->log, md_log_epoch(local->log) + 1, local->md.settings.node_id,
-                                local->md.kraft_version);
+    status = local_log_begin_epoch(local->log, local_log_epoch(local->log) + 1, local->md.settings.node_id,
+                                   local->md.kraft_version);
     if (status != PST_OK)
         return status;
-    local->epoch = md_log_epoch(local->log);
+    local->epoch = local_log_epoch(local->log);
     status = append_leader_change(local);
     if (status != PST_OK)
         return status;
-    md_write_begin(&local->md, &write);
+    local_write_begin(&local->md, &write);
     if (abort_transaction) {
         message_init(&abort_transaction_record_schema, &abort_record);
         abort_record.reason = STR_LITERAL("controller failover");
-        md_write_add(&write, RECORD_ABORT_TRANSACTION, 0, &abort_transaction_record_schema, &abort_record);
+        local_write_add(&write, RECORD_ABORT_TRANSACTION, 0, &abort_transaction_record_schema, &abort_record);
     }
     if (metadata_feature_level(local->md.image, STR_LITERAL("metadata.version")) == 0)
         add_bootstrap_records(&write);
-    return md_write_commit(&write);
+    return local_write_commit(&write);
 }
 
-static enum pst_status replay_all(struct md_local *local, const char *path, bool *ret_open_transaction,
+static enum pst_status replay_all(struct local_metadata *local, const char *path, bool *ret_open_transaction,
                                   char *reason)
 {
     struct replay replay = {.timestamp_ms = NO_TIMESTAMP,
@@ -344,7 +344,7 @@ static enum pst_status replay_all(struct md_local *local, const char *path, bool
     metadata_release(empty);
     if (status != PST_OK)
         return status;
-    status = md_log_open(local->md.settings.files, path, read_local_batch, &replay, &local->log, reason);
+    status = local_log_open(local->md.settings.files, path, read_local_batch, &replay, &local->log, reason);
     *ret_open_transaction = replay.in_transaction;
     local->md.kraft_version = replay.kraft_version;
     if (status == PST_OK && replay.in_transaction)
@@ -353,12 +353,12 @@ static enum pst_status replay_all(struct md_local *local, const char *path, bool
         status = image_change_finish(&replay.change);
     if (status != PST_OK) {
         if (reason[0] == '\0')
-            snprintf(reason, MD_REASON_MAX, "%s", replay.change.text);
+            snprintf(reason, METADATA_REASON_MAX, "%s", replay.change.text);
         goto end;
     }
     local->md.image = replay.change.next;
-    replay.change.next->offset = md_log_end(local->log) - 1;
-    replay.change.next->epoch = md_log_epoch(local->log);
+    replay.change.next->offset = local_log_end(local->log) - 1;
+    replay.change.next->epoch = local_log_epoch(local->log);
     replay.change.next->timestamp_ms = replay.timestamp_ms;
     replay.change.next = NULL;
 
@@ -386,10 +386,10 @@ static const struct {
 #define SUPPORTED_FEATURES (sizeof supported_features / sizeof supported_features[0])
 
 /* Returns the broker epoch of the registration. */
-static int64_t add_registration(struct md_write *write, const struct metadata_registration *registration)
+static int64_t add_registration(struct local_write *write, const struct metadata_registration *registration)
 {
     struct metadata *md = write->md;
-    struct md_local *local = md_local_of(md);
+    struct local_metadata *local = local_metadata_of(md);
     struct register_broker_record_broker_endpoint *endpoints =
         calloc(registration->endpoint_count + 1, sizeof *endpoints);
     struct register_broker_record_broker_feature features[SUPPORTED_FEATURES];
@@ -417,7 +417,7 @@ static int64_t add_registration(struct md_write *write, const struct metadata_re
             .max_supported_version = supported_features[i].max};
     record.broker_id = md->settings.node_id;
     record.incarnation_id = uuid_random();
-    record.broker_epoch = md_log_end(local->log) + record_batch_builder_count(local->builder);
+    record.broker_epoch = local_log_end(local->log) + record_batch_builder_count(local->builder);
     record.end_points = endpoints;
     record.end_points_count = (int32_t)registration->endpoint_count;
     record.features = features;
@@ -426,34 +426,34 @@ static int64_t add_registration(struct md_write *write, const struct metadata_re
     record.fenced = true;
     record.log_dirs = md->directories;
     record.log_dirs_count = (int32_t)md->directory_count;
-    md_write_add(write, RECORD_REGISTER_BROKER, REGISTER_BROKER_VERSION, &register_broker_record_schema,
-                 &record);
+    local_write_add(write, RECORD_REGISTER_BROKER, REGISTER_BROKER_VERSION, &register_broker_record_schema,
+                    &record);
     message_init(&broker_registration_change_record_schema, &change);
     change.broker_id = md->settings.node_id;
     change.broker_epoch = record.broker_epoch;
     change.fenced = -1;
-    md_write_add(write, RECORD_BROKER_REGISTRATION_CHANGE, 1, &broker_registration_change_record_schema,
-                 &change);
+    local_write_add(write, RECORD_BROKER_REGISTRATION_CHANGE, 1, &broker_registration_change_record_schema,
+                    &change);
     free(endpoints);
     return record.broker_epoch;
 }
 
-struct leading {
-    struct md_write *write;
+struct local_election {
+    struct local_write *write;
     bool unclean;
 };
 
 /* Makes this broker the leader of each leaderless partition for which it is in the ISR (or in the ELR, if
  * the ISR is empty). Also begins a new leader epoch wherever records may have been lost. */
-static bool lead_topic(void *arg, const struct metadata_topic *topic)
+static bool elect_self_in_topic(void *arg, const struct metadata_topic *topic)
 {
-    const struct leading *leading = arg;
-    int32_t us = leading->write->md->settings.node_id;
+    const struct local_election *election = arg;
+    int32_t us = election->write->md->settings.node_id;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct metadata_partition *p = topic->partitions[i];
         struct partition_change_record record;
-        bool ours = p->leader == us && leading->unclean;
+        bool ours = p->leader == us && election->unclean;
         bool vacant = p->leader == METADATA_NO_LEADER &&
                       (metadata_ids_have(p->isr, p->isr_count, us) ||
                        (p->isr_count == 0 && metadata_ids_have(p->eligible, p->eligible_count, us)));
@@ -469,51 +469,51 @@ static bool lead_topic(void *arg, const struct metadata_topic *topic)
             record.isr = isr;
             record.isr_count = 1;
         }
-        md_write_add(leading->write, RECORD_PARTITION_CHANGE,
-                     md_partition_version(md_write_image(leading->write), false),
-                     &partition_change_record_schema, &record);
+        local_write_add(election->write, RECORD_PARTITION_CHANGE,
+                        local_partition_version(local_write_image(election->write), false),
+                        &partition_change_record_schema, &record);
     }
-    return leading->write->status == PST_OK;
+    return election->write->status == PST_OK;
 }
 
-static void md_local_register(struct metadata *md, const struct metadata_registration *registration,
-                              struct metadata_intent *intent)
+static void local_register(struct metadata *md, const struct metadata_registration *registration,
+                           struct metadata_op *op)
 {
     const struct metadata_image *before = metadata_acquire(md);
-    struct md_write write;
-    struct leading leading = {&write, registration->unclean};
+    struct local_write write;
+    struct local_election election = {&write, registration->unclean};
     int64_t epoch;
 
-    md_note_directories(md, registration);
-    md_write_begin(md, &write);
+    metadata_note_directories(md, registration);
+    local_write_begin(md, &write);
     epoch = add_registration(&write, registration);
-    metadata_topic_each(before, lead_topic, &leading);
-    if (md_write_end(&write, false, intent) == KAFKA_NONE)
+    metadata_topic_each(before, elect_self_in_topic, &election);
+    if (local_write_end(&write, false, op) == KAFKA_NONE)
         atomic_store_explicit(&md->broker_epoch, epoch, memory_order_relaxed);
     metadata_release(before);
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }
 
 /* A standalone broker needs no other node's consent to serve, and no other node takes over when it leaves. */
-static void md_local_unfence(struct metadata *md, struct metadata_intent *intent)
+static void local_unfence(struct metadata *md, struct metadata_op *op)
 {
-    md_answer_error(md, intent, KAFKA_NONE, NULL);
+    metadata_complete_with(md, op, KAFKA_NONE, NULL);
 }
 
-static void md_local_leave(struct metadata *md, int64_t timeout_ms, struct metadata_intent *intent)
+static void local_leave(struct metadata *md, int64_t timeout_ms, struct metadata_op *op)
 {
     (void)timeout_ms;
-    md_answer_error(md, intent, KAFKA_NONE, NULL);
+    metadata_complete_with(md, op, KAFKA_NONE, NULL);
 }
 
-static void md_local_note_offline_directory(struct metadata *md, const struct uuid *directory)
+static void local_note_offline_directory(struct metadata *md, const struct uuid *directory)
 {
     (void)md;
     (void)directory;
 }
 
-static void md_local_note_cordoned_directories(struct metadata *md, const struct uuid *directories,
-                                               unsigned count)
+static void local_note_cordoned_directories(struct metadata *md, const struct uuid *directories,
+                                            unsigned count)
 {
     (void)directories;
     md->cordoned_count = count;
@@ -521,69 +521,68 @@ static void md_local_note_cordoned_directories(struct metadata *md, const struct
 
 /* ---- producer ids ---- */
 
-static void md_local_allocate_producer_ids(struct metadata *md, int64_t *ret_first,
-                                           struct metadata_intent *intent)
+static void local_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op)
 {
     int64_t first = metadata_next_producer_id(md->image);
     struct producer_ids_record record;
-    struct md_write write;
+    struct local_write write;
 
     if (first > INT64_MAX - METADATA_PRODUCER_ID_BLOCK) {
-        md_answer_error(md, intent, KAFKA_UNKNOWN_SERVER_ERROR, "All producer ids have been used.");
+        metadata_complete_with(md, op, KAFKA_UNKNOWN_SERVER_ERROR, "All producer ids have been used.");
         return;
     }
     message_init(&producer_ids_record_schema, &record);
     record.broker_id = md->settings.node_id;
     record.broker_epoch = metadata_broker_epoch(md);
     record.next_producer_id = first + METADATA_PRODUCER_ID_BLOCK;
-    md_write_begin(md, &write);
-    md_write_add(&write, RECORD_PRODUCER_IDS, 0, &producer_ids_record_schema, &record);
-    if (md_write_end(&write, false, intent) == KAFKA_NONE)
+    local_write_begin(md, &write);
+    local_write_add(&write, RECORD_PRODUCER_IDS, 0, &producer_ids_record_schema, &record);
+    if (local_write_end(&write, false, op) == KAFKA_NONE)
         *ret_first = first;
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }
 
 /* ---- lifecycle ---- */
 
-static void md_local_close(struct metadata *md)
+static void local_close(struct metadata *md)
 {
-    struct md_local *local = md_local_of(md);
+    struct local_metadata *local = local_metadata_of(md);
 
-    md_log_close(local->log);
+    local_log_close(local->log);
     record_batch_builder_free(local->builder);
     buf_free(&local->frame);
     free((char *)(uintptr_t)local->voters.at);
-    md_end(md);
+    metadata_base_free(md);
     free(local);
 }
 
-static bool md_local_is_offline(const struct metadata *md)
+static bool local_is_offline(const struct metadata *md)
 {
-    return md_log_is_offline(CONTAINER_OF(md, const struct md_local, md)->log);
+    return local_log_is_offline(CONTAINER_OF(md, const struct local_metadata, md)->log);
 }
 
 static const struct metadata_provider local_provider = {
-    .close = md_local_close,
-    .is_offline = md_local_is_offline,
-    .snapshot = md_local_snapshot,
-    .register_broker = md_local_register,
-    .unfence = md_local_unfence,
-    .leave = md_local_leave,
-    .note_offline_directory = md_local_note_offline_directory,
-    .note_cordoned_directories = md_local_note_cordoned_directories,
-    .create_topics = md_local_create_topics,
-    .assign_directories = md_local_assign_directories,
-    .raise_leader_epochs = md_local_raise_leader_epochs,
-    .allocate_producer_ids = md_local_allocate_producer_ids,
+    .close = local_close,
+    .is_offline = local_is_offline,
+    .snapshot = local_snapshot,
+    .register_broker = local_register,
+    .unfence = local_unfence,
+    .leave = local_leave,
+    .note_offline_directory = local_note_offline_directory,
+    .note_cordoned_directories = local_note_cordoned_directories,
+    .create_topics = local_create_topics,
+    .assign_directories = local_assign_directories,
+    .raise_leader_epochs = local_raise_leader_epochs,
+    .allocate_producer_ids = local_allocate_producer_ids,
 };
 
 /* Loads the metadata. With `begin`, also begins a new epoch, after which the log may be written. Sets *ret
  * even on failure; it is NULL only if out of memory. */
-static enum pst_status open_local(const struct metadata_settings *settings, bool begin, struct md_local **ret,
-                                  char **ret_text)
+static enum pst_status open_local(const struct metadata_settings *settings, bool begin,
+                                  struct local_metadata **ret, char **ret_text)
 {
-    struct md_local *local = calloc(1, sizeof *local);
-    char reason[MD_REASON_MAX] = "";
+    struct local_metadata *local = calloc(1, sizeof *local);
+    char reason[METADATA_REASON_MAX] = "";
     char *path = NULL;
     bool open_transaction;
     enum pst_status status;
@@ -593,7 +592,7 @@ static enum pst_status open_local(const struct metadata_settings *settings, bool
         return PST_NOMEM;
     buf_init(&local->frame, METADATA_BATCH_BYTES_MAX);
     local->builder = record_batch_builder_new();
-    status = md_begin(&local->md, &local_provider, settings);
+    status = metadata_base_init(&local->md, &local_provider, settings);
     if (status == PST_OK &&
         (local->builder == NULL || asprintf(&path, "%s/" METADATA_DIR_NAME, settings->dir) < 0))
         status = PST_NOMEM;
@@ -609,29 +608,28 @@ static enum pst_status open_local(const struct metadata_settings *settings, bool
     if (status == PST_OK && begin)
         status = begin_epoch(local, open_transaction);
     if (status == PST_OK)
-        md_note_seen(&local->md, local->md.image->offset);
+        metadata_note_seen(&local->md, local->md.image->offset);
     else if (reason[0] != '\0')
         *ret_text = str_dup(str_of(reason));
     return status;
 }
 
-enum pst_status md_local_open(const struct metadata_settings *settings, struct metadata **ret,
-                              char **ret_text)
+enum pst_status local_open(const struct metadata_settings *settings, struct metadata **ret, char **ret_text)
 {
-    struct md_local *local;
+    struct local_metadata *local;
     enum pst_status status = open_local(settings, true, &local, ret_text);
 
     if (status == PST_OK)
         *ret = &local->md;
     else if (local != NULL)
-        md_local_close(&local->md);
+        local_close(&local->md);
     return status;
 }
 
 enum pst_status metadata_read(const struct metadata_settings *settings, const struct metadata_image **ret,
                               char **ret_text)
 {
-    struct md_local *local;
+    struct local_metadata *local;
     enum pst_status status;
 
     *ret_text = NULL;
@@ -639,6 +637,6 @@ enum pst_status metadata_read(const struct metadata_settings *settings, const st
     if (status == PST_OK)
         *ret = metadata_acquire(&local->md);
     if (local != NULL)
-        md_local_close(&local->md);
+        local_close(&local->md);
     return status;
 }

@@ -9,9 +9,9 @@
 #include "broker/metadata/local_log.h"
 #include "broker/metadata/metadata_internal.h"
 
-struct md_local {
+struct local_metadata {
     struct metadata md;
-    struct md_log *log;
+    struct local_log *log;
     struct record_batch_builder *builder;
     struct buf frame; /* the record being encoded */
     int32_t epoch;
@@ -19,23 +19,23 @@ struct md_local {
     struct str voters;           /* the KRaftVoters record, kept for snapshots; owned */
 };
 
-static inline struct md_local *md_local_of(struct metadata *md)
+static inline struct local_metadata *local_metadata_of(struct metadata *md)
 {
-    return CONTAINER_OF(md, struct md_local, md);
+    return CONTAINER_OF(md, struct local_metadata, md);
 }
 
 /* The local implementations of struct metadata_provider (metadata_internal.h). */
-enum pst_status md_local_snapshot(struct metadata *md);
-void md_local_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
-                            bool validate_only, struct arena *arena, struct metadata_intent *intent);
-void md_local_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
-                                 unsigned count, struct metadata_intent *intent);
-void md_local_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
-                                  unsigned count, struct metadata_intent *intent);
+enum pst_status local_snapshot(struct metadata *md);
+void local_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
+                         bool validate_only, struct arena *arena, struct metadata_op *op);
+void local_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
+                              unsigned count, struct metadata_op *op);
+void local_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
+                               unsigned count, struct metadata_op *op);
 
 /* One batch under construction. After a failure it ignores further records and the commit returns the
  * error, so callers check only the commit. */
-struct md_write {
+struct local_write {
     struct metadata *md;
     struct image_change change;
     int64_t now_ms;
@@ -44,29 +44,29 @@ struct md_write {
     enum pst_status status;
 };
 
-void md_write_begin(struct metadata *md, struct md_write *write);
-void md_write_add(struct md_write *write, enum metadata_record_type type, int16_t version,
-                  const struct message_schema *schema, const void *message);
+void local_write_begin(struct metadata *md, struct local_write *write);
+void local_write_add(struct local_write *write, enum metadata_record_type type, int16_t version,
+                     const struct message_schema *schema, const void *message);
 /* Returns the image as it will be after the commit. */
-const struct metadata_image *md_write_image(const struct md_write *write);
+const struct metadata_image *local_write_image(const struct local_write *write);
 
 /* Commits the write (append, sync, publish), or abandons it if `validate_only` is set, and stores the outcome
  * in the operation. Returns the operation's error, for the caller to copy to the items. */
-int16_t md_write_end(struct md_write *write, bool validate_only, struct metadata_intent *intent);
+int16_t local_write_end(struct local_write *write, bool validate_only, struct metadata_op *op);
 /* Validates a replica list that a client has chosen. Returns the error message, or NULL if the list is
  * valid. *factor is the length that all lists of a topic must share; pass 0 with the first list, which
  * sets it. */
-const char *md_assignment_fault(const struct metadata_image *image,
-                                const struct metadata_assignment *assignment, int32_t *factor,
-                                struct arena *arena);
+const char *local_assignment_fault(const struct metadata_image *image,
+                                   const struct metadata_assignment *assignment, int32_t *factor,
+                                   struct arena *arena);
 
 /* Returns the version of partition records to write: 2 if they may carry eligible leader replicas,
  * otherwise 1. */
-int16_t md_partition_version(const struct metadata_image *image, bool has_eligible);
-/* md_partition_record describes the whole partition in one record, which borrows the partition's lists. It
+int16_t local_partition_version(const struct metadata_image *image, bool has_eligible);
+/* local_partition_record describes the whole partition in one record, which borrows the partition's lists. It
  * returns the record's version. */
 struct partition_record;
-int16_t md_partition_record(const struct metadata_image *image, const struct metadata_topic *topic,
-                            const struct metadata_partition *p, struct partition_record *ret);
+int16_t local_partition_record(const struct metadata_image *image, const struct metadata_topic *topic,
+                               const struct metadata_partition *p, struct partition_record *ret);
 
 #endif

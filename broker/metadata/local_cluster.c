@@ -94,55 +94,53 @@ static const char *feature_fault(struct metadata *md, const struct metadata_feat
 }
 
 void metadata_update_features(struct metadata *md, const struct metadata_feature_update *updates,
-                              unsigned count, bool validate_only, struct arena *arena,
-                              struct metadata_intent *intent)
+                              unsigned count, bool validate_only, struct arena *arena, struct metadata_op *op)
 {
     struct feature_level_record record;
-    struct md_write write;
+    struct local_write write;
 
     for (unsigned i = 0; i < count; i++) {
         const char *fault = feature_fault(md, &updates[i], arena);
 
         if (fault != NULL) {
-            md_answer_error(md, intent, KAFKA_INVALID_UPDATE_VERSION, fault);
+            metadata_complete_with(md, op, KAFKA_INVALID_UPDATE_VERSION, fault);
             return;
         }
     }
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     message_init(&feature_level_record_schema, &record);
     for (unsigned i = 0; i < count && !validate_only; i++) {
         record.name = updates[i].name;
         record.feature_level = updates[i].level;
         if (!str_equal_text(updates[i].name, KRAFT_VERSION) &&
-            updates[i].level != metadata_feature_level(md_write_image(&write), updates[i].name))
-            md_write_add(&write, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &record);
+            updates[i].level != metadata_feature_level(local_write_image(&write), updates[i].name))
+            local_write_add(&write, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &record);
     }
-    md_write_end(&write, validate_only, intent);
-    md_answer(md, intent);
+    local_write_end(&write, validate_only, op);
+    metadata_complete(md, op);
 }
 
-void metadata_unregister_broker(struct metadata *md, int32_t id, struct arena *arena,
-                                struct metadata_intent *intent)
+void metadata_unregister_broker(struct metadata *md, int32_t id, struct arena *arena, struct metadata_op *op)
 {
     const struct metadata_broker *broker = metadata_broker_find(md->image, id);
     struct unregister_broker_record record;
-    struct md_write write;
+    struct local_write write;
 
     if (broker == NULL) {
-        md_answer_error(md, intent, KAFKA_BROKER_ID_NOT_REGISTERED,
-                        arena_printf(arena, "Broker ID %d is not currently registered", id));
+        metadata_complete_with(md, op, KAFKA_BROKER_ID_NOT_REGISTERED,
+                               arena_printf(arena, "Broker ID %d is not currently registered", id));
         return;
     }
     if (id == md->settings.node_id) {
-        md_answer_error(md, intent, KAFKA_INVALID_REQUEST,
-                        arena_printf(arena, "Broker %d is the only node, and it is running.", id));
+        metadata_complete_with(md, op, KAFKA_INVALID_REQUEST,
+                               arena_printf(arena, "Broker %d is the only node, and it is running.", id));
         return;
     }
     message_init(&unregister_broker_record_schema, &record);
     record.broker_id = id;
     record.broker_epoch = broker->epoch;
-    md_write_begin(md, &write);
-    md_write_add(&write, RECORD_UNREGISTER_BROKER, 0, &unregister_broker_record_schema, &record);
-    md_write_end(&write, false, intent);
-    md_answer(md, intent);
+    local_write_begin(md, &write);
+    local_write_add(&write, RECORD_UNREGISTER_BROKER, 0, &unregister_broker_record_schema, &record);
+    local_write_end(&write, false, op);
+    metadata_complete(md, op);
 }

@@ -211,7 +211,7 @@ static void check_resource(struct metadata *md, struct metadata_altered_resource
     }
 }
 
-static void add_config_change(struct md_write *write, const struct metadata_altered_resource *resource,
+static void add_config_change(struct local_write *write, const struct metadata_altered_resource *resource,
                               struct str name, struct str value)
 {
     struct config_record record;
@@ -221,11 +221,11 @@ static void add_config_change(struct md_write *write, const struct metadata_alte
     record.resource_name = resource->name;
     record.name = name;
     record.value = value;
-    md_write_add(write, RECORD_CONFIG, 0, &config_record_schema, &record);
+    local_write_add(write, RECORD_CONFIG, 0, &config_record_schema, &record);
 }
 
 /* Adds a record for each difference between the current settings and the draft. */
-static void add_changes(struct md_write *write, const struct metadata_altered_resource *resource,
+static void add_changes(struct local_write *write, const struct metadata_altered_resource *resource,
                         const struct metadata_configs *now, const struct draft *draft)
 {
     for (unsigned i = 0; i < draft->count; i++) {
@@ -238,7 +238,7 @@ static void add_changes(struct md_write *write, const struct metadata_altered_re
     }
 }
 
-static void alter_resource(struct metadata *md, struct md_write *write,
+static void alter_resource(struct metadata *md, struct local_write *write,
                            struct metadata_altered_resource *resource, bool validate_only,
                            struct arena *arena)
 {
@@ -277,19 +277,19 @@ static void alter_resource(struct metadata *md, struct md_write *write,
 }
 
 void metadata_alter_configs(struct metadata *md, struct metadata_altered_resource *resources, unsigned count,
-                            bool validate_only, struct arena *arena, struct metadata_intent *intent)
+                            bool validate_only, struct arena *arena, struct metadata_op *op)
 {
-    struct md_write write;
+    struct local_write write;
 
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++) {
         if (resources[i].error == KAFKA_NONE && !resources[i].done)
             alter_resource(md, &write, &resources[i], validate_only, arena);
     }
-    md_write_end(&write, validate_only, intent);
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++) {
+    local_write_end(&write, validate_only, op);
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (resources[i].error == KAFKA_NONE)
-            refuse_resource(&resources[i], intent->error, intent->error_text);
+            refuse_resource(&resources[i], op->error, op->error_text);
     }
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }

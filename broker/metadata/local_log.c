@@ -23,7 +23,7 @@
 #define MODE_DIR               0755
 #define MODE_FILE              0644
 
-struct md_log {
+struct local_log {
     const struct file_ops *files;
     char *dir;
     int fd; /* the active segment */
@@ -37,13 +37,13 @@ struct md_log {
     struct epoch_cache *epochs;
 };
 
-struct listing {
+struct log_file_list {
     int64_t *segments; /* base offsets, ascending */
     unsigned segment_count;
     struct snapshot_id snapshot; /* the newest */
 };
 
-static char *metadata_file_path(const struct md_log *log, const char *name)
+static char *metadata_file_path(const struct local_log *log, const char *name)
 {
     size_t room = strlen(log->dir) + strlen(name) + 2;
     char *path = malloc(room);
@@ -75,9 +75,9 @@ static int compare_segments(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static enum pst_status list_files(const char *dir, struct listing *ret)
+static enum pst_status list_files(const char *dir, struct log_file_list *ret)
 {
-    struct listing listing = {.snapshot.offset = -1};
+    struct log_file_list listing = {.snapshot.offset = -1};
     enum pst_status status = PST_OK;
     struct dirent *entry;
     DIR *handle = opendir(dir);
@@ -113,9 +113,9 @@ static enum pst_status list_files(const char *dir, struct listing *ret)
 
 /* ---- reading ---- */
 
-struct reading {
-    struct md_log *log;
-    md_batch_reader reader;
+struct log_load {
+    struct local_log *log;
+    metadata_batch_reader reader;
     void *arg;
     char *reason;
 };
@@ -128,16 +128,16 @@ static bool tail_is_torn(const char *at, size_t left)
     uint32_t size;
 
     if (record_batch_size(at, left, &size) == PST_OK && size < left &&
-        md_batch_is_good(at + size, left - size, &info))
+        metadata_batch_is_intact(at + size, left - size, &info))
         return false;
     return true;
 }
 
-/* Reads all batches. *ret_good is the end of the last intact batch, where a torn tail may begin. */
-static enum pst_status read_segment(const struct reading *reading, const char *path, int64_t base_offset,
-                                    const char *bytes, size_t length, size_t *ret_good)
+/* Reads all batches. *ret_intact_bytes is the end of the last intact batch, where a torn tail may begin. */
+static enum pst_status read_segment(const struct log_load *load, const char *path, int64_t base_offset,
+                                    const char *bytes, size_t length, size_t *ret_intact_bytes)
 {
-    struct md_log *log = reading->log;
+    struct local_log *log = load->log;
     enum pst_status status = PST_OK;
     size_t at = 0;
 
@@ -146,19 +146,19 @@ static enum pst_status read_segment(const struct reading *reading, const char *p
         struct record_batch_info info;
         bool changed;
 
-        if (!md_batch_is_good(bytes + at, length - at, &info)) {
+        if (!metadata_batch_is_intact(bytes + at, length - at, &info)) {
             if (tail_is_torn(bytes + at, length - at))
                 break;
-            snprintf(reading->reason, MD_REASON_MAX, "%s: damaged at byte %zu, before its end", path, at);
+            snprintf(load->reason, METADATA_REASON_MAX, "%s: damaged at byte %zu, before its end", path, at);
             return PST_CORRUPT;
         }
         if (info.last_offset >= log->end_offset) {
             if (info.base_offset != log->end_offset) {
-                snprintf(reading->reason, MD_REASON_MAX, "%s: offset %lld at byte %zu, expected %lld", path,
-                         (long long)info.base_offset, at, (long long)log->end_offset);
+                snprintf(load->reason, METADATA_REASON_MAX, "%s: offset %lld at byte %zu, expected %lld",
+                         path, (long long)info.base_offset, at, (long long)log->end_offset);
                 return PST_CORRUPT;
             }
-            status = reading->reader(reading->arg, bytes + at, &info, false, reading->reason);
+            status = load->reader(load->arg, bytes + at, &info, false, load->reason);
             log->end_offset = info.last_offset + 1;
         }
         log->segment_end = info.last_offset + 1;
@@ -169,28 +169,29 @@ static enum pst_status read_segment(const struct reading *reading, const char *p
             log->epoch = info.leader_epoch;
         at += info.size_bytes;
     }
-    *ret_good = at;
+    *ret_intact_bytes = at;
     return status;
 }
 
-static enum pst_status cut_metadata_tail(struct md_log *log, int fd, const char *path, size_t good,
-                                         size_t length)
+static enum pst_status truncate_metadata_tail(struct local_log *log, int fd, const char *path,
+                                              size_t intact_bytes, size_t length)
 {
-    if (good == length)
+    if (intact_bytes == length)
         return PST_OK;
-    LOG_WARN("metadata.tail.cut", "file=%s bytes=%zu reason=\"unfinished append\"", path, length - good);
-    if (log->files->ftruncate(fd, (off_t)good) != 0 || log->files->fsync(fd) != 0)
+    LOG_WARN("metadata.tail.cut", "file=%s bytes=%zu reason=\"unfinished append\"", path,
+             length - intact_bytes);
+    if (log->files->ftruncate(fd, (off_t)intact_bytes) != 0 || log->files->fsync(fd) != 0)
         return pst_status_of_errno(errno);
     return PST_OK;
 }
 
-static enum pst_status load_segment(const struct reading *reading, int64_t base_offset, bool last)
+static enum pst_status load_segment(const struct log_load *load, int64_t base_offset, bool last)
 {
-    struct md_log *log = reading->log;
+    struct local_log *log = load->log;
     char name[NAME_MAX_BYTES];
     char *path;
     char *bytes = NULL;
-    size_t length, good;
+    size_t length, intact_bytes;
     int fd = -1;
     enum pst_status status = PST_NOMEM;
 
@@ -200,28 +201,30 @@ static enum pst_status load_segment(const struct reading *reading, int64_t base_
         goto end;
     status = file_read_all(path, FILE_BYTES_MAX, &bytes, &length);
     if (status == PST_OK)
-        status = read_segment(reading, path, base_offset, bytes, length, &good);
+        status = read_segment(load, path, base_offset, bytes, length, &intact_bytes);
     if (status != PST_OK)
         goto end;
     if (!last) {
-        if (good < length) {
-            snprintf(reading->reason, MD_REASON_MAX, "%s: damaged at byte %zu, before its end", path, good);
+        if (intact_bytes < length) {
+            snprintf(load->reason, METADATA_REASON_MAX, "%s: damaged at byte %zu, before its end", path,
+                     intact_bytes);
             status = PST_CORRUPT;
         }
         goto end;
     }
     fd = log->files->open(path, O_RDWR, 0);
-    status = fd < 0 ? pst_status_of_errno(errno) : cut_metadata_tail(log, fd, path, good, length);
+    status =
+        fd < 0 ? pst_status_of_errno(errno) : truncate_metadata_tail(log, fd, path, intact_bytes, length);
     if (status != PST_OK)
         goto end;
     log->fd = fd;
     log->segment_base = base_offset;
-    log->segment_bytes = (int64_t)good;
+    log->segment_bytes = (int64_t)intact_bytes;
     fd = -1;
 
 end:
-    if (status != PST_OK && reading->reason[0] == '\0')
-        snprintf(reading->reason, MD_REASON_MAX, "%s: %s", name, pst_status_text(status));
+    if (status != PST_OK && load->reason[0] == '\0')
+        snprintf(load->reason, METADATA_REASON_MAX, "%s: %s", name, pst_status_text(status));
     if (fd >= 0)
         log->files->close(fd);
     free(bytes);
@@ -230,7 +233,7 @@ end:
 }
 
 /* Creates an empty segment at the log end offset and makes it the active one. */
-static enum pst_status new_segment(struct md_log *log)
+static enum pst_status new_segment(struct local_log *log)
 {
     char name[NAME_MAX_BYTES];
     char *path;
@@ -271,7 +274,7 @@ static int64_t json_number(const char *text, const char *name)
     return at == NULL ? -1 : strtoll(at + strlen(pattern), NULL, 10);
 }
 
-static enum pst_status load_quorum_state(struct md_log *log)
+static enum pst_status load_quorum_state(struct local_log *log)
 {
     char *path = metadata_file_path(log, QUORUM_STATE_FILE);
     char *text;
@@ -292,7 +295,7 @@ static enum pst_status load_quorum_state(struct md_log *log)
     return PST_OK;
 }
 
-int64_t md_log_last_leader(const char *dir_path)
+int64_t local_log_last_leader(const char *dir_path)
 {
     char *path;
     char *text;
@@ -309,22 +312,21 @@ int64_t md_log_last_leader(const char *dir_path)
     return leader;
 }
 
-static enum pst_status load_all(const struct reading *reading)
+static enum pst_status load_all(const struct log_load *load)
 {
-    struct md_log *log = reading->log;
-    struct listing listing = {.snapshot.offset = -1};
+    struct local_log *log = load->log;
+    struct log_file_list listing = {.snapshot.offset = -1};
     enum pst_status status = list_files(log->dir, &listing);
 
     if (status != PST_OK)
         return status;
     if (listing.snapshot.offset >= 0) {
-        status =
-            snapshot_file_read(log->dir, listing.snapshot, reading->reader, reading->arg, reading->reason);
+        status = snapshot_file_read(log->dir, listing.snapshot, load->reader, load->arg, load->reason);
         log->end_offset = listing.snapshot.offset;
         log->epoch = listing.snapshot.epoch;
     }
     for (unsigned i = 0; i < listing.segment_count && status == PST_OK; i++)
-        status = load_segment(reading, listing.segments[i], i + 1 == listing.segment_count);
+        status = load_segment(load, listing.segments[i], i + 1 == listing.segment_count);
     free(listing.segments);
     if (status == PST_OK)
         status = load_quorum_state(log);
@@ -335,12 +337,12 @@ static enum pst_status load_all(const struct reading *reading)
     return status;
 }
 
-enum pst_status md_log_open(const struct file_ops *files, const char *dir_path, md_batch_reader reader,
-                            void *arg, struct md_log **ret, char *reason)
+enum pst_status local_log_open(const struct file_ops *files, const char *dir_path,
+                               metadata_batch_reader reader, void *arg, struct local_log **ret, char *reason)
 {
     static const struct uuid topic_id = {.bytes[15] = 1}; /* Uuid.METADATA_TOPIC_ID */
-    struct md_log *log = calloc(1, sizeof *log);
-    struct reading reading = {log, reader, arg, reason};
+    struct local_log *log = calloc(1, sizeof *log);
+    struct log_load load = {log, reader, arg, reason};
     enum pst_status status = PST_NOMEM;
     const char *why;
     struct uuid found;
@@ -362,7 +364,7 @@ enum pst_status md_log_open(const struct file_ops *files, const char *dir_path, 
     if (status == PST_NOT_FOUND)
         status = partition_metadata_save(files, dir_path, &topic_id);
     if (status == PST_OK)
-        status = load_all(&reading);
+        status = load_all(&load);
     if (status != PST_OK)
         goto fail;
     *ret = log;
@@ -370,12 +372,12 @@ enum pst_status md_log_open(const struct file_ops *files, const char *dir_path, 
 
 fail:
     if (reason[0] == '\0')
-        snprintf(reason, MD_REASON_MAX, "%s: %s", dir_path, pst_status_text(status));
-    md_log_close(log);
+        snprintf(reason, METADATA_REASON_MAX, "%s: %s", dir_path, pst_status_text(status));
+    local_log_close(log);
     return status;
 }
 
-void md_log_close(struct md_log *log)
+void local_log_close(struct local_log *log)
 {
     if (log == NULL)
         return;
@@ -386,36 +388,37 @@ void md_log_close(struct md_log *log)
     free(log);
 }
 
-int64_t md_log_end(const struct md_log *log)
+int64_t local_log_end(const struct local_log *log)
 {
     return log->end_offset;
 }
 
-int32_t md_log_epoch(const struct md_log *log)
+int32_t local_log_epoch(const struct local_log *log)
 {
     return log->epoch;
 }
 
-int64_t md_log_grown(const struct md_log *log)
+int64_t local_log_grown(const struct local_log *log)
 {
     return log->grown_bytes;
 }
 
-bool md_log_is_offline(const struct md_log *log)
+bool local_log_is_offline(const struct local_log *log)
 {
     return log->offline;
 }
 
 /* ---- writing ---- */
 
-static enum pst_status go_offline(struct md_log *log, enum pst_status status)
+static enum pst_status go_offline(struct local_log *log, enum pst_status status)
 {
     log->offline = true;
     LOG_ERROR("metadata.offline", "dir=%s reason=\"%s\"", log->dir, pst_status_text(status));
     return status;
 }
 
-enum pst_status md_log_begin_epoch(struct md_log *log, int32_t epoch, int32_t node_id, int16_t kraft_version)
+enum pst_status local_log_begin_epoch(struct local_log *log, int32_t epoch, int32_t node_id,
+                                      int16_t kraft_version)
 {
     char text[512];
     char *path = metadata_file_path(log, QUORUM_STATE_FILE);
@@ -445,7 +448,7 @@ enum pst_status md_log_begin_epoch(struct md_log *log, int32_t epoch, int32_t no
     return status;
 }
 
-enum pst_status md_log_append(struct md_log *log, struct str batches, int64_t end_offset)
+enum pst_status local_log_append(struct local_log *log, struct str batches, int64_t end_offset)
 {
     enum pst_status status;
 
@@ -468,7 +471,7 @@ enum pst_status md_log_append(struct md_log *log, struct str batches, int64_t en
     return PST_OK;
 }
 
-enum pst_status md_log_put_snapshot(struct md_log *log, int32_t epoch, struct str content)
+enum pst_status local_log_put_snapshot(struct local_log *log, int32_t epoch, struct str content)
 {
     struct snapshot_id id = {log->end_offset, epoch};
     enum pst_status status;

@@ -13,35 +13,37 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct md_log;
+struct local_log;
 
 /* Opens dir_path, and creates it if it is missing. Passes the newest snapshot (whose offsets begin at 0)
  * and then the log to the reader. Truncates a torn tail durably.
  *
  * Fails with PST_CORRUPT if a damaged batch is followed by others, because synced data is never truncated.
  * `reason` explains every failure. */
-MUST_CHECK enum pst_status md_log_open(const struct file_ops *files, const char *dir_path,
-                                       md_batch_reader reader, void *arg, struct md_log **ret, char *reason);
-void md_log_close(struct md_log *log); /* accepts NULL */
+MUST_CHECK enum pst_status local_log_open(const struct file_ops *files, const char *dir_path,
+                                          metadata_batch_reader reader, void *arg, struct local_log **ret,
+                                          char *reason);
+void local_log_close(struct local_log *log); /* accepts NULL */
 
 /* Returns the leader that the directory's quorum-state file names, or -1. */
-int64_t md_log_last_leader(const char *dir_path);
+int64_t local_log_last_leader(const char *dir_path);
 
-int64_t md_log_end(const struct md_log *log);   /* offset of the next record */
-int32_t md_log_epoch(const struct md_log *log); /* the latest in log, snapshot or quorum-state; 0: none */
-int64_t md_log_grown(const struct md_log *log); /* bytes appended since the last snapshot */
-bool md_log_is_offline(const struct md_log *log);
+int64_t local_log_end(const struct local_log *log); /* offset of the next record */
+int32_t
+local_log_epoch(const struct local_log *log); /* the latest in log, snapshot or quorum-state; 0: none */
+int64_t local_log_grown(const struct local_log *log); /* bytes appended since the last snapshot */
+bool local_log_is_offline(const struct local_log *log);
 
 /* Durably records the new epoch in quorum-state and leader-epoch-checkpoint. */
-MUST_CHECK enum pst_status md_log_begin_epoch(struct md_log *log, int32_t epoch, int32_t node_id,
-                                              int16_t kraft_version);
+MUST_CHECK enum pst_status local_log_begin_epoch(struct local_log *log, int32_t epoch, int32_t node_id,
+                                                 int16_t kraft_version);
 
 /* Appends one or more contiguous batches and syncs them. After PST_NOSPACE nothing was appended, and a
  * later attempt may succeed. After PST_IO or PST_OFFLINE the log stays offline. */
-MUST_CHECK enum pst_status md_log_append(struct md_log *log, struct str batches, int64_t end_offset);
+MUST_CHECK enum pst_status local_log_append(struct local_log *log, struct str batches, int64_t end_offset);
 
 /* Stores `content` as the snapshot up to the log end offset, begins a new segment there and deletes the
  * older segments. A failure leaves the log unchanged. */
-MUST_CHECK enum pst_status md_log_put_snapshot(struct md_log *log, int32_t epoch, struct str content);
+MUST_CHECK enum pst_status local_log_put_snapshot(struct local_log *log, int32_t epoch, struct str content);
 
 #endif

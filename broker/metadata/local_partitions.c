@@ -15,10 +15,10 @@ static void refuse_reassignment(struct metadata_reassignment *wanted, int16_t er
     wanted->error_text = text;
 }
 
-static void add_partition_change(struct md_write *write, struct partition_change_record *record)
+static void add_partition_change(struct local_write *write, struct partition_change_record *record)
 {
-    md_write_add(write, RECORD_PARTITION_CHANGE, md_partition_version(md_write_image(write), false),
-                 &partition_change_record_schema, record);
+    local_write_add(write, RECORD_PARTITION_CHANGE, local_partition_version(local_write_image(write), false),
+                    &partition_change_record_schema, record);
 }
 
 /* Returns true if the reassignment names the current replicas, in any order. */
@@ -34,7 +34,7 @@ static bool is_unchanged(const struct metadata_partition *partition,
 
 /* No other node would ever build its replica, so the only possible reassignment removes the replicas on
  * other nodes. */
-static void reassign(struct md_write *write, const struct metadata_topic *topic,
+static void reassign(struct local_write *write, const struct metadata_topic *topic,
                      const struct metadata_partition *partition, struct metadata_reassignment *wanted,
                      struct arena *arena)
 {
@@ -73,10 +73,10 @@ static void reassign(struct md_write *write, const struct metadata_topic *topic,
     add_partition_change(write, &record);
 }
 
-static void check_reassignment(struct md_write *write, struct metadata_reassignment *wanted,
+static void check_reassignment(struct local_write *write, struct metadata_reassignment *wanted,
                                bool allow_factor_change, struct arena *arena)
 {
-    const struct metadata_image *image = md_write_image(write);
+    const struct metadata_image *image = local_write_image(write);
     const struct metadata_topic *topic = metadata_topic_find(image, wanted->topic);
     const struct metadata_assignment assignment = {wanted->partition, wanted->replicas,
                                                    wanted->replica_count};
@@ -97,7 +97,7 @@ static void check_reassignment(struct md_write *write, struct metadata_reassignm
         refuse_reassignment(wanted, KAFKA_NO_REASSIGNMENT_IN_PROGRESS, NULL);
         return;
     }
-    text = md_assignment_fault(image, &assignment, &factor, arena);
+    text = local_assignment_fault(image, &assignment, &factor, arena);
     if (text != NULL)
         refuse_reassignment(wanted, KAFKA_INVALID_REPLICA_ASSIGNMENT, text);
     else if (!allow_factor_change && wanted->replica_count != partition->replica_count)
@@ -110,27 +110,28 @@ static void check_reassignment(struct md_write *write, struct metadata_reassignm
 
 void metadata_reassign_partitions(struct metadata *md, struct metadata_reassignment *reassignments,
                                   unsigned count, bool allow_factor_change, struct arena *arena,
-                                  struct metadata_intent *intent)
+                                  struct metadata_op *op)
 {
-    struct md_write write;
+    struct local_write write;
 
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++)
         check_reassignment(&write, &reassignments[i], allow_factor_change, arena);
-    md_write_end(&write, false, intent);
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++) {
+    local_write_end(&write, false, op);
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (reassignments[i].error == KAFKA_NONE)
-            refuse_reassignment(&reassignments[i], intent->error, intent->error_text);
+            refuse_reassignment(&reassignments[i], op->error, op->error_text);
     }
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }
 
 /* ---- log directories ---- */
 
-static void assign_directory(struct md_write *write, const struct metadata_directory_assignment *assignment)
+static void assign_directory(struct local_write *write,
+                             const struct metadata_directory_assignment *assignment)
 {
     const struct metadata_topic *topic =
-        metadata_topic_find_by_id(md_write_image(write), &assignment->topic_id);
+        metadata_topic_find_by_id(local_write_image(write), &assignment->topic_id);
     int32_t us = write->md->settings.node_id;
     const struct metadata_partition *partition;
     struct partition_change_record record;
@@ -164,22 +165,22 @@ static void assign_directory(struct md_write *write, const struct metadata_direc
     free(directories);
 }
 
-void md_local_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
-                                 unsigned count, struct metadata_intent *intent)
+void local_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
+                              unsigned count, struct metadata_op *op)
 {
-    struct md_write write;
+    struct local_write write;
 
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++)
         assign_directory(&write, &assignments[i]);
-    md_write_end(&write, false, intent);
-    md_answer(md, intent);
+    local_write_end(&write, false, op);
+    metadata_complete(md, op);
 }
 
 /* ---- leader epochs ---- */
 
-int16_t md_partition_record(const struct metadata_image *image, const struct metadata_topic *topic,
-                            const struct metadata_partition *p, struct partition_record *ret)
+int16_t local_partition_record(const struct metadata_image *image, const struct metadata_topic *topic,
+                               const struct metadata_partition *p, struct partition_record *ret)
 {
     message_init(&partition_record_schema, ret);
     ret->partition_id = p->index;
@@ -206,17 +207,17 @@ int16_t md_partition_record(const struct metadata_image *image, const struct met
         ret->last_known_elr = p->last_eligible;
         ret->last_known_elr_count = p->last_eligible_count;
     }
-    return md_partition_version(image, p->eligible_count + p->last_eligible_count > 0);
+    return local_partition_version(image, p->eligible_count + p->last_eligible_count > 0);
 }
 
-void md_local_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
-                                  unsigned count, struct metadata_intent *intent)
+void local_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
+                               unsigned count, struct metadata_op *op)
 {
-    struct md_write write;
+    struct local_write write;
 
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++) {
-        const struct metadata_image *image = md_write_image(&write);
+        const struct metadata_image *image = local_write_image(&write);
         const struct metadata_topic *topic = metadata_topic_find_by_id(image, &epochs[i].topic_id);
         struct partition_record record;
         int16_t version;
@@ -224,11 +225,11 @@ void md_local_raise_leader_epochs(struct metadata *md, const struct metadata_lea
         if (topic == NULL || epochs[i].partition >= topic->partition_count ||
             topic->partitions[epochs[i].partition]->leader_epoch >= epochs[i].leader_epoch)
             continue;
-        version = md_partition_record(image, topic, topic->partitions[epochs[i].partition], &record);
+        version = local_partition_record(image, topic, topic->partitions[epochs[i].partition], &record);
         record.leader_epoch = epochs[i].leader_epoch;
         record.partition_epoch++;
-        md_write_add(&write, RECORD_PARTITION, version, &partition_record_schema, &record);
+        local_write_add(&write, RECORD_PARTITION, version, &partition_record_schema, &record);
     }
-    md_write_end(&write, false, intent);
-    md_answer(md, intent);
+    local_write_end(&write, false, op);
+    metadata_complete(md, op);
 }

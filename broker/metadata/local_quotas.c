@@ -14,7 +14,7 @@
 
 /* ---- reading ---- */
 
-struct reading {
+struct quota_collector {
     struct arena *arena;
     struct metadata_quota *quotas;
     size_t count;
@@ -23,7 +23,8 @@ struct reading {
 
 static bool count_quota(void *arg, void *value)
 {
-    ((struct reading *)arg)->room += record_is_of(((struct kept_record *)value)->record, RECORD_CLIENT_QUOTA);
+    ((struct quota_collector *)arg)->room +=
+        record_is_of(((struct opaque_record *)value)->record, RECORD_CLIENT_QUOTA);
     return true;
 }
 
@@ -51,24 +52,24 @@ bool metadata_quota_read(struct str frame, struct arena *arena, struct metadata_
 
 static bool read_quota(void *arg, void *value)
 {
-    struct reading *reading = arg;
-    struct str frame = ((struct kept_record *)value)->record;
+    struct quota_collector *collector = arg;
+    struct str frame = ((struct opaque_record *)value)->record;
 
     return !record_is_of(frame, RECORD_CLIENT_QUOTA) ||
-           metadata_quota_read(frame, reading->arena, &reading->quotas[reading->count++]);
+           metadata_quota_read(frame, collector->arena, &collector->quotas[collector->count++]);
 }
 
 bool metadata_quotas(const struct metadata_image *image, struct arena *arena, struct metadata_quota **ret,
                      size_t *ret_count)
 {
-    struct reading reading = {.arena = arena};
+    struct quota_collector collector = {.arena = arena};
 
-    image_each_kept(image, count_quota, &reading);
-    reading.quotas = arena_array(arena, reading.room, sizeof *reading.quotas);
-    if (reading.quotas == NULL || !image_each_kept(image, read_quota, &reading))
+    image_each_opaque(image, count_quota, &collector);
+    collector.quotas = arena_array(arena, collector.room, sizeof *collector.quotas);
+    if (collector.quotas == NULL || !image_each_opaque(image, read_quota, &collector))
         return false;
-    *ret = reading.quotas;
-    *ret_count = reading.count;
+    *ret = collector.quotas;
+    *ret_count = collector.count;
     return true;
 }
 
@@ -179,7 +180,7 @@ static const char *change_fault(const struct metadata_altered_quota *quota,
     return NULL;
 }
 
-static void add_quota_change(struct md_write *write, const struct metadata_altered_quota *quota,
+static void add_quota_change(struct local_write *write, const struct metadata_altered_quota *quota,
                              const struct metadata_quota_change *change)
 {
     struct client_quota_record_entity_data entity[QUOTA_PARTS_MAX];
@@ -196,18 +197,18 @@ static void add_quota_change(struct md_write *write, const struct metadata_alter
     record.remove = change->remove;
     buf_init(&key, QUOTA_KEY_BYTES_MAX);
     record_quota_key(&record, &key);
-    if (!change->remove || shared_map_find(&md_write_image(write)->kept, buf_view(&key)) != NULL)
-        md_write_add(write, RECORD_CLIENT_QUOTA, 0, &client_quota_record_schema, &record);
+    if (!change->remove || persistent_map_find(&local_write_image(write)->opaque, buf_view(&key)) != NULL)
+        local_write_add(write, RECORD_CLIENT_QUOTA, 0, &client_quota_record_schema, &record);
     buf_free(&key);
 }
 
 void metadata_alter_quotas(struct metadata *md, struct metadata_altered_quota *quotas, unsigned count,
-                           bool validate_only, struct arena *arena, struct metadata_intent *intent)
+                           bool validate_only, struct arena *arena, struct metadata_op *op)
 {
-    struct md_write write;
+    struct local_write write;
     const char *text;
 
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++) {
         if (quotas[i].error != KAFKA_NONE)
             continue;
@@ -220,10 +221,10 @@ void metadata_alter_quotas(struct metadata *md, struct metadata_altered_quota *q
         for (int32_t k = 0; k < quotas[i].change_count && text == NULL && !validate_only; k++)
             add_quota_change(&write, &quotas[i], &quotas[i].changes[k]);
     }
-    md_write_end(&write, validate_only, intent);
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++) {
+    local_write_end(&write, validate_only, op);
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (quotas[i].error == KAFKA_NONE)
-            refuse_quota(&quotas[i], intent->error, intent->error_text);
+            refuse_quota(&quotas[i], op->error, op->error_text);
     }
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }

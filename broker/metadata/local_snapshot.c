@@ -139,7 +139,7 @@ static void put_partition(struct snapshot *snapshot, const struct metadata_topic
                           const struct metadata_partition *p)
 {
     struct partition_record record;
-    int16_t version = md_partition_record(snapshot->image, topic, p, &record);
+    int16_t version = local_partition_record(snapshot->image, topic, p, &record);
 
     put_record(snapshot, RECORD_PARTITION, version, &partition_record_schema, &record);
 }
@@ -175,11 +175,11 @@ static bool put_configs(void *arg, void *value)
     return snapshot->status == PST_OK;
 }
 
-static bool put_kept(void *arg, void *value)
+static bool put_opaque(void *arg, void *value)
 {
     struct snapshot *snapshot = arg;
 
-    put_frame(snapshot, ((const struct kept_record *)value)->record);
+    put_frame(snapshot, ((const struct opaque_record *)value)->record);
     return snapshot->status == PST_OK;
 }
 
@@ -210,12 +210,12 @@ static void put_image(struct snapshot *snapshot)
     for (unsigned i = 0; i < image->broker_count; i++)
         put_frame(snapshot, image->brokers[i]->record);
     metadata_topic_each(image, put_snapshot_topic, snapshot);
-    shared_map_each(&image->configs, put_configs, snapshot);
-    shared_map_each(&image->kept, put_kept, snapshot);
+    persistent_map_each(&image->configs, put_configs, snapshot);
+    persistent_map_each(&image->opaque, put_opaque, snapshot);
     end_batch(snapshot);
 }
 
-enum pst_status md_write_snapshot(const struct snapshot_source *source, struct buf *out)
+enum pst_status metadata_encode_snapshot(const struct snapshot_source *source, struct buf *out)
 {
     struct snapshot snapshot = {.source = source, .image = source->image, .out = out};
 
@@ -227,9 +227,9 @@ enum pst_status md_write_snapshot(const struct snapshot_source *source, struct b
     return snapshot.status;
 }
 
-enum pst_status md_local_snapshot(struct metadata *md)
+enum pst_status local_snapshot(struct metadata *md)
 {
-    struct md_local *local = md_local_of(md);
+    struct local_metadata *local = local_metadata_of(md);
     struct snapshot_source source = {.image = md->image,
                                      .epoch = local->epoch,
                                      .kraft_version = md->kraft_version,
@@ -239,9 +239,9 @@ enum pst_status md_local_snapshot(struct metadata *md)
     enum pst_status status;
 
     buf_init(&out, SNAPSHOT_BYTES_MAX);
-    status = md_write_snapshot(&source, &out);
+    status = metadata_encode_snapshot(&source, &out);
     if (status == PST_OK)
-        status = md_log_put_snapshot(local->log, local->epoch, buf_view(&out));
+        status = local_log_put_snapshot(local->log, local->epoch, buf_view(&out));
     buf_free(&out);
     return status;
 }

@@ -109,9 +109,9 @@ static bool broker_is_usable(const struct metadata_image *image, int32_t id)
     return broker != NULL && !broker->fenced && !broker->shutting_down;
 }
 
-const char *md_assignment_fault(const struct metadata_image *image,
-                                const struct metadata_assignment *assignment, int32_t *factor,
-                                struct arena *arena)
+const char *local_assignment_fault(const struct metadata_image *image,
+                                   const struct metadata_assignment *assignment, int32_t *factor,
+                                   struct arena *arena)
 {
     if (assignment->replica_count <= 0)
         return "The manual partition assignment includes an empty replica list.";
@@ -211,7 +211,7 @@ static void check_manual(struct metadata *md, struct metadata_new_topic *topic, 
                                     assignment->partition);
         }
         if (text == NULL)
-            text = md_assignment_fault(md->image, assignment, &factor, arena);
+            text = local_assignment_fault(md->image, assignment, &factor, arena);
         if (text == NULL)
             text = no_live_replica(md->image, assignment, assignment->partition, arena);
         if (text == NULL && (assignment->partition < 0 || assignment->partition >= topic->assignment_count))
@@ -329,11 +329,11 @@ static void check_new_topic(struct metadata *md, struct metadata_new_topic *topi
 
 /* ---- records ---- */
 
-static void add_partition_record(struct md_write *write, const struct uuid *topic_id, int32_t index,
+static void add_partition_record(struct local_write *write, const struct uuid *topic_id, int32_t index,
                                  const int32_t *replicas, int32_t replica_count, struct arena *arena)
 {
     struct metadata *md = write->md;
-    const struct metadata_image *image = md_write_image(write);
+    const struct metadata_image *image = local_write_image(write);
     struct partition_record record;
     int32_t *isr = arena_array(arena, (size_t)replica_count, sizeof *isr);
     struct uuid *directories = arena_array(arena, (size_t)replica_count, sizeof *directories);
@@ -362,8 +362,8 @@ static void add_partition_record(struct md_write *write, const struct uuid *topi
     record.leader = record.isr_count > 0 ? isr[0] : METADATA_NO_LEADER;
     record.leader_epoch = 0;
     record.partition_epoch = 0;
-    md_write_add(write, RECORD_PARTITION, md_partition_version(image, false), &partition_record_schema,
-                 &record);
+    local_write_add(write, RECORD_PARTITION, local_partition_version(image, false), &partition_record_schema,
+                    &record);
 }
 
 /* Chooses the replicas of a partition without a manual assignment: this node first, then other unfenced
@@ -385,7 +385,8 @@ static int32_t *place_replicas(const struct metadata *md, int32_t factor, struct
     return count == factor ? replicas : NULL;
 }
 
-static void add_topic_records(struct md_write *write, struct metadata_new_topic *topic, struct arena *arena)
+static void add_topic_records(struct local_write *write, struct metadata_new_topic *topic,
+                              struct arena *arena)
 {
     struct topic_record record;
     struct config_record config;
@@ -396,14 +397,14 @@ static void add_topic_records(struct md_write *write, struct metadata_new_topic 
     message_init(&topic_record_schema, &record);
     record.name = topic->name;
     record.topic_id = topic->id;
-    md_write_add(write, RECORD_TOPIC, 0, &topic_record_schema, &record);
+    local_write_add(write, RECORD_TOPIC, 0, &topic_record_schema, &record);
     message_init(&config_record_schema, &config);
     config.resource_type = METADATA_RESOURCE_TOPIC;
     config.resource_name = topic->name;
     for (int32_t i = 0; i < topic->config_count; i++) {
         config.name = topic->configs[i].name;
         config.value = topic->configs[i].value;
-        md_write_add(write, RECORD_CONFIG, 0, &config_record_schema, &config);
+        local_write_add(write, RECORD_CONFIG, 0, &config_record_schema, &config);
     }
     if (topic->assignment_count == 0 && placed == NULL) {
         write->status = PST_FULL;
@@ -423,11 +424,11 @@ static void add_topic_records(struct md_write *write, struct metadata_new_topic 
 
 static const char too_many_partitions[] = "Excessively large number of partitions per request.";
 
-void md_local_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
-                            bool validate_only, struct arena *arena, struct metadata_intent *intent)
+void local_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
+                         bool validate_only, struct arena *arena, struct metadata_op *op)
 {
     int64_t partitions = 0;
-    struct md_write write;
+    struct local_write write;
 
     for (unsigned i = 0; i < count; i++) {
         if (topics[i].error == KAFKA_NONE)
@@ -440,14 +441,14 @@ void md_local_create_topics(struct metadata *md, struct metadata_new_topic *topi
             refuse_topic(&topics[i].error, &topics[i].error_text, KAFKA_POLICY_VIOLATION,
                          too_many_partitions);
     }
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count && !validate_only; i++) {
         const struct metadata_topic *other;
 
         if (topics[i].error != KAFKA_NONE)
             continue;
         /* The name may also collide with an earlier topic of this request. */
-        other = colliding_topic(md_write_image(&write), topics[i].name);
+        other = colliding_topic(local_write_image(&write), topics[i].name);
         if (other != NULL)
             refuse_topic(&topics[i].error, &topics[i].error_text, KAFKA_INVALID_TOPIC_EXCEPTION,
                          arena_printf(arena, "Topic '%.*s' collides with existing topic: %s",
@@ -455,22 +456,22 @@ void md_local_create_topics(struct metadata *md, struct metadata_new_topic *topi
         else
             add_topic_records(&write, &topics[i], arena);
     }
-    md_write_end(&write, validate_only, intent);
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++) {
+    local_write_end(&write, validate_only, op);
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (topics[i].error == KAFKA_NONE)
-            refuse_topic(&topics[i].error, &topics[i].error_text, intent->error, intent->error_text);
+            refuse_topic(&topics[i].error, &topics[i].error_text, op->error, op->error_text);
     }
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }
 
 void metadata_delete_topics(struct metadata *md, struct metadata_deleted_topic *topics, unsigned count,
-                            struct arena *arena, struct metadata_intent *intent)
+                            struct arena *arena, struct metadata_op *op)
 {
     struct remove_topic_record record;
-    struct md_write write;
+    struct local_write write;
 
     message_init(&remove_topic_record_schema, &record);
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++) {
         struct metadata_deleted_topic *item = &topics[i];
         bool by_name = !str_is_null(item->name);
@@ -478,8 +479,8 @@ void metadata_delete_topics(struct metadata *md, struct metadata_deleted_topic *
 
         if (item->error != KAFKA_NONE)
             continue;
-        topic = by_name ? metadata_topic_find(md_write_image(&write), item->name)
-                        : metadata_topic_find_by_id(md_write_image(&write), &item->id);
+        topic = by_name ? metadata_topic_find(local_write_image(&write), item->name)
+                        : metadata_topic_find_by_id(local_write_image(&write), &item->id);
         if (topic == NULL) {
             refuse_topic(&item->error, &item->error_text,
                          by_name ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_UNKNOWN_TOPIC_ID,
@@ -495,14 +496,14 @@ void metadata_delete_topics(struct metadata *md, struct metadata_deleted_topic *
         item->id = topic->id;
         item->name = str_of_bytes(arena_str_dup(arena, metadata_topic_name(topic)), topic->name_length);
         record.topic_id = topic->id;
-        md_write_add(&write, RECORD_REMOVE_TOPIC, 0, &remove_topic_record_schema, &record);
+        local_write_add(&write, RECORD_REMOVE_TOPIC, 0, &remove_topic_record_schema, &record);
     }
-    md_write_end(&write, false, intent);
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++) {
+    local_write_end(&write, false, op);
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (topics[i].error == KAFKA_NONE)
-            refuse_topic(&topics[i].error, &topics[i].error_text, intent->error, intent->error_text);
+            refuse_topic(&topics[i].error, &topics[i].error_text, op->error, op->error_text);
     }
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }
 
 static void check_more(struct metadata *md, struct metadata_more_partitions *item,
@@ -539,7 +540,7 @@ static void check_more(struct metadata *md, struct metadata_more_partitions *ite
         return;
     }
     for (int32_t i = 0; i < item->assignment_count && text == NULL; i++) {
-        text = md_assignment_fault(md->image, &item->assignments[i], &factor, arena);
+        text = local_assignment_fault(md->image, &item->assignments[i], &factor, arena);
         if (text == NULL)
             text = no_live_replica(md->image, &item->assignments[i], topic->partition_count + i, arena);
     }
@@ -552,7 +553,7 @@ static void check_more(struct metadata *md, struct metadata_more_partitions *ite
         refuse_topic(&item->error, &item->error_text, KAFKA_INVALID_REPLICATION_FACTOR, text);
 }
 
-static void add_more(struct md_write *write, const struct metadata_more_partitions *item,
+static void add_more(struct local_write *write, const struct metadata_more_partitions *item,
                      const struct metadata_topic *topic, struct arena *arena)
 {
     int32_t factor = topic->partitions[0]->replica_count;
@@ -570,11 +571,11 @@ static void add_more(struct md_write *write, const struct metadata_more_partitio
 }
 
 void metadata_create_partitions(struct metadata *md, struct metadata_more_partitions *topics, unsigned count,
-                                bool validate_only, struct arena *arena, struct metadata_intent *intent)
+                                bool validate_only, struct arena *arena, struct metadata_op *op)
 {
-    struct md_write write;
+    struct local_write write;
 
-    md_write_begin(md, &write);
+    local_write_begin(md, &write);
     for (unsigned i = 0; i < count; i++) {
         struct metadata_more_partitions *item = &topics[i];
         const struct metadata_topic *topic = metadata_topic_find(md->image, item->name);
@@ -588,10 +589,10 @@ void metadata_create_partitions(struct metadata *md, struct metadata_more_partit
         if (item->error == KAFKA_NONE && !validate_only)
             add_more(&write, item, topic, arena);
     }
-    md_write_end(&write, validate_only, intent);
-    for (unsigned i = 0; i < count && intent->error != KAFKA_NONE; i++) {
+    local_write_end(&write, validate_only, op);
+    for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (topics[i].error == KAFKA_NONE)
-            refuse_topic(&topics[i].error, &topics[i].error_text, intent->error, intent->error_text);
+            refuse_topic(&topics[i].error, &topics[i].error_text, op->error, op->error_text);
     }
-    md_answer(md, intent);
+    metadata_complete(md, op);
 }

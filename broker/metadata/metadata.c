@@ -14,8 +14,8 @@ enum pst_status metadata_open(const struct metadata_settings *settings, struct m
                               char **ret_text)
 {
     *ret_text = NULL;
-    return settings->peers == NULL ? md_local_open(settings, ret, ret_text)
-                                   : md_quorum_open(settings, ret, ret_text);
+    return settings->peers == NULL ? local_open(settings, ret, ret_text)
+                                   : quorum_open(settings, ret, ret_text);
 }
 
 void metadata_close(struct metadata *md)
@@ -24,12 +24,12 @@ void metadata_close(struct metadata *md)
         md->provider->close(md);
 }
 
-enum pst_status md_begin(struct metadata *md, const struct metadata_provider *provider,
-                         const struct metadata_settings *settings)
+enum pst_status metadata_base_init(struct metadata *md, const struct metadata_provider *provider,
+                                   const struct metadata_settings *settings)
 {
     md->provider = provider;
     pthread_mutex_init(&md->image_lock, NULL);
-    list_init(&md->answered);
+    list_init(&md->completed);
     atomic_init(&md->broker_epoch, -1);
     atomic_init(&md->seen_offset, -1);
     md->settings = *settings;
@@ -40,7 +40,7 @@ enum pst_status md_begin(struct metadata *md, const struct metadata_provider *pr
     return md->settings.cluster_id == NULL || md->settings.dir == NULL ? PST_NOMEM : PST_OK;
 }
 
-void md_end(struct metadata *md)
+void metadata_base_free(struct metadata *md)
 {
     metadata_release(md->image);
     pthread_mutex_destroy(&md->image_lock);
@@ -48,17 +48,17 @@ void md_end(struct metadata *md)
     free((char *)(uintptr_t)md->settings.dir);
 }
 
-bool metadata_was_alone(const char *dir, int32_t node_id)
+bool metadata_was_standalone(const char *dir, int32_t node_id)
 {
     char *path;
-    bool was_alone;
+    bool was_standalone;
 
     if (asprintf(&path, "%s/" METADATA_DIR_NAME, dir) < 0)
         return false;
     /* a broker with controllers is never the leader of this log */
-    was_alone = md_log_last_leader(path) == node_id;
+    was_standalone = local_log_last_leader(path) == node_id;
     free(path);
-    return was_alone;
+    return was_standalone;
 }
 
 const char *metadata_cluster_id(const struct metadata *md)
@@ -66,7 +66,7 @@ const char *metadata_cluster_id(const struct metadata *md)
     return md->settings.cluster_id;
 }
 
-bool metadata_is_alone(const struct metadata *md)
+bool metadata_is_standalone(const struct metadata *md)
 {
     return md->settings.peers == NULL;
 }
@@ -112,7 +112,7 @@ enum pst_status metadata_subscribe_early(struct metadata *md, metadata_subscribe
     return add_subscription(md, (struct subscription){subscriber, arg, true});
 }
 
-void md_publish(struct metadata *md, struct image_change *change)
+void metadata_publish(struct metadata *md, struct image_change *change)
 {
     const struct metadata_image *old = md->image;
 
@@ -129,11 +129,11 @@ void md_publish(struct metadata *md, struct image_change *change)
         delay_point(DELAY_IMAGE);
         md->subscriptions[i].subscriber(md->subscriptions[i].arg, md->image, &change->delta);
     }
-    md_note_seen(md, md->image->offset);
+    metadata_note_seen(md, md->image->offset);
     metadata_release(old);
 }
 
-void md_note_seen(struct metadata *md, int64_t offset)
+void metadata_note_seen(struct metadata *md, int64_t offset)
 {
     atomic_store_explicit(&md->seen_offset, offset, memory_order_relaxed);
 }
@@ -145,31 +145,31 @@ int64_t metadata_seen_offset(const struct metadata *md)
 
 /* ---- completions ---- */
 
-void md_answer(struct metadata *md, struct metadata_intent *intent)
+void metadata_complete(struct metadata *md, struct metadata_op *op)
 {
-    list_push_back(&md->answered, &intent->link);
-    if (md->answering)
+    list_push_back(&md->completed, &op->link);
+    if (md->is_completing)
         return;
-    md->answering = true;
-    while (!list_is_empty(&md->answered)) {
-        struct metadata_intent *next = CONTAINER_OF(md->answered.next, struct metadata_intent, link);
+    md->is_completing = true;
+    while (!list_is_empty(&md->completed)) {
+        struct metadata_op *next = CONTAINER_OF(md->completed.next, struct metadata_op, link);
 
         list_remove(&next->link);
         next->done(next);
     }
-    md->answering = false;
+    md->is_completing = false;
 }
 
-void md_answer_error(struct metadata *md, struct metadata_intent *intent, int16_t error, const char *text)
+void metadata_complete_with(struct metadata *md, struct metadata_op *op, int16_t error, const char *text)
 {
-    intent->error = error;
-    intent->error_text = text;
-    md_answer(md, intent);
+    op->error = error;
+    op->error_text = text;
+    metadata_complete(md, op);
 }
 
 /* ---- the broker's registration ---- */
 
-void md_note_directories(struct metadata *md, const struct metadata_registration *registration)
+void metadata_note_directories(struct metadata *md, const struct metadata_registration *registration)
 {
     BUG_ON(registration->directory_count > DIRECTORIES_MAX);
     if (registration->directory_count > 0)
@@ -179,19 +179,19 @@ void md_note_directories(struct metadata *md, const struct metadata_registration
 }
 
 void metadata_register(struct metadata *md, const struct metadata_registration *registration,
-                       struct metadata_intent *intent)
+                       struct metadata_op *op)
 {
-    md->provider->register_broker(md, registration, intent);
+    md->provider->register_broker(md, registration, op);
 }
 
-void metadata_unfence(struct metadata *md, struct metadata_intent *intent)
+void metadata_unfence(struct metadata *md, struct metadata_op *op)
 {
-    md->provider->unfence(md, intent);
+    md->provider->unfence(md, op);
 }
 
-void metadata_leave(struct metadata *md, int64_t timeout_ms, struct metadata_intent *intent)
+void metadata_leave(struct metadata *md, int64_t timeout_ms, struct metadata_op *op)
 {
-    md->provider->leave(md, timeout_ms, intent);
+    md->provider->leave(md, timeout_ms, op);
 }
 
 int64_t metadata_broker_epoch(const struct metadata *md)
@@ -213,24 +213,24 @@ void metadata_note_cordoned_directories(struct metadata *md, const struct uuid *
 /* ---- operations that each provider implements ---- */
 
 void metadata_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
-                            bool validate_only, struct arena *arena, struct metadata_intent *intent)
+                            bool validate_only, struct arena *arena, struct metadata_op *op)
 {
-    md->provider->create_topics(md, topics, count, validate_only, arena, intent);
+    md->provider->create_topics(md, topics, count, validate_only, arena, op);
 }
 
 void metadata_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
-                                 unsigned count, struct metadata_intent *intent)
+                                 unsigned count, struct metadata_op *op)
 {
-    md->provider->assign_directories(md, assignments, count, intent);
+    md->provider->assign_directories(md, assignments, count, op);
 }
 
 void metadata_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
-                                  unsigned count, struct metadata_intent *intent)
+                                  unsigned count, struct metadata_op *op)
 {
-    md->provider->raise_leader_epochs(md, epochs, count, intent);
+    md->provider->raise_leader_epochs(md, epochs, count, op);
 }
 
-void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_intent *intent)
+void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op)
 {
-    md->provider->allocate_producer_ids(md, ret_first, intent);
+    md->provider->allocate_producer_ids(md, ret_first, op);
 }

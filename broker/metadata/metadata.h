@@ -89,7 +89,7 @@ MUST_CHECK enum pst_status metadata_read(const struct metadata_settings *setting
                                          const struct metadata_image **ret, char **ret_text);
 /* Returns true if the metadata in this log directory was written by a standalone broker, and is not a copy
  * of the controllers' metadata. Call it before metadata_open. */
-bool metadata_was_alone(const char *dir, int32_t node_id);
+bool metadata_was_standalone(const char *dir, int32_t node_id);
 /* No operation may be pending. Images that are still held stay valid. Accepts NULL. */
 void metadata_close(struct metadata *md);
 
@@ -99,7 +99,7 @@ const char *metadata_cluster_id(const struct metadata *md);
 const struct metadata_image *metadata_acquire(struct metadata *md);
 
 /* Any thread. Returns true for a standalone broker, and false if controllers own the metadata. */
-bool metadata_is_alone(const struct metadata *md);
+bool metadata_is_standalone(const struct metadata *md);
 /* Any thread. Returns the broker epoch, which distinguishes this registration from earlier ones of the
  * same node, or -1 if the broker is not registered. */
 int64_t metadata_broker_epoch(const struct metadata *md);
@@ -138,11 +138,11 @@ MUST_CHECK enum pst_status metadata_subscribe_early(struct metadata *md, metadat
  * may have to apply an image first. The caller must not hold a partition until completion either, because
  * the control thread deletes a partition by waiting for its last reference. Look the partition up again in
  * `done`. */
-struct metadata_intent {
+struct metadata_op {
     /* Called exactly once, on the control thread. Either an image contains the change and all subscribers
      * have seen it, or `error` says why not. May be called before the submitting function returns. May
      * free the operation, and may submit the next one. */
-    void (*done)(struct metadata_intent *intent);
+    void (*done)(struct metadata_op *op);
 
     /* results, set before `done` */
     int16_t error;          /* KAFKA_NONE, or why nothing was changed (protocol/error_codes.h) */
@@ -162,15 +162,15 @@ struct metadata_intent {
  * may lead. This is the first operation that the broker needs after metadata_open. With controllers it may
  * be repeated until metadata_unfence. */
 void metadata_register(struct metadata *md, const struct metadata_registration *registration,
-                       struct metadata_intent *intent);
+                       struct metadata_op *op);
 
 /* Unfences this broker, so that clients may be sent to it. Completes when the metadata shows the broker as
  * unfenced. Call it once the logs and coordinators are ready to serve. */
-void metadata_unfence(struct metadata *md, struct metadata_intent *intent);
+void metadata_unfence(struct metadata *md, struct metadata_op *op);
 /* Controlled shutdown: moves the leadership of this broker's partitions to other brokers. Completes
  * without an error when the controllers have fenced the broker, or after timeout_ms. The broker keeps
  * serving until then. */
-void metadata_leave(struct metadata *md, int64_t timeout_ms, struct metadata_intent *intent);
+void metadata_leave(struct metadata *md, int64_t timeout_ms, struct metadata_op *op);
 
 /* Returns why a topic name is invalid (static or in the arena), or NULL if it is valid. */
 const char *metadata_topic_name_fault(struct str name, struct arena *arena);
@@ -202,7 +202,7 @@ struct metadata_new_topic {
 /* Creates or rejects each topic as a whole, independently of the others. The caller has already rejected
  * duplicate names. */
 void metadata_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
-                            bool validate_only, struct arena *arena, struct metadata_intent *intent);
+                            bool validate_only, struct arena *arena, struct metadata_op *op);
 
 struct metadata_deleted_topic {
     /* in: the name, or the id if the name is null */
@@ -214,7 +214,7 @@ struct metadata_deleted_topic {
 
 /* On success, sets both the name (in the arena) and the id. */
 void metadata_delete_topics(struct metadata *md, struct metadata_deleted_topic *topics, unsigned count,
-                            struct arena *arena, struct metadata_intent *intent);
+                            struct arena *arena, struct metadata_op *op);
 
 struct metadata_more_partitions {
     struct str name;
@@ -227,7 +227,7 @@ struct metadata_more_partitions {
 };
 
 void metadata_create_partitions(struct metadata *md, struct metadata_more_partitions *topics, unsigned count,
-                                bool validate_only, struct arena *arena, struct metadata_intent *intent);
+                                bool validate_only, struct arena *arena, struct metadata_op *op);
 
 enum metadata_config_op { /* the values of IncrementalAlterConfigs */
                           METADATA_CONFIG_SET = 0,
@@ -261,7 +261,7 @@ int16_t metadata_changes_fault(const struct metadata_altered_resource *resource,
                                const char **ret_text);
 /* The caller has already rejected duplicate resources. */
 void metadata_alter_configs(struct metadata *md, struct metadata_altered_resource *resources, unsigned count,
-                            bool validate_only, struct arena *arena, struct metadata_intent *intent);
+                            bool validate_only, struct arena *arena, struct metadata_op *op);
 
 struct metadata_reassignment {
     struct str topic;
@@ -276,7 +276,7 @@ struct metadata_reassignment {
  * be reduced to this node. */
 void metadata_reassign_partitions(struct metadata *md, struct metadata_reassignment *reassignments,
                                   unsigned count, bool allow_factor_change, struct arena *arena,
-                                  struct metadata_intent *intent);
+                                  struct metadata_op *op);
 
 struct metadata_directory_assignment {
     struct uuid topic_id;
@@ -287,7 +287,7 @@ struct metadata_directory_assignment {
 /* Records the log directories of replicas. Skips replicas that were deleted or whose directory is already
  * recorded. */
 void metadata_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
-                                 unsigned count, struct metadata_intent *intent);
+                                 unsigned count, struct metadata_op *op);
 
 struct metadata_leader_epoch {
     struct uuid topic_id;
@@ -297,7 +297,7 @@ struct metadata_leader_epoch {
 
 /* Begins these leader epochs for the partitions whose epoch in the metadata is lower. */
 void metadata_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
-                                  unsigned count, struct metadata_intent *intent);
+                                  unsigned count, struct metadata_op *op);
 
 enum metadata_feature_update_type { /* the values of UpdateFeatures */
                                     METADATA_FEATURE_UPGRADE = 1,
@@ -314,15 +314,14 @@ struct metadata_feature_update {
 /* Applies all updates or none. */
 void metadata_update_features(struct metadata *md, const struct metadata_feature_update *updates,
                               unsigned count, bool validate_only, struct arena *arena,
-                              struct metadata_intent *intent);
+                              struct metadata_op *op);
 /* Unregisters a broker that has left the cluster permanently. */
-void metadata_unregister_broker(struct metadata *md, int32_t id, struct arena *arena,
-                                struct metadata_intent *intent);
+void metadata_unregister_broker(struct metadata *md, int32_t id, struct arena *arena, struct metadata_op *op);
 
 #define METADATA_PRODUCER_ID_BLOCK 1000
 
 /* On success, this broker permanently owns the ids [*ret_first, *ret_first + METADATA_PRODUCER_ID_BLOCK). */
-void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_intent *intent);
+void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op);
 
 /* ---- snapshots and failure ---- */
 

@@ -14,24 +14,24 @@
 #define METADATA_BATCH_BYTES_MAX (8u << 20) /* Kafka's largest metadata batch (KafkaRaftClient) */
 
 /* The operations that each provider implements in its own way; metadata.h describes them. All other
- * operations write the log directly (md_write_begin), which only the local provider can do. */
+ * operations write the log directly (local_write_begin), which only the local provider can do. */
 struct metadata_provider {
     void (*close)(struct metadata *md);
     bool (*is_offline)(const struct metadata *md);
     enum pst_status (*snapshot)(struct metadata *md);
     void (*register_broker)(struct metadata *md, const struct metadata_registration *registration,
-                            struct metadata_intent *intent);
-    void (*unfence)(struct metadata *md, struct metadata_intent *intent);
-    void (*leave)(struct metadata *md, int64_t timeout_ms, struct metadata_intent *intent);
+                            struct metadata_op *op);
+    void (*unfence)(struct metadata *md, struct metadata_op *op);
+    void (*leave)(struct metadata *md, int64_t timeout_ms, struct metadata_op *op);
     void (*note_offline_directory)(struct metadata *md, const struct uuid *directory); /* any thread */
     void (*note_cordoned_directories)(struct metadata *md, const struct uuid *directories, unsigned count);
     void (*create_topics)(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
-                          bool validate_only, struct arena *arena, struct metadata_intent *intent);
+                          bool validate_only, struct arena *arena, struct metadata_op *op);
     void (*assign_directories)(struct metadata *md, const struct metadata_directory_assignment *assignments,
-                               unsigned count, struct metadata_intent *intent);
+                               unsigned count, struct metadata_op *op);
     void (*raise_leader_epochs)(struct metadata *md, const struct metadata_leader_epoch *epochs,
-                                unsigned count, struct metadata_intent *intent);
-    void (*allocate_producer_ids)(struct metadata *md, int64_t *ret_first, struct metadata_intent *intent);
+                                unsigned count, struct metadata_op *op);
+    void (*allocate_producer_ids)(struct metadata *md, int64_t *ret_first, struct metadata_op *op);
 };
 
 struct subscription {
@@ -51,32 +51,33 @@ struct metadata {
     unsigned cordoned_count; /* local provider: how many of them are cordoned */
     struct subscription subscriptions[METADATA_SUBSCRIBERS_MAX];
     unsigned subscription_count;
-    struct list answered;       /* each struct metadata_intent whose `done` has yet to be called */
-    bool answering;             /* md_answer is draining that list */
+    struct list completed;      /* each struct metadata_op whose `done` has yet to be called */
+    bool is_completing;         /* metadata_complete is draining that list */
     pthread_mutex_t image_lock; /* a leaf lock; guards `image` until a reference is taken */
     const struct metadata_image *image;
 };
 
 /* Open a provider. The parameters and errors are those of metadata_open. */
-MUST_CHECK enum pst_status md_local_open(const struct metadata_settings *settings, struct metadata **ret,
-                                         char **ret_text);
+MUST_CHECK enum pst_status local_open(const struct metadata_settings *settings, struct metadata **ret,
+                                      char **ret_text);
 
-MUST_CHECK enum pst_status md_quorum_open(const struct metadata_settings *settings, struct metadata **ret,
-                                          char **ret_text);
+MUST_CHECK enum pst_status quorum_open(const struct metadata_settings *settings, struct metadata **ret,
+                                       char **ret_text);
 
 /* Initializes the shared state and copies the strings of the settings. After PST_NOMEM the caller must
- * still call md_end. */
-MUST_CHECK enum pst_status md_begin(struct metadata *md, const struct metadata_provider *provider,
-                                    const struct metadata_settings *settings);
-void md_end(struct metadata *md);
+ * still call metadata_base_free. */
+MUST_CHECK enum pst_status metadata_base_init(struct metadata *md, const struct metadata_provider *provider,
+                                              const struct metadata_settings *settings);
+void metadata_base_free(struct metadata *md);
 
 /* Makes change->next the newest image and notifies the subscribers. */
-void md_publish(struct metadata *md, struct image_change *change);
+void metadata_publish(struct metadata *md, struct image_change *change);
 /* Records that the subscribers have seen every change up to this offset. */
-void md_note_seen(struct metadata *md, int64_t offset);
-void md_note_directories(struct metadata *md, const struct metadata_registration *registration);
+void metadata_note_seen(struct metadata *md, int64_t offset);
+void metadata_note_directories(struct metadata *md, const struct metadata_registration *registration);
 
-/* The input of md_write_snapshot, which encodes an image as record batches with a header and a footer. */
+/* The input of metadata_encode_snapshot, which encodes an image as record batches with a header and a footer.
+ */
 struct snapshot_source {
     const struct metadata_image *image;
     int32_t epoch;
@@ -85,12 +86,12 @@ struct snapshot_source {
     struct record_batch_builder *builder;
 };
 #define SNAPSHOT_BYTES_MAX (1u << 30)
-MUST_CHECK enum pst_status md_write_snapshot(const struct snapshot_source *source, struct buf *out);
+MUST_CHECK enum pst_status metadata_encode_snapshot(const struct snapshot_source *source, struct buf *out);
 
 /* Calls `done`; this is the last step of every operation. An operation submitted from inside `done`
  * completes only after that call has returned, so a long chain of operations needs no deep stack. */
-void md_answer(struct metadata *md, struct metadata_intent *intent);
+void metadata_complete(struct metadata *md, struct metadata_op *op);
 /* Sets the operation's result and completes it, for an operation that writes nothing. */
-void md_answer_error(struct metadata *md, struct metadata_intent *intent, int16_t error, const char *text);
+void metadata_complete_with(struct metadata *md, struct metadata_op *op, int16_t error, const char *text);
 
 #endif

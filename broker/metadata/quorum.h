@@ -11,14 +11,14 @@
 #include "broker/metadata/quorum_observer.h"
 #include "common/os/workers.h"
 
-struct md_quorum;
+struct quorum_metadata;
 
 /* An operation that waits until the local image shows what the controllers have done. */
 struct quorum_wait {
     struct list link;
-    struct metadata_intent *intent;
+    struct metadata_op *op;
     /* Returns true if the wait is over. Sets `error` and `text` if the operation has failed. */
-    bool (*is_over)(struct md_quorum *quorum, struct quorum_wait *wait);
+    bool (*is_over)(struct quorum_metadata *quorum, struct quorum_wait *wait);
     void (*release)(struct quorum_wait *wait); /* called before the completion; may be NULL */
     /* the operation completes anyway at this time; INT64_MAX: never */
     int64_t until_us;
@@ -39,7 +39,7 @@ struct quorum_feed {
 };
 
 /* Events that the peers thread sends to the control thread. Each job is queued at most once at a time. */
-struct quorum_news {
+struct quorum_events {
     struct worker_job registered;
     int16_t error;
     const char *text;
@@ -53,12 +53,12 @@ struct quorum_news {
     _Atomic bool tick_is_queued;
 };
 
-struct md_quorum {
+struct quorum_metadata {
     struct metadata md;
     struct observer *observer;
-    struct member *member;
+    struct broker_lifecycle *lifecycle;
     struct quorum_feed feed;
-    struct quorum_news news;
+    struct quorum_events events;
     struct timer timer; /* on the peers thread: ticks every second */
 
     struct replay replay;
@@ -71,40 +71,40 @@ struct md_quorum {
     struct list waiting; /* struct quorum_wait */
     _Atomic unsigned waiting_count;
     struct quorum_wait registering, unfencing;
-    struct metadata_intent *leaving;
-    bool has_answer;   /* the registration has ended; `events` has its result */
-    bool is_caught_up; /* the controllers know that this broker has seen its own registration */
-    bool has_clients;  /* according to the last image */
-    struct stat lock;  /* as in the registration */
+    struct metadata_op *leaving;
+    bool has_registration_result; /* the registration has ended; `events` has its result */
+    bool is_caught_up;            /* the controllers know that this broker has seen its own registration */
+    bool is_unfenced;             /* according to the last image */
+    struct stat lock;             /* as in the registration */
     _Atomic bool has_failed;
-    bool has_ended;           /* the broker has left, so all waits end */
-    char text[MD_REASON_MAX]; /* why the provider has failed */
+    bool has_ended;                 /* the broker has left, so all waits end */
+    char text[METADATA_REASON_MAX]; /* why the provider has failed */
 };
 
-static inline struct md_quorum *md_quorum_of(struct metadata *md)
+static inline struct quorum_metadata *quorum_metadata_of(struct metadata *md)
 {
-    return CONTAINER_OF(md, struct md_quorum, md);
+    return CONTAINER_OF(md, struct quorum_metadata, md);
 }
 
 /* ---- quorum.c ---- */
 
 /* Completes the operation when the image shows its result or its time is up. */
-void quorum_wait_for(struct md_quorum *quorum, struct quorum_wait *wait);
+void quorum_wait_for(struct quorum_metadata *quorum, struct quorum_wait *wait);
 /* Marks the provider as failed because the log can no longer be applied. Other brokers take over the
  * leaderships, and all operations fail. */
-void quorum_fail(struct md_quorum *quorum, const char *reason);
+void quorum_fail(struct quorum_metadata *quorum, const char *reason);
 /* Call it after each new image. If the controllers have fenced this broker unexpectedly, sends a heartbeat
  * at once. */
-void quorum_look_at_fencing(struct md_quorum *quorum);
+void quorum_check_fencing(struct quorum_metadata *quorum);
 /* Completes the waits that are over. Call it after each new image, and as time passes. */
-void quorum_look_at_waiting(struct md_quorum *quorum);
+void quorum_check_waits(struct quorum_metadata *quorum);
 
 /* ---- quorum_feed.c: from the observer to images ---- */
 
-void quorum_feed_init(struct md_quorum *quorum);
-void quorum_feed_free(struct md_quorum *quorum);
+void quorum_feed_init(struct quorum_metadata *quorum);
+void quorum_feed_free(struct quorum_metadata *quorum);
 /* Loads the local copy of the image, or starts with an empty image. */
-MUST_CHECK enum pst_status quorum_load_copy(struct md_quorum *quorum, char *reason);
+MUST_CHECK enum pst_status quorum_load_copy(struct quorum_metadata *quorum, char *reason);
 MUST_CHECK enum pst_status quorum_save_copy(struct metadata *md);
 /* The observer's callbacks. Thread: peers. */
 bool quorum_has_room(void *arg);
@@ -114,9 +114,9 @@ void quorum_take_snapshot(void *arg, struct snapshot_id id, struct buf *content)
 /* ---- quorum_requests.c: operations that are requests to the controllers ---- */
 
 void quorum_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
-                          bool validate_only, struct arena *arena, struct metadata_intent *intent);
+                          bool validate_only, struct arena *arena, struct metadata_op *op);
 void quorum_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
-                               unsigned count, struct metadata_intent *intent);
-void quorum_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_intent *intent);
+                               unsigned count, struct metadata_op *op);
+void quorum_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op);
 
 #endif

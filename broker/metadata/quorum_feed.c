@@ -33,7 +33,7 @@ static enum pst_status find_copy(const char *dir, struct snapshot_id *ret)
 
 enum pst_status quorum_save_copy(struct metadata *md)
 {
-    struct md_quorum *quorum = md_quorum_of(md);
+    struct quorum_metadata *quorum = quorum_metadata_of(md);
     struct record_batch_builder *builder = record_batch_builder_new();
     struct snapshot_source source = {.image = md->image, .epoch = quorum->applied.epoch, .builder = builder};
     enum pst_status status = PST_NOMEM;
@@ -41,7 +41,7 @@ enum pst_status quorum_save_copy(struct metadata *md)
 
     buf_init(&content, SNAPSHOT_BYTES_MAX);
     if (builder != NULL)
-        status = md_write_snapshot(&source, &content);
+        status = metadata_encode_snapshot(&source, &content);
     if (status == PST_OK)
         status = snapshot_file_put(md->settings.files, quorum->copy_dir, quorum->applied, buf_view(&content),
                                    false);
@@ -57,7 +57,7 @@ enum pst_status quorum_save_copy(struct metadata *md)
 
 /* ---- applying records ---- */
 
-static enum pst_status begin_quorum_change(struct md_quorum *quorum)
+static enum pst_status begin_quorum_change(struct quorum_metadata *quorum)
 {
     enum pst_status status;
 
@@ -68,7 +68,7 @@ static enum pst_status begin_quorum_change(struct md_quorum *quorum)
     return status;
 }
 
-static enum pst_status publish_quorum_change(struct md_quorum *quorum)
+static enum pst_status publish_quorum_change(struct quorum_metadata *quorum)
 {
     struct image_change *change = &quorum->replay.change;
     enum pst_status status = PST_OK;
@@ -79,10 +79,10 @@ static enum pst_status publish_quorum_change(struct md_quorum *quorum)
         change->next->offset = quorum->applied.offset - 1;
         change->next->epoch = quorum->applied.epoch;
         change->next->timestamp_ms = quorum->replay.timestamp_ms;
-        md_publish(&quorum->md, change);
+        metadata_publish(&quorum->md, change);
     }
     if (status == PST_OK)
-        md_note_seen(&quorum->md, quorum->applied.offset - 1);
+        metadata_note_seen(&quorum->md, quorum->applied.offset - 1);
     image_change_end(change);
     quorum->is_changing = false;
     return status;
@@ -91,13 +91,13 @@ static enum pst_status publish_quorum_change(struct md_quorum *quorum)
 /* A metadata transaction begins, so publish the changes before it. */
 static enum pst_status settle_quorum_change(struct replay *replay)
 {
-    struct md_quorum *quorum = replay->arg;
+    struct quorum_metadata *quorum = replay->arg;
     enum pst_status status = publish_quorum_change(quorum);
 
     return status == PST_OK ? begin_quorum_change(quorum) : status;
 }
 
-static enum pst_status apply_batches(struct md_quorum *quorum, struct list *batches, char *reason)
+static enum pst_status apply_batches(struct quorum_metadata *quorum, struct list *batches, char *reason)
 {
     enum pst_status status = begin_quorum_change(quorum);
 
@@ -122,8 +122,8 @@ static enum pst_status read_quorum_batch(void *arg, const void *batch, const str
 }
 
 /* Replaces the image with the snapshot's content. */
-static enum pst_status apply_snapshot(struct md_quorum *quorum, struct snapshot_id id, struct buf *content,
-                                      char *reason)
+static enum pst_status apply_snapshot(struct quorum_metadata *quorum, struct snapshot_id id,
+                                      struct buf *content, char *reason)
 {
     enum pst_status status;
 
@@ -152,9 +152,9 @@ static enum pst_status apply_snapshot(struct md_quorum *quorum, struct snapshot_
 
 static void feed_control(struct worker_job *job)
 {
-    struct md_quorum *quorum = CONTAINER_OF(job, struct md_quorum, feed.job);
+    struct quorum_metadata *quorum = CONTAINER_OF(job, struct quorum_metadata, feed.job);
     struct quorum_feed *feed = &quorum->feed;
-    char reason[MD_REASON_MAX] = "";
+    char reason[METADATA_REASON_MAX] = "";
     enum pst_status status = PST_OK;
     struct snapshot_id snapshot;
     struct buf content = {0};
@@ -197,15 +197,15 @@ static void feed_control(struct worker_job *job)
         (has_snapshot || quorum->grown_bytes >= quorum->md.settings.snapshot_bytes) && !quorum->has_failed &&
         (status = quorum_save_copy(&quorum->md)) != PST_OK)
         LOG_WARN("metadata.copy", "dir=%s reason=\"%s\"", quorum->copy_dir, pst_status_text(status));
-    quorum_look_at_fencing(quorum);
-    quorum_look_at_waiting(quorum);
+    quorum_check_fencing(quorum);
+    quorum_check_waits(quorum);
 }
 
 /* ---- called on the peers thread ---- */
 
 bool quorum_has_room(void *arg)
 {
-    struct quorum_feed *feed = &((struct md_quorum *)arg)->feed;
+    struct quorum_feed *feed = &((struct quorum_metadata *)arg)->feed;
     bool has_room;
 
     pthread_mutex_lock(&feed->lock);
@@ -215,7 +215,7 @@ bool quorum_has_room(void *arg)
 }
 
 /* The caller holds feed.lock. */
-static void queue_feed(struct md_quorum *quorum)
+static void queue_feed(struct quorum_metadata *quorum)
 {
     if (!quorum->feed.is_queued)
         workers_submit(quorum->md.settings.control, &quorum->feed.job);
@@ -224,7 +224,7 @@ static void queue_feed(struct md_quorum *quorum)
 
 void quorum_take_batches(void *arg, struct list *batches)
 {
-    struct md_quorum *quorum = arg;
+    struct quorum_metadata *quorum = arg;
     struct quorum_feed *feed = &quorum->feed;
 
     pthread_mutex_lock(&feed->lock);
@@ -241,7 +241,7 @@ void quorum_take_batches(void *arg, struct list *batches)
 
 void quorum_take_snapshot(void *arg, struct snapshot_id id, struct buf *content)
 {
-    struct md_quorum *quorum = arg;
+    struct quorum_metadata *quorum = arg;
     struct quorum_feed *feed = &quorum->feed;
 
     pthread_mutex_lock(&feed->lock);
@@ -258,7 +258,7 @@ void quorum_take_snapshot(void *arg, struct snapshot_id id, struct buf *content)
 
 /* ---- lifecycle ---- */
 
-void quorum_feed_init(struct md_quorum *quorum)
+void quorum_feed_init(struct quorum_metadata *quorum)
 {
     pthread_mutex_init(&quorum->feed.lock, NULL);
     list_init(&quorum->feed.batches);
@@ -266,7 +266,7 @@ void quorum_feed_init(struct md_quorum *quorum)
     quorum->replay = (struct replay){.arg = quorum, .settle = settle_quorum_change};
 }
 
-void quorum_feed_free(struct md_quorum *quorum)
+void quorum_feed_free(struct quorum_metadata *quorum)
 {
     image_change_end(&quorum->replay.change);
     tail_batches_free(&quorum->feed.batches);
@@ -274,7 +274,7 @@ void quorum_feed_free(struct md_quorum *quorum)
     pthread_mutex_destroy(&quorum->feed.lock);
 }
 
-static enum pst_status load_copy(struct md_quorum *quorum, struct snapshot_id id, char *reason)
+static enum pst_status load_copy(struct quorum_metadata *quorum, struct snapshot_id id, char *reason)
 {
     struct replay *replay = &quorum->replay;
     enum pst_status status = begin_quorum_change(quorum);
@@ -291,7 +291,7 @@ static enum pst_status load_copy(struct md_quorum *quorum, struct snapshot_id id
     return status;
 }
 
-enum pst_status quorum_load_copy(struct md_quorum *quorum, char *reason)
+enum pst_status quorum_load_copy(struct quorum_metadata *quorum, char *reason)
 {
     const struct file_ops *files = quorum->md.settings.files;
     struct snapshot_id id;

@@ -11,32 +11,32 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REGISTRATION_VERSION  4       /* older versions omit features whose minimum level is 0 */
-#define HEARTBEAT_VERSION_MIN 1       /* adds offline directories */
-#define HEARTBEAT_VERSION_MAX 2       /* adds cordoned directories (Kafka 4.3) */
-#define AGAIN_US              1000000 /* the backoff after a rejected registration */
-#define HASTY_BEAT_US         50000   /* the heartbeat interval while catching up or shutting down */
+#define REGISTRATION_VERSION    4       /* older versions omit features whose minimum level is 0 */
+#define HEARTBEAT_VERSION_MIN   1       /* adds offline directories */
+#define HEARTBEAT_VERSION_MAX   2       /* adds cordoned directories (Kafka 4.3) */
+#define REGISTRATION_BACKOFF_US 1000000 /* the backoff after a rejected registration */
+#define FAST_HEARTBEAT_US       50000   /* the heartbeat interval while catching up or shutting down */
 /* other brokers learn of the new leaders within milliseconds, and send requests here until then */
-#define LINGER_US             200000
+#define LINGER_US               200000
 /* stop waiting for a controlled shutdown after this long without a response */
-#define LEAVING_SILENCE_US    5000000
-#define MEMBER_TEXT_BYTES     400u
+#define LEAVING_SILENCE_US      5000000
+#define LIFECYCLE_TEXT_BYTES    400u
 
-enum member_stage {
-    MEMBER_OUTSIDE,
-    MEMBER_REGISTERING,
-    MEMBER_IN,
-    MEMBER_LINGERING, /* leads no partition any more */
-    MEMBER_GONE,      /* sends no more requests */
+enum lifecycle_stage {
+    LIFECYCLE_UNREGISTERED,
+    LIFECYCLE_REGISTERING,
+    LIFECYCLE_REGISTERED,
+    LIFECYCLE_LINGERING, /* leads no partition any more */
+    LIFECYCLE_ENDED,     /* sends no more requests */
 };
 
-struct member {
-    struct member_settings settings;
-    enum member_stage stage;
+struct broker_lifecycle {
+    struct lifecycle_settings settings;
+    enum lifecycle_stage stage;
     struct timer timer;
     struct peer_request request; /* one at a time */
-    bool is_asking;              /* `request` is in flight */
-    bool has_news;               /* send the next heartbeat as soon as `request` has ended */
+    bool is_in_flight;           /* `request` is in flight */
+    bool is_heartbeat_due;       /* send the next heartbeat as soon as `request` has ended */
 
     const struct metadata_registration *registration;
     struct uuid incarnation;
@@ -45,24 +45,24 @@ struct member {
     struct broker_registration_request_feature *features;
     struct broker_registration_request registration_body;
     int64_t register_by_us;
-    bool told_of_session;
-    char text[MEMBER_TEXT_BYTES];
+    bool has_logged_duplicate;
+    char text[LIFECYCLE_TEXT_BYTES];
 
     struct broker_heartbeat_request heartbeat;
     int64_t epoch;
     bool is_caught_up; /* the controllers know that this broker has seen its own registration */
-    bool wants_clients;
-    bool has_clients; /* according to the last heartbeat response */
+    bool wants_unfence;
+    bool is_unfenced; /* according to the last heartbeat response */
     bool is_leaving;
     bool is_faulty; /* on_fault was called */
     int64_t leave_by_us;
-    int64_t heard_us; /* the time of the last response, or of the start of the shutdown */
-    int16_t refused;  /* the error of the last heartbeat */
+    int64_t last_response_us; /* the time of the last response, or of the start of the shutdown */
+    int16_t refused;          /* the error of the last heartbeat */
     struct uuid offline[DIRECTORIES_MAX];
     unsigned offline_count;
-    unsigned offline_told; /* how many of them the controllers have acknowledged */
-    unsigned offline_sent; /* how many of them the heartbeat in flight reports */
-    int64_t offline_tell_by_us;
+    unsigned offline_acked; /* how many of them the controllers have acknowledged */
+    unsigned offline_sent;  /* how many of them the heartbeat in flight reports */
+    int64_t offline_deadline_us;
     struct uuid cordoned[DIRECTORIES_MAX];
     unsigned cordoned_count;
 };
@@ -78,41 +78,41 @@ static const struct served_level served_levels[] = {
 };
 #define SERVED_LEVELS (sizeof served_levels / sizeof served_levels[0])
 
-const struct served_level *member_served_levels(unsigned *ret_count)
+const struct served_level *lifecycle_served_levels(unsigned *ret_count)
 {
     *ret_count = SERVED_LEVELS;
     return served_levels;
 }
 
-static struct reactor *reactor_of(const struct member *lifecycle)
+static struct reactor *reactor_of(const struct broker_lifecycle *lifecycle)
 {
     return peers_reactor(lifecycle->settings.peers);
 }
 
-static void arm_member(struct member *lifecycle, int64_t pause_us)
+static void arm_lifecycle_timer(struct broker_lifecycle *lifecycle, int64_t pause_us)
 {
     reactor_arm(reactor_of(lifecycle), &lifecycle->timer, reactor_now_us(reactor_of(lifecycle)) + pause_us);
 }
 
-static void finish_leaving(struct member *lifecycle)
+static void finish_leaving(struct broker_lifecycle *lifecycle)
 {
-    lifecycle->stage = MEMBER_GONE;
+    lifecycle->stage = LIFECYCLE_ENDED;
     reactor_disarm(reactor_of(lifecycle), &lifecycle->timer);
     lifecycle->settings.on_left(lifecycle->settings.arg);
 }
 
 /* ---- registration ---- */
 
-static void end_registration(struct member *lifecycle, int16_t error, int64_t epoch)
+static void end_registration(struct broker_lifecycle *lifecycle, int16_t error, int64_t epoch)
 {
-    lifecycle->stage = error == KAFKA_NONE ? MEMBER_IN : MEMBER_GONE;
+    lifecycle->stage = error == KAFKA_NONE ? LIFECYCLE_REGISTERED : LIFECYCLE_ENDED;
     lifecycle->epoch = epoch;
     lifecycle->registration = NULL;
     lifecycle->settings.on_registered(lifecycle->settings.arg, error, lifecycle->text, epoch);
 }
 
 /* Returns true if the registration may succeed on a retry. */
-static bool refusal_may_pass(int16_t error)
+static bool registration_is_retriable(int16_t error)
 {
     return error == KAFKA_DUPLICATE_BROKER_REGISTRATION || error == KAFKA_REQUEST_TIMED_OUT ||
            error == KAFKA_NOT_CONTROLLER || error == KAFKA_UNKNOWN_SERVER_ERROR;
@@ -137,11 +137,11 @@ static const char *refusal_text(int16_t error)
     }
 }
 
-static void send_heartbeat(struct member *lifecycle);
+static void send_heartbeat(struct broker_lifecycle *lifecycle);
 
 /* Sends one heartbeat with the predecessor's epoch. The heartbeat asks for fencing, because this broker
  * has not asked to be unfenced yet. The controllers reject it if another process has registered since. */
-static void fence_predecessor(struct member *lifecycle)
+static void fence_predecessor(struct broker_lifecycle *lifecycle)
 {
     LOG_INFO("cluster.predecessor",
              "node=%" PRId32 " epoch=%" PRId64 " reason=\"the previous process of this broker has died\" "
@@ -155,42 +155,42 @@ static void fence_predecessor(struct member *lifecycle)
 static void note_registration(struct peer_request *request, link_err_t error, const char *text,
                               const void *message)
 {
-    struct member *lifecycle = CONTAINER_OF(request, struct member, request);
+    struct broker_lifecycle *lifecycle = CONTAINER_OF(request, struct broker_lifecycle, request);
     const struct broker_registration_response *response = message;
     int16_t code = error == LINK_ERR_NONE ? response->error_code : KAFKA_REQUEST_TIMED_OUT;
 
-    lifecycle->is_asking = false;
+    lifecycle->is_in_flight = false;
     if (code == KAFKA_NONE) {
         LOG_INFO("cluster.registered", "node=%" PRId32 " epoch=%" PRId64, lifecycle->settings.node_id,
                  response->broker_epoch);
         end_registration(lifecycle, KAFKA_NONE, response->broker_epoch);
-        arm_member(lifecycle, 0);
+        arm_lifecycle_timer(lifecycle, 0);
         return;
     }
     snprintf(lifecycle->text, sizeof lifecycle->text, "%s",
              error == LINK_ERR_NONE ? refusal_text(code) : text);
     if (error == LINK_ERR_CLOSED || error == LINK_ERR_UNSUPPORTED || lifecycle->is_leaving ||
-        !refusal_may_pass(code) ||
-        reactor_now_us(reactor_of(lifecycle)) + AGAIN_US > lifecycle->register_by_us) {
+        !registration_is_retriable(code) ||
+        reactor_now_us(reactor_of(lifecycle)) + REGISTRATION_BACKOFF_US > lifecycle->register_by_us) {
         end_registration(lifecycle, code, -1);
         if (lifecycle->is_leaving)
             finish_leaving(lifecycle);
         return;
     }
-    if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && !lifecycle->told_of_session)
+    if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && !lifecycle->has_logged_duplicate)
         LOG_INFO("cluster.waits",
                  "node=%" PRId32
                  " reason=\"a broker with this node.id is still registered: either the previous process, "
                  "until broker.session.timeout.ms has passed, or another running broker\"",
                  lifecycle->settings.node_id);
-    lifecycle->told_of_session = code == KAFKA_DUPLICATE_BROKER_REGISTRATION;
+    lifecycle->has_logged_duplicate = code == KAFKA_DUPLICATE_BROKER_REGISTRATION;
     if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && lifecycle->dead_epoch >= 0)
         fence_predecessor(lifecycle);
     else
-        arm_member(lifecycle, AGAIN_US);
+        arm_lifecycle_timer(lifecycle, REGISTRATION_BACKOFF_US);
 }
 
-static void send_registration(struct member *lifecycle)
+static void send_registration(struct broker_lifecycle *lifecycle)
 {
     int64_t timeout_ms = lifecycle->settings.options->controller_quorum_request_timeout_ms;
 
@@ -199,13 +199,13 @@ static void send_registration(struct member *lifecycle)
                                                .version_max = REGISTRATION_VERSION,
                                                .body = &lifecycle->registration_body,
                                                .timeout_ms = timeout_ms,
-                                               .answered = note_registration};
-    lifecycle->is_asking = true;
-    peers_ask_controller(lifecycle->settings.peers, LINE_HEARTBEATS, &lifecycle->request);
+                                               .on_response = note_registration};
+    lifecycle->is_in_flight = true;
+    peers_send_to_controller(lifecycle->settings.peers, CONNECTION_HEARTBEATS, &lifecycle->request);
 }
 
 /* Returns false if out of memory. */
-static bool fill_registration(struct member *lifecycle)
+static bool fill_registration(struct broker_lifecycle *lifecycle)
 {
     const struct metadata_registration *from = lifecycle->registration;
     struct broker_registration_request *body = &lifecycle->registration_body;
@@ -244,15 +244,15 @@ static bool fill_registration(struct member *lifecycle)
 
 static void begin_registration(void *arg)
 {
-    struct member *lifecycle = arg;
+    struct broker_lifecycle *lifecycle = arg;
 
-    lifecycle->stage = MEMBER_REGISTERING;
+    lifecycle->stage = LIFECYCLE_REGISTERING;
     lifecycle->register_by_us = reactor_now_us(reactor_of(lifecycle)) +
                                 lifecycle->settings.options->initial_broker_registration_timeout_ms * 1000;
     lifecycle->is_caught_up = false;
     reactor_disarm(reactor_of(lifecycle), &lifecycle->timer);
     if (fill_registration(lifecycle)) {
-        if (!lifecycle->is_asking) /* otherwise it is sent when the heartbeat has ended */
+        if (!lifecycle->is_in_flight) /* otherwise it is sent when the heartbeat has ended */
             send_registration(lifecycle);
         return;
     }
@@ -262,7 +262,7 @@ static void begin_registration(void *arg)
 
 /* ---- heartbeats ---- */
 
-static void note_refused_heartbeat(struct member *lifecycle, int16_t error)
+static void note_refused_heartbeat(struct broker_lifecycle *lifecycle, int16_t error)
 {
     if (lifecycle->refused != error)
         LOG_ERROR("cluster.heartbeat", "node=%" PRId32 " epoch=%" PRId64 " reason=\"%s\"",
@@ -274,56 +274,57 @@ static void note_refused_heartbeat(struct member *lifecycle, int16_t error)
     lifecycle->refused = error;
 }
 
-static void note_fencing(struct member *lifecycle, bool is_fenced)
+static void note_fencing(struct broker_lifecycle *lifecycle, bool is_fenced)
 {
-    if (lifecycle->has_clients && is_fenced && lifecycle->wants_clients && !lifecycle->is_leaving)
+    if (lifecycle->is_unfenced && is_fenced && lifecycle->wants_unfence && !lifecycle->is_leaving)
         LOG_WARN("cluster.fenced",
                  "node=%" PRId32 " reason=\"the controllers received no heartbeat in time\"",
                  lifecycle->settings.node_id);
-    if (!lifecycle->has_clients && !is_fenced)
+    if (!lifecycle->is_unfenced && !is_fenced)
         LOG_INFO("cluster.serving", "node=%" PRId32 " epoch=%" PRId64, lifecycle->settings.node_id,
                  lifecycle->epoch);
-    lifecycle->has_clients = !is_fenced;
+    lifecycle->is_unfenced = !is_fenced;
 }
 
-static void take_broker_heartbeat(struct member *lifecycle, const struct broker_heartbeat_response *response)
+static void take_broker_heartbeat(struct broker_lifecycle *lifecycle,
+                                  const struct broker_heartbeat_response *response)
 {
-    lifecycle->heard_us = reactor_now_us(reactor_of(lifecycle));
+    lifecycle->last_response_us = reactor_now_us(reactor_of(lifecycle));
     if (response->error_code != KAFKA_NONE) {
         note_refused_heartbeat(lifecycle, response->error_code);
         return;
     }
     lifecycle->refused = KAFKA_NONE;
-    lifecycle->offline_told = lifecycle->offline_sent;
+    lifecycle->offline_acked = lifecycle->offline_sent;
     note_fencing(lifecycle, response->is_fenced);
     if (response->is_caught_up && !lifecycle->is_caught_up) {
         lifecycle->is_caught_up = true;
         lifecycle->settings.on_caught_up(lifecycle->settings.arg);
     }
     if (lifecycle->is_leaving && response->is_fenced)
-        lifecycle->stage = MEMBER_LINGERING;
+        lifecycle->stage = LIFECYCLE_LINGERING;
 }
 
 /* Returns true if there is no point in waiting for the controllers to finish the controlled shutdown. */
-static bool must_leave(const struct member *lifecycle)
+static bool must_leave(const struct broker_lifecycle *lifecycle)
 {
     int64_t now_us = reactor_now_us(reactor_of(lifecycle));
 
     return lifecycle->is_leaving &&
            (lifecycle->refused == KAFKA_STALE_BROKER_EPOCH || now_us >= lifecycle->leave_by_us ||
-            now_us >= lifecycle->heard_us + LEAVING_SILENCE_US);
+            now_us >= lifecycle->last_response_us + LEAVING_SILENCE_US);
 }
 
 static void note_heartbeat(struct peer_request *request, link_err_t error, const char *text,
                            const void *response)
 {
-    struct member *lifecycle = CONTAINER_OF(request, struct member, request);
+    struct broker_lifecycle *lifecycle = CONTAINER_OF(request, struct broker_lifecycle, request);
     int64_t pause_us = lifecycle->settings.options->broker_heartbeat_interval_ms * 1000;
 
     (void)text; /* the connection has logged it */
-    lifecycle->is_asking = false;
-    if (lifecycle->stage == MEMBER_REGISTERING) { /* the heartbeat belonged to an earlier incarnation */
-        arm_member(lifecycle, 0);
+    lifecycle->is_in_flight = false;
+    if (lifecycle->stage == LIFECYCLE_REGISTERING) { /* the heartbeat belonged to an earlier incarnation */
+        arm_lifecycle_timer(lifecycle, 0);
         return;
     }
     if (error == LINK_ERR_NONE)
@@ -334,24 +335,24 @@ static void note_heartbeat(struct peer_request *request, link_err_t error, const
     }
     if (error == LINK_ERR_CLOSED)
         return;
-    if (lifecycle->offline_told < lifecycle->offline_count && !lifecycle->is_faulty &&
-        reactor_now_us(reactor_of(lifecycle)) >= lifecycle->offline_tell_by_us) {
+    if (lifecycle->offline_acked < lifecycle->offline_count && !lifecycle->is_faulty &&
+        reactor_now_us(reactor_of(lifecycle)) >= lifecycle->offline_deadline_us) {
         lifecycle->is_faulty = true;
         lifecycle->settings.on_fault(
             lifecycle->settings.arg,
             "a log directory has failed, and the failure could not be reported to a controller");
     }
-    if (lifecycle->stage == MEMBER_LINGERING)
+    if (lifecycle->stage == LIFECYCLE_LINGERING)
         pause_us = LINGER_US;
-    else if (lifecycle->has_news)
+    else if (lifecycle->is_heartbeat_due)
         pause_us = 0;
     else if (lifecycle->is_leaving || !lifecycle->is_caught_up)
-        pause_us = HASTY_BEAT_US;
-    lifecycle->has_news = false;
-    arm_member(lifecycle, pause_us);
+        pause_us = FAST_HEARTBEAT_US;
+    lifecycle->is_heartbeat_due = false;
+    arm_lifecycle_timer(lifecycle, pause_us);
 }
 
-static void send_heartbeat(struct member *lifecycle)
+static void send_heartbeat(struct broker_lifecycle *lifecycle)
 {
     const struct broker_options *options = lifecycle->settings.options;
     struct broker_heartbeat_request *body = &lifecycle->heartbeat;
@@ -366,7 +367,7 @@ static void send_heartbeat(struct member *lifecycle)
     body->broker_id = lifecycle->settings.node_id;
     body->broker_epoch = lifecycle->epoch;
     body->current_metadata_offset = lifecycle->settings.applied_offset(lifecycle->settings.arg);
-    body->want_fence = !lifecycle->wants_clients;
+    body->want_fence = !lifecycle->wants_unfence;
     body->want_shut_down = lifecycle->is_leaving;
     body->offline_log_dirs = lifecycle->offline;
     body->offline_log_dirs_count = (int32_t)lifecycle->offline_count;
@@ -380,38 +381,38 @@ static void send_heartbeat(struct member *lifecycle)
                                                .version_max = HEARTBEAT_VERSION_MAX,
                                                .body = body,
                                                .timeout_ms = timeout_ms,
-                                               .answered = note_heartbeat};
-    lifecycle->is_asking = true;
-    peers_ask_controller(lifecycle->settings.peers, LINE_HEARTBEATS, &lifecycle->request);
+                                               .on_response = note_heartbeat};
+    lifecycle->is_in_flight = true;
+    peers_send_to_controller(lifecycle->settings.peers, CONNECTION_HEARTBEATS, &lifecycle->request);
 }
 
-static void on_member_timer(struct timer *timer)
+static void on_lifecycle_timer(struct timer *timer)
 {
-    struct member *lifecycle = CONTAINER_OF(timer, struct member, timer);
+    struct broker_lifecycle *lifecycle = CONTAINER_OF(timer, struct broker_lifecycle, timer);
 
-    if (lifecycle->stage == MEMBER_REGISTERING)
+    if (lifecycle->stage == LIFECYCLE_REGISTERING)
         send_registration(lifecycle);
-    else if (lifecycle->stage == MEMBER_IN)
+    else if (lifecycle->stage == LIFECYCLE_REGISTERED)
         send_heartbeat(lifecycle);
-    else if (lifecycle->stage == MEMBER_LINGERING)
+    else if (lifecycle->stage == LIFECYCLE_LINGERING)
         finish_leaving(lifecycle);
 }
 
 /* Sends the next heartbeat as soon as possible, because its content has changed. */
-static void hurry(struct member *lifecycle)
+static void heartbeat_soon(struct broker_lifecycle *lifecycle)
 {
-    if (lifecycle->stage != MEMBER_IN)
+    if (lifecycle->stage != LIFECYCLE_REGISTERED)
         return;
-    if (lifecycle->is_asking)
-        lifecycle->has_news = true;
+    if (lifecycle->is_in_flight)
+        lifecycle->is_heartbeat_due = true;
     else
-        arm_member(lifecycle, 0);
+        arm_lifecycle_timer(lifecycle, 0);
 }
 
 /* ---- calls from other threads ---- */
 
-void member_register(struct member *lifecycle, const struct metadata_registration *registration,
-                     int64_t dead_epoch)
+void lifecycle_register(struct broker_lifecycle *lifecycle, const struct metadata_registration *registration,
+                        int64_t dead_epoch)
 {
     lifecycle->registration = registration;
     lifecycle->dead_epoch = dead_epoch;
@@ -421,44 +422,44 @@ void member_register(struct member *lifecycle, const struct metadata_registratio
 
 static void begin_serving(void *arg)
 {
-    struct member *lifecycle = arg;
+    struct broker_lifecycle *lifecycle = arg;
 
-    lifecycle->wants_clients = true;
-    hurry(lifecycle);
+    lifecycle->wants_unfence = true;
+    heartbeat_soon(lifecycle);
 }
 
-void member_unfence(struct member *lifecycle)
+void lifecycle_unfence(struct broker_lifecycle *lifecycle)
 {
     reactor_run(reactor_of(lifecycle), begin_serving, lifecycle);
 }
 
 static void end_serving(void *arg)
 {
-    struct member *lifecycle = arg;
+    struct broker_lifecycle *lifecycle = arg;
 
-    lifecycle->wants_clients = false;
-    hurry(lifecycle);
+    lifecycle->wants_unfence = false;
+    heartbeat_soon(lifecycle);
 }
 
-void member_fence(struct member *lifecycle)
+void lifecycle_fence(struct broker_lifecycle *lifecycle)
 {
     reactor_run(reactor_of(lifecycle), end_serving, lifecycle);
 }
 
 static void begin_leaving(void *arg)
 {
-    struct member *lifecycle = arg;
+    struct broker_lifecycle *lifecycle = arg;
 
     lifecycle->is_leaving = true;
-    lifecycle->heard_us = reactor_now_us(reactor_of(lifecycle));
-    if (lifecycle->stage == MEMBER_IN) {
-        hurry(lifecycle);
-    } else if (lifecycle->stage != MEMBER_REGISTERING || !lifecycle->is_asking) {
+    lifecycle->last_response_us = reactor_now_us(reactor_of(lifecycle));
+    if (lifecycle->stage == LIFECYCLE_REGISTERED) {
+        heartbeat_soon(lifecycle);
+    } else if (lifecycle->stage != LIFECYCLE_REGISTERING || !lifecycle->is_in_flight) {
         finish_leaving(lifecycle);
     } /* otherwise wait for the response, since the registration may succeed */
 }
 
-void member_leave(struct member *lifecycle, int64_t timeout_ms)
+void lifecycle_leave(struct broker_lifecycle *lifecycle, int64_t timeout_ms)
 {
     lifecycle->leave_by_us = reactor_now_us(reactor_of(lifecycle)) + timeout_ms * 1000;
     reactor_run(reactor_of(lifecycle), begin_leaving, lifecycle);
@@ -466,25 +467,25 @@ void member_leave(struct member *lifecycle, int64_t timeout_ms)
 
 struct offline_notice {
     struct mail mail;
-    struct member *lifecycle;
+    struct broker_lifecycle *lifecycle;
     struct uuid directory;
 };
 
 static void deliver_offline(struct mail *mail)
 {
     struct offline_notice *notice = CONTAINER_OF(mail, struct offline_notice, mail);
-    struct member *lifecycle = notice->lifecycle;
+    struct broker_lifecycle *lifecycle = notice->lifecycle;
 
-    if (lifecycle->offline_told == lifecycle->offline_count)
-        lifecycle->offline_tell_by_us = reactor_now_us(reactor_of(lifecycle)) +
-                                        lifecycle->settings.options->log_dir_failure_timeout_ms * 1000;
+    if (lifecycle->offline_acked == lifecycle->offline_count)
+        lifecycle->offline_deadline_us = reactor_now_us(reactor_of(lifecycle)) +
+                                         lifecycle->settings.options->log_dir_failure_timeout_ms * 1000;
     if (lifecycle->offline_count < DIRECTORIES_MAX)
         lifecycle->offline[lifecycle->offline_count++] = notice->directory;
-    hurry(lifecycle);
+    heartbeat_soon(lifecycle);
     free(notice);
 }
 
-void member_note_offline(struct member *lifecycle, const struct uuid *directory)
+void lifecycle_note_offline(struct broker_lifecycle *lifecycle, const struct uuid *directory)
 {
     struct offline_notice *notice = malloc(sizeof *notice);
 
@@ -499,7 +500,7 @@ void member_note_offline(struct member *lifecycle, const struct uuid *directory)
 
 struct cordon_notice {
     struct mail mail;
-    struct member *lifecycle;
+    struct broker_lifecycle *lifecycle;
     struct uuid directories[DIRECTORIES_MAX];
     unsigned count;
 };
@@ -507,7 +508,7 @@ struct cordon_notice {
 static void deliver_cordoned(struct mail *mail)
 {
     struct cordon_notice *notice = CONTAINER_OF(mail, struct cordon_notice, mail);
-    struct member *lifecycle = notice->lifecycle;
+    struct broker_lifecycle *lifecycle = notice->lifecycle;
     bool is_new =
         notice->count != lifecycle->cordoned_count ||
         memcmp(notice->directories, lifecycle->cordoned, notice->count * sizeof *notice->directories) != 0;
@@ -515,11 +516,12 @@ static void deliver_cordoned(struct mail *mail)
     memcpy(lifecycle->cordoned, notice->directories, sizeof lifecycle->cordoned);
     lifecycle->cordoned_count = notice->count;
     if (is_new && lifecycle->is_caught_up)
-        hurry(lifecycle);
+        heartbeat_soon(lifecycle);
     free(notice);
 }
 
-void member_note_cordoned(struct member *lifecycle, const struct uuid *directories, unsigned count)
+void lifecycle_note_cordoned(struct broker_lifecycle *lifecycle, const struct uuid *directories,
+                             unsigned count)
 {
     struct cordon_notice *notice = calloc(1, sizeof *notice);
 
@@ -538,19 +540,19 @@ void member_note_cordoned(struct member *lifecycle, const struct uuid *directori
 
 /* ---- lifecycle ---- */
 
-struct member *member_new(const struct member_settings *settings)
+struct broker_lifecycle *lifecycle_new(const struct lifecycle_settings *settings)
 {
-    struct member *lifecycle = calloc(1, sizeof *lifecycle);
+    struct broker_lifecycle *lifecycle = calloc(1, sizeof *lifecycle);
 
     if (lifecycle == NULL)
         return NULL;
     lifecycle->settings = *settings;
     lifecycle->epoch = -1;
-    timer_init(&lifecycle->timer, on_member_timer);
+    timer_init(&lifecycle->timer, on_lifecycle_timer);
     return lifecycle;
 }
 
-void member_free(struct member *lifecycle)
+void lifecycle_free(struct broker_lifecycle *lifecycle)
 {
     if (lifecycle == NULL)
         return;

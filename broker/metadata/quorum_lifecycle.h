@@ -10,9 +10,9 @@
 #include "broker/options/options.h"
 #include "broker/peers/peers.h"
 
-struct member;
+struct broker_lifecycle;
 
-struct member_settings {
+struct lifecycle_settings {
     struct peers *peers;
     const struct broker_options *options;
     const char *cluster_id; /* borrowed */
@@ -40,29 +40,30 @@ struct served_level {
     int16_t min;
     int16_t max;
 };
-const struct served_level *member_served_levels(unsigned *ret_count);
+const struct served_level *lifecycle_served_levels(unsigned *ret_count);
 
-struct member *member_new(const struct member_settings *settings); /* NULL if out of memory */
-void member_free(struct member *member);                           /* after peers_stop; accepts NULL */
+struct broker_lifecycle *lifecycle_new(const struct lifecycle_settings *settings); /* NULL if out of memory */
+void lifecycle_free(struct broker_lifecycle *lifecycle); /* after peers_stop; accepts NULL */
 
 /* Registers a new incarnation, and retries until initial.broker.registration.timeout.ms has passed.
  * `registration` is borrowed until on_registered. The call may be repeated after on_caught_up, but not
- * after member_unfence.
+ * after lifecycle_unfence.
  *
  * `dead_epoch` is the broker epoch of a predecessor that is provably dead, or -1. If the predecessor's
  * session still lasts, it is fenced, so that other brokers take over at once. */
-void member_register(struct member *member, const struct metadata_registration *registration,
-                     int64_t dead_epoch);
+void lifecycle_register(struct broker_lifecycle *lifecycle, const struct metadata_registration *registration,
+                        int64_t dead_epoch);
 /* Asks the controllers to unfence this broker, so that it gets clients and leaderships. */
-void member_unfence(struct member *member);
+void lifecycle_unfence(struct broker_lifecycle *lifecycle);
 /* Gives up all leaderships at once. All further heartbeats ask to be fenced. */
-void member_fence(struct member *member);
+void lifecycle_fence(struct broker_lifecycle *lifecycle);
 /* Controlled shutdown: the controllers move the leaderships away, and fence this broker once all other
  * brokers have seen that. */
-void member_leave(struct member *member, int64_t timeout_ms);
-void member_note_offline(struct member *member, const struct uuid *directory);
+void lifecycle_leave(struct broker_lifecycle *lifecycle, int64_t timeout_ms);
+void lifecycle_note_offline(struct broker_lifecycle *lifecycle, const struct uuid *directory);
 /* Sets all cordoned directories, at most DIRECTORIES_MAX. Heartbeats report them only after the broker has
  * caught up with its own registration, because the setting may be stored in the metadata. */
-void member_note_cordoned(struct member *member, const struct uuid *directories, unsigned count);
+void lifecycle_note_cordoned(struct broker_lifecycle *lifecycle, const struct uuid *directories,
+                             unsigned count);
 
 #endif

@@ -19,8 +19,8 @@
 #define SNAPSHOT_PART_BYTES    (1 << 20)
 #define SNAPSHOT_MAX           (1u << 30)
 #define PAUSE_US               100000  /* before trying the next controller, and while the feed is full */
-#define DEAF_US                1000000 /* how long to avoid a leader that has not responded */
-#define SILENCE_COMPLAINT_US   10000000
+#define UNRESPONSIVE_US        1000000 /* how long to avoid a leader that has not responded */
+#define SILENCE_WARNING_US     10000000
 #define UNUSABLE_ROUNDS        3 /* rounds over all controllers before the start fails */
 
 struct observer {
@@ -28,24 +28,24 @@ struct observer {
     struct controller_addresses bootstrap;
     unsigned next_bootstrap;
     struct quorum_tail tail;
-    struct peer_line *line;
+    struct peer_connection *connection;
     char host[TAIL_HOST_BYTES]; /* the connection's current target */
     uint16_t port;
     bool has_read;           /* a Fetch has succeeded since the start */
     unsigned unusable_count; /* consecutive responses that this broker cannot use */
     /* the leader of this epoch has not responded; other controllers may name it until the next
      * election */
-    int32_t deaf_epoch;
-    int64_t deaf_until_us;
-    bool leads; /* the target is the quorum leader, as far as this broker knows */
+    int32_t unresponsive_epoch;
+    int64_t unresponsive_until_us;
+    bool is_at_leader; /* the target is the quorum leader, as far as this broker knows */
     struct timer timer;
     int64_t silent_since_us; /* 0: not silent */
-    int64_t complained_us;
-    _Atomic int64_t heard_us; /* other threads read these two fields */
+    int64_t warned_us;
+    _Atomic int64_t last_response_us; /* other threads read these two fields */
     _Atomic int64_t high_watermark;
 
     struct peer_request request; /* one at a time */
-    struct tail_question question;
+    struct tail_fetch fetch;
     bool is_no_voter; /* this broker's node.id was checked against the voters */
     struct describe_quorum_request voters_request;
     struct describe_quorum_request_topic_data voters_topic;
@@ -57,7 +57,7 @@ struct observer {
     struct buf content;          /* its bytes so far */
 };
 
-static void ask_for_records(struct observer *observer);
+static void fetch_metadata_records(struct observer *observer);
 
 static int64_t observer_now_us(const struct observer *observer)
 {
@@ -68,15 +68,15 @@ static int64_t observer_now_us(const struct observer *observer)
 
 static void aim_observer(struct observer *observer, const char *host, uint16_t port)
 {
-    observer->leads = false;
+    observer->is_at_leader = false;
     if (observer->port == port && strcmp(observer->host, host) == 0)
         return;
     snprintf(observer->host, sizeof observer->host, "%s", host);
     observer->port = port;
-    peer_line_aim(observer->line, host, port);
+    peer_connection_redirect(observer->connection, host, port);
 }
 
-static void ask_later(struct observer *observer)
+static void fetch_metadata_later(struct observer *observer)
 {
     reactor_arm(peers_reactor(observer->settings.peers), &observer->timer,
                 observer_now_us(observer) + PAUSE_US);
@@ -84,16 +84,17 @@ static void ask_later(struct observer *observer)
 
 static void on_observer_timer(struct timer *timer)
 {
-    ask_for_records(CONTAINER_OF(timer, struct observer, timer));
+    fetch_metadata_records(CONTAINER_OF(timer, struct observer, timer));
 }
 
 /* Returns true if this is the address of a leader that has just failed to respond. */
-static bool is_deaf(const struct observer *observer, const char *host, uint16_t port)
+static bool is_unresponsive_leader(const struct observer *observer, const char *host, uint16_t port)
 {
     const struct quorum_tail *tail = &observer->tail;
 
-    return tail->leader_epoch == observer->deaf_epoch && port == tail->leader_port &&
-           strcmp(host, tail->leader_host) == 0 && observer_now_us(observer) < observer->deaf_until_us;
+    return tail->leader_epoch == observer->unresponsive_epoch && port == tail->leader_port &&
+           strcmp(host, tail->leader_host) == 0 &&
+           observer_now_us(observer) < observer->unresponsive_until_us;
 }
 
 static const struct controller_address *next_controller(struct observer *observer)
@@ -102,7 +103,7 @@ static const struct controller_address *next_controller(struct observer *observe
 
     for (unsigned tried = 0; tried < observer->bootstrap.count; tried++) {
         next = &observer->bootstrap.at[observer->next_bootstrap++ % observer->bootstrap.count];
-        if (!is_deaf(observer, next->host, next->port))
+        if (!is_unresponsive_leader(observer, next->host, next->port))
             break;
     }
     return next;
@@ -115,35 +116,35 @@ static void try_next_controller(struct observer *observer, const char *why)
 
     if (observer->silent_since_us == 0)
         observer->silent_since_us = now_us;
-    if (now_us - observer->silent_since_us >= SILENCE_COMPLAINT_US &&
-        now_us - observer->complained_us >= SILENCE_COMPLAINT_US) {
-        observer->complained_us = now_us;
+    if (now_us - observer->silent_since_us >= SILENCE_WARNING_US &&
+        now_us - observer->warned_us >= SILENCE_WARNING_US) {
+        observer->warned_us = now_us;
         LOG_WARN("metadata.no_controller", "seconds=%" PRId64 " last=%s:%u reason=\"%s\"",
                  (now_us - observer->silent_since_us) / 1000000, observer->host, observer->port, why);
     }
     aim_observer(observer, next->host, next->port);
-    ask_later(observer);
+    fetch_metadata_later(observer);
 }
 
 static void move_to_leader(struct observer *observer)
 {
     const struct quorum_tail *tail = &observer->tail;
 
-    if (is_deaf(observer, tail->leader_host, tail->leader_port)) {
+    if (is_unresponsive_leader(observer, tail->leader_host, tail->leader_port)) {
         try_next_controller(observer, "the other controllers still name a leader that does not respond");
         return;
     }
     aim_observer(observer, tail->leader_host, tail->leader_port);
-    ask_for_records(observer);
+    fetch_metadata_records(observer);
 }
 
-static void note_no_answer(struct observer *observer, const char *text)
+static void note_unresponsive_controller(struct observer *observer, const char *text)
 {
     const struct quorum_tail *tail = &observer->tail;
 
     if (observer->port == tail->leader_port && strcmp(observer->host, tail->leader_host) == 0) {
-        observer->deaf_epoch = tail->leader_epoch;
-        observer->deaf_until_us = observer_now_us(observer) + DEAF_US;
+        observer->unresponsive_epoch = tail->leader_epoch;
+        observer->unresponsive_until_us = observer_now_us(observer) + UNRESPONSIVE_US;
     }
     try_next_controller(observer, text);
 }
@@ -157,12 +158,12 @@ static void skip_unusable_controller(struct observer *observer, const char *why)
         observer->settings.on_fault(observer->settings.arg, why);
         return;
     }
-    if (observer->leads) { /* requests must not reach the process that now listens at this address */
+    if (observer->is_at_leader) { /* requests must not reach the process that now listens at this address */
         LOG_ERROR("metadata.controller.unusable", "address=%s:%u reason=\"%s\"", observer->host,
                   observer->port, why);
         peers_set_controller(observer->settings.peers, -1, NULL, 0);
     }
-    note_no_answer(observer, why);
+    note_unresponsive_controller(observer, why);
 }
 
 static void note_leading(struct observer *observer)
@@ -170,11 +171,11 @@ static void note_leading(struct observer *observer)
     struct quorum_tail *tail = &observer->tail;
 
     observer->silent_since_us = 0;
-    observer->heard_us = observer_now_us(observer);
+    observer->last_response_us = observer_now_us(observer);
     observer->high_watermark = tail->high_watermark;
-    if (observer->leads)
+    if (observer->is_at_leader)
         return;
-    observer->leads = true;
+    observer->is_at_leader = true;
     snprintf(tail->leader_host, sizeof tail->leader_host, "%s", observer->host);
     tail->leader_port = observer->port;
     LOG_INFO("metadata.controller", "node=%" PRId32 " address=%s:%u epoch=%" PRId32, observer->tail.leader_id,
@@ -223,10 +224,10 @@ static void note_voters(struct peer_request *request, link_err_t error, const ch
         }
     }
     observer->is_no_voter = true; /* also if the broker's principal may not describe the cluster */
-    ask_for_records(observer);
+    fetch_metadata_records(observer);
 }
 
-static void ask_for_voters(struct observer *observer)
+static void request_quorum_voters(struct observer *observer)
 {
     if (observer->tail.leader_id == observer->settings.node_id) {
         refuse_node_id(observer);
@@ -244,14 +245,14 @@ static void ask_for_voters(struct observer *observer)
         .version_max = message_version_max(&describe_quorum_request_schema),
         .body = &observer->voters_request,
         .timeout_ms = observer->settings.options->controller_quorum_request_timeout_ms,
-        .answered = note_voters,
+        .on_response = note_voters,
     };
-    peer_line_send(observer->line, &observer->request);
+    peer_connection_send(observer->connection, &observer->request);
 }
 
 /* ---- snapshots ---- */
 
-static void ask_for_snapshot(struct observer *observer);
+static void fetch_metadata_snapshot(struct observer *observer);
 
 static const struct fetch_snapshot_response_partition_snapshot *
 snapshot_part_of(const struct fetch_snapshot_response *response)
@@ -277,29 +278,29 @@ static void note_snapshot_part(struct peer_request *request, link_err_t error, c
         part->unaligned_records.length == 0 || part->size > (int64_t)SNAPSHOT_MAX) {
         buf_free(content);
         if (error != LINK_ERR_NONE)
-            note_no_answer(observer, text);
+            note_unresponsive_controller(observer, text);
         else
-            ask_later(observer);
+            fetch_metadata_later(observer);
         return;
     }
     buf_append(content, part->unaligned_records.at, part->unaligned_records.length);
     if (content->status != PST_OK) {
         buf_free(content);
-        ask_later(observer);
+        fetch_metadata_later(observer);
         return;
     }
     if ((int64_t)content->length < part->size) {
-        ask_for_snapshot(observer);
+        fetch_metadata_snapshot(observer);
         return;
     }
     LOG_INFO("metadata.snapshot.fetched", "offset=%" PRId64 " bytes=%zu", observer->snapshot.offset,
              content->length);
     quorum_tail_restart(&observer->tail, observer->snapshot);
     observer->settings.take_snapshot(observer->settings.arg, observer->snapshot, content);
-    ask_for_records(observer);
+    fetch_metadata_records(observer);
 }
 
-static void ask_for_snapshot(struct observer *observer)
+static void fetch_metadata_snapshot(struct observer *observer)
 {
     message_init(&fetch_snapshot_request_schema, &observer->snapshot_request);
     observer->snapshot_part = (struct fetch_snapshot_request_partition_snapshot){
@@ -323,9 +324,9 @@ static void ask_for_snapshot(struct observer *observer)
         .version_max = FETCH_SNAPSHOT_VERSION,
         .body = &observer->snapshot_request,
         .timeout_ms = observer->settings.options->controller_quorum_request_timeout_ms,
-        .answered = note_snapshot_part,
+        .on_response = note_snapshot_part,
     };
-    peer_line_send(observer->line, &observer->request);
+    peer_connection_send(observer->connection, &observer->request);
 }
 
 /* ---- records ---- */
@@ -341,7 +342,7 @@ static void forget_copy(struct observer *observer)
              observer->tail.text);
     quorum_tail_restart(&observer->tail, start);
     observer->settings.take_snapshot(observer->settings.arg, start, &nothing);
-    ask_for_records(observer);
+    fetch_metadata_records(observer);
 }
 
 static void note_records(struct peer_request *request, link_err_t error, const char *text,
@@ -360,7 +361,7 @@ static void note_records(struct peer_request *request, link_err_t error, const c
     }
     if (error != LINK_ERR_NONE) {
         observer->unusable_count = 0;
-        note_no_answer(observer, text);
+        note_unresponsive_controller(observer, text);
         return;
     }
     list_init(&committed);
@@ -370,10 +371,10 @@ static void note_records(struct peer_request *request, link_err_t error, const c
     if (advice != TAIL_FAULT)
         observer->unusable_count = 0;
     switch (advice) {
-    case TAIL_GO_ON:
+    case TAIL_CONTINUE:
         observer->has_read = true;
         note_leading(observer);
-        ask_for_records(observer);
+        fetch_metadata_records(observer);
         return;
     case TAIL_MOVE:
         move_to_leader(observer);
@@ -384,7 +385,7 @@ static void note_records(struct peer_request *request, link_err_t error, const c
     case TAIL_SNAPSHOT:
         note_leading(observer);
         buf_init(&observer->content, SNAPSHOT_MAX);
-        ask_for_snapshot(observer);
+        fetch_metadata_snapshot(observer);
         return;
     case TAIL_DIVERGED:
         if (!observer->has_read) {
@@ -399,28 +400,28 @@ static void note_records(struct peer_request *request, link_err_t error, const c
     }
 }
 
-static void ask_for_records(struct observer *observer)
+static void fetch_metadata_records(struct observer *observer)
 {
     const struct observer_settings *settings = &observer->settings;
 
     if (!settings->has_room(settings->arg)) {
-        ask_later(observer);
+        fetch_metadata_later(observer);
         return;
     }
     if (!observer->is_no_voter && observer->tail.leader_epoch > 0) {
-        ask_for_voters(observer);
+        request_quorum_voters(observer);
         return;
     }
-    quorum_tail_ask(&observer->tail, settings->node_id, settings->cluster_id, &settings->directory,
-                    &observer->question);
+    quorum_tail_fill_request(&observer->tail, settings->node_id, settings->cluster_id, &settings->directory,
+                             &observer->fetch);
     observer->request =
         (struct peer_request){.api_key = API_FETCH,
                               .version_min = FETCH_VERSION_MIN,
                               .version_max = FETCH_VERSION_MAX,
-                              .body = &observer->question.request,
+                              .body = &observer->fetch.request,
                               .timeout_ms = settings->options->controller_quorum_fetch_timeout_ms,
-                              .answered = note_records};
-    peer_line_send(observer->line, &observer->request);
+                              .on_response = note_records};
+    peer_connection_send(observer->connection, &observer->request);
 }
 
 /* ---- lifecycle ---- */
@@ -429,9 +430,10 @@ static void begin_observing(void *arg)
 {
     struct observer *observer = arg;
 
-    observer->line = peer_line_new(observer->settings.peers, PEER_CONTROLLER, observer->host, observer->port);
-    if (observer->line != NULL)
-        ask_for_records(observer);
+    observer->connection =
+        peer_connection_new(observer->settings.peers, PEER_CONTROLLER, observer->host, observer->port);
+    if (observer->connection != NULL)
+        fetch_metadata_records(observer);
 }
 
 enum pst_status observer_start(const struct observer_settings *settings, struct snapshot_id from,
@@ -443,7 +445,7 @@ enum pst_status observer_start(const struct observer_settings *settings, struct 
     if (observer == NULL)
         return PST_NOMEM;
     observer->settings = *settings;
-    observer->heard_us = observer_now_us(observer);
+    observer->last_response_us = observer_now_us(observer);
     quorum_tail_init(&observer->tail, from);
     timer_init(&observer->timer, on_observer_timer);
     status = options_controllers(settings->options, &observer->bootstrap, messages);
@@ -452,7 +454,7 @@ enum pst_status observer_start(const struct observer_settings *settings, struct 
         observer->port = observer->bootstrap.at[0].port;
         observer->next_bootstrap = 1;
         reactor_run(peers_reactor(settings->peers), begin_observing, observer);
-        status = observer->line == NULL ? PST_NOMEM : PST_OK;
+        status = observer->connection == NULL ? PST_NOMEM : PST_OK;
     }
     if (status != PST_OK) {
         free(observer);
@@ -464,9 +466,9 @@ enum pst_status observer_start(const struct observer_settings *settings, struct 
 
 struct observer_progress observer_get_progress(const struct observer *observer)
 {
-    int64_t heard_us = observer->heard_us;
+    int64_t last_response_us = observer->last_response_us;
 
-    return (struct observer_progress){observer_now_us(observer) - heard_us, observer->high_watermark};
+    return (struct observer_progress){observer_now_us(observer) - last_response_us, observer->high_watermark};
 }
 
 void observer_free(struct observer *observer)
@@ -474,7 +476,7 @@ void observer_free(struct observer *observer)
     if (observer == NULL)
         return;
     reactor_disarm(peers_reactor(observer->settings.peers), &observer->timer);
-    peer_line_free(observer->line);
+    peer_connection_free(observer->connection);
     quorum_tail_drop(&observer->tail);
     buf_free(&observer->content);
     free(observer);

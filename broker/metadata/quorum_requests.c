@@ -14,11 +14,11 @@
 #define CREATE_TOPICS_SENT  7
 #define ASSIGNED_PARTITIONS 2250 /* the most that the controllers accept in one request */
 
-static const char no_answer[] = "No controller has responded.";
+static const char no_response[] = "No controller has responded.";
 
 /* An operation that first sends a request and then waits for the image. */
 struct quorum_call {
-    struct md_quorum *quorum;
+    struct quorum_metadata *quorum;
     struct peer_request request;
     bool (*is_misdirected)(const void *response);
     struct worker_job job; /* runs on the control thread when the response has arrived */
@@ -59,13 +59,13 @@ static void free_call(struct quorum_wait *wait)
 static void end_quorum_call(struct quorum_call *call, int16_t error, const char *text)
 {
     struct metadata *md = &call->quorum->md;
-    struct metadata_intent *intent = call->wait.intent;
+    struct metadata_op *op = call->wait.op;
 
     free_call(&call->wait);
-    md_answer_error(md, intent, error, text);
+    metadata_complete_with(md, op, error, text);
 }
 
-static void run_call_answered(struct worker_job *job)
+static void run_quorum_response(struct worker_job *job)
 {
     struct quorum_call *call = CONTAINER_OF(job, struct quorum_call, job);
 
@@ -84,23 +84,23 @@ static void settle_call(struct quorum_call *call, int16_t error, const char *tex
 }
 
 /* If out of memory, fails the operation and returns NULL. */
-static struct quorum_call *new_call(struct metadata *md, struct metadata_intent *intent)
+static struct quorum_call *new_call(struct metadata *md, struct metadata_op *op)
 {
     struct quorum_call *call = calloc(1, sizeof *call);
 
     if (call == NULL) {
-        md_answer_error(md, intent, KAFKA_UNKNOWN_SERVER_ERROR, "out of memory");
+        metadata_complete_with(md, op, KAFKA_UNKNOWN_SERVER_ERROR, "out of memory");
         return NULL;
     }
-    call->quorum = md_quorum_of(md);
-    call->job.run = run_call_answered;
-    call->wait = (struct quorum_wait){.intent = intent, .release = free_call};
+    call->quorum = quorum_metadata_of(md);
+    call->job.run = run_quorum_response;
+    call->wait = (struct quorum_wait){.op = op, .release = free_call};
     return call;
 }
 
 static void send_call(struct quorum_call *call, int16_t api_key, int16_t version, const void *body,
-                      void (*answered)(struct peer_request *request, link_err_t error, const char *text,
-                                       const void *response))
+                      void (*on_response)(struct peer_request *request, link_err_t error, const char *text,
+                                          const void *response))
 {
     call->request = (struct peer_request){.api_key = api_key,
                                           .version_min = version,
@@ -108,12 +108,12 @@ static void send_call(struct quorum_call *call, int16_t api_key, int16_t version
                                           .body = body,
                                           .timeout_ms = REQUEST_MS,
                                           .is_misdirected = call->is_misdirected,
-                                          .answered = answered};
-    peers_ask_controller(call->quorum->md.settings.peers, LINE_OTHERS, &call->request);
+                                          .on_response = on_response};
+    peers_send_to_controller(call->quorum->md.settings.peers, CONNECTION_OTHERS, &call->request);
 }
 
 static void wait_for_image(struct quorum_call *call,
-                           bool (*is_over)(struct md_quorum *quorum, struct quorum_wait *wait))
+                           bool (*is_over)(struct quorum_metadata *quorum, struct quorum_wait *wait))
 {
     call->wait.is_over = is_over;
     call->wait.until_us = clock_monotonic_us(call->quorum->md.settings.clock) + IMAGE_US;
@@ -130,7 +130,7 @@ static void ids_allocated(struct peer_request *request, link_err_t error, const 
 
     (void)text;
     if (error != LINK_ERR_NONE)
-        settle_call(call, KAFKA_REQUEST_TIMED_OUT, no_answer);
+        settle_call(call, KAFKA_REQUEST_TIMED_OUT, no_response);
     else if (response->error_code != KAFKA_NONE)
         settle_call(call, response->error_code, kafka_error_text(response->error_code));
     else if (response->producer_id_len < METADATA_PRODUCER_ID_BLOCK || response->producer_id_start < 0)
@@ -141,18 +141,18 @@ static void ids_allocated(struct peer_request *request, link_err_t error, const 
     }
 }
 
-static void end_good_call(struct quorum_call *call)
+static void succeed_quorum_call(struct quorum_call *call)
 {
     end_quorum_call(call, KAFKA_NONE, NULL);
 }
 
-void quorum_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_intent *intent)
+void quorum_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op)
 {
-    struct quorum_call *call = new_call(md, intent);
+    struct quorum_call *call = new_call(md, op);
 
     if (call == NULL)
         return;
-    call->next = end_good_call;
+    call->next = succeed_quorum_call;
     call->of.ids.ret_first = ret_first;
     message_init(&allocate_producer_ids_request_schema, &call->of.ids.body);
     call->of.ids.body.broker_id = md->settings.node_id;
@@ -195,13 +195,13 @@ static void topics_created(struct peer_request *request, link_err_t error, const
 
         if (topic->error == KAFKA_NONE) {
             topic->error = KAFKA_REQUEST_TIMED_OUT;
-            topic->error_text = no_answer;
+            topic->error_text = no_response;
         }
     }
     for (int32_t i = 0; error == LINK_ERR_NONE && i < response->topics_count; i++)
         take_created(call, &response->topics[i]);
     settle_call(call, error == LINK_ERR_NONE ? KAFKA_NONE : KAFKA_REQUEST_TIMED_OUT,
-                error == LINK_ERR_NONE ? NULL : no_answer);
+                error == LINK_ERR_NONE ? NULL : no_response);
 }
 
 /* CreateTopics has only per-topic errors. */
@@ -212,7 +212,7 @@ static bool create_is_misdirected(const void *message)
     return response->topics_count > 0 && response->topics[0].error_code == KAFKA_NOT_CONTROLLER;
 }
 
-static bool image_has_topics(struct md_quorum *quorum, struct quorum_wait *wait)
+static bool image_has_topics(struct quorum_metadata *quorum, struct quorum_wait *wait)
 {
     const struct quorum_call *call = CONTAINER_OF(wait, struct quorum_call, wait);
 
@@ -228,7 +228,7 @@ static bool image_has_topics(struct md_quorum *quorum, struct quorum_wait *wait)
 static void wait_for_topics(struct quorum_call *call)
 {
     if (call->of.create.body.validate_only)
-        end_good_call(call);
+        succeed_quorum_call(call);
     else
         wait_for_image(call, image_has_topics);
 }
@@ -263,9 +263,9 @@ static bool fill_new_topic(const struct metadata_new_topic *from, struct arena *
 }
 
 void quorum_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
-                          bool validate_only, struct arena *arena, struct metadata_intent *intent)
+                          bool validate_only, struct arena *arena, struct metadata_op *op)
 {
-    struct quorum_call *call = new_call(md, intent);
+    struct quorum_call *call = new_call(md, op);
     struct create_topics_request *body;
     bool has_memory;
 
@@ -330,28 +330,30 @@ static void directories_assigned(struct peer_request *request, link_err_t error,
 
     (void)text;
     if (error != LINK_ERR_NONE)
-        settle_call(call, code, no_answer);
+        settle_call(call, code, no_response);
     else
         settle_call(call, code, code == KAFKA_NONE ? NULL : kafka_error_text(code));
 }
 
 /* Returns true if the image has this broker's replica in that directory, or has no such replica. */
-static bool is_assigned(const struct md_quorum *quorum, const struct metadata_directory_assignment *wish)
+static bool is_assigned(const struct quorum_metadata *quorum,
+                        const struct metadata_directory_assignment *assignment)
 {
-    const struct metadata_topic *topic = metadata_topic_find_by_id(quorum->md.image, &wish->topic_id);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(quorum->md.image, &assignment->topic_id);
     const struct metadata_partition *partition;
 
-    if (topic == NULL || wish->partition < 0 || wish->partition >= topic->partition_count)
+    if (topic == NULL || assignment->partition < 0 || assignment->partition >= topic->partition_count)
         return true;
-    partition = topic->partitions[wish->partition];
+    partition = topic->partitions[assignment->partition];
     for (int32_t i = 0; i < partition->replica_count; i++) {
         if (partition->replicas[i] == quorum->md.settings.node_id)
-            return partition->directories != NULL && uuid_equal(&partition->directories[i], &wish->directory);
+            return partition->directories != NULL &&
+                   uuid_equal(&partition->directories[i], &assignment->directory);
     }
     return true;
 }
 
-static bool image_has_directories(struct md_quorum *quorum, struct quorum_wait *wait)
+static bool image_has_directories(struct quorum_metadata *quorum, struct quorum_wait *wait)
 {
     const struct quorum_call *call = CONTAINER_OF(wait, struct quorum_call, wait);
 
@@ -362,7 +364,7 @@ static bool image_has_directories(struct md_quorum *quorum, struct quorum_wait *
     return true;
 }
 
-static void go_on_assigning(struct quorum_call *call)
+static void continue_assigning(struct quorum_call *call)
 {
     if (call->of.assign.sent < call->of.assign.count)
         send_assignments(call);
@@ -402,18 +404,18 @@ static void send_assignments(struct quorum_call *call)
 }
 
 void quorum_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
-                               unsigned count, struct metadata_intent *intent)
+                               unsigned count, struct metadata_op *op)
 {
-    struct quorum_call *call = new_call(md, intent);
+    struct quorum_call *call = new_call(md, op);
 
     if (call == NULL)
         return;
-    call->next = go_on_assigning;
+    call->next = continue_assigning;
     call->of.assign.at = assignments;
     call->of.assign.count = count;
     call->memory = calloc(1, sizeof(struct assignment_lists));
     if (call->memory == NULL)
         end_quorum_call(call, KAFKA_UNKNOWN_SERVER_ERROR, "out of memory");
     else
-        go_on_assigning(call);
+        continue_assigning(call);
 }

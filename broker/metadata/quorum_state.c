@@ -7,14 +7,14 @@ struct quorum_state quorum_state_of(struct metadata *md)
     struct observer_progress progress;
     int64_t lag;
 
-    if (metadata_is_alone(md))
+    if (metadata_is_standalone(md))
         return (struct quorum_state){0};
-    progress = observer_get_progress(md_quorum_of(md)->observer);
+    progress = observer_get_progress(quorum_metadata_of(md)->observer);
     lag = progress.high_watermark - 1 - metadata_seen_offset(md);
     return (struct quorum_state){.silence_us = progress.silence_us, .lag_records = lag > 0 ? lag : 0};
 }
 
 const char *quorum_failure(struct metadata *md)
 {
-    return !metadata_is_alone(md) && metadata_is_offline(md) ? md_quorum_of(md)->text : NULL;
+    return !metadata_is_standalone(md) && metadata_is_offline(md) ? quorum_metadata_of(md)->text : NULL;
 }

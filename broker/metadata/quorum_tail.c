@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ANSWER_BYTES_MAX (8 << 20) /* Kafka's largest metadata batch, which must fit whole */
-#define WAIT_MS          500
+#define FETCH_RESPONSE_BYTES_MAX (8 << 20) /* Kafka's largest metadata batch, which must fit whole */
+#define WAIT_MS                  500
 
 static const struct uuid metadata_topic_id = {.bytes[15] = 1};
 
@@ -52,8 +52,8 @@ void quorum_tail_drop(struct quorum_tail *tail)
     tail_batches_free(&tail->waiting);
 }
 
-void quorum_tail_ask(const struct quorum_tail *tail, int32_t node_id, const char *cluster_id,
-                     const struct uuid *directory, struct tail_question *ret)
+void quorum_tail_fill_request(const struct quorum_tail *tail, int32_t node_id, const char *cluster_id,
+                              const struct uuid *directory, struct tail_fetch *ret)
 {
     message_init(&fetch_request_schema, &ret->request);
     ret->partition = (struct fetch_request_partition){
@@ -68,17 +68,17 @@ void quorum_tail_ask(const struct quorum_tail *tail, int32_t node_id, const char
     ret->request.cluster_id = str_of(cluster_id);
     ret->request.replica_state.replica_id = node_id;
     ret->request.max_wait_ms = WAIT_MS;
-    ret->request.max_bytes = ANSWER_BYTES_MAX;
+    ret->request.max_bytes = FETCH_RESPONSE_BYTES_MAX;
     ret->request.topics = &ret->topic;
     ret->request.topics_count = 1;
 }
 
 /* ---- the leader ---- */
 
-static void note_leader_address(struct quorum_tail *tail, const struct fetch_response *answer)
+static void note_leader_address(struct quorum_tail *tail, const struct fetch_response *response)
 {
-    for (int32_t i = 0; i < answer->node_endpoints_count; i++) {
-        const struct fetch_response_node_endpoint *node = &answer->node_endpoints[i];
+    for (int32_t i = 0; i < response->node_endpoints_count; i++) {
+        const struct fetch_response_node_endpoint *node = &response->node_endpoints[i];
 
         if (node->node_id != tail->leader_id || node->host.length == 0 ||
             node->host.length >= TAIL_HOST_BYTES || node->port <= 0 || node->port > UINT16_MAX)
@@ -89,7 +89,7 @@ static void note_leader_address(struct quorum_tail *tail, const struct fetch_res
     }
 }
 
-static void note_leader(struct quorum_tail *tail, const struct fetch_response *answer,
+static void note_leader(struct quorum_tail *tail, const struct fetch_response *response,
                         const struct fetch_response_partition_data *part)
 {
     if (part->current_leader.leader_epoch < tail->leader_epoch)
@@ -99,7 +99,7 @@ static void note_leader(struct quorum_tail *tail, const struct fetch_response *a
         tail->leader_host[0] = '\0';
     tail->leader_epoch = part->current_leader.leader_epoch;
     tail->leader_id = part->current_leader.leader_id;
-    note_leader_address(tail, answer);
+    note_leader_address(tail, response);
 }
 
 /* ---- records ---- */
@@ -123,7 +123,7 @@ static enum tail_advice keep_batches(struct quorum_tail *tail, const struct wire
         if (record_batch_size(records->at + at, records->length - at, &size) == PST_OK &&
             size > records->length - at)
             break; /* a partial batch at the end of a full response */
-        if (!md_batch_is_good(records->at + at, records->length - at, &info))
+        if (!metadata_batch_is_intact(records->at + at, records->length - at, &info))
             return fault(tail, "is damaged", tail->end_offset);
         if (info.last_offset >= tail->end_offset) {
             if (info.base_offset != tail->end_offset || info.leader_epoch < tail->last_epoch)
@@ -141,7 +141,7 @@ static enum tail_advice keep_batches(struct quorum_tail *tail, const struct wire
         }
         at += info.size_bytes;
     }
-    return TAIL_GO_ON;
+    return TAIL_CONTINUE;
 }
 
 static void give_committed(struct quorum_tail *tail, int64_t high_watermark, struct list *committed)
@@ -161,7 +161,7 @@ static void give_committed(struct quorum_tail *tail, int64_t high_watermark, str
 
 /* Handles a diverging epoch: the leader's log has `epoch` only up to `end_offset`, and none of the
  * buffered records after that. */
-static enum tail_advice cut(struct quorum_tail *tail, int32_t epoch, int64_t end_offset)
+static enum tail_advice truncate_quorum_tail(struct quorum_tail *tail, int32_t epoch, int64_t end_offset)
 {
     int64_t before = tail->end_offset;
 
@@ -178,7 +178,7 @@ static enum tail_advice cut(struct quorum_tail *tail, int32_t epoch, int64_t end
         tail->last_epoch = batch->info.leader_epoch;
     }
     if (tail->end_offset < before && end_offset >= tail->committed.offset)
-        return TAIL_GO_ON;
+        return TAIL_CONTINUE;
     snprintf(tail->text, sizeof tail->text,
              "the controllers have lost metadata that was committed: their log has epoch %" PRId32
              " up to offset %" PRId64 ", this broker has read up to %" PRId64
@@ -215,19 +215,19 @@ static enum tail_advice take_error(struct quorum_tail *tail, int16_t error)
     }
 }
 
-enum tail_advice quorum_tail_take(struct quorum_tail *tail, const struct fetch_response *answer,
+enum tail_advice quorum_tail_take(struct quorum_tail *tail, const struct fetch_response *response,
                                   struct frame_ref *frame, struct list *committed,
                                   struct snapshot_id *ret_snapshot)
 {
     const struct fetch_response_partition_data *part;
     enum tail_advice advice;
 
-    if (answer->error_code != KAFKA_NONE)
-        return take_error(tail, answer->error_code);
-    if (answer->responses_count != 1 || answer->responses[0].partitions_count != 1)
+    if (response->error_code != KAFKA_NONE)
+        return take_error(tail, response->error_code);
+    if (response->responses_count != 1 || response->responses[0].partitions_count != 1)
         return fault(tail, "lacks the metadata log", tail->end_offset);
-    part = &answer->responses[0].partitions[0];
-    note_leader(tail, answer, part);
+    part = &response->responses[0].partitions[0];
+    note_leader(tail, response, part);
     if (part->error_code != KAFKA_NONE)
         return take_error(tail, part->error_code);
     if (part->snapshot_id.end_offset >= 0) {
@@ -235,9 +235,9 @@ enum tail_advice quorum_tail_take(struct quorum_tail *tail, const struct fetch_r
         return TAIL_SNAPSHOT;
     }
     if (part->diverging_epoch.end_offset >= 0)
-        return cut(tail, part->diverging_epoch.epoch, part->diverging_epoch.end_offset);
+        return truncate_quorum_tail(tail, part->diverging_epoch.epoch, part->diverging_epoch.end_offset);
     advice = keep_batches(tail, &part->records, frame);
-    if (advice == TAIL_GO_ON)
+    if (advice == TAIL_CONTINUE)
         give_committed(tail, part->high_watermark, committed);
     return advice;
 }

@@ -48,16 +48,16 @@ void quorum_tail_forget_leader(struct quorum_tail *tail);
 void quorum_tail_drop(struct quorum_tail *tail); /* frees the uncommitted batches */
 
 /* The next Fetch request, with the arrays that it points to. */
-struct tail_question {
+struct tail_fetch {
     struct fetch_request request;
     struct fetch_request_topic topic;
     struct fetch_request_partition partition;
 };
-void quorum_tail_ask(const struct quorum_tail *tail, int32_t node_id, const char *cluster_id,
-                     const struct uuid *directory, struct tail_question *ret);
+void quorum_tail_fill_request(const struct quorum_tail *tail, int32_t node_id, const char *cluster_id,
+                              const struct uuid *directory, struct tail_fetch *ret);
 
 enum tail_advice {
-    TAIL_GO_ON,    /* fetch from the same controller again */
+    TAIL_CONTINUE, /* fetch from the same controller again */
     TAIL_MOVE,     /* fetch from the leader, whose address is known */
     TAIL_TRY_NEXT, /* try another controller; `text` says why */
     TAIL_SNAPSHOT, /* fetch *ret_snapshot */
@@ -67,7 +67,7 @@ enum tail_advice {
 
 /* Processes a Fetch response, whose bytes are in `frame`. Appends the batches that are now committed to
  * `committed`; the caller owns them. */
-enum tail_advice quorum_tail_take(struct quorum_tail *tail, const struct fetch_response *answer,
+enum tail_advice quorum_tail_take(struct quorum_tail *tail, const struct fetch_response *response,
                                   struct frame_ref *frame, struct list *committed,
                                   struct snapshot_id *ret_snapshot);
 

@@ -46,6 +46,6 @@ struct metadata_altered_quota {
 
 /* A metadata operation (metadata.h). Applies or rejects all changes of an entity together. */
 void metadata_alter_quotas(struct metadata *md, struct metadata_altered_quota *quotas, unsigned count,
-                           bool validate_only, struct arena *arena, struct metadata_intent *intent);
+                           bool validate_only, struct arena *arena, struct metadata_op *op);
 
 #endif

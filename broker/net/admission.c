@@ -205,14 +205,14 @@ bool gate_enter(struct gate *gate, const struct sockaddr_storage *peer, int64_t 
     return fits;
 }
 
-void gate_leave(struct gate *gate, const struct sockaddr_storage *peer, enum conn_fate fate)
+void gate_leave(struct gate *gate, const struct sockaddr_storage *peer, enum conn_close_cause cause)
 {
     struct admission *admission = gate == NULL ? NULL : gate->admission;
 
     if (gate == NULL)
         return;
     gate->connections--;
-    gate->closed[fate]++;
+    gate->closed[cause]++;
     if (admission != NULL) {
         admission->connections--;
         pthread_mutex_lock(&admission->lock);

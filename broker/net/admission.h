@@ -28,16 +28,16 @@ struct admission_limits {
 };
 
 /* Why a connection was closed. */
-enum conn_fate {
-    CONN_FATE_OPEN,     /* still open */
-    CONN_FATE_CLIENT,   /* the client closed it */
-    CONN_FATE_IDLE,     /* connections.max.idle.ms */
-    CONN_FATE_SLOW,     /* the client was too slow to read or to send */
-    CONN_FATE_LIMIT,    /* max.connections */
-    CONN_FATE_REFUSED,  /* authentication or TLS failed, or the request was not Kafka's protocol */
-    CONN_FATE_OPERATOR, /* an operator closed it */
-    CONN_FATE_ERROR,    /* the broker could not serve it */
-    CONN_FATE_COUNT,
+enum conn_close_cause {
+    CONN_CAUSE_NONE,     /* still open */
+    CONN_CAUSE_CLIENT,   /* the client closed it */
+    CONN_CAUSE_IDLE,     /* connections.max.idle.ms */
+    CONN_CAUSE_SLOW,     /* the client was too slow to read or to send */
+    CONN_CAUSE_LIMIT,    /* max.connections */
+    CONN_CAUSE_REFUSED,  /* authentication or TLS failed, or the request was not Kafka's protocol */
+    CONN_CAUSE_OPERATOR, /* an operator closed it */
+    CONN_CAUSE_ERROR,    /* the broker could not serve it */
+    CONN_CAUSE_COUNT,
 };
 
 /* One listener's limits and counters. The listener owns it, zeroes it and sets the first four fields. */
@@ -49,7 +49,7 @@ struct gate {
     /* maintained by admission.c */
     _Atomic uint32_t connections;
     _Atomic uint64_t opened; /* total, including closed connections */
-    _Atomic uint64_t closed[CONN_FATE_COUNT];
+    _Atomic uint64_t closed[CONN_CAUSE_COUNT];
     struct rate *rate;
 };
 
@@ -71,7 +71,7 @@ bool gate_has_room(const struct gate *gate);
  * listener must not accept another connection for *ret_pause_ms. */
 bool gate_enter(struct gate *gate, const struct sockaddr_storage *peer, int64_t *ret_pause_ms);
 void gate_leave(struct gate *gate, const struct sockaddr_storage *peer,
-                enum conn_fate fate); /* `gate` may be NULL. */
+                enum conn_close_cause cause); /* `gate` may be NULL. */
 /* Returns true if max.connections is exceeded and this listener's connections must make room. Returns
  * false for NULL. */
 bool gate_is_overrun(const struct gate *gate);

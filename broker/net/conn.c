@@ -19,7 +19,7 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
 
     if (conn == NULL) {
         transport_close(&transport);
-        gate_leave(context->gate, peer, CONN_FATE_ERROR);
+        gate_leave(context->gate, peer, CONN_CAUSE_ERROR);
         return;
     }
     conn->loop = loop;
@@ -32,8 +32,8 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
     conn->opened_us = conn->active_us;
     peer_text(peer, conn->peer_text);
     peer_host(peer, conn->host);
-    conn->frame_bytes_max = context->limits.login_frame_bytes_max != 0 ? context->limits.login_frame_bytes_max
-                                                                       : context->limits.frame_bytes_max;
+    conn->frame_bytes_max = context->limits.sasl_frame_bytes_max != 0 ? context->limits.sasl_frame_bytes_max
+                                                                      : context->limits.frame_bytes_max;
     loop_timer_init(&conn->pause_timer, conn_pause_over);
     list_init(&conn->slots);
     list_init(&conn->resume_link);
@@ -56,20 +56,20 @@ static void leave_gate(const struct conn *conn)
     struct sockaddr_storage peer = {0};
 
     memcpy(&peer, conn->peer, sizeof conn->peer);
-    gate_leave(conn->context->gate, &peer, conn->fate);
+    gate_leave(conn->context->gate, &peer, conn->cause);
 }
 
-void conn_set_fate(struct conn *conn, enum conn_fate fate)
+void conn_set_close_cause(struct conn *conn, enum conn_close_cause cause)
 {
-    if (conn->fate == CONN_FATE_OPEN)
-        conn->fate = fate;
+    if (conn->cause == CONN_CAUSE_NONE)
+        conn->cause = cause;
 }
 
 void conn_close(struct conn *conn, const char *why)
 {
     if (conn->closing)
         return;
-    conn_set_fate(conn, why == NULL ? CONN_FATE_CLIENT : CONN_FATE_ERROR);
+    conn_set_close_cause(conn, why == NULL ? CONN_CAUSE_CLIENT : CONN_CAUSE_ERROR);
     conn->closing = true;
     conn->close_reason = why;
     event_del(&conn->read_event);
@@ -130,7 +130,7 @@ bool loop_conns_turn_end(struct loop *loop)
             struct conn *conn = CONTAINER_OF(now.next, struct conn, resume_link);
 
             list_remove(&conn->resume_link);
-            conn_go_on(conn);
+            conn_continue(conn);
         }
         if (loop->turn_end != NULL)
             loop->turn_end(loop->turn_end_arg);
@@ -146,9 +146,9 @@ bool loop_conns_turn_end(struct loop *loop)
     return !list_is_empty(&loop->to_resume) || !list_is_empty(&loop->to_flush);
 }
 
-static void close_for(struct conn *conn, enum conn_fate fate, const char *why)
+static void close_for(struct conn *conn, enum conn_close_cause cause, const char *why)
 {
-    conn_set_fate(conn, fate);
+    conn_set_close_cause(conn, cause);
     conn_close(conn, why);
 }
 
@@ -163,7 +163,7 @@ static void make_room(struct loop_timer *timer)
 
         if (conn->closing || !gate_is_overrun(conn->context->gate))
             continue;
-        close_for(conn, CONN_FATE_LIMIT,
+        close_for(conn, CONN_CAUSE_LIMIT,
                   "max.connections is exceeded, and this is the least recently used connection");
         loop_timer_start(loop, timer, OVERRUN_CHECK_MS);
         return;
@@ -187,14 +187,14 @@ static void idle_check(struct loop_timer *timer)
             conn_check_muted(conn);
         else if (conn->unsent_since_us != 0 &&
                  now_us - conn->unsent_since_us > limits->send_stall_ms_max * 1000)
-            close_for(conn, CONN_FATE_SLOW, "the peer has read nothing for penstock.connection.stall.ms");
+            close_for(conn, CONN_CAUSE_SLOW, "the peer has read nothing for penstock.connection.stall.ms");
         else if (conn_hogs_frame_memory(conn, now_us))
-            close_for(conn, CONN_FATE_SLOW,
+            close_for(conn, CONN_CAUSE_SLOW,
                       "a large request arrives too slowly while other connections wait for memory "
                       "(queued.max.request.bytes)");
         else if (conn->slots_count == 0 && conn->starved_bytes == 0 &&
                  now_us - conn->active_us > limits->idle_ms_max * 1000)
-            close_for(conn, CONN_FATE_IDLE, NULL);
+            close_for(conn, CONN_CAUSE_IDLE, NULL);
     }
     if (overrun)
         loop_timer_start(loop, &loop->overrun_timer, 0);
@@ -231,26 +231,26 @@ void loop_conns_free(struct loop *loop)
         free(CONTAINER_OF(link, struct response_slot, link));
 }
 
-struct conn_facts conn_facts(const struct conn *conn)
+struct conn_stats conn_stats(const struct conn *conn)
 {
     int64_t now_us = clock_monotonic_us(conn->loop->clock);
 
-    return (struct conn_facts){.id = conn->id,
+    return (struct conn_stats){.id = conn->id,
                                .age_ms = (now_us - conn->opened_us) / 1000,
                                .idle_ms = (now_us - conn->active_us) / 1000,
                                .frames = conn->frames,
                                .received_bytes = conn->received_bytes,
                                .sent_bytes = conn->sent_bytes,
                                .waiting_bytes = conn->unsent_bytes,
-                               .inside = conn->context->gate == NULL};
+                               .internal = conn->context->gate == NULL};
 }
 
-void loop_each_conn(struct loop *loop, uint64_t after, bool (*visit)(struct conn *conn, void *arg), void *arg)
+void loop_each_conn(struct loop *loop, uint64_t after, bool (*fn)(struct conn *conn, void *arg), void *arg)
 {
     LIST_FOR_EACH (link, &loop->by_age) {
         struct conn *conn = CONTAINER_OF(link, struct conn, age_link);
 
-        if (conn->id > after && !conn->closing && !visit(conn, arg))
+        if (conn->id > after && !conn->closing && !fn(conn, arg))
             return;
     }
 }

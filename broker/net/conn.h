@@ -53,8 +53,8 @@ struct conn_limits {
     struct frame_memory *frame_memory; /* shared by all listeners, and outlives them */
     /* For listeners that require SASL: the frame size limit until conn_set_frame_max. A larger frame
      * closes the connection after the delay. If 0, frame_bytes_max applies from the start. */
-    int64_t login_frame_bytes_max; /* sasl.server.max.receive.size */
-    int64_t login_delay_ms;        /* connection.failed.authentication.delay.ms */
+    int64_t sasl_frame_bytes_max;  /* sasl.server.max.receive.size */
+    int64_t auth_failure_delay_ms; /* connection.failed.authentication.delay.ms */
 };
 
 /* The owner's pointer for this connection, initially NULL. */
@@ -76,7 +76,7 @@ const char *conn_host(const struct conn *conn);
 const char *conn_certificate(const struct conn *conn);
 
 /* Statistics of a connection, for operators. */
-struct conn_facts {
+struct conn_stats {
     uint64_t id; /* never reused while the process runs */
     int64_t age_ms;
     int64_t idle_ms;
@@ -84,13 +84,12 @@ struct conn_facts {
     uint64_t received_bytes;
     uint64_t sent_bytes;
     uint64_t waiting_bytes; /* unsent response bytes in memory */
-    bool inside;            /* opened by the broker itself */
+    bool internal;          /* opened by the broker itself */
 };
-struct conn_facts conn_facts(const struct conn *conn);
+struct conn_stats conn_stats(const struct conn *conn);
 /* Calls the callback for each connection with an id above `after`, in ascending order, until it returns
  * false. The callback may close the connection. Runs on the loop's thread. */
-void loop_each_conn(struct loop *loop, uint64_t after, bool (*visit)(struct conn *conn, void *arg),
-                    void *arg);
+void loop_each_conn(struct loop *loop, uint64_t after, bool (*fn)(struct conn *conn, void *arg), void *arg);
 
 /* ---- responses ---- */
 
@@ -129,8 +128,8 @@ void conn_set_frame_max(struct conn *conn, int64_t frame_bytes_max);
  * meanwhile. `why` is logged unless it is NULL, and is not copied. */
 void conn_end(struct conn *conn, int64_t delay_ms, const char *why);
 /* Records why the connection is closing; only the first call has an effect. The default is
- * CONN_FATE_CLIENT, or CONN_FATE_ERROR if conn_close gets a `why`. */
-void conn_set_fate(struct conn *conn, enum conn_fate fate);
+ * CONN_CAUSE_CLIENT, or CONN_CAUSE_ERROR if conn_close gets a `why`. */
+void conn_set_close_cause(struct conn *conn, enum conn_close_cause cause);
 /* Closes the connection, and logs `why` unless it is NULL. Safe inside callbacks, because the connection
  * is freed only at the end of the turn. */
 void conn_close(struct conn *conn, const char *why);

@@ -96,7 +96,7 @@ struct conn {
     bool gone;    /* closed; only the worker still refers to it */
     bool measured;
     const char *close_reason;
-    enum conn_fate fate;
+    enum conn_close_cause cause;
     int64_t frame_bytes_max;
     enum conn_pause pause;
     struct loop_timer pause_timer;
@@ -116,7 +116,7 @@ void conn_on_readable(evutil_socket_t fd, short what, void *arg);
 /* Starts or stops reading. Call it after any condition for reading has changed. */
 void conn_update_reading(struct conn *conn);
 /* At the end of a turn, offers the waiting frames or receives what the transport has buffered. */
-void conn_go_on(struct conn *conn);
+void conn_continue(struct conn *conn);
 void conn_drop_pending(struct conn *conn);
 /* Releases the memory reserved for a large frame, so that others can use it while this connection is
  * paused. */

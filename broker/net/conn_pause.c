@@ -32,7 +32,7 @@ void conn_end(struct conn *conn, int64_t delay_ms, const char *why)
     if (conn->closing || conn->pause > CONN_MUTED)
         return;
     conn->close_reason = why;
-    conn_set_fate(conn, CONN_FATE_REFUSED);
+    conn_set_close_cause(conn, CONN_CAUSE_REFUSED);
     conn->unsent_since_us = 0;
     event_del(&conn->write_event);
     pause_for(conn, CONN_HELD, delay_ms);

@@ -10,11 +10,11 @@ bool frame_memory_is_short(const struct frame_memory *memory)
 
 bool frame_memory_take(struct frame_memory *memory, size_t bytes)
 {
-    bool alone = atomic_fetch_add(&memory->large_frames, 1) == 0;
+    bool is_only_frame = atomic_fetch_add(&memory->large_frames, 1) == 0;
     int64_t held = atomic_load_explicit(&memory->bytes_held, memory_order_relaxed);
 
     do {
-        if (memory->bytes_max > 0 && held >= memory->bytes_max && !alone) {
+        if (memory->bytes_max > 0 && held >= memory->bytes_max && !is_only_frame) {
             atomic_fetch_sub(&memory->large_frames, 1);
             return false;
         }

@@ -201,14 +201,14 @@ static void refuse_length(struct conn *conn, const uint8_t *at)
     const struct conn_limits *limits = &conn->context->limits;
     int64_t length = (int32_t)load_be32(at);
 
-    conn_set_fate(conn, CONN_FATE_REFUSED);
+    conn_set_close_cause(conn, CONN_CAUSE_REFUSED);
     if (conn->frame_bytes_max >= limits->frame_bytes_max)
         conn_close(conn, guess_peer_protocol(at));
     else if (length > conn->frame_bytes_max && length <= limits->frame_bytes_max)
-        conn_end(conn, limits->login_delay_ms,
+        conn_end(conn, limits->auth_failure_delay_ms,
                  "a request before authentication exceeds sasl.server.max.receive.size");
     else
-        conn_end(conn, limits->login_delay_ms, guess_peer_protocol(at));
+        conn_end(conn, limits->auth_failure_delay_ms, guess_peer_protocol(at));
 }
 
 bool conn_set_low_water(struct conn *conn, size_t bytes)
@@ -240,7 +240,7 @@ static size_t offer_frames(struct conn *conn, uint8_t *at, size_t length)
         }
         verdict = context->owner->on_frame(conn, at + FRAME_PREFIX_BYTES, (size_t)frame_length);
         if (verdict == FRAME_CLOSE) {
-            conn_set_fate(conn, CONN_FATE_REFUSED);
+            conn_set_close_cause(conn, CONN_CAUSE_REFUSED);
             conn_close(conn, NULL); /* the owner has logged the reason */
             break;
         }
@@ -316,7 +316,7 @@ static ssize_t receive(struct conn *conn, void *to, size_t room)
     }
     if (errno == EAGAIN || errno == EINTR)
         return -1;
-    conn_close(conn, errno == ECONNRESET ? NULL : transport_trouble(&conn->transport));
+    conn_close(conn, errno == ECONNRESET ? NULL : transport_error_text(&conn->transport));
     return 0;
 }
 
@@ -448,7 +448,7 @@ void conn_on_readable(evutil_socket_t fd, short what, void *arg)
     want_buffered(conn);
 }
 
-void conn_go_on(struct conn *conn)
+void conn_continue(struct conn *conn)
 {
     if (conn->waiting) {
         consume(conn, conn->pending + conn->pending_at, conn->pending_length - conn->pending_at);

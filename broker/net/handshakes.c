@@ -18,11 +18,11 @@
 #define CHECK_MS         500
 #define NICENESS         5 /* relative to the event loops */
 #define REASON_BYTES_MAX 1000u
-#define COMPLAINTS       64u /* logged failures that each thread remembers */
+#define LOGGED_FAILURES  64u /* logged failures that each thread remembers */
 #define SILENT_US        60000000
 
 /* Rate-limits a log line, because a client that cannot connect keeps retrying. */
-struct complaint {
+struct logged_failure {
     uint64_t cause; /* hash of the peer's host and the reason */
     int64_t silent_until_us;
     unsigned left_out;
@@ -35,7 +35,7 @@ struct handshaker {
     struct list open; /* oldest first */
     struct loop_timer check_timer;
     struct mail start_mail;
-    struct complaint complaints[COMPLAINTS];
+    struct logged_failure failures[LOGGED_FAILURES];
 };
 
 struct handshakes {
@@ -46,25 +46,26 @@ struct handshakes {
     struct handshaker at[];
 };
 
-static void complain(struct handshaker *handshaker, const struct handshake *handshake, struct str reason)
+static void log_handshake_failure(struct handshaker *handshaker, const struct handshake *handshake,
+                                  struct str reason)
 {
     int64_t now_us = clock_monotonic_us(handshaker->loop->clock);
     char text[PEER_TEXT_BYTES];
     char host[PEER_HOST_BYTES];
-    struct complaint *complaint;
+    struct logged_failure *failure;
     uint64_t cause;
 
     peer_host(handshake->peer, host);
     cause = str_hash(str_of(host)) * 31 + str_hash(reason);
-    complaint = &handshaker->complaints[cause % COMPLAINTS];
-    if (complaint->cause == cause && now_us < complaint->silent_until_us) {
-        complaint->left_out++;
+    failure = &handshaker->failures[cause % LOGGED_FAILURES];
+    if (failure->cause == cause && now_us < failure->silent_until_us) {
+        failure->left_out++;
         return;
     }
     peer_text(handshake->peer, text);
     LOG_WARN("conn.handshake", "peer=%s reason=\"%.*s\" left_out=%u", text, (int)reason.length, reason.at,
-             complaint->cause == cause ? complaint->left_out : 0);
-    *complaint = (struct complaint){.cause = cause, .silent_until_us = now_us + SILENT_US};
+             failure->cause == cause ? failure->left_out : 0);
+    *failure = (struct logged_failure){.cause = cause, .silent_until_us = now_us + SILENT_US};
 }
 
 static void finish(struct handshake *handshake, bool ready)
@@ -77,20 +78,20 @@ static void finish(struct handshake *handshake, bool ready)
 
 static void fail(struct handshake *handshake, struct str reason)
 {
-    complain(handshake->handshaker, handshake, reason);
+    log_handshake_failure(handshake->handshaker, handshake, reason);
     finish(handshake, false);
 }
 
-static void go_on_shaking(evutil_socket_t fd, short what, void *arg);
+static void continue_handshake(evutil_socket_t fd, short what, void *arg);
 
 static void wait_for_peer(struct handshake *handshake, enum transport_wait wait)
 {
     event_assign(&handshake->event, handshake->handshaker->loop->base, handshake->transport->fd,
-                 wait == TRANSPORT_WAITS_TO_SEND ? EV_WRITE : EV_READ, go_on_shaking, handshake);
+                 wait == TRANSPORT_WAITS_TO_SEND ? EV_WRITE : EV_READ, continue_handshake, handshake);
     event_add(&handshake->event, NULL);
 }
 
-static void go_on_shaking(evutil_socket_t fd, short what, void *arg)
+static void continue_handshake(evutil_socket_t fd, short what, void *arg)
 {
     struct handshake *handshake = arg;
     enum transport_wait wait = TRANSPORT_WAITS_TO_RECEIVE;
@@ -156,7 +157,7 @@ static void begin(struct mail *mail)
 }
 
 /* Names the thread and lowers its priority. On Linux, priorities are per thread. */
-static void give_way(struct mail *mail)
+static void lower_handshaker_priority(struct mail *mail)
 {
     struct handshaker *handshaker = CONTAINER_OF(mail, struct handshaker, start_mail);
     char name[16];
@@ -177,7 +178,7 @@ static enum pst_status start_handshaker(struct handshaker *handshaker, unsigned 
         return status;
     list_init(&handshaker->open);
     loop_timer_init(&handshaker->check_timer, check_peers);
-    handshaker->start_mail.deliver = give_way;
+    handshaker->start_mail.deliver = lower_handshaker_priority;
     status = loop_start(handshaker->loop);
     if (status == PST_OK)
         loop_post(handshaker->loop, &handshaker->start_mail);

@@ -14,13 +14,13 @@
 /* Other C libraries do not report the free heap, so nothing is trimmed there. */
 #ifdef __GLIBC__
 #if __GLIBC_PREREQ(2, 33)
-#define HEAP_TELLS
+#define HAVE_MALLINFO2
 #endif
 #endif
 
 static size_t heap_free_bytes(void)
 {
-#ifdef HEAP_TELLS
+#ifdef HAVE_MALLINFO2
     return mallinfo2().fordblks;
 #else
     return 0;
@@ -29,7 +29,7 @@ static size_t heap_free_bytes(void)
 
 static void give_back(void)
 {
-#ifdef HEAP_TELLS
+#ifdef HAVE_MALLINFO2
     malloc_trim(0);
 #endif
 }
@@ -55,7 +55,7 @@ bool heap_trim_is_due(struct heap_trim *trim, size_t free_bytes, int64_t now_ms)
 }
 
 /* Runs on a worker. */
-static void look_at_heap(struct worker_job *job)
+static void check_heap(struct worker_job *job)
 {
     struct heap_trim *trim = CONTAINER_OF(job, struct heap_trim, job);
     int64_t begun_us = clock_monotonic_us(trim->clock);
@@ -90,7 +90,7 @@ void heap_trim_start(struct heap_trim *trim, struct loop *loop, struct workers *
                                .loop = loop,
                                .workers = workers,
                                .mail.deliver = wait_again,
-                               .job.run = look_at_heap};
+                               .job.run = check_heap};
     loop_timer_init(&trim->timer, expired);
     loop_post(loop, &trim->mail);
 }

@@ -17,13 +17,13 @@
 
 struct listener {
     struct conn_context context;
-    struct conn_context inside; /* for internal connections */
+    struct conn_context internal; /* for internal connections */
     struct loop *const *loops;
     _Atomic unsigned loop_count; /* storing it publishes `loops` */
     struct gate gate;
     int32_t (*admit)(void *arg, const struct sockaddr_storage *peer);
     void *admit_arg;
-    struct list unwelcome;
+    struct list rejected;
     struct tls_context *(*tls)(void *data);
     struct handshakes *handshakes;
     int descriptor_max; /* connections may use only lower descriptors */
@@ -37,7 +37,7 @@ struct listener {
 };
 
 /* A rejected connection that is held open for a while, so that its client does not retry at once. */
-struct unwelcome {
+struct rejected_conn {
     struct list link;
     struct loop_timer timer;
     int fd;
@@ -58,7 +58,7 @@ struct arrival {
 static void refuse_arrival(struct arrival *arrival)
 {
     transport_close(&arrival->transport);
-    gate_leave(arrival->context->gate, &arrival->peer, CONN_FATE_REFUSED);
+    gate_leave(arrival->context->gate, &arrival->peer, CONN_CAUSE_REFUSED);
     free(arrival);
 }
 
@@ -89,7 +89,7 @@ static void encrypt(struct handshake *handshake)
     arrival->transport = transport_tls(arrival->tls, arrival->transport.fd, NULL);
 }
 
-static void agreed(struct handshake *handshake, bool ready)
+static void on_handshake_done(struct handshake *handshake, bool ready)
 {
     struct arrival *arrival = CONTAINER_OF(handshake, struct arrival, handshake);
 
@@ -109,35 +109,35 @@ static struct loop *choose_loop(struct listener *listener)
     return listener->loops[turn < count ? turn : 2 * count - 1 - turn];
 }
 
-static void close_unwelcome(struct unwelcome *unwelcome)
+static void close_rejected_conn(struct rejected_conn *rejected)
 {
-    list_remove(&unwelcome->link);
-    close(unwelcome->fd);
-    free(unwelcome);
+    list_remove(&rejected->link);
+    close(rejected->fd);
+    free(rejected);
 }
 
-static void unwelcome_expired(struct loop_timer *timer)
+static void rejected_conn_expired(struct loop_timer *timer)
 {
-    close_unwelcome(CONTAINER_OF(timer, struct unwelcome, timer));
+    close_rejected_conn(CONTAINER_OF(timer, struct rejected_conn, timer));
 }
 
 static void hold_unserved(struct listener *listener, int fd, int32_t hold_ms)
 {
-    struct unwelcome *unwelcome = calloc(1, sizeof *unwelcome);
+    struct rejected_conn *rejected = calloc(1, sizeof *rejected);
 
-    if (unwelcome == NULL) {
+    if (rejected == NULL) {
         close(fd);
         return;
     }
-    unwelcome->fd = fd;
-    list_push_back(&listener->unwelcome, &unwelcome->link);
-    loop_timer_init(&unwelcome->timer, unwelcome_expired);
-    loop_timer_start(listener->loops[0], &unwelcome->timer, hold_ms);
+    rejected->fd = fd;
+    list_push_back(&listener->rejected, &rejected->link);
+    loop_timer_init(&rejected->timer, rejected_conn_expired);
+    loop_timer_start(listener->loops[0], &rejected->timer, hold_ms);
 }
 
 /* Counts the connection. Returns false if it was rejected, and is closed or will be. */
-static bool is_welcome(struct listener *listener, int fd, const struct sockaddr_storage *peer,
-                       int64_t *ret_pause_ms)
+static bool admit_connection(struct listener *listener, int fd, const struct sockaddr_storage *peer,
+                             int64_t *ret_pause_ms)
 {
     int32_t hold_ms;
 
@@ -163,14 +163,14 @@ static bool is_welcome(struct listener *listener, int fd, const struct sockaddr_
     return true;
 }
 
-static void usher(struct listener *listener, int fd, const struct sockaddr_storage *peer)
+static void dispatch_connection(struct listener *listener, int fd, const struct sockaddr_storage *peer)
 {
     struct arrival *arrival = calloc(1, sizeof *arrival);
 
     congestion_restore(&listener->congestion, fd, peer);
     if (arrival == NULL) {
         close(fd);
-        gate_leave(&listener->gate, peer, CONN_FATE_ERROR);
+        gate_leave(&listener->gate, peer, CONN_CAUSE_ERROR);
         return;
     }
     arrival->mail.deliver = arrive;
@@ -183,12 +183,14 @@ static void usher(struct listener *listener, int fd, const struct sockaddr_stora
         return;
     }
     arrival->tls = listener->tls(listener->context.data);
-    arrival->handshake = (struct handshake){
-        .transport = &arrival->transport, .peer = &arrival->peer, .prepare = encrypt, .done = agreed};
+    arrival->handshake = (struct handshake){.transport = &arrival->transport,
+                                            .peer = &arrival->peer,
+                                            .prepare = encrypt,
+                                            .done = on_handshake_done};
     handshakes_begin(listener->handshakes, &arrival->handshake);
 }
 
-enum pst_status listener_connect_inside(struct listener *listener, int fd, void *data)
+enum pst_status listener_connect_internal(struct listener *listener, int fd, void *data)
 {
     struct arrival *arrival = calloc(1, sizeof *arrival);
 
@@ -198,7 +200,7 @@ enum pst_status listener_connect_inside(struct listener *listener, int fd, void 
         return PST_NOMEM;
     }
     arrival->mail.deliver = arrive;
-    arrival->context = &listener->inside;
+    arrival->context = &listener->internal;
     arrival->data = data;
     arrival->transport = transport_plain(fd);
     arrival->loop = choose_loop(listener);
@@ -262,8 +264,8 @@ static void on_acceptable(evutil_socket_t fd, short what, void *arg)
         accepted = accept4(fd, (struct sockaddr *)&peer, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
         if (accepted >= 0) {
-            if (is_welcome(listener, accepted, &peer, &pause_ms))
-                usher(listener, accepted, &peer);
+            if (admit_connection(listener, accepted, &peer, &pause_ms))
+                dispatch_connection(listener, accepted, &peer);
             if (pause_ms == 0)
                 continue;
             pause_accepting(listener, pause_ms);
@@ -334,7 +336,7 @@ enum pst_status listener_open(const struct listener_settings *settings, struct l
         status = open_sockets(listener, settings);
     if (status != PST_OK)
         goto fail;
-    list_init(&listener->unwelcome);
+    list_init(&listener->rejected);
     listener->admit = settings->admit;
     listener->admit_arg = settings->admit_arg;
     listener->descriptor_max = descriptor_max();
@@ -348,11 +350,11 @@ enum pst_status listener_open(const struct listener_settings *settings, struct l
                                               .number = settings->number,
                                               .workers = settings->workers,
                                               .gate = &listener->gate};
-    listener->inside = listener->context;
-    listener->inside.gate = NULL;
-    listener->inside.number = LOOP_LISTENERS_MAX;
-    listener->inside.limits.idle_ms_max = CONN_IDLE_MS_NEVER;
-    listener->inside.limits.login_frame_bytes_max = 0;
+    listener->internal = listener->context;
+    listener->internal.gate = NULL;
+    listener->internal.number = LOOP_LISTENERS_MAX;
+    listener->internal.limits.idle_ms_max = CONN_IDLE_MS_NEVER;
+    listener->internal.limits.sasl_frame_bytes_max = 0;
     loop_timer_init(&listener->pause_timer, pause_over);
     for (unsigned i = 0; i < listener->sockets.count; i++)
         event_assign(&listener->accept_events[i], loops[0]->base, listener->sockets.fds[i],
@@ -390,11 +392,11 @@ void listener_close(struct listener *listener)
         return;
     accept_off(listener);
     listen_sockets_close(&listener->sockets);
-    while (!list_is_empty(&listener->unwelcome)) {
-        struct unwelcome *unwelcome = CONTAINER_OF(listener->unwelcome.next, struct unwelcome, link);
+    while (!list_is_empty(&listener->rejected)) {
+        struct rejected_conn *rejected = CONTAINER_OF(listener->rejected.next, struct rejected_conn, link);
 
-        loop_timer_stop(listener->loops[0], &unwelcome->timer);
-        close_unwelcome(unwelcome);
+        loop_timer_stop(listener->loops[0], &rejected->timer);
+        close_rejected_conn(rejected);
     }
     gate_close(&listener->gate);
     free(listener);
@@ -410,7 +412,7 @@ uint64_t listener_opened(const struct listener *listener)
     return listener->gate.opened;
 }
 
-uint64_t listener_closed(const struct listener *listener, enum conn_fate fate)
+uint64_t listener_closed(const struct listener *listener, enum conn_close_cause cause)
 {
-    return listener->gate.closed[fate];
+    return listener->gate.closed[cause];
 }

@@ -53,13 +53,13 @@ void listener_adjust(struct listener *listener, unsigned loop_count, uint32_t co
 /* Serves one end of a socket pair as an internal connection of this listener. It is not counted, not
  * encrypted and never closed as idle. `data` is its initial conn_data. Takes over the descriptor. Any
  * thread. Fails with PST_NOMEM. */
-MUST_CHECK enum pst_status listener_connect_inside(struct listener *listener, int fd, void *data);
+MUST_CHECK enum pst_status listener_connect_internal(struct listener *listener, int fd, void *data);
 uint16_t listener_port(const struct listener *listener); /* the actual port, also if the kernel chose it */
 /* Call it after loop_stop of all loops (the first loop first) and before any loop_free. */
 void listener_close(struct listener *listener);
 uint32_t listener_connections(const struct listener *listener);
 /* Totals since the listener was opened, without connections that were rejected at once. Any thread. */
 uint64_t listener_opened(const struct listener *listener);
-uint64_t listener_closed(const struct listener *listener, enum conn_fate fate);
+uint64_t listener_closed(const struct listener *listener, enum conn_close_cause cause);
 
 #endif

@@ -264,7 +264,7 @@ static enum send_result send_refused(struct conn *conn)
     } else {
         bool ordinary = errno == EPIPE || errno == ECONNRESET;
 
-        conn_close(conn, ordinary ? NULL : transport_trouble(&conn->transport));
+        conn_close(conn, ordinary ? NULL : transport_error_text(&conn->transport));
     }
     return SEND_PAUSE;
 }

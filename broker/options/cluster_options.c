@@ -126,15 +126,15 @@ static bool is_own_voter(const struct broker_options *options, struct str voter)
 static bool listeners_name_host(const char *listeners, const char *host)
 {
     struct listener_addresses parsed;
-    struct buf fault;
+    struct buf error;
     bool found = false;
 
-    buf_init(&fault, 4096);
-    if (listeners_parse(listeners, &parsed, &fault) == PST_OK) {
+    buf_init(&error, 4096);
+    if (listeners_parse(listeners, &parsed, &error) == PST_OK) {
         for (unsigned i = 0; i < parsed.count; i++)
             found |= strcasecmp(parsed.at[i].host, host) == 0;
     }
-    buf_free(&fault);
+    buf_free(&error);
     return found;
 }
 
@@ -207,7 +207,7 @@ static void warn_of_zookeeper(const struct broker_options *options, struct buf *
                options_number(options, options_find(key)));
 }
 
-static enum pst_status check_alone(const struct broker_options *options, struct buf *reason)
+static enum pst_status check_standalone(const struct broker_options *options, struct buf *reason)
 {
     struct str voter = str_null();
     struct str server = str_null();
@@ -226,17 +226,17 @@ enum pst_status cluster_options_check(const struct broker_options *options, stru
     struct controller_addresses controllers;
     struct listener_addresses listeners;
     struct listener_addresses advertised;
-    struct buf fault;
+    struct buf error;
     enum pst_status status;
 
     if (!options_join_cluster(options))
-        return check_alone(options, reason);
+        return check_standalone(options, reason);
     if (options_controllers(options, &controllers, reason) != PST_OK ||
         check_selector(options, reason) != PST_OK)
         return PST_INVALID;
-    buf_init(&fault, 4096);
-    status = listeners_check(options, &listeners, &advertised, &fault);
-    buf_free(&fault);
+    buf_init(&error, 4096);
+    status = listeners_check(options, &listeners, &advertised, &error);
+    buf_free(&error);
     if (status == PST_OK && listeners_find_inter_broker(options, &advertised) < 0)
         return options_refuse(
             options, "inter.broker.listener.name", reason,
@@ -259,7 +259,7 @@ void cluster_options_warn(const struct broker_options *options, struct buf *mess
                    options->default_replication_factor);
 }
 
-void cluster_options_settle(struct broker_options *options)
+void cluster_options_normalize(struct broker_options *options)
 {
     if (!options_join_cluster(options))
         options->default_replication_factor = 1;

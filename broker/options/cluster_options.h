@@ -36,6 +36,6 @@ MUST_CHECK enum pst_status cluster_options_check(const struct broker_options *op
 /* Warns of cluster settings that a standalone broker ignores. */
 void cluster_options_warn(const struct broker_options *options, struct buf *messages);
 /* Sets default.replication.factor to 1 on a standalone broker. */
-void cluster_options_settle(struct broker_options *options);
+void cluster_options_normalize(struct broker_options *options);
 
 #endif

@@ -79,8 +79,8 @@ static bool join_controllers(struct broker_options *options, const char *control
 }
 
 /* Warns of each value in the file that `where` overrides, because the file would mislead its reader. */
-static void tell_hidden(const struct broker_options *file, const struct broker_options *options,
-                        const char *where, struct buf *messages)
+static void warn_of_overrides(const struct broker_options *file, const struct broker_options *options,
+                              const char *where, struct buf *messages)
 {
     unsigned count;
     const struct option_row *rows = options_rows(&count);
@@ -156,7 +156,7 @@ static bool read_files_and_variables(int argc, char **argv, struct environment *
         return true;
     if (environment_read(environment) != PST_OK)
         return false;
-    tell_hidden(ret_before, options, "a variable", messages);
+    warn_of_overrides(ret_before, options, "a variable", messages);
     return options_copy(ret_before, options) == PST_OK;
 }
 
@@ -205,7 +205,7 @@ enum cmdline_action cmdline_read(int argc, char **argv, struct broker_options *o
         read_files_and_variables(argc, argv, environment, options, &file, messages))
         action = read_arguments(argc, argv, options, messages);
     if (action != CMDLINE_ERROR)
-        tell_hidden(&file, options, "--set", messages);
+        warn_of_overrides(&file, options, "--set", messages);
     if ((action == CMDLINE_RUN || action == CMDLINE_CHECK) &&
         ((environment != NULL && environment_complete(environment) != PST_OK) ||
          jaas_file_apply(options, messages) != PST_OK))

@@ -11,7 +11,7 @@
 #define SECRET_BYTES_MAX (1u << 20)
 #define KEY_BYTES_MAX    512
 
-struct reference {
+struct provider_reference {
     struct str whole; /* "${file:/run/secrets:password}" */
     struct str provider;
     struct str path;
@@ -20,7 +20,7 @@ struct reference {
 
 /* Looks up the value of a reference. The caller frees *ret_value. */
 typedef enum pst_status (*provider_fn)(const struct config_providers *providers,
-                                       const struct reference *reference, char **ret_value,
+                                       const struct provider_reference *reference, char **ret_value,
                                        struct buf *reason);
 
 /* ---- settings of a provider ---- */
@@ -34,7 +34,7 @@ static const char *provider_setting(const struct config_providers *providers, st
     return length < (int)sizeof key ? providers->get(providers->arg, key) : NULL;
 }
 
-static enum pst_status refuse_reference(const struct reference *reference, const char *why,
+static enum pst_status refuse_reference(const struct provider_reference *reference, const char *why,
                                         struct buf *reason)
 {
     buf_printf(reason, "%.*s: %s", STR_FORMAT(reference->whole), why);
@@ -42,7 +42,8 @@ static enum pst_status refuse_reference(const struct reference *reference, const
 }
 
 /* Returns the real path, or NULL if it does not exist or the provider may not read it. */
-static char *permitted_path(const struct config_providers *providers, const struct reference *reference)
+static char *permitted_path(const struct config_providers *providers,
+                            const struct provider_reference *reference)
 {
     const char *allowed = provider_setting(providers, reference->provider, "param.allowed.paths");
     char *name = str_dup(reference->path);
@@ -71,14 +72,14 @@ static char *permitted_path(const struct config_providers *providers, const stru
 
 /* ---- providers ---- */
 
-struct search {
+struct key_search {
     struct str key;
     char *value;
 };
 
 static enum pst_status take_value(void *arg, const char *key, const char *value, unsigned line)
 {
-    struct search *search = arg;
+    struct key_search *search = arg;
 
     (void)line;
     if (!str_equal_text(search->key, key))
@@ -88,8 +89,8 @@ static enum pst_status take_value(void *arg, const char *key, const char *value,
     return search->value == NULL ? PST_NOMEM : PST_OK;
 }
 
-static enum pst_status read_secret_file(const struct reference *reference, const char *path, char **ret,
-                                        size_t *ret_length, struct buf *reason)
+static enum pst_status read_secret_file(const struct provider_reference *reference, const char *path,
+                                        char **ret, size_t *ret_length, struct buf *reason)
 {
     enum pst_status status = file_read_all(path, SECRET_BYTES_MAX, ret, ret_length);
 
@@ -99,9 +100,10 @@ static enum pst_status read_secret_file(const struct reference *reference, const
 }
 
 static enum pst_status get_from_file(const struct config_providers *providers,
-                                     const struct reference *reference, char **ret_value, struct buf *reason)
+                                     const struct provider_reference *reference, char **ret_value,
+                                     struct buf *reason)
 {
-    struct search search = {reference->key, NULL};
+    struct key_search search = {reference->key, NULL};
     char *path = permitted_path(providers, reference);
     char *text = NULL;
     size_t length;
@@ -123,7 +125,8 @@ static enum pst_status get_from_file(const struct config_providers *providers,
 }
 
 static enum pst_status get_from_dir(const struct config_providers *providers,
-                                    const struct reference *reference, char **ret_value, struct buf *reason)
+                                    const struct provider_reference *reference, char **ret_value,
+                                    struct buf *reason)
 {
     char *folder = permitted_path(providers, reference);
     char *path = NULL;
@@ -151,7 +154,7 @@ static enum pst_status get_from_dir(const struct config_providers *providers,
 }
 
 static enum pst_status get_from_environment(const struct config_providers *providers,
-                                            const struct reference *reference, char **ret_value,
+                                            const struct provider_reference *reference, char **ret_value,
                                             struct buf *reason)
 {
     const char *pattern = provider_setting(providers, reference->provider, "param.allowlist.pattern");
@@ -190,7 +193,8 @@ static const struct {
 
 /* Sets *ret to NULL if there is no such provider; the string then stays as it is. */
 static enum pst_status find_provider(const struct config_providers *providers,
-                                     const struct reference *reference, provider_fn *ret, struct buf *reason)
+                                     const struct provider_reference *reference, provider_fn *ret,
+                                     struct buf *reason)
 {
     const char *names = providers->get(providers->arg, CONFIG_PROVIDERS_KEY);
     const char *class_name = NULL;
@@ -217,7 +221,7 @@ static enum pst_status find_provider(const struct config_providers *providers,
 /* ---- references ---- */
 
 /* Parses ${PROVIDER:[PATH:]KEY}. Returns false if `text` does not begin with a reference. */
-static bool read_reference(struct str text, struct reference *ret)
+static bool read_reference(struct str text, struct provider_reference *ret)
 {
     const char *end =
         text.length > 2 && memcmp(text.at, "${", 2) == 0 ? memchr(text.at, '}', text.length) : NULL;
@@ -242,7 +246,7 @@ enum pst_status config_providers_resolve(const struct config_providers *provider
 
     *ret_found = false;
     while (text.length > 0 && status == PST_OK) {
-        struct reference reference;
+        struct provider_reference reference;
         provider_fn get = NULL;
         char *value = NULL;
 

@@ -217,32 +217,32 @@ static struct bitnami_users read_clients(struct environment *environment)
 }
 
 /* The credentials with which this broker authenticates to a listener of other nodes. */
-struct node_account {
+struct node_credentials {
     const char *user;
     const char *password; /* NULL if there are no credentials */
 };
 
-static struct node_account find_node_account(struct environment *environment, const char *listener)
+static struct node_credentials find_node_credentials(struct environment *environment, const char *listener)
 {
     const struct broker_options *options = environment->options;
     const char *inter_broker =
         options->inter_broker_listener_name[0] != '\0' ? options->inter_broker_listener_name : "INTERNAL";
-    bool is_controller = listener_is_of_controllers(options, listener);
+    bool is_controller = listener_is_for_controllers(options, listener);
     const char *user =
         environment_get(environment, is_controller ? "KAFKA_CONTROLLER_USER" : "KAFKA_INTER_BROKER_USER");
 
     if (is_controller)
-        return (struct node_account){user != NULL ? user : "controller_user",
-                                     environment_get(environment, "KAFKA_CONTROLLER_PASSWORD")};
-    return (struct node_account){user != NULL ? user : "user",
-                                 strcasecmp(listener, inter_broker) == 0
-                                     ? environment_get(environment, "KAFKA_INTER_BROKER_PASSWORD")
-                                     : NULL};
+        return (struct node_credentials){user != NULL ? user : "controller_user",
+                                         environment_get(environment, "KAFKA_CONTROLLER_PASSWORD")};
+    return (struct node_credentials){user != NULL ? user : "user",
+                                     strcasecmp(listener, inter_broker) == 0
+                                         ? environment_get(environment, "KAFKA_INTER_BROKER_PASSWORD")
+                                         : NULL};
 }
 
 /* Whether a client has the name of the node's account.  Refuses two passwords for that name: one would
  * replace the other, or the client would get the node's permissions. */
-static bool shares_name_with_client(struct environment *environment, struct node_account account,
+static bool shares_name_with_client(struct environment *environment, struct node_credentials credentials,
                                     const char *variable)
 {
     const char *names, *passwords;
@@ -250,13 +250,13 @@ static bool shares_name_with_client(struct environment *environment, struct node
 
     find_client_lists(environment, &names, &passwords);
     while (next_list_word(&names, &name) && next_list_word(&passwords, &password)) {
-        if (!str_equal_text(name, account.user))
+        if (!str_equal_text(name, credentials.user))
             continue;
-        if (!str_equal_text(password, account.password))
+        if (!str_equal_text(password, credentials.password))
             environment_refuse(environment, variable,
                                "this node and a client are both named %s, with two different passwords. Set "
                                "this variable or KAFKA_CLIENT_USERS to another name",
-                               account.user);
+                               credentials.user);
         return true;
     }
     return false;
@@ -266,16 +266,16 @@ static void apply_users(struct environment *environment, const struct listener_a
                         struct bitnami_users *users)
 {
     const struct broker_options *options = environment->options;
-    struct node_account account = find_node_account(environment, listener->name);
-    bool is_controller = listener_is_of_controllers(options, listener->name);
+    struct node_credentials credentials = find_node_credentials(environment, listener->name);
+    bool is_controller = listener_is_for_controllers(options, listener->name);
     const char *plain = is_controller ? "" : users->plain;
     const char *login = "";
 
-    if (account.password != NULL) {
-        struct str user = str_of(account.user);
-        struct str password = str_of(account.password);
+    if (credentials.password != NULL) {
+        struct str user = str_of(credentials.user);
+        struct str password = str_of(credentials.password);
         bool is_client = shares_name_with_client(
-            environment, account, is_controller ? "KAFKA_CONTROLLER_USER" : "KAFKA_INTER_BROKER_USER");
+            environment, credentials, is_controller ? "KAFKA_CONTROLLER_USER" : "KAFKA_INTER_BROKER_USER");
 
         login = with_option(environment, login, "", STR_LITERAL("username"), user);
         login = with_option(environment, login, "", STR_LITERAL("password"), password);
@@ -317,7 +317,7 @@ static void apply_sasl(struct environment *environment, const struct listener_ad
 
         if (!listener_has_sasl(listener))
             continue;
-        has_sasl = has_sasl || !listener_is_of_controllers(options, listener->name);
+        has_sasl = has_sasl || !listener_is_for_controllers(options, listener->name);
         environment_set_default(environment, "sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
                                 WHERE);
         if (jaas_file != NULL)
@@ -344,7 +344,7 @@ static void check_plaintext_allowed(struct environment *environment, const struc
 
     if (allowed != NULL && strcasecmp(allowed, "yes") != 0 && strcasecmp(allowed, "true") != 0 &&
         strcmp(allowed, "1") != 0 && listener->protocol == LISTENER_PLAINTEXT &&
-        !listener_is_of_controllers(environment->options, listener->name))
+        !listener_is_for_controllers(environment->options, listener->name))
         environment_refuse(environment, "ALLOW_PLAINTEXT_LISTENER",
                            "listener %s uses PLAINTEXT. Secure it, or set this variable to yes",
                            listener->name);

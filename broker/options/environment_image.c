@@ -157,7 +157,7 @@ static void keep_existing_data(struct environment *environment, const char *own)
     environment_set(environment, "log.dirs", own, WHERE);
 }
 
-static void settle_log_dirs(struct environment *environment, const char *own)
+static void resolve_log_dirs(struct environment *environment, const char *own)
 {
     const struct broker_options *options = environment->options;
     struct str dir;
@@ -289,7 +289,7 @@ void environment_apply_defaults(struct environment *environment)
     if (options->advertised_listeners[0] == '\0')
         derive_advertised(environment, environment_get(environment, DEFAULT_PREFIX "ADVERTISED_LISTENERS"));
     if (log_dirs != NULL)
-        settle_log_dirs(environment, environment_path(environment, log_dirs));
+        resolve_log_dirs(environment, environment_path(environment, log_dirs));
     for (size_t i = 0; i < environment->count; i++) {
         const struct variable *variable = &environment->variables[i];
         const char *key;

@@ -99,19 +99,20 @@ enum pst_status listener_rules_check(const struct broker_options *options,
                                      const struct listener_addresses *listeners, struct buf *reason)
 {
     enum pst_status status = check_connections(options, reason);
-    bool asks = false;
+    bool has_sasl = false;
 
     for (unsigned i = 0; i < listeners->count; i++)
-        asks = asks || listener_has_sasl(&listeners->at[i]);
+        has_sasl = has_sasl || listener_has_sasl(&listeners->at[i]);
     if (status == PST_OK)
         status = options_check_ignored(options, any_listener_uses_tls(options, listeners), reason);
-    if (status == PST_OK && asks)
+    if (status == PST_OK && has_sasl)
         status = check_delay(options, reason);
     return status == PST_OK ? check_inter_broker_mechanism(options, listeners, reason) : status;
 }
 
 /* Whether `key`, which starts at the listener name ("inside.ssl.client.auth"), belongs to this listener. */
-static bool is_about(const char *key, const struct listener_address *listener, const struct option_row *row)
+static bool key_belongs_to_listener(const char *key, const struct listener_address *listener,
+                                    const struct option_row *row)
 {
     size_t length = strlen(listener->name);
     const char *rest = key + length + 1;
@@ -129,8 +130,8 @@ static bool is_about(const char *key, const struct listener_address *listener, c
 
 /* Warns of settings for listeners that do not exist. Kafka ignores them silently, so a restriction in them
  * is lost. */
-static void warn_of_strangers(const struct broker_options *options,
-                              const struct listener_addresses *listeners, struct buf *messages)
+static void warn_of_unknown_listeners(const struct broker_options *options,
+                                      const struct listener_addresses *listeners, struct buf *messages)
 {
     static const struct listener_address http = {.name = "HTTPS"};
 
@@ -138,10 +139,11 @@ static void warn_of_strangers(const struct broker_options *options,
         const struct listener_setting *setting = &options->listener_settings[i];
         struct str one;
         bool known = strncmp(options->http_listener, "https:", 6) == 0 &&
-                     is_about(setting->key + strlen(LISTENER_PREFIX), &http, setting->row);
+                     key_belongs_to_listener(setting->key + strlen(LISTENER_PREFIX), &http, setting->row);
 
         for (unsigned k = 0; k < listeners->count && !known; k++)
-            known = is_about(setting->key + strlen(LISTENER_PREFIX), &listeners->at[k], setting->row);
+            known = key_belongs_to_listener(setting->key + strlen(LISTENER_PREFIX), &listeners->at[k],
+                                            setting->row);
         for (struct str rest = str_of(options->controller_listener_names);
              !known && str_next_item(&rest, &one);)
             known = strncasecmp(setting->key + strlen(LISTENER_PREFIX), one.at, one.length) == 0;
@@ -175,7 +177,7 @@ bool listener_is_anonymous(const struct broker_options *options, const struct li
             strcmp(listener_option(options, listener->name, NULL, "ssl.client.auth"), "required") != 0);
 }
 
-static bool may_do_everything(const struct broker_options *options)
+static bool anonymous_may_do_everything(const struct broker_options *options)
 {
     struct str user;
 
@@ -189,7 +191,7 @@ static bool may_do_everything(const struct broker_options *options)
 static void warn_of_open_listener(const struct broker_options *options,
                                   const struct listener_addresses *listeners, struct buf *messages)
 {
-    bool everything = may_do_everything(options);
+    bool everything = anonymous_may_do_everything(options);
 
     for (unsigned i = 0; i < listeners->count && (everything || options->allow_everyone_if_no_acl_found);
          i++) {
@@ -225,6 +227,6 @@ void listener_rules_warn(const struct broker_options *options, const struct list
 {
     warn_of_controllers(options, listeners, messages);
     warn_of_open_listener(options, listeners, messages);
-    warn_of_strangers(options, listeners, messages);
+    warn_of_unknown_listeners(options, listeners, messages);
     warn_of_http_authentication(options, listeners, messages);
 }

@@ -206,16 +206,17 @@ static enum pst_status resolve_reference(struct listener_tls *tls, size_t i, str
 }
 
 /* The change time also moves when a file is made readable, and when its modification time is set back. */
-static struct file_look file_look_at(const char *path)
+static struct file_state read_file_state(const char *path)
 {
     struct stat info;
 
     if (path[0] == 0 || stat(path, &info) != 0)
-        return (struct file_look){0};
-    return (struct file_look){.device = info.st_dev,
-                              .inode = info.st_ino,
-                              .bytes = info.st_size,
-                              .changed_ns = info.st_ctim.tv_sec * INT64_C(1000000000) + info.st_ctim.tv_nsec};
+        return (struct file_state){0};
+    return (struct file_state){.device = info.st_dev,
+                               .inode = info.st_ino,
+                               .bytes = info.st_size,
+                               .changed_ns =
+                                   info.st_ctim.tv_sec * INT64_C(1000000000) + info.st_ctim.tv_nsec};
 }
 
 /* A path in a setting that takes PEM text is a common mistake. */
@@ -228,7 +229,7 @@ static enum pst_status check_pem_text(const char *key, const char *text, struct 
     return PST_INVALID;
 }
 
-enum pst_status listener_tls_look(struct listener_tls *tls, struct buf *reason)
+enum pst_status listener_tls_scan(struct listener_tls *tls, struct buf *reason)
 {
     const struct tls_settings *settings = &tls->settings;
     enum pst_status status = PST_OK;
@@ -237,9 +238,9 @@ enum pst_status listener_tls_look(struct listener_tls *tls, struct buf *reason)
         if (tls->references[i] != NULL)
             status = resolve_reference(tls, i, reason);
     }
-    tls->files[0] = file_look_at(settings->keys.location);
-    tls->files[1] = file_look_at(settings->trust.location);
-    tls->files[2] = file_look_at(settings->crl_location);
+    tls->files[0] = read_file_state(settings->keys.location);
+    tls->files[1] = read_file_state(settings->trust.location);
+    tls->files[2] = read_file_state(settings->crl_location);
     if (status == PST_OK)
         status = check_pem_text("ssl.keystore.key", settings->keys.key, reason);
     if (status == PST_OK)
@@ -261,7 +262,7 @@ enum pst_status listener_tls_combine(const struct listener_tls *keys, const stru
         else
             kept &= keep_text(ret, i, *text_at(&trust->settings, i), trust->references[i]);
     }
-    status = kept ? listener_tls_look(ret, reason) : PST_NOMEM;
+    status = kept ? listener_tls_scan(ret, reason) : PST_NOMEM;
     ret->files[0] = keys->files[0];
     if (status != PST_OK)
         listener_tls_free(ret);

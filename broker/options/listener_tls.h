@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 /* All fields are zero if the file does not exist. */
-struct file_look {
+struct file_state {
     uint64_t device;
     uint64_t inode;
     int64_t bytes;
@@ -30,20 +30,20 @@ struct listener_tls {
     unsigned provider_count;
     bool any_subject; /* a new certificate may have a different subject */
     bool any_hosts;
-    struct file_look files[LISTENER_TLS_FILES];
+    struct file_state files[LISTENER_TLS_FILES];
 };
 
 /* Copies the settings for the listener itself if `server` is true, or else for connections to other nodes'
- * listeners of that name. Call listener_tls_look next. Returns PST_NOMEM, or PST_INVALID with the setting
+ * listeners of that name. Call listener_tls_scan next. Returns PST_NOMEM, or PST_INVALID with the setting
  * named in `reason`. */
 MUST_CHECK enum pst_status listener_tls_read(const struct broker_options *options,
                                              const struct listener_address *listener, bool server,
                                              struct listener_tls *ret, struct buf *reason);
 /* Resolves config provider references again and records the state of the files. May block. Returns
  * PST_NOMEM, or PST_INVALID with the setting named in `reason`; an unresolved setting is left empty. */
-MUST_CHECK enum pst_status listener_tls_look(struct listener_tls *tls, struct buf *reason);
+MUST_CHECK enum pst_status listener_tls_scan(struct listener_tls *tls, struct buf *reason);
 /* Makes a copy with the key store of `keys` and everything else of `trust`, and scans the trust store and the
- * CRLs again.  Results as for listener_tls_look; after a failure *ret is empty. */
+ * CRLs again.  Results as for listener_tls_scan; after a failure *ret is empty. */
 MUST_CHECK enum pst_status listener_tls_combine(const struct listener_tls *keys,
                                                 const struct listener_tls *trust, struct listener_tls *ret,
                                                 struct buf *reason);

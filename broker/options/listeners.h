@@ -54,7 +54,7 @@ MUST_CHECK enum pst_status listeners_of_options(const struct broker_options *opt
 /* Lists this broker's listeners and, without an address, the one through which it reaches the controllers.
  * Returns false if the options are invalid; listeners_check gives the reason. */
 bool listeners_with_controllers(const struct broker_options *options, struct listener_addresses *ret);
-bool listener_is_of_controllers(const struct broker_options *options, const char *name);
+bool listener_is_for_controllers(const struct broker_options *options, const char *name);
 bool listener_has_sasl(const struct listener_address *listener);
 /* Returns the name of the inter-broker listener, which is the same on all brokers. */
 const char *listeners_inter_broker_name(const struct broker_options *options);

@@ -16,7 +16,7 @@ static bool equal_in_any_case(struct str a, const char *b)
     return a.length == strlen(b) && strncasecmp(a.at, b, a.length) == 0;
 }
 
-bool listener_is_of_controllers(const struct broker_options *options, const char *name)
+bool listener_is_for_controllers(const struct broker_options *options, const char *name)
 {
     struct str one;
 
@@ -27,12 +27,13 @@ bool listener_is_of_controllers(const struct broker_options *options, const char
     return false;
 }
 
-static void leave_out_controllers(const struct broker_options *options, struct listener_addresses *listeners)
+static void remove_controller_listeners(const struct broker_options *options,
+                                        struct listener_addresses *listeners)
 {
     unsigned kept = 0;
 
     for (unsigned i = 0; i < listeners->count; i++) {
-        if (!listener_is_of_controllers(options, listeners->at[i].name))
+        if (!listener_is_for_controllers(options, listeners->at[i].name))
             listeners->at[kept++] = listeners->at[i];
     }
     listeners->count = kept;
@@ -162,16 +163,16 @@ static enum pst_status parse_option(const struct broker_options *options, const 
                                     struct listener_addresses *ret, struct buf *reason)
 {
     struct str why = STR_LITERAL("expected NAME://host:port, separated by commas");
-    struct buf fault;
+    struct buf error;
     enum pst_status status;
 
-    buf_init(&fault, FAULT_BYTES_MAX);
-    status = listeners_parse(text, ret, &fault);
+    buf_init(&error, FAULT_BYTES_MAX);
+    status = listeners_parse(text, ret, &error);
     if (options_written(options, key) == NULL)
-        why = buf_view(&fault);
+        why = buf_view(&error);
     if (status != PST_OK)
         status = options_refuse(options, key, reason, "%.*s", STR_FORMAT(why));
-    buf_free(&fault);
+    buf_free(&error);
     return status;
 }
 
@@ -182,7 +183,7 @@ static enum pst_status find_listeners(const struct broker_options *options, stru
 
     if (status != PST_OK)
         return status;
-    leave_out_controllers(options, ret);
+    remove_controller_listeners(options, ret);
     if (ret->count == 0)
         return options_refuse(options, "listeners", reason,
                               "every listener is in controller.listener.names; add one for clients, such as "
@@ -263,7 +264,7 @@ static enum pst_status check_advertised(const struct broker_options *options,
         return PST_OK;
     if (parse_option(options, key, options->advertised_listeners, &given, reason) != PST_OK)
         return PST_INVALID;
-    leave_out_controllers(options, &given);
+    remove_controller_listeners(options, &given);
     for (unsigned i = 0; i < given.count; i++) {
         int index = find_listener(listeners, given.at[i].name);
 
@@ -331,7 +332,7 @@ enum pst_status listeners_check(const struct broker_options *options, struct lis
 }
 
 /* Prefers the fully qualified name, because other machines may be unable to resolve the short one. */
-static bool name_machine(char *to, size_t room)
+static bool find_machine_name(char *to, size_t room)
 {
     struct addrinfo hints = {.ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM};
     struct addrinfo *found;
@@ -347,14 +348,14 @@ static bool name_machine(char *to, size_t room)
     return true;
 }
 
-static enum pst_status name_wildcards(struct listener_addresses *advertised, struct buf *reason)
+static enum pst_status replace_wildcard_hosts(struct listener_addresses *advertised, struct buf *reason)
 {
     char name[LISTENER_HOST_MAX] = "";
 
     for (unsigned i = 0; i < advertised->count; i++) {
         if (!listener_host_is_wildcard(advertised->at[i].host))
             continue;
-        if (name[0] == '\0' && !name_machine(name, sizeof name)) {
+        if (name[0] == '\0' && !find_machine_name(name, sizeof name)) {
             buf_append_text(reason,
                             "listeners: the name of this machine is unknown; set advertised.listeners");
             return PST_INVALID;
@@ -369,5 +370,5 @@ enum pst_status listeners_of_options(const struct broker_options *options, struc
 {
     enum pst_status status = listeners_check(options, ret, ret_advertised, reason);
 
-    return status == PST_OK ? name_wildcards(ret_advertised, reason) : status;
+    return status == PST_OK ? replace_wildcard_hosts(ret_advertised, reason) : status;
 }

@@ -323,7 +323,7 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
     return PST_OK;
 }
 
-struct loading {
+struct options_loader {
     struct broker_options *options;
     const char *path;
     struct buf *messages;
@@ -333,7 +333,7 @@ struct loading {
 /* Provider settings are loaded first, because references in the other lines need them. */
 static enum pst_status load_provider_setting(void *arg, const char *key, const char *value, unsigned line)
 {
-    const struct loading *loading = arg;
+    const struct options_loader *loading = arg;
 
     (void)line;
     return strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0
@@ -343,7 +343,7 @@ static enum pst_status load_provider_setting(void *arg, const char *key, const c
 
 static enum pst_status load_entry(void *arg, const char *key, const char *value, unsigned line)
 {
-    struct loading *loading = arg;
+    struct options_loader *loading = arg;
     char where[512];
     enum pst_status status;
 
@@ -360,7 +360,7 @@ static enum pst_status load_entry(void *arg, const char *key, const char *value,
 
 enum pst_status options_load(struct broker_options *options, const char *path, struct buf *messages)
 {
-    struct loading loading = {options, path, messages, false};
+    struct options_loader loading = {options, path, messages, false};
     char *text;
     size_t length;
     enum pst_status status = file_read_all(path, FILE_BYTES_MAX, &text, &length);

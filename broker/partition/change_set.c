@@ -4,195 +4,195 @@
 
 #include <stdlib.h>
 
-struct watch {
+struct change_set {
     _Atomic unsigned references;
     pthread_mutex_t lock; /* guards the fields below and all entries */
     struct list changed;
     unsigned changed_count;
-    struct watch_waiter *waiter;
+    struct change_set_waiter *waiter;
 };
 
-struct watch *watch_new(void)
+struct change_set *change_set_new(void)
 {
-    struct watch *watch = calloc(1, sizeof *watch);
+    struct change_set *changes = calloc(1, sizeof *changes);
 
-    if (watch == NULL)
+    if (changes == NULL)
         return NULL;
-    atomic_init(&watch->references, 1);
-    pthread_mutex_init(&watch->lock, NULL);
-    list_init(&watch->changed);
-    return watch;
+    atomic_init(&changes->references, 1);
+    pthread_mutex_init(&changes->lock, NULL);
+    list_init(&changes->changed);
+    return changes;
 }
 
-struct watch *watch_ref(struct watch *watch)
+struct change_set *change_set_ref(struct change_set *changes)
 {
-    atomic_fetch_add_explicit(&watch->references, 1, memory_order_relaxed);
-    return watch;
+    atomic_fetch_add_explicit(&changes->references, 1, memory_order_relaxed);
+    return changes;
 }
 
-void watch_unref(struct watch *watch)
+void change_set_unref(struct change_set *changes)
 {
-    if (watch == NULL || atomic_fetch_sub_explicit(&watch->references, 1, memory_order_acq_rel) != 1)
+    if (changes == NULL || atomic_fetch_sub_explicit(&changes->references, 1, memory_order_acq_rel) != 1)
         return;
-    BUG_ON(!list_is_empty(&watch->changed));
-    pthread_mutex_destroy(&watch->lock);
-    free(watch);
+    BUG_ON(!list_is_empty(&changes->changed));
+    pthread_mutex_destroy(&changes->lock);
+    free(changes);
 }
 
 /* The caller holds `lock`. */
-static void unmark_changed(struct watched *watched)
+static void unmark_changed(struct change_entry *entry)
 {
-    if (list_is_empty(&watched->link))
+    if (list_is_empty(&entry->link))
         return;
-    list_remove(&watched->link);
-    watched->watch->changed_count--;
+    list_remove(&entry->link);
+    entry->changes->changed_count--;
 }
 
 /* The caller holds `lock`. */
-static void mark_changed(struct watched *watched)
+static void mark_changed(struct change_entry *entry)
 {
-    if (!list_is_empty(&watched->link))
+    if (!list_is_empty(&entry->link))
         return;
-    list_push_back(&watched->watch->changed, &watched->link);
-    watched->watch->changed_count++;
+    list_push_back(&entry->changes->changed, &entry->link);
+    entry->changes->changed_count++;
 }
 
 /* ---- callbacks from partitions ---- */
 
 /* The caller holds `lock`. */
-static void mark_changed_and_wake(struct watched *watched)
+static void mark_changed_and_wake(struct change_entry *entry)
 {
-    struct watch_waiter *waiter = watched->watch->waiter;
+    struct change_set_waiter *waiter = entry->changes->waiter;
 
-    mark_changed(watched);
+    mark_changed(entry);
     if (waiter != NULL)
         waiter->wake(waiter);
 }
 
-static void watched_has_records(struct partition_waiter *waiter)
+static void change_entry_woken(struct partition_waiter *waiter)
 {
-    struct watched *watched = CONTAINER_OF(waiter, struct watched, waiter);
-    struct watch *watch = watched->watch;
+    struct change_entry *entry = CONTAINER_OF(waiter, struct change_entry, waiter);
+    struct change_set *changes = entry->changes;
 
-    pthread_mutex_lock(&watch->lock);
-    mark_changed_and_wake(watched);
-    pthread_mutex_unlock(&watch->lock);
+    pthread_mutex_lock(&changes->lock);
+    mark_changed_and_wake(entry);
+    pthread_mutex_unlock(&changes->lock);
 }
 
-static void watched_has_news(struct partition_waiter *waiter)
+static void change_entry_noted(struct partition_waiter *waiter)
 {
-    struct watched *watched = CONTAINER_OF(waiter, struct watched, waiter);
+    struct change_entry *entry = CONTAINER_OF(waiter, struct change_entry, waiter);
 
-    pthread_mutex_lock(&watched->watch->lock);
-    mark_changed(watched);
-    pthread_mutex_unlock(&watched->watch->lock);
+    pthread_mutex_lock(&entry->changes->lock);
+    mark_changed(entry);
+    pthread_mutex_unlock(&entry->changes->lock);
 }
 
-static void watched_has_gone(struct partition_waiter *waiter)
+static void change_entry_lost(struct partition_waiter *waiter)
 {
-    struct watched *watched = CONTAINER_OF(waiter, struct watched, waiter);
-    struct watch *watch = watched->watch;
+    struct change_entry *entry = CONTAINER_OF(waiter, struct change_entry, waiter);
+    struct change_set *changes = entry->changes;
 
-    /* This must be one critical section: once watch_remove sees no partition, it does not wait for this
+    /* This must be one critical section: once change_set_remove sees no partition, it does not wait for this
      * call, and its caller may free the entry. */
-    pthread_mutex_lock(&watch->lock);
-    watched->partition = NULL;
-    mark_changed_and_wake(watched);
-    pthread_mutex_unlock(&watch->lock);
+    pthread_mutex_lock(&changes->lock);
+    entry->partition = NULL;
+    mark_changed_and_wake(entry);
+    pthread_mutex_unlock(&changes->lock);
 }
 
 /* ---- entries ---- */
 
-void watch_add(struct watch *watch, struct watched *watched, struct partition *partition)
+void change_set_add(struct change_set *changes, struct change_entry *entry, struct partition *partition)
 {
-    watched->watch = watch;
-    watched->partition = partition;
-    watched->waiter = (struct partition_waiter){
-        .view = VIEW_END, .wake = watched_has_records, .note = watched_has_news, .lose = watched_has_gone};
-    list_init(&watched->waiter.link);
-    list_init(&watched->link);
+    entry->changes = changes;
+    entry->partition = partition;
+    entry->waiter = (struct partition_waiter){
+        .view = VIEW_END, .wake = change_entry_woken, .note = change_entry_noted, .lose = change_entry_lost};
+    list_init(&entry->waiter.link);
+    list_init(&entry->link);
     if (partition != NULL)
-        partition_wait(partition, &watched->waiter);
-    watch_again(watched);
+        partition_wait(partition, &entry->waiter);
+    change_set_requeue(entry);
 }
 
-void watch_remove(struct watched *watched)
+void change_set_remove(struct change_entry *entry)
 {
-    struct watch *watch = watched->watch;
+    struct change_set *changes = entry->changes;
     struct partition *partition;
 
-    if (watch == NULL)
+    if (changes == NULL)
         return;
-    pthread_mutex_lock(&watch->lock);
-    partition = watched->partition == NULL ? NULL : partition_ref(watched->partition);
-    pthread_mutex_unlock(&watch->lock);
+    pthread_mutex_lock(&changes->lock);
+    partition = entry->partition == NULL ? NULL : partition_ref(entry->partition);
+    pthread_mutex_unlock(&changes->lock);
     if (partition != NULL) {
-        partition_wait_end(partition, &watched->waiter);
+        partition_wait_end(partition, &entry->waiter);
         partition_unref(partition);
     }
-    pthread_mutex_lock(&watch->lock);
-    unmark_changed(watched);
-    pthread_mutex_unlock(&watch->lock);
-    watched->watch = NULL;
-    watched->partition = NULL;
+    pthread_mutex_lock(&changes->lock);
+    unmark_changed(entry);
+    pthread_mutex_unlock(&changes->lock);
+    entry->changes = NULL;
+    entry->partition = NULL;
 }
 
-bool watch_covers(const struct watched *watched, const struct partition *partition)
+bool change_set_covers(const struct change_entry *entry, const struct partition *partition)
 {
     bool covers;
 
-    if (watched->watch == NULL)
+    if (entry->changes == NULL)
         return false;
-    pthread_mutex_lock(&watched->watch->lock);
-    covers = partition != NULL && watched->partition == partition;
-    pthread_mutex_unlock(&watched->watch->lock);
+    pthread_mutex_lock(&entry->changes->lock);
+    covers = partition != NULL && entry->partition == partition;
+    pthread_mutex_unlock(&entry->changes->lock);
     return covers;
 }
 
-void watch_again(struct watched *watched)
+void change_set_requeue(struct change_entry *entry)
 {
-    pthread_mutex_lock(&watched->watch->lock);
-    unmark_changed(watched);
-    mark_changed(watched);
-    pthread_mutex_unlock(&watched->watch->lock);
+    pthread_mutex_lock(&entry->changes->lock);
+    unmark_changed(entry);
+    mark_changed(entry);
+    pthread_mutex_unlock(&entry->changes->lock);
 }
 
-unsigned watch_count(struct watch *watch)
+unsigned change_set_count(struct change_set *changes)
 {
     unsigned count;
 
-    pthread_mutex_lock(&watch->lock);
-    count = watch->changed_count;
-    pthread_mutex_unlock(&watch->lock);
+    pthread_mutex_lock(&changes->lock);
+    count = changes->changed_count;
+    pthread_mutex_unlock(&changes->lock);
     return count;
 }
 
-struct watched *watch_next(struct watch *watch)
+struct change_entry *change_set_next(struct change_set *changes)
 {
-    struct watched *watched = NULL;
+    struct change_entry *entry = NULL;
 
-    pthread_mutex_lock(&watch->lock);
-    if (!list_is_empty(&watch->changed)) {
-        watched = CONTAINER_OF(watch->changed.next, struct watched, link);
-        unmark_changed(watched);
+    pthread_mutex_lock(&changes->lock);
+    if (!list_is_empty(&changes->changed)) {
+        entry = CONTAINER_OF(changes->changed.next, struct change_entry, link);
+        unmark_changed(entry);
     }
-    pthread_mutex_unlock(&watch->lock);
-    return watched;
+    pthread_mutex_unlock(&changes->lock);
+    return entry;
 }
 
 /* ---- waiting ---- */
 
-void watch_wait(struct watch *watch, struct watch_waiter *waiter)
+void change_set_wait(struct change_set *changes, struct change_set_waiter *waiter)
 {
-    pthread_mutex_lock(&watch->lock);
-    watch->waiter = waiter;
-    pthread_mutex_unlock(&watch->lock);
+    pthread_mutex_lock(&changes->lock);
+    changes->waiter = waiter;
+    pthread_mutex_unlock(&changes->lock);
 }
 
-void watch_wait_end(struct watch *watch, const struct watch_waiter *waiter)
+void change_set_wait_end(struct change_set *changes, const struct change_set_waiter *waiter)
 {
-    pthread_mutex_lock(&watch->lock);
-    if (watch->waiter == waiter)
-        watch->waiter = NULL;
-    pthread_mutex_unlock(&watch->lock);
+    pthread_mutex_lock(&changes->lock);
+    if (changes->waiter == waiter)
+        changes->waiter = NULL;
+    pthread_mutex_unlock(&changes->lock);
 }

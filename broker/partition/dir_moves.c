@@ -20,24 +20,24 @@
 
 struct move {
     struct list link;
-    struct replica_moves *moves;
+    struct dir_moves *moves;
     struct log_move *copy;
     char *topic;
     struct uuid topic_id;
     int32_t partition;
     const struct log_dir *from;
-    bool given_up;          /* written by the control thread, under the mutex */
+    bool is_cancelled;      /* written by the control thread, under the mutex */
     bool switching;         /* written by the control thread, under the mutex */
     enum pst_status status; /* result of the copy */
     bool moved;             /* control thread only */
     struct worker_job copying;
     struct worker_job finishing;
     struct metadata_directory_assignment target; /* the argument of the metadata operation */
-    struct metadata_intent intent;
+    struct metadata_op op;
 };
 
-struct replica_moves {
-    struct replica_moves_settings settings;
+struct dir_moves {
+    struct dir_moves_settings settings;
     struct workers *workers;
     _Atomic bool stopping;
     struct worker_job checkpointing;
@@ -67,7 +67,7 @@ static void switch_over(struct move *move, struct partition *partition)
                                   &text) == PST_OK;
     if (move->moved) {
         (void)partition_exchange_log(partition, log); /* the move owns the old log */
-        log_move_leave(move->copy);
+        log_move_remove_source(move->copy);
         LOG_INFO("partition.moved", "topic=%s partition=%d dir=%s", move->topic, move->partition,
                  log_dir_path(log_dir_of(log)));
     } else {
@@ -83,7 +83,7 @@ static void switch_over(struct move *move, struct partition *partition)
  * log manager writes them instead. */
 static void run_checkpoint(struct worker_job *job)
 {
-    struct replica_moves *moves = CONTAINER_OF(job, struct replica_moves, checkpointing);
+    struct dir_moves *moves = CONTAINER_OF(job, struct dir_moves, checkpointing);
 
     atomic_store(&moves->checkpoint_due, false);
     if (!moves->stopping)
@@ -91,7 +91,7 @@ static void run_checkpoint(struct worker_job *job)
 }
 
 /* One checkpoint job covers all moves that finish before it runs. */
-static void checkpoint_soon(struct replica_moves *moves)
+static void checkpoint_soon(struct dir_moves *moves)
 {
     if (atomic_exchange(&moves->checkpoint_due, true))
         return;
@@ -101,12 +101,12 @@ static void checkpoint_soon(struct replica_moves *moves)
 
 static void end_move(struct move *move)
 {
-    struct replica_moves *moves = move->moves;
+    struct dir_moves *moves = move->moves;
 
     pthread_mutex_lock(&moves->mutex);
     list_remove(&move->link);
     pthread_mutex_unlock(&moves->mutex);
-    log_move_free(move->copy, moves->stopping && !move->given_up);
+    log_move_free(move->copy, moves->stopping && !move->is_cancelled);
     if (move->moved)
         checkpoint_soon(moves);
     free(move->topic);
@@ -120,17 +120,17 @@ static void report_move_failure(const struct move *move, const char *reason)
 }
 
 /* The partition may have been deleted, and the move cancelled, since the metadata operation was submitted. */
-static void target_noted(struct metadata_intent *intent)
+static void on_directory_assigned(struct metadata_op *op)
 {
-    struct move *move = CONTAINER_OF(intent, struct move, intent);
-    const struct replica_moves_settings *settings = &move->moves->settings;
+    struct move *move = CONTAINER_OF(op, struct move, op);
+    const struct dir_moves_settings *settings = &move->moves->settings;
     struct partition *partition;
 
-    if (intent->error != KAFKA_NONE) {
-        report_move_failure(move, intent->error_text);
+    if (op->error != KAFKA_NONE) {
+        report_move_failure(move, op->error_text);
     } else if (registry_find_by_id(settings->registry, &move->topic_id, move->partition, &partition) ==
                PST_OK) {
-        if (!move->given_up && !move->moves->stopping)
+        if (!move->is_cancelled && !move->moves->stopping)
             switch_over(move, partition);
         partition_unref(partition);
         if (!move->moved) /* the metadata now names the wrong directory */
@@ -156,24 +156,24 @@ static bool has_lost_records(const struct move *move)
 static void run_finish(struct worker_job *job)
 {
     struct move *move = CONTAINER_OF(job, struct move, finishing);
-    const struct replica_moves_settings *settings = &move->moves->settings;
+    const struct dir_moves_settings *settings = &move->moves->settings;
 
     if (move->status == PST_OK && has_lost_records(move)) {
         report_move_failure(move, "the replica has lost records; move it when it is in sync again");
         end_move(move);
         return;
     }
-    if (move->status == PST_OK && !move->given_up && !move->moves->stopping) {
+    if (move->status == PST_OK && !move->is_cancelled && !move->moves->stopping) {
         /* Update the metadata before the copy takes over: if a crash leaves both directories, the metadata
          * decides which one stays. */
         move->target = (struct metadata_directory_assignment){
             move->topic_id, move->partition,
             log_dir_id(log_manager_dir(settings->logs, log_move_dir(move->copy)))};
-        move->intent.done = target_noted;
-        metadata_assign_directories(settings->metadata, &move->target, 1, &move->intent);
+        move->op.done = on_directory_assigned;
+        metadata_assign_directories(settings->metadata, &move->target, 1, &move->op);
         return;
     }
-    if (!move->given_up && !move->moves->stopping)
+    if (!move->is_cancelled && !move->moves->stopping)
         report_move_failure(move, pst_status_text(move->status));
     end_move(move);
 }
@@ -181,14 +181,14 @@ static void run_finish(struct worker_job *job)
 /* Returns true if the copies exceed their rate limit and this move has not been cancelled. */
 static bool move_is_ahead(struct move *move, uint64_t bytes)
 {
-    struct replica_moves *moves = move->moves;
+    struct dir_moves *moves = move->moves;
     int64_t per_second = OPTION_NOW(moves->settings.options, replica_alter_log_dirs_io_max_bytes_per_second);
     bool ahead;
 
     pthread_mutex_lock(&moves->mutex);
     ahead = pace_wait_us(&moves->pace, clock_monotonic_us(moves->settings.clock), bytes, (double)per_second) >
                 WAIT_STEP_US &&
-            !move->given_up && !moves->stopping;
+            !move->is_cancelled && !moves->stopping;
     pthread_mutex_unlock(&moves->mutex);
     return ahead;
 }
@@ -209,8 +209,7 @@ static void run_copy(struct worker_job *job)
     workers_submit(move->moves->settings.control, &move->finishing);
 }
 
-static enum pst_status begin_move(struct replica_moves *moves, const struct partition *partition,
-                                  unsigned dir)
+static enum pst_status begin_move(struct dir_moves *moves, const struct partition *partition, unsigned dir)
 {
     struct move *move = calloc(1, sizeof *move);
 
@@ -238,21 +237,21 @@ static enum pst_status begin_move(struct replica_moves *moves, const struct part
     return PST_OK;
 }
 
-static void give_up_move(struct move *move)
+static void cancel_move(struct move *move)
 {
     pthread_mutex_lock(&move->moves->mutex);
-    move->given_up = true;
+    move->is_cancelled = true;
     pthread_mutex_unlock(&move->moves->mutex);
     log_move_stop(move->copy);
 }
 
 /* Returns NULL if the partition is not being moved. */
-static struct move *find_move(struct replica_moves *moves, const struct partition *partition)
+static struct move *find_move(struct dir_moves *moves, const struct partition *partition)
 {
     LIST_FOR_EACH (link, &moves->list) {
         struct move *move = CONTAINER_OF(link, struct move, link);
 
-        if (!move->given_up && move->partition == partition->index &&
+        if (!move->is_cancelled && move->partition == partition->index &&
             uuid_equal(&move->topic_id, &partition->topic_id))
             return move;
     }
@@ -273,7 +272,7 @@ static int16_t find_dir(const struct log_manager *logs, struct str path, unsigne
     return KAFKA_LOG_DIR_NOT_FOUND;
 }
 
-static int16_t begin_to(struct replica_moves *moves, const struct partition *partition, unsigned dir)
+static int16_t begin_to(struct dir_moves *moves, const struct partition *partition, unsigned dir)
 {
     struct move *move = find_move(moves, partition);
 
@@ -282,7 +281,7 @@ static int16_t begin_to(struct replica_moves *moves, const struct partition *par
     if (move != NULL && log_move_dir(move->copy) == dir)
         return KAFKA_NONE;
     if (move != NULL)
-        give_up_move(move);
+        cancel_move(move);
     if (log_dir_of(partition_log(partition)) == log_manager_dir(moves->settings.logs, dir))
         return KAFKA_NONE;
     if (!log_manager_is_complete(moves->settings.logs)) /* an unreadable log directory might hold it too */
@@ -290,7 +289,7 @@ static int16_t begin_to(struct replica_moves *moves, const struct partition *par
     return begin_move(moves, partition, dir) == PST_OK ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
 }
 
-static int16_t begin_of(struct replica_moves *moves, struct str topic, int32_t index, unsigned dir)
+static int16_t begin_of(struct dir_moves *moves, struct str topic, int32_t index, unsigned dir)
 {
     struct partition *partition;
     int16_t error;
@@ -302,7 +301,7 @@ static int16_t begin_of(struct replica_moves *moves, struct str topic, int32_t i
     return error;
 }
 
-int16_t replica_moves_begin(struct replica_moves *moves, struct str topic, int32_t index, struct str path)
+int16_t dir_moves_begin(struct dir_moves *moves, struct str topic, int32_t index, struct str path)
 {
     unsigned dir;
     int16_t error = find_dir(moves->settings.logs, path, &dir);
@@ -316,7 +315,7 @@ int16_t replica_moves_begin(struct replica_moves *moves, struct str topic, int32
     return begin_of(moves, topic, index, dir);
 }
 
-void replica_moves_forget(struct replica_moves *moves, const struct partition *partition)
+void dir_moves_forget(struct dir_moves *moves, const struct partition *partition)
 {
     if (moves == NULL)
         return;
@@ -325,20 +324,19 @@ void replica_moves_forget(struct replica_moves *moves, const struct partition *p
 
         if (move->partition != partition->index || !uuid_equal(&move->topic_id, &partition->topic_id))
             continue;
-        give_up_move(move);
+        cancel_move(move);
         log_move_forget(move->copy);
     }
 }
 
-void replica_moves_list(struct replica_moves *moves,
-                        void (*partition_fn)(struct partition *partition, void *arg),
-                        void (*move_fn)(const struct replica_move_state *state, void *arg), void *arg)
+void dir_moves_list(struct dir_moves *moves, void (*partition_fn)(struct partition *partition, void *arg),
+                    void (*move_fn)(const struct dir_move_state *state, void *arg), void *arg)
 {
     pthread_mutex_lock(&moves->mutex);
     registry_each(moves->settings.registry, partition_fn, arg);
     LIST_FOR_EACH (link, &moves->list) {
         const struct move *move = CONTAINER_OF(link, struct move, link);
-        struct replica_move_state state = {
+        struct dir_move_state state = {
             .topic = str_of(move->topic),
             .partition = move->partition,
             .from = move->from,
@@ -348,7 +346,7 @@ void replica_moves_list(struct replica_moves *moves,
             .copied_offset = log_move_copied_offset(move->copy),
         };
 
-        if (!move->given_up)
+        if (!move->is_cancelled)
             move_fn(&state, arg);
     }
     pthread_mutex_unlock(&moves->mutex);
@@ -359,7 +357,7 @@ void replica_moves_list(struct replica_moves *moves,
 /* Resumes an interrupted move, even if its target directory has been cordoned since. */
 static void resume(void *arg, struct str topic, int32_t partition, struct log_dir *dir)
 {
-    struct replica_moves *moves = arg;
+    struct dir_moves *moves = arg;
     unsigned to;
     int16_t error = find_dir(moves->settings.logs, str_of(log_dir_path(dir)), &to);
 
@@ -370,9 +368,9 @@ static void resume(void *arg, struct str topic, int32_t partition, struct log_di
                  error);
 }
 
-enum pst_status replica_moves_start(const struct replica_moves_settings *settings, struct replica_moves **ret)
+enum pst_status dir_moves_start(const struct dir_moves_settings *settings, struct dir_moves **ret)
 {
-    struct replica_moves *moves = calloc(1, sizeof *moves);
+    struct dir_moves *moves = calloc(1, sizeof *moves);
     enum pst_status status;
 
     if (moves == NULL)
@@ -390,7 +388,7 @@ enum pst_status replica_moves_start(const struct replica_moves_settings *setting
     return PST_OK;
 }
 
-void replica_moves_stop(struct replica_moves *moves)
+void dir_moves_stop(struct dir_moves *moves)
 {
     if (moves == NULL)
         return;
@@ -402,7 +400,7 @@ void replica_moves_stop(struct replica_moves *moves)
     workers_drain(moves->workers);
 }
 
-void replica_moves_free(struct replica_moves *moves)
+void dir_moves_free(struct dir_moves *moves)
 {
     if (moves == NULL)
         return;

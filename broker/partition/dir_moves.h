@@ -1,6 +1,6 @@
 /* Moves partitions between log directories (AlterReplicaLogDirs).
  *
- * Threads: the control thread, except for replica_moves_list. Copying runs on dedicated threads. */
+ * Threads: the control thread, except for dir_moves_list. Copying runs on dedicated threads. */
 #ifndef PENSTOCK_BROKER_PARTITION_DIR_MOVES_H
 #define PENSTOCK_BROKER_PARTITION_DIR_MOVES_H
 
@@ -12,14 +12,14 @@
 
 struct broker_options;
 struct clock;
-struct replica_moves;
+struct dir_moves;
 struct registry;
 struct log_manager;
 struct log_dir;
 struct metadata;
 struct partition;
 
-struct replica_moves_settings {
+struct dir_moves_settings {
     struct registry *registry;
     struct log_manager *logs;
     struct metadata *metadata;
@@ -33,21 +33,19 @@ struct replica_moves_settings {
 };
 
 /* Resumes the moves that the last shutdown interrupted. Fails with PST_NOMEM or PST_IO. */
-MUST_CHECK enum pst_status replica_moves_start(const struct replica_moves_settings *settings,
-                                               struct replica_moves **ret);
+MUST_CHECK enum pst_status dir_moves_start(const struct dir_moves_settings *settings, struct dir_moves **ret);
 /* Stops the copies and waits for them. Call it while the control thread still runs. Accepts NULL. */
-void replica_moves_stop(struct replica_moves *moves);
+void dir_moves_stop(struct dir_moves *moves);
 /* Call it after the control thread has ended. */
-void replica_moves_free(struct replica_moves *moves);
+void dir_moves_free(struct dir_moves *moves);
 
 /* Starts a move, and cancels a move of the partition to a different directory. Returns a Kafka error code. */
-int16_t replica_moves_begin(struct replica_moves *moves, struct str topic, int32_t partition,
-                            struct str path);
+int16_t dir_moves_begin(struct dir_moves *moves, struct str topic, int32_t partition, struct str path);
 /* Cancels the moves of a deleted partition. Call it before deleting the log. `moves` is NULL early in
  * startup. */
-void replica_moves_forget(struct replica_moves *moves, const struct partition *partition);
+void dir_moves_forget(struct dir_moves *moves, const struct partition *partition);
 
-struct replica_move_state {
+struct dir_move_state {
     struct str topic; /* borrowed for the call */
     int32_t partition;
     const struct log_dir *from;
@@ -60,8 +58,7 @@ struct replica_move_state {
 /* Reports every partition of the registry and then every move, as one consistent snapshot. A partition
  * that is switching directories may be missing from the partitions. Any thread. The callbacks must not
  * block or call the registry. */
-void replica_moves_list(struct replica_moves *moves,
-                        void (*partition_fn)(struct partition *partition, void *arg),
-                        void (*move_fn)(const struct replica_move_state *state, void *arg), void *arg);
+void dir_moves_list(struct dir_moves *moves, void (*partition_fn)(struct partition *partition, void *arg),
+                    void (*move_fn)(const struct dir_move_state *state, void *arg), void *arg);
 
 #endif

@@ -5,7 +5,7 @@
 
 #define NEVER_MS INT64_MIN
 
-void replication_init(struct replication *replication, int64_t high_watermark)
+void isr_init(struct replication *replication, int64_t high_watermark)
 {
     *replication = (struct replication){.leader = METADATA_NO_LEADER,
                                         .leader_epoch = -1,
@@ -14,7 +14,7 @@ void replication_init(struct replication *replication, int64_t high_watermark)
                                         .high_watermark = high_watermark};
 }
 
-void replication_free(struct replication *replication)
+void isr_free(struct replication *replication)
 {
     free(replication->followers);
     replication->followers = NULL;
@@ -41,14 +41,14 @@ static struct follower new_follower(int32_t id, bool in_sync, int64_t now_ms)
                              .broker_epoch = -1,
                              .start_offset = -1,
                              .end_offset = -1,
-                             .our_end = -1,
+                             .leader_end_at_fetch = -1,
                              .fetched_ms = NEVER_MS,
                              .caught_up_ms = in_sync ? now_ms : NEVER_MS};
 }
 
 /* With `anew`, discards the previous state of the followers. */
-static bool take_followers(struct replication *replication, const struct replication_env *env,
-                           const struct metadata_partition *assigned, bool anew, int64_t now_ms)
+static bool set_followers(struct replication *replication, const struct isr_env *env,
+                          const struct metadata_partition *assigned, bool anew, int64_t now_ms)
 {
     struct follower *followers = NULL;
     int32_t count = 0;
@@ -88,109 +88,107 @@ static void commit_isr(struct replication *replication, const int32_t *isr, int3
     replication->isr_state = ISR_COMMITTED;
 }
 
-static enum replication_turn lead(struct replication *replication, const struct replication_env *env,
-                                  const struct metadata_partition *assigned, int64_t now_ms)
+static enum role_change assign_leader_role(struct replication *replication, const struct isr_env *env,
+                                           const struct metadata_partition *assigned, int64_t now_ms)
 {
-    bool begins = replication->role != REPLICA_LEADS || assigned->leader_epoch != replication->leader_epoch;
+    bool begins = replication->role != REPLICA_LEADER || assigned->leader_epoch != replication->leader_epoch;
 
-    if (!take_followers(replication, env, assigned, begins, now_ms))
-        return TURN_FAILED;
+    if (!set_followers(replication, env, assigned, begins, now_ms))
+        return ROLE_CHANGE_FAILED;
     /* A repeated partition epoch says nothing about an ISR that the leader has proposed since. */
     if (begins || assigned->partition_epoch > replication->partition_epoch)
         commit_isr(replication, assigned->isr, assigned->isr_count);
     if (!begins)
-        return TURN_NONE;
-    if (replication->role != REPLICA_LEADS)
+        return ROLE_UNCHANGED;
+    if (replication->role != REPLICA_LEADER)
         replication->led_since = assigned->leader_epoch;
-    replication->role = REPLICA_LEADS;
+    replication->role = REPLICA_LEADER;
     replication->epoch_start = INT64_MAX;
-    return TURN_LEADS;
+    return ROLE_BECOMES_LEADER;
 }
 
 static void stop_leading(struct replication *replication, enum replica_role role)
 {
-    replication_free(replication);
+    isr_free(replication);
     replication->role = role;
     replication->isr_state = ISR_COMMITTED;
 }
 
-enum replication_turn replication_assign(struct replication *replication, const struct replication_env *env,
-                                         const struct metadata_partition *assigned, int32_t min_in_sync,
-                                         int64_t now_ms)
+enum role_change isr_assign(struct replication *replication, const struct isr_env *env,
+                            const struct metadata_partition *assigned, int32_t min_in_sync, int64_t now_ms)
 {
     bool is_replica = metadata_ids_have(assigned->replicas, assigned->replica_count, env->node_id);
     enum replica_role role =
-        is_replica && assigned->leader != METADATA_NO_LEADER ? REPLICA_FOLLOWS : REPLICA_IDLE;
-    enum replication_turn turn = TURN_NONE;
+        is_replica && assigned->leader != METADATA_NO_LEADER ? REPLICA_FOLLOWER : REPLICA_IDLE;
+    enum role_change role_change = ROLE_UNCHANGED;
 
     replication->min_in_sync = min_in_sync;
     if (assigned->partition_epoch < replication->partition_epoch ||
         assigned->leader_epoch < replication->leader_epoch)
-        return TURN_NONE;
+        return ROLE_UNCHANGED;
     if (is_replica && assigned->leader == env->node_id) {
-        turn = lead(replication, env, assigned, now_ms);
-        if (turn == TURN_FAILED)
+        role_change = assign_leader_role(replication, env, assigned, now_ms);
+        if (role_change == ROLE_CHANGE_FAILED)
             stop_leading(replication, REPLICA_IDLE);
     } else {
         if (role != replication->role || assigned->leader_epoch != replication->leader_epoch)
-            turn = role == REPLICA_FOLLOWS ? TURN_FOLLOWS : TURN_IDLE;
+            role_change = role == REPLICA_FOLLOWER ? ROLE_BECOMES_FOLLOWER : ROLE_BECOMES_IDLE;
         stop_leading(replication, role);
     }
     replication->leader = assigned->leader;
     replication->leader_epoch = assigned->leader_epoch;
     replication->partition_epoch = assigned->partition_epoch;
-    return turn;
+    return role_change;
 }
 
-void replication_begin_epoch(struct replication *replication, int64_t end_offset)
+void isr_begin_epoch(struct replication *replication, int64_t end_offset)
 {
     replication->epoch_start = end_offset;
 }
 
-int32_t replication_count_in_sync(const struct replication *replication)
+int32_t isr_size(const struct replication *replication)
 {
-    int32_t count = replication->role == REPLICA_LEADS;
+    int32_t count = replication->role == REPLICA_LEADER;
 
     for (int32_t i = 0; i < replication->follower_count; i++)
         count += replication->followers[i].in_sync;
     return count;
 }
 
-int32_t replication_needed(const struct replication *replication)
+int32_t isr_min_size(const struct replication *replication)
 {
     int32_t replicas = replication->follower_count + 1;
 
     return replication->min_in_sync < replicas ? replication->min_in_sync : replicas;
 }
 
-bool replication_lacks_replicas(const struct replication *replication)
+bool isr_is_under_min(const struct replication *replication)
 {
-    return replication->role == REPLICA_LEADS &&
-           replication_count_in_sync(replication) < replication_needed(replication);
+    return replication->role == REPLICA_LEADER && isr_size(replication) < isr_min_size(replication);
 }
 
 /* ---- the high watermark ---- */
 
-static bool is_caught_up(const struct follower *follower, const struct replication_env *env,
-                         int64_t end_offset, int64_t now_ms)
+static bool is_caught_up(const struct follower *follower, const struct isr_env *env, int64_t end_offset,
+                         int64_t now_ms)
 {
     return follower->end_offset == end_offset ||
            (follower->caught_up_ms != NEVER_MS && now_ms - follower->caught_up_ms <= env->lag_max_ms);
 }
 
 /* The follower must have fetched in its current broker incarnation. */
-static bool may_join(const struct follower *follower, const struct replication_env *env)
+static bool may_join(const struct follower *follower, const struct isr_env *env)
 {
     struct replica_broker broker = env->find_broker(env->arg, follower->id);
 
-    return follower->has_come && broker.epoch >= 0 && !broker.leaving &&
+    return follower->has_fetched && broker.epoch >= 0 && !broker.leaving &&
            (follower->broker_epoch == -1 || follower->broker_epoch == broker.epoch);
 }
 
 /* The high watermark waits for both the committed and the proposed ISR. Whichever the controller has
  * committed, it never passes a replica that can be elected. It also waits for a follower that is about to
  * join, but not for one that has yet to reach the high watermark. */
-static bool is_waited_for(const struct replication *replication, const struct replication_env *env,
+static bool is_waited_for(const struct replication *replication, const struct isr_env *env,
                           const struct follower *follower, int64_t end_offset, int64_t now_ms)
 {
     return follower->in_sync || follower->proposed ||
@@ -198,37 +196,37 @@ static bool is_waited_for(const struct replication *replication, const struct re
             is_caught_up(follower, env, end_offset, now_ms) && may_join(follower, env));
 }
 
-bool replication_move_mark(struct replication *replication, const struct replication_env *env,
-                           int64_t end_offset, int64_t now_ms)
+bool isr_advance_high_watermark(struct replication *replication, const struct isr_env *env,
+                                int64_t end_offset, int64_t now_ms)
 {
-    int64_t mark = end_offset;
+    int64_t candidate = end_offset;
 
     /* Below min.insync.replicas the high watermark stands still. A replica that has left the ISR since
      * then still has every committed record, so it stays eligible. */
-    if (replication->role != REPLICA_LEADS || replication_lacks_replicas(replication))
+    if (replication->role != REPLICA_LEADER || isr_is_under_min(replication))
         return false;
-    for (int32_t i = 0; i < replication->follower_count && mark > replication->high_watermark; i++) {
+    for (int32_t i = 0; i < replication->follower_count && candidate > replication->high_watermark; i++) {
         const struct follower *follower = &replication->followers[i];
 
-        if (follower->end_offset < mark && is_waited_for(replication, env, follower, end_offset, now_ms))
-            mark = follower->end_offset;
+        if (follower->end_offset < candidate && is_waited_for(replication, env, follower, end_offset, now_ms))
+            candidate = follower->end_offset;
     }
-    if (mark <= replication->high_watermark)
+    if (candidate <= replication->high_watermark)
         return false;
-    replication->high_watermark = mark;
+    replication->high_watermark = candidate;
     return true;
 }
 
-bool replication_leads_alone(const struct replication *replication)
+bool isr_is_leader_only(const struct replication *replication)
 {
     for (int32_t i = 0; i < replication->follower_count; i++)
         if (replication->followers[i].in_sync || replication->followers[i].proposed)
             return false;
-    return replication->role == REPLICA_LEADS;
+    return replication->role == REPLICA_LEADER;
 }
 
-int64_t replication_start_everywhere(const struct replication *replication, const struct replication_env *env,
-                                     int64_t start_offset)
+int64_t isr_low_watermark(const struct replication *replication, const struct isr_env *env,
+                          int64_t start_offset)
 {
     for (int32_t i = 0; i < replication->follower_count; i++) {
         const struct follower *follower = &replication->followers[i];
@@ -268,24 +266,24 @@ static void note_progress(struct follower *follower, const struct follower_fetch
 {
     if (fetch->offset >= end_offset)
         follower->caught_up_ms = now_ms;
-    else if (follower->has_come && fetch->offset >= follower->our_end &&
+    else if (follower->has_fetched && fetch->offset >= follower->leader_end_at_fetch &&
              follower->fetched_ms > follower->caught_up_ms)
         follower->caught_up_ms = follower->fetched_ms; /* under steady load it never reaches the end */
-    follower->has_come = true;
+    follower->has_fetched = true;
     follower->broker_epoch = fetch->broker_epoch;
     follower->start_offset = fetch->log_start_offset;
     follower->end_offset = fetch->offset;
     follower->fetched_ms = now_ms;
-    if (end_offset > follower->our_end)
-        follower->our_end = end_offset;
+    if (end_offset > follower->leader_end_at_fetch)
+        follower->leader_end_at_fetch = end_offset;
 }
 
-int16_t replication_take_fetch(struct replication *replication, const struct replication_env *env,
-                               const struct follower_fetch *fetch, const struct leader_log *log,
-                               int64_t now_ms, struct epoch_end *ret_diverging)
+int16_t isr_handle_fetch(struct replication *replication, const struct isr_env *env,
+                         const struct follower_fetch *fetch, const struct leader_log *log, int64_t now_ms,
+                         struct epoch_end *ret_diverging)
 {
-    int16_t error = replication_check_leader(replication->role == REPLICA_LEADS, replication->leader_epoch,
-                                             fetch->leader_epoch);
+    int16_t error =
+        isr_check_leader(replication->role == REPLICA_LEADER, replication->leader_epoch, fetch->leader_epoch);
     struct follower *follower = find_follower(replication, fetch->replica_id);
 
     *ret_diverging = (struct epoch_end){-1, -1};
@@ -312,13 +310,13 @@ int16_t replication_take_fetch(struct replication *replication, const struct rep
     return KAFKA_NONE;
 }
 
-void replication_drop_laggards(struct replication *replication, const struct replication_env *env,
-                               int64_t end_offset, int64_t now_ms)
+void isr_drop_lagging(struct replication *replication, const struct isr_env *env, int64_t end_offset,
+                      int64_t now_ms)
 {
     bool keep[REPLICAS_MAX];
     bool lag = false;
 
-    if (replication->role != REPLICA_LEADS)
+    if (replication->role != REPLICA_LEADER)
         return;
     for (int32_t i = 0; i < replication->follower_count; i++) {
         struct follower *follower = &replication->followers[i];
@@ -338,10 +336,10 @@ void replication_drop_laggards(struct replication *replication, const struct rep
         propose(replication, keep);
 }
 
-bool replication_proposal(const struct replication *replication, const struct replication_env *env,
-                          struct isr_proposal *ret)
+bool isr_get_proposal(const struct replication *replication, const struct isr_env *env,
+                      struct isr_proposal *ret)
 {
-    if (replication->role != REPLICA_LEADS || replication->isr_state != ISR_PROPOSED)
+    if (replication->role != REPLICA_LEADER || replication->isr_state != ISR_PROPOSED)
         return false;
     ret->leader_epoch = replication->leader_epoch;
     ret->partition_epoch = replication->partition_epoch;
@@ -358,10 +356,10 @@ bool replication_proposal(const struct replication *replication, const struct re
     return true;
 }
 
-void replication_isr_answered(struct replication *replication, const struct isr_proposal *proposal,
-                              int16_t error, const struct isr_committed *committed)
+void isr_handle_response(struct replication *replication, const struct isr_proposal *proposal, int16_t error,
+                         const struct isr_committed *committed)
 {
-    if (replication->role != REPLICA_LEADS || replication->isr_state != ISR_PROPOSED ||
+    if (replication->role != REPLICA_LEADER || replication->isr_state != ISR_PROPOSED ||
         proposal->change != replication->isr_change)
         return;
     switch (error) {
@@ -394,49 +392,50 @@ void replication_isr_answered(struct replication *replication, const struct isr_
 
 /* ---- as follower ---- */
 
-bool replication_accepts(const struct replication *replication, const struct follow_answer *answer,
-                         int64_t end_offset, enum follow_outcome *ret_outcome)
+bool isr_follower_accepts(const struct replication *replication, const struct follow_response *response,
+                          int64_t end_offset, enum follow_outcome *ret_outcome)
 {
-    *ret_outcome = FOLLOW_ON;
-    if (replication->role != REPLICA_FOLLOWS || answer->leader_epoch != replication->leader_epoch ||
-        answer->offset != end_offset)
+    *ret_outcome = FOLLOW_CONTINUE;
+    if (replication->role != REPLICA_FOLLOWER || response->leader_epoch != replication->leader_epoch ||
+        response->offset != end_offset)
         return false; /* the state has changed since the request */
-    switch (answer->error) {
+    switch (response->error) {
     case KAFKA_NONE:
-        if (answer->diverging_epoch < 0 || answer->diverging_end_offset >= 0)
+        if (response->diverging_epoch < 0 || response->diverging_end_offset >= 0)
             return true;
-        *ret_outcome = FOLLOW_LATER; /* no correct leader sends this */
+        *ret_outcome = FOLLOW_BACK_OFF; /* no correct leader sends this */
         return false;
     case KAFKA_OFFSET_OUT_OF_RANGE:
-        *ret_outcome = FOLLOW_ANEW;
+        *ret_outcome = FOLLOW_OUT_OF_RANGE;
         return false;
     case KAFKA_FENCED_LEADER_EPOCH: /* this broker's metadata is out of date */
-        *ret_outcome = FOLLOW_WHEN_TOLD;
+        *ret_outcome = FOLLOW_AWAIT_METADATA;
         return false;
     default: /* normal for a moment after an election, or in a new topic */
-        *ret_outcome = FOLLOW_LATER;
+        *ret_outcome = FOLLOW_BACK_OFF;
         return false;
     }
 }
 
-int64_t replication_cut_at(const struct epoch_end *leaders, const struct epoch_end *ours, int64_t end_offset)
+int64_t isr_truncation_offset(const struct epoch_end *leaders, const struct epoch_end *ours,
+                              int64_t end_offset)
 {
-    int64_t cut = leaders->end_offset < end_offset ? leaders->end_offset : end_offset;
+    int64_t offset = leaders->end_offset < end_offset ? leaders->end_offset : end_offset;
 
-    return ours->epoch >= 0 && ours->end_offset < cut ? ours->end_offset : cut;
+    return ours->epoch >= 0 && ours->end_offset < offset ? ours->end_offset : offset;
 }
 
-bool replication_follow_mark(struct replication *replication, int64_t high_watermark, int64_t end_offset)
+bool isr_follow_high_watermark(struct replication *replication, int64_t high_watermark, int64_t end_offset)
 {
-    int64_t mark = high_watermark < end_offset ? high_watermark : end_offset;
+    int64_t candidate = high_watermark < end_offset ? high_watermark : end_offset;
 
-    if (mark <= replication->high_watermark)
+    if (candidate <= replication->high_watermark)
         return false;
-    replication->high_watermark = mark;
+    replication->high_watermark = candidate;
     return true;
 }
 
-void replication_note_cut(struct replication *replication, int64_t end_offset)
+void isr_note_truncation(struct replication *replication, int64_t end_offset)
 {
     if (replication->high_watermark > end_offset)
         replication->high_watermark = end_offset;

@@ -23,7 +23,7 @@ struct replica_broker {
     bool leaving;  /* in controlled shutdown */
 };
 
-struct replication_env {
+struct isr_env {
     int32_t node_id;
     int64_t lag_max_ms; /* replica.lag.time.max.ms */
     void *arg;
@@ -33,8 +33,8 @@ struct replication_env {
 
 enum replica_role {
     REPLICA_IDLE, /* there is no leader, or this broker is not a replica */
-    REPLICA_LEADS,
-    REPLICA_FOLLOWS,
+    REPLICA_LEADER,
+    REPLICA_FOLLOWER,
 };
 
 /* The leader's view of one follower. */
@@ -44,12 +44,12 @@ struct follower {
     bool proposed;          /* in the proposed ISR, which may be in doubt */
     int64_t proposed_epoch; /* its broker epoch at the time of the proposal */
     int64_t broker_epoch;   /* from its last fetch; -1 if absent or it has not fetched */
-    bool has_come;          /* it has fetched in this leader epoch */
+    bool has_fetched;       /* it has fetched in this leader epoch */
     int64_t start_offset;
-    int64_t end_offset;   /* -1 until its first fetch */
-    int64_t our_end;      /* the leader's log end offset at its last fetch */
-    int64_t fetched_ms;   /* time of its last fetch */
-    int64_t caught_up_ms; /* when it last had the leader's whole log */
+    int64_t end_offset;          /* -1 until its first fetch */
+    int64_t leader_end_at_fetch; /* the leader's log end offset at its last fetch */
+    int64_t fetched_ms;          /* time of its last fetch */
+    int64_t caught_up_ms;        /* when it last had the leader's whole log */
 };
 
 enum isr_state {
@@ -74,32 +74,31 @@ struct replication {
 };
 
 /* `high_watermark` is the last known value, or 0 if there is none. */
-void replication_init(struct replication *replication, int64_t high_watermark);
-void replication_free(struct replication *replication);
+void isr_init(struct replication *replication, int64_t high_watermark);
+void isr_free(struct replication *replication);
 
 /* ---- leadership ---- */
 
-enum replication_turn {
-    TURN_NONE, /* the role and the leader epoch are unchanged */
-    /* Leader in a new epoch. The caller records the epoch in the log, then calls replication_begin_epoch. */
-    TURN_LEADS,
-    TURN_FOLLOWS, /* follower in a new epoch */
-    TURN_IDLE,
-    TURN_FAILED, /* out of memory or too many replicas; the replica is idle */
+enum role_change {
+    ROLE_UNCHANGED, /* the role and the leader epoch are unchanged */
+    /* Leader in a new epoch. The caller records the epoch in the log, then calls isr_begin_epoch. */
+    ROLE_BECOMES_LEADER,
+    ROLE_BECOMES_FOLLOWER, /* follower in a new epoch */
+    ROLE_BECOMES_IDLE,
+    ROLE_CHANGE_FAILED, /* out of memory or too many replicas; the replica is idle */
 };
 
 /* Applies the partition's state from the metadata. Outdated state changes only min_in_sync. */
-enum replication_turn replication_assign(struct replication *replication, const struct replication_env *env,
-                                         const struct metadata_partition *assigned, int32_t min_in_sync,
-                                         int64_t now_ms);
+enum role_change isr_assign(struct replication *replication, const struct isr_env *env,
+                            const struct metadata_partition *assigned, int32_t min_in_sync, int64_t now_ms);
 /* Sets the start offset of the new leader epoch. Call it before serving any request. */
-void replication_begin_epoch(struct replication *replication, int64_t end_offset);
+void isr_begin_epoch(struct replication *replication, int64_t end_offset);
 /* Returns the ISR size including the leader, or 0 if this broker is not the leader. */
-int32_t replication_count_in_sync(const struct replication *replication);
+int32_t isr_size(const struct replication *replication);
 /* Returns min.insync.replicas, capped at the number of replicas. */
-int32_t replication_needed(const struct replication *replication);
-/* Returns true if this broker is the leader and the ISR is smaller than replication_needed. */
-bool replication_lacks_replicas(const struct replication *replication);
+int32_t isr_min_size(const struct replication *replication);
+/* Returns true if this broker is the leader and the ISR is smaller than isr_min_size. */
+bool isr_is_under_min(const struct replication *replication);
 
 /* ---- as leader ---- */
 
@@ -111,11 +110,11 @@ struct epoch_end {
 
 /* Checks the leader epoch of a request, which is -1 if the request has none. Returns KAFKA_NONE,
  * NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH. */
-static inline int16_t replication_check_leader(bool leads, int32_t leader_epoch, int32_t asked_epoch)
+static inline int16_t isr_check_leader(bool is_leader, int32_t leader_epoch, int32_t request_epoch)
 {
-    if (asked_epoch != -1 && asked_epoch != leader_epoch)
-        return asked_epoch < leader_epoch ? KAFKA_FENCED_LEADER_EPOCH : KAFKA_UNKNOWN_LEADER_EPOCH;
-    return leads ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (request_epoch != -1 && request_epoch != leader_epoch)
+        return request_epoch < leader_epoch ? KAFKA_FENCED_LEADER_EPOCH : KAFKA_UNKNOWN_LEADER_EPOCH;
+    return is_leader ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
 /* One partition of a follower's Fetch request. */
@@ -139,23 +138,23 @@ struct leader_log {
  * With KAFKA_NONE and ret_diverging->epoch >= 0, the follower's log has diverged and the response must
  * report that epoch. Otherwise the follower may read from its offset, the high watermark may be able to
  * advance, and isr_state may have become ISR_PROPOSED. */
-int16_t replication_take_fetch(struct replication *replication, const struct replication_env *env,
-                               const struct follower_fetch *fetch, const struct leader_log *log,
-                               int64_t now_ms, struct epoch_end *ret_diverging);
+int16_t isr_handle_fetch(struct replication *replication, const struct isr_env *env,
+                         const struct follower_fetch *fetch, const struct leader_log *log, int64_t now_ms,
+                         struct epoch_end *ret_diverging);
 /* Advances the high watermark as far as possible, and returns true if it moved. Call it after follower
  * fetches, controller responses and ticks, and after appends if no follower is in the ISR. */
-bool replication_move_mark(struct replication *replication, const struct replication_env *env,
-                           int64_t end_offset, int64_t now_ms);
+bool isr_advance_high_watermark(struct replication *replication, const struct isr_env *env,
+                                int64_t end_offset, int64_t now_ms);
 /* Returns true if the leader waits for no follower, so that an append by itself advances the high
  * watermark. */
-bool replication_leads_alone(const struct replication *replication);
+bool isr_is_leader_only(const struct replication *replication);
 /* Proposes an ISR without the lagging followers. Call it about once a second. An ISR member that has the
  * whole log counts as caught up, so it need not name the partition in every fetch. */
-void replication_drop_laggards(struct replication *replication, const struct replication_env *env,
-                               int64_t end_offset, int64_t now_ms);
+void isr_drop_lagging(struct replication *replication, const struct isr_env *env, int64_t end_offset,
+                      int64_t now_ms);
 /* Returns the lowest log start offset among the live replicas, including the leader. */
-int64_t replication_start_everywhere(const struct replication *replication, const struct replication_env *env,
-                                     int64_t start_offset);
+int64_t isr_low_watermark(const struct replication *replication, const struct isr_env *env,
+                          int64_t start_offset);
 
 struct isr_member {
     int32_t id;
@@ -184,18 +183,18 @@ struct isr_committed {
 };
 
 /* Returns false if there is no proposal to send. */
-bool replication_proposal(const struct replication *replication, const struct replication_env *env,
-                          struct isr_proposal *ret);
+bool isr_get_proposal(const struct replication *replication, const struct isr_env *env,
+                      struct isr_proposal *ret);
 /* Handles an AlterPartition response. `error` is that of the partition or of the whole request;
  * `committed` is read only if there is no error. Afterwards the high watermark may be able to advance. If
  * isr_state is still ISR_PROPOSED, the caller must send the proposal again. */
-void replication_isr_answered(struct replication *replication, const struct isr_proposal *proposal,
-                              int16_t error, const struct isr_committed *committed);
+void isr_handle_response(struct replication *replication, const struct isr_proposal *proposal, int16_t error,
+                         const struct isr_committed *committed);
 
 /* ---- as follower ---- */
 
 /* One partition of the leader's Fetch response. */
-struct follow_answer {
+struct follow_response {
     int32_t leader_epoch; /* this and `offset` are copied from the request */
     int64_t offset;
     int16_t error;
@@ -205,27 +204,28 @@ struct follow_answer {
     int64_t diverging_end_offset;
     const uint8_t *records;
     size_t records_length;
-    const void *asker; /* the fetcher, as passed to partition_follow_by */
+    const void *owner; /* the fetcher, as passed to partition_follow_by */
 };
 
 enum follow_outcome {
-    FOLLOW_ON,        /* fetch again now */
-    FOLLOW_LATER,     /* fetch again after replica.fetch.backoff.ms */
-    FOLLOW_ANEW,      /* offset out of range: request the leader's start and end offsets */
-    FOLLOW_WHEN_TOLD, /* do not fetch until the metadata changes */
+    FOLLOW_CONTINUE,       /* fetch again now */
+    FOLLOW_BACK_OFF,       /* fetch again after replica.fetch.backoff.ms */
+    FOLLOW_OUT_OF_RANGE,   /* offset out of range: request the leader's start and end offsets */
+    FOLLOW_AWAIT_METADATA, /* do not fetch until the metadata changes */
 };
 
 /* Returns true if the response applies to a log that ends at end_offset. Otherwise *ret_outcome tells the
  * caller how to continue. */
-bool replication_accepts(const struct replication *replication, const struct follow_answer *answer,
-                         int64_t end_offset, enum follow_outcome *ret_outcome);
+bool isr_follower_accepts(const struct replication *replication, const struct follow_response *response,
+                          int64_t end_offset, enum follow_outcome *ret_outcome);
 /* Returns the offset at which to truncate a log that ends at end_offset. `leaders` is the diverging epoch
  * from the response, and `ours` is the local log_epoch_end of that epoch. */
-int64_t replication_cut_at(const struct epoch_end *leaders, const struct epoch_end *ours, int64_t end_offset);
+int64_t isr_truncation_offset(const struct epoch_end *leaders, const struct epoch_end *ours,
+                              int64_t end_offset);
 /* Adopts the leader's high watermark, capped at the local end_offset. Returns true if the local one moved. */
-bool replication_follow_mark(struct replication *replication, int64_t high_watermark, int64_t end_offset);
+bool isr_follow_high_watermark(struct replication *replication, int64_t high_watermark, int64_t end_offset);
 /* Records the end offset after the log was truncated or restarted. It is below the high watermark only
  * after an unclean election. */
-void replication_note_cut(struct replication *replication, int64_t end_offset);
+void isr_note_truncation(struct replication *replication, int64_t end_offset);
 
 #endif

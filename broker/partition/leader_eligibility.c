@@ -23,7 +23,7 @@ enum replica_mark replica_mark_of(const struct metadata_partition *partition, in
     return MARK_NONE;
 }
 
-static bool has_successor(const struct metadata_partition *partition, int32_t broker_id)
+static bool has_electable_follower(const struct metadata_partition *partition, int32_t broker_id)
 {
     for (int32_t i = 0; i < partition->isr_count; i++) {
         if (partition->isr[i] != broker_id && replica_mark_of(partition, partition->isr[i]) == MARK_NONE)
@@ -88,7 +88,7 @@ enum replica_mark replica_mark_wanted(const struct metadata_partition *partition
     if ((!condition->is_full && !condition->is_damaged) || partition->leader == METADATA_NO_LEADER)
         return MARK_NONE;
     if (partition->leader == broker_id)
-        return has_successor(partition, broker_id) ? MARK_UNAVAILABLE : MARK_NONE;
+        return has_electable_follower(partition, broker_id) ? MARK_UNAVAILABLE : MARK_NONE;
     /* A full follower is not marked before it is elected: that would shrink the ISR for nothing. */
     return condition->is_damaged || replica_mark_of(partition, broker_id) != MARK_NONE ? MARK_UNAVAILABLE
                                                                                        : MARK_NONE;

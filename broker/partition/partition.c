@@ -32,8 +32,8 @@ struct partition *partition_new(const struct partition_env *env, struct str topi
     atomic_init(&partition->is_led, env == NULL);
     pthread_mutex_init(&partition->following, NULL);
     pthread_mutex_init(&partition->lock, NULL);
-    replication_init(&partition->replication, log == NULL ? 0 : log_last_high_watermark(log));
-    list_init(&partition->promises);
+    isr_init(&partition->replication, log == NULL ? 0 : log_last_high_watermark(log));
+    list_init(&partition->pending_acks);
     pthread_mutex_init(&partition->waiters_lock, NULL);
     list_init(&partition->waiters);
     return partition;
@@ -49,9 +49,9 @@ void partition_unref(struct partition *partition)
 {
     if (partition == NULL || atomic_fetch_sub_explicit(&partition->references, 1, memory_order_acq_rel) != 1)
         return;
-    BUG_ON(!list_is_empty(&partition->waiters) || !list_is_empty(&partition->promises));
-    free(partition->put_off);
-    replication_free(&partition->replication);
+    BUG_ON(!list_is_empty(&partition->waiters) || !list_is_empty(&partition->pending_acks));
+    free(partition->deferred);
+    isr_free(&partition->replication);
     pthread_mutex_destroy(&partition->lock);
     pthread_mutex_destroy(&partition->following);
     pthread_mutex_destroy(&partition->waiters_lock);
@@ -62,7 +62,7 @@ void partition_unref(struct partition *partition)
 void partition_wait_unused(struct partition *partition)
 {
     partition_dismiss(partition);
-    partition_end_promises(partition);
+    partition_cancel_all_acks(partition);
     partition_notify(partition);
     while (atomic_load_explicit(&partition->references, memory_order_acquire) > 1)
         usleep(200); /* requests hold references for microseconds, and parked fetches were just woken */
@@ -78,32 +78,32 @@ struct str partition_topic(const struct partition *partition)
 /* Pins are counted in one of two counters. An exchange stores the new log, directs new pins to the other
  * counter, and waits for the first to reach zero. A thread that still increments the first counter
  * afterwards chose it before the exchange, but loads the log after incrementing and so gets the new one. */
-struct log *partition_enter_any(struct partition *partition, unsigned *ret_visit)
+struct log *partition_pin_any_log(struct partition *partition, unsigned *ret_pin)
 {
-    unsigned visit = atomic_load(&partition->visit_turn) & 1;
+    unsigned pin = atomic_load(&partition->pin_generation) & 1;
     struct log *log;
 
-    atomic_fetch_add(&partition->visitors[visit], 1);
+    atomic_fetch_add(&partition->pins[pin], 1);
     log = atomic_load(&partition->log);
-    *ret_visit = visit;
+    *ret_pin = pin;
     if (log == NULL)
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     return log;
 }
 
-struct log *partition_enter(struct partition *partition, unsigned *ret_visit)
+struct log *partition_pin_log(struct partition *partition, unsigned *ret_pin)
 {
-    struct log *log = partition_enter_any(partition, ret_visit);
+    struct log *log = partition_pin_any_log(partition, ret_pin);
 
     if (log == NULL || !log_is_offline(log))
         return log;
-    partition_leave(partition, *ret_visit);
+    partition_unpin_log(partition, *ret_pin);
     return NULL;
 }
 
-void partition_leave(struct partition *partition, unsigned visit)
+void partition_unpin_log(struct partition *partition, unsigned pin)
 {
-    atomic_fetch_sub(&partition->visitors[visit], 1);
+    atomic_fetch_sub(&partition->pins[pin], 1);
 }
 
 struct log *partition_log(const struct partition *partition)
@@ -117,24 +117,24 @@ struct log *partition_exchange_log(struct partition *partition, struct log *log)
 
     partition_notify(partition);
     for (int i = 0; i < 2; i++) { /* Drain both counters: a thread may have chosen its counter long ago. */
-        unsigned visit = atomic_fetch_add(&partition->visit_turn, 1) & 1;
+        unsigned pin = atomic_fetch_add(&partition->pin_generation, 1) & 1;
 
-        while (atomic_load(&partition->visitors[visit]) > 0)
+        while (atomic_load(&partition->pins[pin]) > 0)
             usleep(200); /* a pin ends with its request or its sync */
     }
-    partition_publish_mark(partition);
+    partition_publish_high_watermark(partition);
     return before;
 }
 
 enum pst_status partition_status(struct partition *partition)
 {
-    unsigned visit;
+    unsigned pin;
 
     if (atomic_load_explicit(&partition->deleted, memory_order_acquire))
         return PST_NOT_FOUND;
-    if (partition_enter(partition, &visit) == NULL)
+    if (partition_pin_log(partition, &pin) == NULL)
         return PST_OFFLINE;
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
     return PST_OK;
 }
 
@@ -178,8 +178,8 @@ static void append_to_log(struct partition *partition, struct log_append *append
     enum append_outcome refusal = APPEND_OFFLINE;
     uint64_t appended_bytes = 0;
     unsigned taken = 0;
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
 
     for (unsigned i = 0; i < count; i++)
         if (appends[i].leader_epoch == PARTITION_ANY_EPOCH)
@@ -197,7 +197,7 @@ static void append_to_log(struct partition *partition, struct log_append *append
             delay_point(delay_after(partition, appends));
     }
     if (log != NULL)
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     for (unsigned i = 0; i < taken; i++)
         appended_bytes += appends[i].outcome == APPEND_OK ? appends[i].size_bytes : 0;
     for (unsigned i = taken; i < count; i++)
@@ -212,9 +212,9 @@ static void append_to_log(struct partition *partition, struct log_append *append
         partition_notify(partition);
         return;
     }
-    partition_wake(partition, NEWS_FOR_REPLICAS); /* consumers see the records once they are replicated */
-    if (atomic_load_explicit(&partition->leads_alone, memory_order_relaxed))
-        partition_move_mark(partition);
+    partition_wake(partition, EVENT_FOR_FOLLOWERS); /* consumers see the records once they are replicated */
+    if (atomic_load_explicit(&partition->is_sole_isr_member, memory_order_relaxed))
+        partition_advance_high_watermark(partition);
 }
 
 void partition_append(struct partition *partition, struct log_append *appends, unsigned count)
@@ -227,7 +227,7 @@ void partition_append_blocking(struct partition *partition, struct log_append *a
     append_to_log(partition, append, 1, true);
 }
 
-void partition_append_patiently(struct partition *partition, struct log_append *append)
+void partition_append_across_move(struct partition *partition, struct log_append *append)
 {
     append_to_log(partition, append, 1, true);
     while (append->outcome == APPEND_MOVING) {
@@ -238,12 +238,12 @@ void partition_append_patiently(struct partition *partition, struct log_append *
 
 bool partition_is_moving(struct partition *partition)
 {
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
     bool moving = log != NULL && log_is_paused(log);
 
     if (log != NULL)
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     return moving;
 }
 
@@ -265,8 +265,8 @@ static int64_t end_of_view(const struct log_offsets *offsets, enum partition_vie
 enum pst_status partition_read(struct partition *partition, struct partition_read *read)
 {
     enum pst_status status;
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
 
     if (log == NULL)
         return PST_OFFLINE;
@@ -278,21 +278,21 @@ enum pst_status partition_read(struct partition *partition, struct partition_rea
         read->fetch.names_aborted = read->view == VIEW_LAST_STABLE;
         status = log_fetch(log, &read->fetch);
     }
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
     return status;
 }
 
 void partition_warm(struct partition *partition, int64_t offset, enum partition_view view)
 {
     struct log_offsets offsets;
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
 
     if (log == NULL)
         return;
     offsets = log_offsets(log);
     log_read_warm(log, offset, end_of_view(&offsets, view));
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
 }
 
 /* ---- waiting ---- */
@@ -337,13 +337,13 @@ void partition_wait_end(struct partition *partition, struct partition_waiter *wa
     pthread_mutex_unlock(&partition->waiters_lock);
 }
 
-static bool is_news_for(enum partition_news news, enum partition_view view)
+static bool event_wakes_view(enum partition_event event, enum partition_view view)
 {
-    return news == NEWS_FOR_ALL ||
-           (news != NEWS_TO_NOTE && (news == NEWS_FOR_REPLICAS) == (view == VIEW_END));
+    return event == EVENT_FOR_ALL ||
+           (event != EVENT_WITHOUT_WAKEUP && (event == EVENT_FOR_FOLLOWERS) == (view == VIEW_END));
 }
 
-void partition_wake(struct partition *partition, enum partition_news news)
+void partition_wake(struct partition *partition, enum partition_event event)
 {
     atomic_thread_fence(memory_order_seq_cst); /* pairs with the increment in partition_wait */
     if (atomic_load_explicit(&partition->waiter_count, memory_order_relaxed) == 0)
@@ -352,7 +352,7 @@ void partition_wake(struct partition *partition, enum partition_news news)
     LIST_FOR_EACH (link, &partition->waiters) {
         struct partition_waiter *waiter = CONTAINER_OF(link, struct partition_waiter, link);
 
-        if (is_news_for(news, waiter->view))
+        if (event_wakes_view(event, waiter->view))
             waiter->wake(waiter);
         else if (waiter->note != NULL)
             waiter->note(waiter);
@@ -362,5 +362,5 @@ void partition_wake(struct partition *partition, enum partition_news news)
 
 void partition_notify(struct partition *partition)
 {
-    partition_wake(partition, NEWS_FOR_ALL);
+    partition_wake(partition, EVENT_FOR_ALL);
 }

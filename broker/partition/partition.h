@@ -1,6 +1,6 @@
 /* One partition as the broker serves it: its leadership, its log, and the requests that wait for it.
  *
- * Appends and fetches go through the functions here. Other users pin the log with partition_enter and call
+ * Appends and fetches go through the functions here. Other users pin the log with partition_pin_log and call
  * it directly. When the partition moves to another log directory, its log is exchanged for a copy while in
  * use; callers see the same partition throughout.
  *
@@ -25,7 +25,7 @@ struct partition;
 
 /* The cluster services that all partitions share; it outlives them. A standalone broker passes NULL. */
 struct partition_env {
-    struct replication_env replicas;
+    struct isr_env replicas;
     const struct clock *clock;
     /* Signals that partition_isr_proposal has a new proposal. It is called with locks held, so it may only
      * queue the partition. If NULL, no proposal is sent to the controller. */
@@ -65,26 +65,26 @@ struct partition {
     _Atomic bool is_led;
     /* This broker leads and there are other replicas. Only a hint for wake-ups, never for correctness. */
     _Atomic bool has_followers;
-    _Atomic bool leads_alone;       /* no follower is in the ISR, so an append advances the high watermark */
-    _Atomic bool lacks_replicas;    /* the ISR is smaller than min.insync.replicas */
-    pthread_mutex_t following;      /* held while a worker applies the leader's response to the log */
-    _Atomic int64_t leader_mark;    /* the high watermark in the leader's last response */
-    pthread_mutex_t lock;           /* guards the next seven fields */
-    bool is_taking;                 /* `following` is held, so the role must not change */
-    bool catches_up;                /* see struct follow_position */
-    const void *asker;              /* see struct follow_position */
-    struct put_off *put_off;        /* an assignment that arrived during is_taking, or NULL */
-    struct replication replication; /* unused if env is NULL */
-    int32_t in_sync;                /* the last result of replication_count_in_sync */
-    struct list promises;           /* waiting for followers, sorted by end_offset */
-    struct log *_Atomic log;        /* NULL if it could not be opened */
-    _Atomic unsigned visit_turn;    /* the lowest bit selects the counter for new pins */
-    _Atomic unsigned visitors[2];   /* number of pins on the log */
+    _Atomic bool is_sole_isr_member; /* no follower is in the ISR, so an append advances the high watermark */
+    _Atomic bool is_under_min_isr;   /* the ISR is smaller than min.insync.replicas */
+    pthread_mutex_t following;       /* held while a worker applies the leader's response to the log */
+    _Atomic int64_t leader_high_watermark; /* the high watermark in the leader's last response */
+    pthread_mutex_t lock;                  /* guards the next seven fields */
+    bool is_applying;                      /* `following` is held, so the role must not change */
+    bool catches_up;                       /* see struct follow_position */
+    const void *owner;                     /* see struct follow_position */
+    struct deferred_assignment *deferred;  /* an assignment that arrived during is_applying, or NULL */
+    struct replication replication;        /* unused if env is NULL */
+    int32_t in_sync;                       /* the last result of isr_size */
+    struct list pending_acks;              /* waiting for followers, sorted by end_offset */
+    struct log *_Atomic log;               /* NULL if it could not be opened */
+    _Atomic unsigned pin_generation;       /* the lowest bit selects the counter for new pins */
+    _Atomic unsigned pins[2];              /* number of pins on the log */
     pthread_mutex_t waiters_lock;
     struct list waiters;           /* struct partition_waiter */
     _Atomic unsigned waiter_count; /* lets an append skip the lock if there is no waiter */
     bool dismissed;                /* guarded by waiters_lock */
-    int64_t told_start;            /* the log start offset at the last tick; guarded by `lock` */
+    int64_t notified_start;        /* the log start offset at the last tick; guarded by `lock` */
 };
 
 /* Takes ownership of `log`. If `log` is NULL, every access to the records fails with a storage error. A
@@ -174,18 +174,18 @@ enum pst_status partition_status(struct partition *partition);
  * PARTITION_ANY_EPOCH. The log checks it under the append lock. The outcome is APPEND_STALE_LEADER if the
  * epoch differs or this broker is not the leader, and APPEND_OFFLINE if partition_status is not PST_OK. An
  * append that needs a worker gets APPEND_BLOCKS, and so do all after it. Each append also returns what its
- * acknowledgement must wait for: see partition_promise_of. */
+ * acknowledgement must wait for: see pending_ack_of. */
 void partition_append(struct partition *partition, struct log_append *appends, unsigned count);
 /* Like partition_append, for one append on a worker. After APPEND_MOVING, waiters are woken when a retry
  * may succeed. */
 void partition_append_blocking(struct partition *partition, struct log_append *append);
 /* Like partition_append_blocking, but also waits for a moving log. No job of a log may depend on the
  * calling thread. */
-void partition_append_patiently(struct partition *partition, struct log_append *append);
+void partition_append_across_move(struct partition *partition, struct log_append *append);
 bool partition_is_moving(struct partition *partition);
 
 /* An acknowledgement that waits until appended records are synced, replicated, or both. */
-struct partition_promise {
+struct pending_ack {
     /* in */
     int64_t end_offset;   /* covers all records below this offset */
     int32_t leader_epoch; /* the epoch that the append returned */
@@ -194,40 +194,40 @@ struct partition_promise {
     int64_t deadline_us;  /* for replication, on the monotonic clock; 0 means none */
     /* `error` is KAFKA_NONE, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER. The last
      * means that leadership was lost first, so the fate of the records is unknown. Runs on any thread
-     * without locks, possibly before partition_wait_safe returns. It must not block, and may free the ack. */
-    void (*done)(struct partition_promise *promise, int16_t error);
+     * without locks, possibly before partition_await_ack returns. It must not block, and may free the ack. */
+    void (*done)(struct pending_ack *ack, int16_t error);
     /* private */
     struct partition *partition;
-    unsigned visit;
+    unsigned pin;
     struct log_flush_waiter flush;
     struct list link; /* in the partition's list of pending acks */
     int16_t error;
 };
 
 /* Returns the pending ack for an append that ended with APPEND_OK or APPEND_DUPLICATE. It uses only the
- * append's own result, because the partition's role may have changed since: partition_wait_safe compares
+ * append's own result, because the partition's role may have changed since: partition_await_ack compares
  * the role with the append's epoch under the partition's lock. The caller sets deadline_us and done. */
-static inline struct partition_promise partition_promise_of(const struct log_append *append)
+static inline struct pending_ack pending_ack_of(const struct log_append *append)
 {
-    return (struct partition_promise){.end_offset = append->end_offset,
-                                      .leader_epoch = append->leader_epoch,
-                                      .synced = append->wait_for_flush,
-                                      .replicated = append->wait_for_replicas};
+    return (struct pending_ack){.end_offset = append->end_offset,
+                                .leader_epoch = append->leader_epoch,
+                                .synced = append->wait_for_flush,
+                                .replicated = append->wait_for_replicas};
 }
 
-/* Returns false if the records may be acknowledged without partition_wait_safe. */
-static inline bool partition_promise_is_open(const struct partition_promise *promise)
+/* Returns false if the records may be acknowledged without partition_await_ack. */
+static inline bool pending_ack_must_wait(const struct pending_ack *ack)
 {
-    return promise->synced || promise->replicated;
+    return ack->synced || ack->replicated;
 }
 
 /* Starts the wait and never blocks. The caller must keep its reference to the partition until done() runs. */
-void partition_wait_safe(struct partition *partition, struct partition_promise *promise);
+void partition_await_ack(struct partition *partition, struct pending_ack *ack);
 /* Stops waiting for followers and calls done() with NOT_LEADER_OR_FOLLOWER. Does nothing if done() has
  * already run, or if the sync is still in progress; a worker calls done() then. */
-void partition_wait_cancel(struct partition *partition, struct partition_promise *promise);
+void partition_cancel_ack(struct partition *partition, struct pending_ack *ack);
 /* Cancels all pending acks in the same way, when the partition is no longer served. */
-void partition_end_promises(struct partition *partition);
+void partition_cancel_all_acks(struct partition *partition);
 
 /* How far a reader may read. */
 enum partition_view {
@@ -253,13 +253,13 @@ void partition_warm(struct partition *partition, int64_t offset, enum partition_
 
 /* Pins and returns the log, for operations that have no function here: lookups by time, leader epochs,
  * producers, disk usage. Returns NULL if the log is unusable; partition_status gives the reason. The log
- * stays open until partition_leave, but accepts no more appends if it is exchanged meanwhile. Never
+ * stays open until partition_unpin_log, but accepts no more appends if it is exchanged meanwhile. Never
  * blocks. */
-struct log *partition_enter(struct partition *partition, unsigned *ret_visit);
-/* Like partition_enter, but also pins a log whose directory has failed: its offsets and sizes are in
+struct log *partition_pin_log(struct partition *partition, unsigned *ret_pin);
+/* Like partition_pin_log, but also pins a log whose directory has failed: its offsets and sizes are in
  * memory. */
-struct log *partition_enter_any(struct partition *partition, unsigned *ret_visit);
-void partition_leave(struct partition *partition, unsigned visit);
+struct log *partition_pin_any_log(struct partition *partition, unsigned *ret_pin);
+void partition_unpin_log(struct partition *partition, unsigned pin);
 
 /* Returns the log without pinning it, even an offline one, or NULL if it could not be opened. Call it on
  * the control thread, or while that thread cannot run. */
@@ -274,8 +274,8 @@ struct log *partition_exchange_log(struct partition *partition, struct log *log)
  * waits for records. Returns the error for the response, or KAFKA_NONE. With KAFKA_NONE and
  * ret_diverging->epoch >= 0, the follower's log has diverged and the response must report that epoch.
  * Otherwise the follower may read VIEW_END from its offset. */
-int16_t partition_note_follower(struct partition *partition, const struct follower_fetch *fetch,
-                                struct epoch_end *ret_diverging);
+int16_t partition_handle_follower_fetch(struct partition *partition, const struct follower_fetch *fetch,
+                                        struct epoch_end *ret_diverging);
 /* Returns true if the follower on that broker is in the ISR. */
 bool partition_has_in_sync(struct partition *partition, int32_t broker_id);
 /* Returns the in-sync follower with the longest log among those that have this offset and that `fits`
@@ -287,15 +287,15 @@ bool partition_isr_proposal(struct partition *partition, struct isr_proposal *re
 /* Handles an AlterPartition response. `error` is that of the partition or of the whole request;
  * `committed` is read only if there is no error. If the proposal must be resent, isr_wanted is called
  * again, and the sender should back off briefly. */
-void partition_isr_answered(struct partition *partition, const struct isr_proposal *sent, int16_t error,
-                            const struct isr_committed *committed);
+void partition_handle_isr_response(struct partition *partition, const struct isr_proposal *sent,
+                                   int16_t error, const struct isr_committed *committed);
 /* Reads the offsets of `log`, which the caller has pinned, atomically with the role. Returns false if this
  * broker is not the leader, or if the high watermark has not reached the start of its epoch. In that case
  * an earlier leader may have shown consumers more (OFFSET_NOT_AVAILABLE). */
 bool partition_leader_offsets(struct partition *partition, struct log *log, struct log_offsets *ret);
 /* Gets the lowest log start offset of all live replicas, which DeleteRecords waits for. Returns
  * KAFKA_NONE, NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR; *ret is -1 after an error. */
-int16_t partition_start_everywhere(struct partition *partition, int64_t *ret);
+int16_t partition_low_watermark(struct partition *partition, int64_t *ret);
 /* The progress of one follower, as the leader sees it. */
 struct replica_progress {
     int32_t id;
@@ -330,8 +330,8 @@ struct follow_position {
     int64_t log_start_offset;
     bool catches_up; /* far behind, so not in the ISR and not delaying any producer */
     /* The fetcher whose responses are accepted; NULL until one has fetched from this leader. */
-    const void *asker;
-    bool put_off; /* an assignment is deferred: call again soon */
+    const void *owner;
+    bool deferred; /* an assignment is deferred: call again soon */
 };
 
 /* Returns false if the replica is not following, or an assignment is deferred. Any thread; returns
@@ -339,15 +339,16 @@ struct follow_position {
 bool partition_follow_position(struct partition *partition, struct follow_position *ret);
 /* Makes this fetcher the owner of the partition. Responses to other fetchers are ignored from now on,
  * including those in flight. Any thread; returns quickly. */
-void partition_follow_by(struct partition *partition, const void *asker);
+void partition_follow_by(struct partition *partition, const void *owner);
 /* Appends the fetched records, or truncates the log where it has diverged from the leader's. Apply each
  * response once, and never after sending the next request: a stale divergence would truncate records that
  * have arrived since. Blocks; call it on a worker. */
-enum follow_outcome partition_follow(struct partition *partition, const struct follow_answer *answer);
-/* Continues after FOLLOW_ANEW with the leader's start and end offsets (ListOffsets -2 and -1). The rules
- * of partition_follow apply. */
-enum follow_outcome partition_follow_ends(struct partition *partition, const void *asker,
-                                          int32_t leader_epoch, int64_t leader_start, int64_t leader_end);
+enum follow_outcome partition_follow(struct partition *partition, const struct follow_response *response);
+/* Continues after FOLLOW_OUT_OF_RANGE with the leader's start and end offsets (ListOffsets -2 and -1). The
+ * rules of partition_follow apply. */
+enum follow_outcome partition_follow_out_of_range(struct partition *partition, const void *owner,
+                                                  int32_t leader_epoch, int64_t leader_start,
+                                                  int64_t leader_end);
 
 /* ---- waiting ---- */
 

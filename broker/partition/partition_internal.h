@@ -6,31 +6,31 @@
 #include "broker/partition/partition.h"
 
 /* Selects the waiters that an event wakes. */
-enum partition_news {
-    NEWS_FOR_ALL,
-    NEWS_FOR_REPLICAS,  /* records above the high watermark */
-    NEWS_FOR_CONSUMERS, /* the high watermark has advanced */
+enum partition_event {
+    EVENT_FOR_ALL,
+    EVENT_FOR_FOLLOWERS, /* records above the high watermark */
+    EVENT_FOR_CONSUMERS, /* the high watermark has advanced */
     /* The log start offset or the ISR has changed. Followers learn of it with their next response. */
-    NEWS_TO_NOTE,
+    EVENT_WITHOUT_WAKEUP,
 };
-void partition_wake(struct partition *partition, enum partition_news news);
+void partition_wake(struct partition *partition, enum partition_event event);
 /* Advances the high watermark as far as possible, completes the pending acks below it and wakes consumers. */
-void partition_move_mark(struct partition *partition);
+void partition_advance_high_watermark(struct partition *partition);
 /* Between these two calls a worker applies the leader's response to the log, and partition_assign is
  * deferred. */
-void partition_begin_taking(struct partition *partition);
-void partition_end_taking(struct partition *partition);
+void partition_begin_applying(struct partition *partition);
+void partition_end_applying(struct partition *partition);
 /* Gives the new log the role of the old one, installs it and returns the old one. */
 struct log *partition_swap_log(struct partition *partition, struct log *log);
 /* Sets the high watermark of the new log. Call it once the old log is unpinned: until then, updates may
  * have gone to the old log. */
-void partition_publish_mark(struct partition *partition);
+void partition_publish_high_watermark(struct partition *partition);
 
-/* These move completed or failed acks to the list `ended`; the caller holds `lock`. partition_tell_ended
- * then runs their callbacks, with no lock held. */
-void partition_keep_promises(struct partition *partition, struct list *ended);
-void partition_break_promises(struct partition *partition, struct list *ended);
-void partition_tell_ended(struct list *ended);
-void partition_end_due_promises(struct partition *partition, struct list *ended);
+/* These move completed or failed acks to the list `ended`; the caller holds `lock`.
+ * partition_run_ack_callbacks then runs their callbacks, with no lock held. */
+void partition_complete_acks(struct partition *partition, struct list *ended);
+void partition_fail_acks(struct partition *partition, struct list *ended);
+void partition_run_ack_callbacks(struct list *ended);
+void partition_expire_acks(struct partition *partition, struct list *ended);
 
 #endif

@@ -17,45 +17,45 @@ static int64_t partition_now_ms(const struct partition *partition)
 static void publish_replication(struct partition *partition)
 {
     const struct replication *replication = &partition->replication;
-    int32_t in_sync = replication_count_in_sync(replication);
+    int32_t in_sync = isr_size(replication);
 
     isr_counts_note(partition->in_sync, in_sync);
     partition->in_sync = in_sync;
-    atomic_store(&partition->leads_alone, replication_leads_alone(replication));
-    atomic_store(&partition->lacks_replicas, replication_lacks_replicas(replication));
+    atomic_store(&partition->is_sole_isr_member, isr_is_leader_only(replication));
+    atomic_store(&partition->is_under_min_isr, isr_is_under_min(replication));
 }
 
 /* Returns true if the high watermark moved. The caller holds `lock`. */
-static bool move_mark(struct partition *partition, struct log *log, struct list *ended)
+static bool advance_high_watermark_locked(struct partition *partition, struct log *log, struct list *ended)
 {
     struct replication *replication = &partition->replication;
 
     if (replication->follower_count == 0 ||
-        !replication_move_mark(replication, &partition->env->replicas, log_offsets(log).end,
-                               partition_now_ms(partition)))
+        !isr_advance_high_watermark(replication, &partition->env->replicas, log_offsets(log).end,
+                                    partition_now_ms(partition)))
         return false;
     log_set_high_watermark(log, replication->high_watermark);
-    partition_keep_promises(partition, ended);
+    partition_complete_acks(partition, ended);
     return true;
 }
 
-void partition_move_mark(struct partition *partition)
+void partition_advance_high_watermark(struct partition *partition)
 {
     struct list ended;
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
     bool moved;
 
     if (log == NULL)
         return;
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
-    moved = move_mark(partition, log, &ended);
+    moved = advance_high_watermark_locked(partition, log, &ended);
     pthread_mutex_unlock(&partition->lock);
-    partition_leave(partition, visit);
-    partition_tell_ended(&ended);
+    partition_unpin_log(partition, pin);
+    partition_run_ack_callbacks(&ended);
     if (moved)
-        partition_wake(partition, NEWS_FOR_CONSUMERS);
+        partition_wake(partition, EVENT_FOR_CONSUMERS);
 }
 
 bool partition_leader_offsets(struct partition *partition, struct log *log, struct log_offsets *ret)
@@ -67,16 +67,16 @@ bool partition_leader_offsets(struct partition *partition, struct log *log, stru
     *ret = log_offsets(log);
     is_certain =
         partition->env == NULL ||
-        (replication->role == REPLICA_LEADS &&
+        (replication->role == REPLICA_LEADER &&
          (replication->follower_count == 0 || replication->high_watermark >= replication->epoch_start));
     pthread_mutex_unlock(&partition->lock);
     return is_certain;
 }
 
-int16_t partition_start_everywhere(struct partition *partition, int64_t *ret)
+int16_t partition_low_watermark(struct partition *partition, int64_t *ret)
 {
-    unsigned visit;
-    struct log *log = partition_enter_any(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
     int16_t error = KAFKA_NONE;
 
     *ret = -1;
@@ -85,13 +85,12 @@ int16_t partition_start_everywhere(struct partition *partition, int64_t *ret)
     pthread_mutex_lock(&partition->lock);
     if (partition->env == NULL)
         *ret = log_offsets(log).start;
-    else if (partition->replication.role == REPLICA_LEADS)
-        *ret = replication_start_everywhere(&partition->replication, &partition->env->replicas,
-                                            log_offsets(log).start);
+    else if (partition->replication.role == REPLICA_LEADER)
+        *ret = isr_low_watermark(&partition->replication, &partition->env->replicas, log_offsets(log).start);
     else
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     pthread_mutex_unlock(&partition->lock);
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
     return error;
 }
 
@@ -117,7 +116,7 @@ int32_t partition_choose_replica(struct partition *partition, int64_t offset,
     for (int32_t i = 0; i < partition->replication.follower_count; i++) {
         const struct follower *follower = &partition->replication.followers[i];
 
-        if (follower->in_sync && follower->has_come && follower->start_offset <= offset &&
+        if (follower->in_sync && follower->has_fetched && follower->start_offset <= offset &&
             offset <= follower->end_offset && follower->end_offset > most && fits(arg, follower->id)) {
             most = follower->end_offset;
             best = follower->id;
@@ -130,20 +129,20 @@ int32_t partition_choose_replica(struct partition *partition, int64_t offset,
 /* ---- leadership ---- */
 
 /* A standalone broker leads every partition, even one that used to have other replicas. */
-static void assign_alone(struct partition *partition, const struct metadata_partition *assigned,
-                         int32_t min_in_sync)
+static void assign_standalone(struct partition *partition, const struct metadata_partition *assigned,
+                              int32_t min_in_sync)
 {
     int32_t wanted = min_in_sync < assigned->replica_count ? min_in_sync : assigned->replica_count;
 
     atomic_store(&partition->leader_epoch, assigned->leader_epoch);
     atomic_store(&partition->leader, assigned->leader);
-    atomic_store(&partition->lacks_replicas, assigned->isr_count < wanted);
+    atomic_store(&partition->is_under_min_isr, assigned->isr_count < wanted);
 }
 
 /* Without other replicas, the log's high watermark tracks its end offset. */
-static void set_log_mark(struct replication *replication, struct log *log, bool was_sole)
+static void set_assigned_high_watermark(struct replication *replication, struct log *log, bool was_sole)
 {
-    bool is_sole = replication->role == REPLICA_LEADS && replication->follower_count == 0;
+    bool is_sole = replication->role == REPLICA_LEADER && replication->follower_count == 0;
 
     if (is_sole || was_sole)
         replication->high_watermark = log_offsets(log).end;
@@ -151,108 +150,110 @@ static void set_log_mark(struct replication *replication, struct log *log, bool 
 }
 
 /* The caller holds `lock`. */
-static void take_role(struct partition *partition, enum replication_turn turn, struct log *log)
+static void apply_role_to_log(struct partition *partition, enum role_change role_change, struct log *log)
 {
     struct replication *replication = &partition->replication;
 
-    if (turn == TURN_FAILED)
+    if (role_change == ROLE_CHANGE_FAILED)
         LOG_ERROR(
             "partition.failed",
             "topic=%s partition=%d reason=\"out of memory, or more than %d replicas\" effect=\"this broker "
             "neither leads nor follows the partition\"",
             partition->topic, partition->index, REPLICAS_MAX);
-    if (turn == TURN_NONE || log == NULL)
+    if (role_change == ROLE_UNCHANGED || log == NULL)
         return;
-    if (turn == TURN_LEADS)
-        replication_begin_epoch(replication, log_lead(log, replication->leader_epoch));
+    if (role_change == ROLE_BECOMES_LEADER)
+        isr_begin_epoch(replication, log_become_leader(log, replication->leader_epoch));
     else
-        log_follow(log);
+        log_become_follower(log);
 }
 
 /* Moves finished acks to `ended`, and returns which waiters to wake. Followers are not woken if the leader
  * stays the same, because thousands of partitions may change their ISR at once. The caller holds `lock`. */
-static enum partition_news assign_role(struct partition *partition, const struct metadata_partition *assigned,
-                                       int32_t min_in_sync, struct list *ended)
+static enum partition_event assign_role(struct partition *partition,
+                                        const struct metadata_partition *assigned, int32_t min_in_sync,
+                                        struct list *ended)
 {
     struct replication *replication = &partition->replication;
-    bool was_sole = replication->role == REPLICA_LEADS && replication->follower_count == 0;
+    bool was_sole = replication->role == REPLICA_LEADER && replication->follower_count == 0;
     struct log *log = partition_log(partition);
-    enum replication_turn turn = replication_assign(replication, &partition->env->replicas, assigned,
-                                                    min_in_sync, partition_now_ms(partition));
+    enum role_change role_change = isr_assign(replication, &partition->env->replicas, assigned, min_in_sync,
+                                              partition_now_ms(partition));
 
-    if (replication->role != REPLICA_LEADS) {
-        partition_break_promises(partition, ended);
+    if (replication->role != REPLICA_LEADER) {
+        partition_fail_acks(partition, ended);
         atomic_store(&partition->is_led, false);
         /* An append that misses this flag lies below the first high watermark. */
     } else if (replication->follower_count > 0) {
         atomic_store(&partition->has_followers, true);
     }
-    if (turn != TURN_NONE)
-        partition->asker = NULL;
-    take_role(partition, turn, log);
+    if (role_change != ROLE_UNCHANGED)
+        partition->owner = NULL;
+    apply_role_to_log(partition, role_change, log);
     if (log != NULL) {
-        set_log_mark(replication, log, was_sole);
-        if (!move_mark(partition, log, ended))
-            partition_keep_promises(partition, ended); /* the followers may have been removed */
+        set_assigned_high_watermark(replication, log, was_sole);
+        if (!advance_high_watermark_locked(partition, log, ended))
+            partition_complete_acks(partition, ended); /* the followers may have been removed */
     }
     atomic_store(&partition->leader, replication->leader);
     atomic_store(&partition->leader_epoch, replication->leader_epoch);
     atomic_store(&partition->has_followers,
-                 replication->role == REPLICA_LEADS && replication->follower_count > 0);
-    atomic_store(&partition->is_led, replication->role == REPLICA_LEADS);
+                 replication->role == REPLICA_LEADER && replication->follower_count > 0);
+    atomic_store(&partition->is_led, replication->role == REPLICA_LEADER);
     publish_replication(partition);
-    return turn == TURN_NONE ? NEWS_FOR_CONSUMERS : NEWS_FOR_ALL;
+    return role_change == ROLE_UNCHANGED ? EVENT_FOR_CONSUMERS : EVENT_FOR_ALL;
 }
 
 /* An assignment that is deferred until a worker has applied the leader's response. */
-struct put_off {
-    struct metadata_partition assigned; /* only the fields that replication_assign reads */
+struct deferred_assignment {
+    struct metadata_partition assigned; /* only the fields that isr_assign reads */
     int32_t min_in_sync;
     int32_t ids[]; /* the replicas, then the ISR */
 };
 
 /* Returns false if out of memory. The caller holds `lock`. */
-static bool put_off_assignment(struct partition *partition, const struct metadata_partition *assigned,
-                               int32_t min_in_sync)
+static bool defer_assignment(struct partition *partition, const struct metadata_partition *assigned,
+                             int32_t min_in_sync)
 {
     size_t replicas = (size_t)assigned->replica_count;
     size_t in_sync = (size_t)assigned->isr_count;
-    struct put_off *put_off = malloc(sizeof *put_off + (replicas + in_sync) * sizeof put_off->ids[0]);
+    struct deferred_assignment *deferred =
+        malloc(sizeof *deferred + (replicas + in_sync) * sizeof deferred->ids[0]);
 
-    if (put_off == NULL)
+    if (deferred == NULL)
         return false;
     for (size_t i = 0; i < replicas; i++)
-        put_off->ids[i] = assigned->replicas[i];
+        deferred->ids[i] = assigned->replicas[i];
     for (size_t i = 0; i < in_sync; i++)
-        put_off->ids[replicas + i] = assigned->isr[i];
-    put_off->min_in_sync = min_in_sync;
-    put_off->assigned = (struct metadata_partition){.leader = assigned->leader,
-                                                    .leader_epoch = assigned->leader_epoch,
-                                                    .partition_epoch = assigned->partition_epoch,
-                                                    .replica_count = assigned->replica_count,
-                                                    .isr_count = assigned->isr_count,
-                                                    .replicas = put_off->ids,
-                                                    .isr = put_off->ids + replicas};
-    free(partition->put_off);
-    partition->put_off = put_off;
+        deferred->ids[replicas + i] = assigned->isr[i];
+    deferred->min_in_sync = min_in_sync;
+    deferred->assigned = (struct metadata_partition){.leader = assigned->leader,
+                                                     .leader_epoch = assigned->leader_epoch,
+                                                     .partition_epoch = assigned->partition_epoch,
+                                                     .replica_count = assigned->replica_count,
+                                                     .isr_count = assigned->isr_count,
+                                                     .replicas = deferred->ids,
+                                                     .isr = deferred->ids + replicas};
+    free(partition->deferred);
+    partition->deferred = deferred;
     return true;
 }
 
 void partition_assign(struct partition *partition, const struct metadata_partition *assigned,
                       int32_t min_in_sync)
 {
-    enum partition_news news;
+    enum partition_event event;
     struct list ended;
     bool waits;
 
     if (partition->env == NULL) {
-        assign_alone(partition, assigned, min_in_sync);
+        assign_standalone(partition, assigned, min_in_sync);
         return;
     }
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
-    waits = partition->is_taking;
-    if (waits && !partition->internal && put_off_assignment(partition, assigned, min_in_sync)) {
+    waits = partition->is_applying;
+    if (waits && !partition->internal && defer_assignment(partition, assigned, min_in_sync)) {
         pthread_mutex_unlock(&partition->lock);
         return;
     }
@@ -261,62 +262,62 @@ void partition_assign(struct partition *partition, const struct metadata_partiti
         pthread_mutex_lock(&partition->following);
         pthread_mutex_lock(&partition->lock);
     }
-    news = assign_role(partition, assigned, min_in_sync, &ended);
+    event = assign_role(partition, assigned, min_in_sync, &ended);
     pthread_mutex_unlock(&partition->lock);
     if (waits)
         pthread_mutex_unlock(&partition->following);
-    partition_tell_ended(&ended);
-    partition_wake(partition, news);
+    partition_run_ack_callbacks(&ended);
+    partition_wake(partition, event);
 }
 
-void partition_begin_taking(struct partition *partition)
+void partition_begin_applying(struct partition *partition)
 {
     pthread_mutex_lock(&partition->following);
     pthread_mutex_lock(&partition->lock);
-    partition->is_taking = true;
+    partition->is_applying = true;
     pthread_mutex_unlock(&partition->lock);
 }
 
-void partition_end_taking(struct partition *partition)
+void partition_end_applying(struct partition *partition)
 {
-    struct put_off *put_off;
+    struct deferred_assignment *deferred;
     struct list ended;
-    unsigned visit;
-    struct log *log = partition_enter_any(partition, &visit); /* keeps the log open while its role changes */
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin); /* keeps the log open while its role changes */
 
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
-    partition->is_taking = false;
-    put_off = partition->put_off;
-    partition->put_off = NULL;
-    if (put_off != NULL)
-        (void)assign_role(partition, &put_off->assigned, put_off->min_in_sync, &ended);
+    partition->is_applying = false;
+    deferred = partition->deferred;
+    partition->deferred = NULL;
+    if (deferred != NULL)
+        (void)assign_role(partition, &deferred->assigned, deferred->min_in_sync, &ended);
     pthread_mutex_unlock(&partition->lock);
     if (log != NULL)
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     pthread_mutex_unlock(&partition->following);
-    if (put_off == NULL)
+    if (deferred == NULL)
         return;
-    free(put_off);
-    partition_tell_ended(&ended);
+    free(deferred);
+    partition_run_ack_callbacks(&ended);
     partition_notify(partition);
 }
 
 /* The caller holds `lock`. */
-static void tell_mark(const struct replication *replication, struct log *log)
+static void copy_high_watermark_to_log(const struct replication *replication, struct log *log)
 {
     if (log == NULL)
         return;
-    if (replication->role != REPLICA_LEADS || replication->follower_count > 0)
+    if (replication->role != REPLICA_LEADER || replication->follower_count > 0)
         log_set_high_watermark(log, replication->high_watermark);
 }
 
-void partition_publish_mark(struct partition *partition)
+void partition_publish_high_watermark(struct partition *partition)
 {
     if (partition->env == NULL)
         return;
     pthread_mutex_lock(&partition->lock);
-    tell_mark(&partition->replication, partition_log(partition));
+    copy_high_watermark_to_log(&partition->replication, partition_log(partition));
     pthread_mutex_unlock(&partition->lock);
     partition_notify(partition);
 }
@@ -329,11 +330,11 @@ struct log *partition_swap_log(struct partition *partition, struct log *log)
     if (partition->env == NULL)
         return atomic_exchange(&partition->log, log);
     pthread_mutex_lock(&partition->lock);
-    if (log != NULL && replication->role == REPLICA_LEADS)
-        (void)log_lead(log, replication->leader_epoch);
+    if (log != NULL && replication->role == REPLICA_LEADER)
+        (void)log_become_leader(log, replication->leader_epoch);
     else if (log != NULL)
-        log_follow(log);
-    tell_mark(replication, log);
+        log_become_follower(log);
+    copy_high_watermark_to_log(replication, log);
     before = atomic_exchange(&partition->log, log);
     pthread_mutex_unlock(&partition->lock);
     return before;
@@ -346,8 +347,7 @@ int32_t partition_leader(const struct partition *partition)
 
 int16_t partition_check_leader(const struct partition *partition, int32_t client_epoch)
 {
-    return replication_check_leader(partition_is_led(partition), partition_leader_epoch(partition),
-                                    client_epoch);
+    return isr_check_leader(partition_is_led(partition), partition_leader_epoch(partition), client_epoch);
 }
 
 int16_t partition_check_write(const struct partition *partition, bool replicated)
@@ -356,7 +356,7 @@ int16_t partition_check_write(const struct partition *partition, bool replicated
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (!partition_is_led(partition))
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    if (replicated && atomic_load_explicit(&partition->lacks_replicas, memory_order_relaxed))
+    if (replicated && atomic_load_explicit(&partition->is_under_min_isr, memory_order_relaxed))
         return KAFKA_NOT_ENOUGH_REPLICAS;
     return KAFKA_NONE;
 }
@@ -373,8 +373,9 @@ static void want_isr(struct partition *partition)
 }
 
 /* The caller holds `lock`, so that the leader epoch and the log end offset are consistent. */
-static int16_t take_fetch(struct partition *partition, struct log *log, const struct follower_fetch *fetch,
-                          struct epoch_end *ret_diverging)
+static int16_t handle_follower_fetch_locked(struct partition *partition, struct log *log,
+                                            const struct follower_fetch *fetch,
+                                            struct epoch_end *ret_diverging)
 {
     struct replication *replication = &partition->replication;
     struct log_offsets offsets = log_offsets(log);
@@ -385,18 +386,18 @@ static int16_t take_fetch(struct partition *partition, struct log *log, const st
     if (fetch->last_epoch >= 0)
         log_epoch_end(log, fetch->last_epoch, replication->leader_epoch, &ours.last.epoch,
                       &ours.last.end_offset);
-    error = replication_take_fetch(replication, &partition->env->replicas, fetch, &ours,
-                                   partition_now_ms(partition), ret_diverging);
+    error = isr_handle_fetch(replication, &partition->env->replicas, fetch, &ours,
+                             partition_now_ms(partition), ret_diverging);
     if (replication->isr_change != change)
         want_isr(partition);
     return error;
 }
 
-int16_t partition_note_follower(struct partition *partition, const struct follower_fetch *fetch,
-                                struct epoch_end *ret_diverging)
+int16_t partition_handle_follower_fetch(struct partition *partition, const struct follower_fetch *fetch,
+                                        struct epoch_end *ret_diverging)
 {
     struct list ended;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
     bool moved = false;
     int16_t error;
@@ -404,20 +405,20 @@ int16_t partition_note_follower(struct partition *partition, const struct follow
     *ret_diverging = (struct epoch_end){-1, -1};
     if (partition->env == NULL) /* a standalone broker has no followers */
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
-    error = take_fetch(partition, log, fetch, ret_diverging);
+    error = handle_follower_fetch_locked(partition, log, fetch, ret_diverging);
     if (error == KAFKA_NONE && ret_diverging->epoch < 0)
-        moved = move_mark(partition, log, &ended);
+        moved = advance_high_watermark_locked(partition, log, &ended);
     publish_replication(partition);
     pthread_mutex_unlock(&partition->lock);
-    partition_leave(partition, visit);
-    partition_tell_ended(&ended);
+    partition_unpin_log(partition, pin);
+    partition_run_ack_callbacks(&ended);
     if (moved)
-        partition_wake(partition, NEWS_FOR_CONSUMERS);
+        partition_wake(partition, EVENT_FOR_CONSUMERS);
     return error;
 }
 
@@ -428,33 +429,33 @@ bool partition_isr_proposal(struct partition *partition, struct isr_proposal *re
     if (partition->env == NULL)
         return false;
     pthread_mutex_lock(&partition->lock);
-    has_one = replication_proposal(&partition->replication, &partition->env->replicas, ret);
+    has_one = isr_get_proposal(&partition->replication, &partition->env->replicas, ret);
     pthread_mutex_unlock(&partition->lock);
     return has_one;
 }
 
-void partition_isr_answered(struct partition *partition, const struct isr_proposal *sent, int16_t error,
-                            const struct isr_committed *committed)
+void partition_handle_isr_response(struct partition *partition, const struct isr_proposal *sent,
+                                   int16_t error, const struct isr_committed *committed)
 {
     pthread_mutex_lock(&partition->lock);
-    replication_isr_answered(&partition->replication, sent, error, committed);
+    isr_handle_response(&partition->replication, sent, error, committed);
     publish_replication(partition);
     if (error != KAFKA_NONE)
         isr_counts_note_failure();
     if (partition->replication.isr_state == ISR_PROPOSED)
         want_isr(partition);
     pthread_mutex_unlock(&partition->lock);
-    partition_move_mark(partition);
-    partition_wake(partition, NEWS_TO_NOTE); /* a follower must fetch to rejoin the ISR */
+    partition_advance_high_watermark(partition);
+    partition_wake(partition, EVENT_WITHOUT_WAKEUP); /* a follower must fetch to rejoin the ISR */
 }
 
 /* The caller holds `lock`. */
-static void drop_laggards(struct partition *partition, int64_t end_offset)
+static void drop_lagging_followers(struct partition *partition, int64_t end_offset)
 {
     uint32_t change = partition->replication.isr_change;
 
-    replication_drop_laggards(&partition->replication, &partition->env->replicas, end_offset,
-                              partition_now_ms(partition));
+    isr_drop_lagging(&partition->replication, &partition->env->replicas, end_offset,
+                     partition_now_ms(partition));
     if (partition->replication.isr_change == change)
         return;
     want_isr(partition);
@@ -465,30 +466,30 @@ static void drop_laggards(struct partition *partition, int64_t end_offset)
 void partition_tick(struct partition *partition)
 {
     bool has_start = false; /* the log start offset has changed */
-    bool has_mark = false;
+    bool has_advanced = false;
     struct list ended;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
 
     if (!atomic_load_explicit(&partition->has_followers, memory_order_relaxed))
         return;
     list_init(&ended);
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     pthread_mutex_lock(&partition->lock);
     if (log != NULL) {
         struct log_offsets offsets = log_offsets(log);
 
-        drop_laggards(partition, offsets.end);
+        drop_lagging_followers(partition, offsets.end);
         /* A follower that was about to join may have fallen behind. */
-        has_mark = move_mark(partition, log, &ended);
-        has_start = offsets.start != partition->told_start;
-        partition->told_start = offsets.start;
+        has_advanced = advance_high_watermark_locked(partition, log, &ended);
+        has_start = offsets.start != partition->notified_start;
+        partition->notified_start = offsets.start;
     }
-    partition_end_due_promises(partition, &ended);
+    partition_expire_acks(partition, &ended);
     pthread_mutex_unlock(&partition->lock);
     if (log != NULL)
-        partition_leave(partition, visit);
-    partition_tell_ended(&ended);
-    if (has_mark || has_start)
-        partition_wake(partition, has_mark ? NEWS_FOR_CONSUMERS : NEWS_TO_NOTE);
+        partition_unpin_log(partition, pin);
+    partition_run_ack_callbacks(&ended);
+    if (has_advanced || has_start)
+        partition_wake(partition, has_advanced ? EVENT_FOR_CONSUMERS : EVENT_WITHOUT_WAKEUP);
 }

@@ -13,7 +13,7 @@ enum outcome {
 };
 
 /* The result of one pass over the parts. */
-struct reading {
+struct read_totals {
     int64_t bytes;
     int64_t readable_bytes;
     bool failed; /* a partition cannot be read */
@@ -85,30 +85,30 @@ static int64_t count_readable(const struct reader_part *part)
 /* A reader that already has records warms once, so that busy partitions do not keep the others cold
  * forever. A reader without records tries several times, because other readers may evict its data. After
  * that, memory or file descriptors must be short, and it waits. */
-static bool may_warm(const struct partition_reader *reader, const struct reading *reading)
+static bool may_warm(const struct partition_reader *reader, const struct read_totals *totals)
 {
-    return reading->cold && reader->warmings < (reading->bytes > 0 ? 1 : WARMINGS_MAX);
+    return totals->cold && reader->warmings < (totals->bytes > 0 ? 1 : WARMINGS_MAX);
 }
 
-static bool is_enough(const struct partition_reader *reader, const struct reading *reading)
+static bool is_enough(const struct partition_reader *reader, const struct read_totals *totals)
 {
-    return reader->timed_out || reading->failed || reading->readable_bytes >= reader->bytes_min ||
-           (reading->cold && reading->bytes > 0) || (reader->first == NULL && reader->watch == NULL);
+    return reader->timed_out || totals->failed || totals->readable_bytes >= reader->bytes_min ||
+           (totals->cold && totals->bytes > 0) || (reader->first == NULL && reader->changes == NULL);
 }
 
 /* Keeps the records only if the outcome is ENOUGH. */
 static enum outcome read_parts(struct partition_reader *reader)
 {
-    struct reading reading = {0};
+    struct read_totals totals = {0};
     enum outcome outcome;
 
     for (struct reader_part *part = reader->first; part != NULL; part = part->next) {
-        reading.failed |= !read_reader_part(part, reader->bytes_max - reading.bytes, reading.bytes == 0);
-        reading.bytes += part->read.fetch.slice.length_bytes;
-        reading.readable_bytes += count_readable(part);
-        reading.cold |= part->cold;
+        totals.failed |= !read_reader_part(part, reader->bytes_max - totals.bytes, totals.bytes == 0);
+        totals.bytes += part->read.fetch.slice.length_bytes;
+        totals.readable_bytes += count_readable(part);
+        totals.cold |= part->cold;
     }
-    outcome = may_warm(reader, &reading) ? COLD : is_enough(reader, &reading) ? ENOUGH : TOO_LITTLE;
+    outcome = may_warm(reader, &totals) ? COLD : is_enough(reader, &totals) ? ENOUGH : TOO_LITTLE;
     if (outcome != ENOUGH)
         drop_read_records(reader);
     return outcome;
@@ -127,8 +127,8 @@ static void end_reader(struct partition_reader *reader)
 {
     reader->ended = true;
     if (reader->parked) {
-        if (reader->watch != NULL)
-            watch_wait_end(reader->watch, &reader->watching);
+        if (reader->changes != NULL)
+            change_set_wait_end(reader->changes, &reader->set_waiter);
         for (struct reader_part *part = reader->first; part != NULL; part = part->next)
             if (part->partition != NULL) /* a partition that the change set has lost is NULL */
                 partition_wait_end(part->partition, &part->waiter);
@@ -154,8 +154,8 @@ void partition_reader_release(struct partition_reader *reader)
     for (struct reader_part *part = reader->first; part != NULL; part = part->next)
         partition_unref(part->partition);
     reader->first = reader->last = NULL;
-    watch_unref(reader->watch);
-    reader->watch = NULL;
+    change_set_unref(reader->changes);
+    reader->changes = NULL;
 }
 
 /* ---- waking ---- */
@@ -188,12 +188,12 @@ static void partition_changed(struct partition_waiter *waiter)
     wake_reader(CONTAINER_OF(waiter, struct reader_part, waiter)->reader);
 }
 
-static void watched_changed(struct watch_waiter *waiter)
+static void change_set_woke_reader(struct change_set_waiter *waiter)
 {
-    wake_reader(CONTAINER_OF(waiter, struct partition_reader, watching));
+    wake_reader(CONTAINER_OF(waiter, struct partition_reader, set_waiter));
 }
 
-static void time_is_over(struct loop_timer *timer)
+static void reader_timed_out(struct loop_timer *timer)
 {
     struct partition_reader *reader = CONTAINER_OF(timer, struct partition_reader, timer);
 
@@ -206,8 +206,8 @@ static void park(struct partition_reader *reader)
 {
     reader->parked = true;
     loop_timer_start(reader->loop, &reader->timer, reader->wait_ms);
-    if (reader->watch != NULL)
-        watch_wait(reader->watch, &reader->watching);
+    if (reader->changes != NULL)
+        change_set_wait(reader->changes, &reader->set_waiter);
     for (struct reader_part *part = reader->first; part != NULL; part = part->next) {
         part->waiter.view = reader->view;
         partition_wait(part->partition, &part->waiter);
@@ -254,20 +254,20 @@ static void start_part_warming(struct partition_reader *reader)
 
 /* ---- the reader ---- */
 
-static enum outcome look_at_parts(struct partition_reader *reader)
+static enum outcome refresh_and_read_parts(struct partition_reader *reader)
 {
-    if (reader->watch != NULL)
+    if (reader->changes != NULL)
         reader->add_changed(reader);
     return read_parts(reader);
 }
 
-static void look_for_records(struct partition_reader *reader)
+static void read_or_park(struct partition_reader *reader)
 {
-    enum outcome outcome = look_at_parts(reader);
+    enum outcome outcome = refresh_and_read_parts(reader);
 
     if (outcome == TOO_LITTLE && !reader->parked) {
         park(reader);
-        outcome = look_at_parts(reader); /* an append may have happened in between */
+        outcome = refresh_and_read_parts(reader); /* an append may have happened in between */
     }
     if (outcome == ENOUGH)
         end_reader(reader);
@@ -286,7 +286,7 @@ void partition_readers_turn_end(struct list *woken)
         atomic_store_explicit(&reader->is_woken, false, memory_order_release);
         atomic_thread_fence(memory_order_seq_cst);
         if (!reader->warming) /* otherwise it reads when warming is done */
-            look_for_records(reader);
+            read_or_park(reader);
     }
 }
 
@@ -307,9 +307,9 @@ void partition_reader_start(struct partition_reader *reader)
 {
     reader->wake.deliver = wake_came;
     reader->warmed.deliver = warmed;
-    reader->watching.wake = watched_changed;
+    reader->set_waiter.wake = change_set_woke_reader;
     list_init(&reader->woken_link);
-    loop_timer_init(&reader->timer, time_is_over);
+    loop_timer_init(&reader->timer, reader_timed_out);
     reader->timed_out = reader->wait_ms <= 0;
-    look_for_records(reader);
+    read_or_park(reader);
 }

@@ -54,7 +54,7 @@ struct partition_reader {
      * records why. If NULL, all can be read. */
     bool (*may_read)(struct reader_part *part);
     /* The reader takes over this reference. If NULL, it waits only for its parts. */
-    struct watch *watch;
+    struct change_set *changes;
     /* Called before each read to add the partitions that have changed. Used only with a change set. */
     void (*add_changed)(struct partition_reader *reader);
     /* Called once.  The owner then calls partition_reader_release. */
@@ -65,7 +65,7 @@ struct partition_reader {
     /* private */
     struct reader_part *first;
     struct reader_part *last;
-    struct watch_waiter watching;
+    struct change_set_waiter set_waiter;
     struct loop_timer timer;
     struct worker_job job;
     struct mail warmed;     /* posted by the worker */

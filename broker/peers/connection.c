@@ -5,144 +5,149 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define COMPLAIN_EVERY_US 60000000
-#define MENTION_AFTER_US  1000000 /* a shorter outage gets no recovery message */
-#define REASON_BYTES      400
+#define WARN_EVERY_US    60000000
+#define MENTION_AFTER_US 1000000 /* a shorter outage gets no recovery message */
+#define REASON_BYTES     400
 
-struct peer_line {
+struct peer_connection {
     struct list link; /* in peers->connections */
     struct peers *peers;
     int32_t broker_id; /* the target broker; -1: the target is an address */
     struct channel *channel;
     struct list calls; /* the requests that have not completed */
-    struct mail burial;
+    struct mail free_mail;
     bool closed;
     bool quiet;            /* do not log errors: they are expected, or the caller logs them */
-    bool in_trouble;       /* an error was logged and no response has arrived since */
-    int64_t complained_us; /* when the last error was logged; 0: never */
+    bool has_logged_error; /* an error was logged and no response has arrived since */
+    int64_t warned_us;     /* when the last error was logged; 0: never */
 };
 
 /* A request in a channel. It has its own memory, which the channel may still need after the request has
  * completed. */
-struct line_call {
+struct peer_call {
     struct exchange exchange;
     struct list link; /* in connection->calls */
-    struct peer_line *line;
+    struct peer_connection *connection;
     struct peer_request *request;
 };
 
-struct peer_line *peer_line_new(struct peers *peers, enum peer_kind kind, const char *host, uint16_t port)
+struct peer_connection *peer_connection_new(struct peers *peers, enum peer_kind kind, const char *host,
+                                            uint16_t port)
 {
-    struct peer_line *line = calloc(1, sizeof *line);
+    struct peer_connection *connection = calloc(1, sizeof *connection);
 
-    if (line == NULL)
+    if (connection == NULL)
         return NULL;
-    line->peers = peers;
-    line->broker_id = -1;
-    line->closed = peers->closed;
-    list_init(&line->calls);
-    list_init(&line->link);
-    line->channel = channel_new(&peers->env[kind], host, port);
-    if (line->channel == NULL) {
-        free(line);
+    connection->peers = peers;
+    connection->broker_id = -1;
+    connection->closed = peers->closed;
+    list_init(&connection->calls);
+    list_init(&connection->link);
+    connection->channel = channel_new(&peers->env[kind], host, port);
+    if (connection->channel == NULL) {
+        free(connection);
         return NULL;
     }
-    list_push_back(&peers->lines, &line->link);
-    return line;
+    list_push_back(&peers->connections, &connection->link);
+    return connection;
 }
 
-struct peer_line *peer_line_to(struct peers *peers, int32_t broker_id)
+struct peer_connection *peer_connection_to(struct peers *peers, int32_t broker_id)
 {
     const struct peer_broker *broker = peers->closed ? NULL : peers_find_broker(peers, broker_id);
-    struct peer_line *line =
-        broker == NULL ? NULL : peer_line_new(peers, PEER_BROKER, broker->notice->host, broker->notice->port);
+    struct peer_connection *connection =
+        broker == NULL ? NULL
+                       : peer_connection_new(peers, PEER_BROKER, broker->notice->host, broker->notice->port);
 
-    if (line != NULL)
-        line->broker_id = broker_id;
-    return line;
+    if (connection != NULL)
+        connection->broker_id = broker_id;
+    return connection;
 }
 
-void peer_lines_aim(struct peers *peers, const struct peer_notice *broker)
+void peer_connections_redirect(struct peers *peers, const struct peer_notice *broker)
 {
-    LIST_FOR_EACH (link, &peers->lines) {
-        struct peer_line *line = CONTAINER_OF(link, struct peer_line, link);
+    LIST_FOR_EACH (link, &peers->connections) {
+        struct peer_connection *connection = CONTAINER_OF(link, struct peer_connection, link);
 
-        if (line->broker_id == broker->id)
-            peer_line_aim(line, broker->host, broker->port);
+        if (connection->broker_id == broker->id)
+            peer_connection_redirect(connection, broker->host, broker->port);
     }
 }
 
-void peer_line_aim(struct peer_line *line, const char *host, uint16_t port)
+void peer_connection_redirect(struct peer_connection *connection, const char *host, uint16_t port)
 {
-    if (line->closed)
+    if (connection->closed)
         return;
-    line->quiet = true;
-    channel_aim(line->channel, host, port);
-    line->quiet = false;
+    connection->quiet = true;
+    channel_redirect(connection->channel, host, port);
+    connection->quiet = false;
 }
 
-void peer_line_hush(struct peer_line *line)
+void peer_connection_mute(struct peer_connection *connection)
 {
-    line->quiet = true;
+    connection->quiet = true;
 }
 
 /* ---- closing ---- */
 
-void peer_line_close(struct peer_line *line, link_err_t error, const char *text)
+void peer_connection_close(struct peer_connection *connection, link_err_t error, const char *text)
 {
-    line->closed = true;
-    list_remove(&line->link);
-    while (!list_is_empty(&line->calls)) {
-        struct line_call *call = CONTAINER_OF(line->calls.next, struct line_call, link);
+    connection->closed = true;
+    list_remove(&connection->link);
+    while (!list_is_empty(&connection->calls)) {
+        struct peer_call *call = CONTAINER_OF(connection->calls.next, struct peer_call, link);
         struct peer_request *request = call->request;
 
         list_remove(&call->link);
-        channel_withdraw(line->channel, &call->exchange);
+        channel_withdraw(connection->channel, &call->exchange);
         request->ended(request, error, text, NULL);
     }
 }
 
-void peer_lines_close(struct peers *peers)
+void peer_connections_close(struct peers *peers)
 {
-    while (!list_is_empty(&peers->lines))
-        peer_line_close(CONTAINER_OF(peers->lines.next, struct peer_line, link), LINK_ERR_CLOSED, "closed");
+    while (!list_is_empty(&peers->connections))
+        peer_connection_close(CONTAINER_OF(peers->connections.next, struct peer_connection, link),
+                              LINK_ERR_CLOSED, "closed");
 }
 
-static void bury_line(struct mail *mail)
+static void free_peer_connection_later(struct mail *mail)
 {
-    struct peer_line *line = CONTAINER_OF(mail, struct peer_line, burial);
+    struct peer_connection *connection = CONTAINER_OF(mail, struct peer_connection, free_mail);
 
-    channel_free(line->channel);
-    free(line);
+    channel_free(connection->channel);
+    free(connection);
 }
 
-void peer_line_free(struct peer_line *line)
+void peer_connection_free(struct peer_connection *connection)
 {
-    if (line == NULL)
+    if (connection == NULL)
         return;
-    peer_line_close(line, LINK_ERR_CLOSED, "closed");
-    line->burial.deliver = bury_line; /* deferred: the channel may be in the middle of a response */
-    peers_post(line->peers, &line->burial);
+    peer_connection_close(connection, LINK_ERR_CLOSED, "closed");
+    connection->free_mail.deliver =
+        free_peer_connection_later; /* deferred: the channel may be in the middle of a response */
+    peers_post(connection->peers, &connection->free_mail);
 }
 
 /* ---- responses ---- */
 
-static void note_line_trouble(struct peer_line *line, const char *text)
+static void log_peer_error(struct peer_connection *connection, const char *text)
 {
-    int64_t now_us = reactor_now_us(&line->peers->reactor);
+    int64_t now_us = reactor_now_us(&connection->peers->reactor);
 
-    if (line->quiet || (line->complained_us != 0 && now_us < line->complained_us + COMPLAIN_EVERY_US))
+    if (connection->quiet || (connection->warned_us != 0 && now_us < connection->warned_us + WARN_EVERY_US))
         return;
-    line->in_trouble = true;
-    line->complained_us = now_us;
+    connection->has_logged_error = true;
+    connection->warned_us = now_us;
     LOG_WARN("peers.trouble", "reason=\"%s\"", text);
 }
 
-static void note_line_works(struct peer_line *line)
+static void log_peer_recovery(struct peer_connection *connection)
 {
-    if (line->in_trouble && reactor_now_us(&line->peers->reactor) >= line->complained_us + MENTION_AFTER_US)
-        LOG_INFO("peers.answers_again", "address=%s", channel_address(line->channel));
-    line->in_trouble = false;
+    if (connection->has_logged_error &&
+        reactor_now_us(&connection->peers->reactor) >= connection->warned_us + MENTION_AFTER_US)
+        LOG_INFO("peers.answers_again", "address=%s", channel_address(connection->channel));
+    connection->has_logged_error = false;
 }
 
 /* Names the Kafka release whose highest metadata.version is `level`. Returns NULL for 3.9 or later, or if
@@ -161,10 +166,10 @@ static const char *unsupported_release(int16_t level)
     return NULL;
 }
 
-static void end_call_badly(struct line_call *call, const struct answer *result)
+static void fail_peer_call(struct peer_call *call, const struct exchange_result *result)
 {
-    const char *address = channel_address(call->line->channel);
-    const char *release = unsupported_release(channel_metadata_version(call->line->channel));
+    const char *address = channel_address(call->connection->channel);
+    const char *release = unsupported_release(channel_metadata_version(call->connection->channel));
     char text[REASON_BYTES];
 
     if (result->code == LINK_ERR_UNSUPPORTED && release != NULL)
@@ -174,16 +179,16 @@ static void end_call_badly(struct line_call *call, const struct answer *result)
         snprintf(text, sizeof text, "%s", result->text);
     else
         snprintf(text, sizeof text, "%s: %s", address, result->text);
-    note_line_trouble(call->line, text);
+    log_peer_error(call->connection, text);
     call->request->ended(call->request, result->code, text, NULL);
 }
 
-static void line_call_done(struct exchange *exchange, const struct answer *result)
+static void peer_call_done(struct exchange *exchange, const struct exchange_result *result)
 {
-    struct line_call *call = CONTAINER_OF(exchange, struct line_call, exchange);
+    struct peer_call *call = CONTAINER_OF(exchange, struct peer_call, exchange);
     const struct message_schema *schema = api_find(exchange->api_key)->response;
     struct peer_request *request = call->request;
-    struct arena *arena = call->line->peers->arena;
+    struct arena *arena = call->connection->peers->arena;
     struct wire_reader reader = result->reader;
     void *response;
 
@@ -191,10 +196,10 @@ static void line_call_done(struct exchange *exchange, const struct answer *resul
     request->version = result->version;
     request->frame = result->frame;
     if (result->code != LINK_ERR_NONE) {
-        end_call_badly(call, result);
+        fail_peer_call(call, result);
         return;
     }
-    note_line_works(call->line);
+    log_peer_recovery(call->connection);
     response = arena_alloc_zero(arena, message_struct_size(schema));
     if (response == NULL)
         request->ended(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
@@ -207,16 +212,16 @@ static void line_call_done(struct exchange *exchange, const struct answer *resul
 
 /* ---- requests ---- */
 
-static enum pst_status encode_line_call(struct exchange *exchange, int16_t version, struct buf *out)
+static enum pst_status encode_peer_call(struct exchange *exchange, int16_t version, struct buf *out)
 {
-    const struct line_call *call = CONTAINER_OF(exchange, struct line_call, exchange);
+    const struct peer_call *call = CONTAINER_OF(exchange, struct peer_call, exchange);
 
     return message_encode(api_find(exchange->api_key)->request, version, call->request->body, out);
 }
 
-static void release_line_call(struct exchange *exchange)
+static void release_peer_call(struct exchange *exchange)
 {
-    free(CONTAINER_OF(exchange, struct line_call, exchange));
+    free(CONTAINER_OF(exchange, struct peer_call, exchange));
 }
 
 static void deliver_no_memory(struct mail *mail)
@@ -226,39 +231,39 @@ static void deliver_no_memory(struct mail *mail)
     request->ended(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
 }
 
-void peer_line_submit(struct peer_line *line, struct peer_request *request)
+void peer_connection_submit(struct peer_connection *connection, struct peer_request *request)
 {
-    struct line_call *call;
+    struct peer_call *call;
 
-    if (line->closed) {
+    if (connection->closed) {
         request->ended(request, LINK_ERR_CLOSED, "closed", NULL);
         return;
     }
     call = malloc(sizeof *call);
     if (call == NULL) {
         request->mail.deliver = deliver_no_memory; /* deferred, so that a retry does not recurse */
-        peers_post(line->peers, &request->mail);
+        peers_post(connection->peers, &request->mail);
         return;
     }
-    *call = (struct line_call){.line = line,
+    *call = (struct peer_call){.connection = connection,
                                .request = request,
                                .exchange = {.api_key = request->api_key,
                                             .version_min = request->version_min,
                                             .version_max = request->version_max,
-                                            .ends_line = true,
+                                            .close_on_timeout = true,
                                             .deadline_us = request->deadline_us,
-                                            .encode = encode_line_call,
-                                            .done = line_call_done,
-                                            .release = release_line_call}};
+                                            .encode = encode_peer_call,
+                                            .done = peer_call_done,
+                                            .release = release_peer_call}};
     list_init(&call->exchange.link);
-    list_push_back(&line->calls, &call->link);
-    channel_submit(line->channel, &call->exchange);
+    list_push_back(&connection->calls, &call->link);
+    channel_submit(connection->channel, &call->exchange);
 }
 
-void peer_line_send(struct peer_line *line, struct peer_request *request)
+void peer_connection_send(struct peer_connection *connection, struct peer_request *request)
 {
-    request->peers = line->peers;
-    request->deadline_us = peers_deadline_us(line->peers, request->timeout_ms);
-    request->ended = request->answered;
-    peer_line_submit(line, request);
+    request->peers = connection->peers;
+    request->deadline_us = peers_deadline_us(connection->peers, request->timeout_ms);
+    request->ended = request->on_response;
+    peer_connection_submit(connection, request);
 }

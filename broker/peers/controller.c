@@ -6,10 +6,10 @@
 
 #include <stdlib.h>
 
-#define ASK_AGAIN_US        50000
+#define RETRY_BACKOFF_US    50000
 #define VERSIONS_TIMEOUT_MS 60000
 
-static void ask_controller(struct peers *peers, struct peer_request *request);
+static void submit_to_controller(struct peers *peers, struct peer_request *request);
 
 /* ---- queued requests ---- */
 
@@ -20,8 +20,8 @@ static void set_controller_timer(struct peers *peers)
     LIST_FOR_EACH (link, &peers->controller.waiting) {
         const struct peer_request *request = CONTAINER_OF(link, struct peer_request, link);
 
-        if (request->again_us < due_us)
-            due_us = request->again_us;
+        if (request->retry_at_us < due_us)
+            due_us = request->retry_at_us;
     }
     if (due_us == INT64_MAX)
         reactor_disarm(&peers->reactor, &peers->controller.timer);
@@ -29,9 +29,9 @@ static void set_controller_timer(struct peers *peers)
         reactor_arm(&peers->reactor, &peers->controller.timer, due_us);
 }
 
-static void wait_for_controller(struct peers *peers, struct peer_request *request, int64_t again_us)
+static void wait_for_controller(struct peers *peers, struct peer_request *request, int64_t retry_at_us)
 {
-    request->again_us = again_us < request->deadline_us ? again_us : request->deadline_us;
+    request->retry_at_us = retry_at_us < request->deadline_us ? retry_at_us : request->deadline_us;
     list_push_back(&peers->controller.waiting, &request->link);
     set_controller_timer(peers);
 }
@@ -41,7 +41,7 @@ static struct peer_request *find_due(const struct peers *peers, int64_t now_us)
     LIST_FOR_EACH (link, &peers->controller.waiting) {
         struct peer_request *request = CONTAINER_OF(link, struct peer_request, link);
 
-        if (request->again_us <= now_us)
+        if (request->retry_at_us <= now_us)
             return request;
     }
     return NULL;
@@ -56,10 +56,10 @@ static void on_controller_timer(struct timer *timer)
     while ((request = find_due(peers, now_us)) != NULL) { /* a callback may change the list */
         list_remove(&request->link);
         if (now_us >= request->deadline_us)
-            request->answered(request, LINK_ERR_TIMED_OUT, "no active controller has responded in time",
-                              NULL);
+            request->on_response(request, LINK_ERR_TIMED_OUT, "no active controller has responded in time",
+                                 NULL);
         else
-            ask_controller(peers, request);
+            submit_to_controller(peers, request);
     }
     set_controller_timer(peers);
 }
@@ -82,41 +82,42 @@ static void controller_call_ended(struct peer_request *request, link_err_t error
                  (error == LINK_ERR_NONE && is_misdirected(request, response));
 
     if (again && now_us < request->deadline_us && !request->peers->closed)
-        wait_for_controller(request->peers, request, now_us + ASK_AGAIN_US);
+        wait_for_controller(request->peers, request, now_us + RETRY_BACKOFF_US);
     else
-        request->answered(request, error, text, response);
+        request->on_response(request, error, text, response);
 }
 
-static void ask_controller(struct peers *peers, struct peer_request *request)
+static void submit_to_controller(struct peers *peers, struct peer_request *request)
 {
-    struct peer_line **line = &peers->controller.lines[request->controller_line];
+    struct peer_connection **connection = &peers->controller.connections[request->controller_connection];
 
     if (peers->closed) {
-        request->answered(request, LINK_ERR_CLOSED, "closed", NULL);
+        request->on_response(request, LINK_ERR_CLOSED, "closed", NULL);
         return;
     }
-    if (*line == NULL && peers->controller.notice != NULL)
-        *line = peer_line_new(peers, PEER_CONTROLLER, peers->controller.notice->host,
-                              peers->controller.notice->port);
+    if (*connection == NULL && peers->controller.notice != NULL)
+        *connection = peer_connection_new(peers, PEER_CONTROLLER, peers->controller.notice->host,
+                                          peers->controller.notice->port);
     if (peers->controller.notice == NULL)
         wait_for_controller(peers, request, INT64_MAX);
-    else if (*line == NULL)
-        wait_for_controller(peers, request, reactor_now_us(&peers->reactor) + ASK_AGAIN_US);
+    else if (*connection == NULL)
+        wait_for_controller(peers, request, reactor_now_us(&peers->reactor) + RETRY_BACKOFF_US);
     else
-        peer_line_submit(*line, request);
+        peer_connection_submit(*connection, request);
 }
 
 static void deliver_controller_request(struct mail *mail)
 {
     struct peer_request *request = CONTAINER_OF(mail, struct peer_request, mail);
 
-    ask_controller(request->peers, request);
+    submit_to_controller(request->peers, request);
 }
 
-void peers_ask_controller(struct peers *peers, enum controller_line line, struct peer_request *request)
+void peers_send_to_controller(struct peers *peers, enum controller_connection connection,
+                              struct peer_request *request)
 {
     request->peers = peers;
-    request->controller_line = line;
+    request->controller_connection = connection;
     request->deadline_us = peers_deadline_us(peers, request->timeout_ms);
     request->ended = controller_call_ended;
     request->mail.deliver = deliver_controller_request;
@@ -131,7 +132,7 @@ static void note_versions(struct peer_request *request, link_err_t error, const 
     struct peers *peers = CONTAINER_OF(request, struct peers, controller.versions_request);
 
     (void)text;
-    peers->controller.asks_versions = false;
+    peers->controller.is_requesting_versions = false;
     if (error != LINK_ERR_NONE)
         return;
     pthread_mutex_lock(&peers->lock);
@@ -141,20 +142,20 @@ static void note_versions(struct peer_request *request, link_err_t error, const 
 }
 
 /* An ApiVersions request that is already pending is retried at the new controller automatically. */
-static void ask_versions(struct peers *peers)
+static void request_controller_versions(struct peers *peers)
 {
     struct peers_controller *controller = &peers->controller;
 
-    if (controller->asks_versions)
+    if (controller->is_requesting_versions)
         return;
-    controller->asks_versions = true;
-    peers_introduce_us(&controller->versions_body);
+    controller->is_requesting_versions = true;
+    peers_fill_api_versions(&controller->versions_body);
     controller->versions_request = (struct peer_request){.api_key = API_API_VERSIONS,
                                                          .version_max = 4,
                                                          .body = &controller->versions_body,
                                                          .timeout_ms = VERSIONS_TIMEOUT_MS,
-                                                         .answered = note_versions};
-    peers_ask_controller(peers, LINE_FORWARDED, &controller->versions_request);
+                                                         .on_response = note_versions};
+    peers_send_to_controller(peers, CONNECTION_FORWARDED, &controller->versions_request);
 }
 
 void peers_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, int16_t *high)
@@ -188,14 +189,14 @@ static void deliver_controller(struct mail *mail)
         free(notice);
         return;
     }
-    for (unsigned i = 0; i < CONTROLLER_LINES; i++) {
-        if (controller->lines[i] != NULL)
-            peer_line_aim(controller->lines[i], notice->host, notice->port);
+    for (unsigned i = 0; i < CONTROLLER_CONNECTIONS; i++) {
+        if (controller->connections[i] != NULL)
+            peer_connection_redirect(controller->connections[i], notice->host, notice->port);
     }
     LIST_FOR_EACH (link, &controller->waiting)
-        CONTAINER_OF(link, struct peer_request, link)->again_us = 0;
+        CONTAINER_OF(link, struct peer_request, link)->retry_at_us = 0;
     set_controller_timer(peers); /* the timer sends the queued requests */
-    ask_versions(peers);
+    request_controller_versions(peers);
 }
 
 void peers_set_controller(struct peers *peers, int32_t id, const char *host, uint16_t port)
@@ -219,12 +220,12 @@ void peers_controller_close(struct peers *peers)
         struct peer_request *request = CONTAINER_OF(controller->waiting.next, struct peer_request, link);
 
         list_remove(&request->link);
-        request->answered(request, LINK_ERR_CLOSED, "closed", NULL);
+        request->on_response(request, LINK_ERR_CLOSED, "closed", NULL);
     }
     set_controller_timer(peers);
-    for (unsigned i = 0; i < CONTROLLER_LINES; i++) {
-        peer_line_free(controller->lines[i]);
-        controller->lines[i] = NULL;
+    for (unsigned i = 0; i < CONTROLLER_CONNECTIONS; i++) {
+        peer_connection_free(controller->connections[i]);
+        controller->connections[i] = NULL;
     }
     free(controller->notice);
     controller->notice = NULL;

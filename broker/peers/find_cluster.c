@@ -15,12 +15,12 @@
 
 /* A DescribeCluster request to one controller. The calling thread waits while the peers thread does the
  * I/O. */
-struct cluster_question {
+struct cluster_id_lookup {
     struct peer_request request;
     struct peers *peers;
     struct describe_cluster_request body;
     const struct controller_address *address;
-    struct peer_line *line;
+    struct peer_connection *connection;
     sem_t done;
     bool found;
     bool has_our_id;        /* the active controller has this broker's node.id */
@@ -30,85 +30,85 @@ struct cluster_question {
     struct buf *messages;
 };
 
-static void refuse_controller(struct cluster_question *question, const char *why)
+static void refuse_controller(struct cluster_id_lookup *lookup, const char *why)
 {
-    buf_printf(question->messages, "%s:%u: %s\n", question->address->host, question->address->port, why);
+    buf_printf(lookup->messages, "%s:%u: %s\n", lookup->address->host, lookup->address->port, why);
 }
 
 static void note_cluster(struct peer_request *request, link_err_t error, const char *text,
                          const void *message)
 {
-    struct cluster_question *question = CONTAINER_OF(request, struct cluster_question, request);
+    struct cluster_id_lookup *lookup = CONTAINER_OF(request, struct cluster_id_lookup, request);
     const struct describe_cluster_response *response = message;
 
     if (error != LINK_ERR_NONE) {
-        question->too_old_count += error == LINK_ERR_UNSUPPORTED;
-        buf_printf(question->messages, "%s\n", text);
+        lookup->too_old_count += error == LINK_ERR_UNSUPPORTED;
+        buf_printf(lookup->messages, "%s\n", text);
     } else if (response->error_code != KAFKA_NONE) {
-        refuse_controller(question, kafka_error_text(response->error_code));
-    } else if (response->controller_id == question->peers->options->node_id) {
-        question->has_our_id = true;
-        buf_printf(question->messages,
+        refuse_controller(lookup, kafka_error_text(response->error_code));
+    } else if (response->controller_id == lookup->peers->options->node_id) {
+        lookup->has_our_id = true;
+        buf_printf(lookup->messages,
                    "error: node.id=%" PRId32 " is the id of a controller: give this broker a node.id that no "
                    "controller and no other broker has\n",
                    response->controller_id);
-    } else if (response->cluster_id.length == 0 || response->cluster_id.length >= question->ret_size) {
-        refuse_controller(question, "the response has no valid cluster id");
+    } else if (response->cluster_id.length == 0 || response->cluster_id.length >= lookup->ret_size) {
+        refuse_controller(lookup, "the response has no valid cluster id");
     } else {
-        memcpy(question->ret, response->cluster_id.at, response->cluster_id.length);
-        question->ret[response->cluster_id.length] = '\0';
-        question->found = true;
+        memcpy(lookup->ret, response->cluster_id.at, response->cluster_id.length);
+        lookup->ret[response->cluster_id.length] = '\0';
+        lookup->found = true;
     }
-    sem_post(&question->done);
+    sem_post(&lookup->done);
 }
 
-static void begin_question(void *arg)
+static void begin_cluster_id_lookup(void *arg)
 {
-    struct cluster_question *question = arg;
+    struct cluster_id_lookup *lookup = arg;
 
-    question->line =
-        peer_line_new(question->peers, PEER_CONTROLLER, question->address->host, question->address->port);
-    if (question->line == NULL) {
-        note_cluster(&question->request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
+    lookup->connection =
+        peer_connection_new(lookup->peers, PEER_CONTROLLER, lookup->address->host, lookup->address->port);
+    if (lookup->connection == NULL) {
+        note_cluster(&lookup->request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
         return;
     }
-    peer_line_hush(question->line);
-    peer_line_send(question->line, &question->request);
+    peer_connection_mute(lookup->connection);
+    peer_connection_send(lookup->connection, &lookup->request);
 }
 
-static void end_question(void *arg)
+static void end_cluster_id_lookup(void *arg)
 {
-    struct cluster_question *question = arg;
+    struct cluster_id_lookup *lookup = arg;
 
-    peer_line_free(question->line);
+    peer_connection_free(lookup->connection);
 }
 
-static bool ask_for_cluster(struct cluster_question *question, int64_t timeout_ms)
+static bool request_cluster_id(struct cluster_id_lookup *lookup, int64_t timeout_ms)
 {
-    question->request = (struct peer_request){.api_key = API_DESCRIBE_CLUSTER,
-                                              .version_min = 1,
-                                              .version_max = 2,
-                                              .body = &question->body,
-                                              .timeout_ms = timeout_ms < ATTEMPT_MS ? timeout_ms : ATTEMPT_MS,
-                                              .answered = note_cluster};
-    sem_init(&question->done, 0, 0);
-    reactor_run(&question->peers->reactor, begin_question, question);
-    while (sem_wait(&question->done) != 0) /* interrupted by a signal */
+    lookup->request = (struct peer_request){.api_key = API_DESCRIBE_CLUSTER,
+                                            .version_min = 1,
+                                            .version_max = 2,
+                                            .body = &lookup->body,
+                                            .timeout_ms = timeout_ms < ATTEMPT_MS ? timeout_ms : ATTEMPT_MS,
+                                            .on_response = note_cluster};
+    sem_init(&lookup->done, 0, 0);
+    reactor_run(&lookup->peers->reactor, begin_cluster_id_lookup, lookup);
+    while (sem_wait(&lookup->done) != 0) /* interrupted by a signal */
         ;
-    reactor_run(&question->peers->reactor, end_question, question);
-    sem_destroy(&question->done);
-    return question->found;
+    reactor_run(&lookup->peers->reactor, end_cluster_id_lookup, lookup);
+    sem_destroy(&lookup->done);
+    return lookup->found;
 }
 
 enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char *ret, size_t ret_size,
                                    struct buf *messages)
 {
-    struct cluster_question question = {
+    struct cluster_id_lookup lookup = {
         .peers = peers, .ret = ret, .ret_size = ret_size, .messages = messages};
     int64_t until_us = peers_deadline_us(peers, timeout_ms);
-    size_t said = messages->length;
+    size_t initial_length = messages->length;
     struct controller_addresses controllers;
-    bool told = false;
+    bool has_warned = false;
     int64_t left_us;
 
     if (options_controllers(peers->options, &controllers, messages) != PST_OK)
@@ -118,26 +118,26 @@ enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char
                         "controller.quorum.bootstrap.servers: set it to the addresses of the controllers\n");
         return PST_INVALID;
     }
-    message_init(&describe_cluster_request_schema, &question.body);
-    question.body.endpoint_type = ENDPOINT_CONTROLLERS;
+    message_init(&describe_cluster_request_schema, &lookup.body);
+    lookup.body.endpoint_type = ENDPOINT_CONTROLLERS;
     for (unsigned i = 0; (left_us = until_us - reactor_now_us(&peers->reactor)) > 0; i++) {
         if (i == controllers.count) {
-            if (left_us <= PAUSE_US || question.too_old_count == controllers.count)
+            if (left_us <= PAUSE_US || lookup.too_old_count == controllers.count)
                 break;
-            question.too_old_count = 0;
-            if (!told) /* the first controller's error is enough */
+            lookup.too_old_count = 0;
+            if (!has_warned) /* the first controller's error is enough */
                 LOG_WARN("peers.no_controller", "reason=\"%.*s\"",
-                         (int)strcspn((const char *)messages->at + said, "\n"),
-                         (const char *)messages->at + said);
-            told = true;
+                         (int)strcspn((const char *)messages->at + initial_length, "\n"),
+                         (const char *)messages->at + initial_length);
+            has_warned = true;
             usleep(PAUSE_US);
-            messages->length = said; /* keep only the errors of the last round */
+            messages->length = initial_length; /* keep only the errors of the last round */
             i = 0;
         }
-        question.address = &controllers.at[i];
-        if (ask_for_cluster(&question, left_us / 1000 + 1))
+        lookup.address = &controllers.at[i];
+        if (request_cluster_id(&lookup, left_us / 1000 + 1))
             return PST_OK;
-        if (question.has_our_id) /* fail before the node id is written into the new log directories */
+        if (lookup.has_our_id) /* fail before the node id is written into the new log directories */
             return PST_INVALID;
     }
     return PST_NOT_FOUND;

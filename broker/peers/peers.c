@@ -6,12 +6,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ANSWER_BYTES_MAX ((size_t)256 * 1024 * 1024) /* for decoded structs; records stay in the frame */
-#define SETUP_US         10000000
-#define SETUP_MAX_US     30000000
-#define BACKOFF_US       50000
-#define BACKOFF_MAX_US   500000
-#define REQUEST_US       30000000
+#define RESPONSE_ARENA_BYTES                                                                                 \
+    ((size_t)256 * 1024 * 1024) /* for decoded structs; records stay in the frame                            \
+                                 */
+#define SETUP_US       10000000
+#define SETUP_MAX_US   30000000
+#define BACKOFF_US     50000
+#define BACKOFF_MAX_US 500000
+#define REQUEST_US     30000000
 
 void peers_post(struct peers *peers, struct mail *mail)
 {
@@ -48,15 +50,15 @@ static struct str broker_key(const int32_t *id)
 static void free_broker(struct peer_broker *broker, link_err_t error, const char *text)
 {
     for (unsigned i = 0; i < API_COUNT; i++) {
-        if (broker->lines[i] != NULL)
-            peer_line_close(broker->lines[i], error, text);
-        peer_line_free(broker->lines[i]);
+        if (broker->connections[i] != NULL)
+            peer_connection_close(broker->connections[i], error, text);
+        peer_connection_free(broker->connections[i]);
     }
     free(broker->notice);
     free(broker);
 }
 
-void peers_introduce_us(struct api_versions_request *body)
+void peers_fill_api_versions(struct api_versions_request *body)
 {
     message_init(&api_versions_request_schema, body);
     body->client_software_name = STR_LITERAL("penstock");
@@ -104,7 +106,7 @@ static void deliver_broker(struct mail *mail)
     }
     free(broker->notice);
     broker->notice = notice;
-    peer_lines_aim(peers, notice);
+    peer_connections_redirect(peers, notice);
 }
 
 void peers_note_address(struct peers *peers, int32_t id, const char *host, uint16_t port,
@@ -134,32 +136,32 @@ static void deliver_broker_request(struct mail *mail)
     struct peer_request *request = CONTAINER_OF(mail, struct peer_request, mail);
     struct peers *peers = request->peers;
     struct peer_broker *broker;
-    struct peer_line **line;
+    struct peer_connection **connection;
 
     if (peers->closed) {
-        request->answered(request, LINK_ERR_CLOSED, "closed", NULL);
+        request->on_response(request, LINK_ERR_CLOSED, "closed", NULL);
         return;
     }
     broker = hashmap_get(peers->brokers, broker_key(&request->broker_id));
     if (broker == NULL) {
-        request->answered(request, LINK_ERR_TRANSPORT, "the broker is not in the cluster", NULL);
+        request->on_response(request, LINK_ERR_TRANSPORT, "the broker is not in the cluster", NULL);
         return;
     }
-    line = &broker->lines[request->api_key];
-    if (*line == NULL)
-        *line = peer_line_to(peers, broker->id);
-    if (*line == NULL)
-        request->answered(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
+    connection = &broker->connections[request->api_key];
+    if (*connection == NULL)
+        *connection = peer_connection_to(peers, broker->id);
+    if (*connection == NULL)
+        request->on_response(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
     else
-        peer_line_submit(*line, request);
+        peer_connection_submit(*connection, request);
 }
 
-void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *request)
+void peers_send(struct peers *peers, int32_t broker_id, struct peer_request *request)
 {
     request->peers = peers;
     request->broker_id = broker_id;
     request->deadline_us = peers_deadline_us(peers, request->timeout_ms);
-    request->ended = request->answered;
+    request->ended = request->on_response;
     request->mail.deliver = deliver_broker_request;
     peers_post(peers, &request->mail);
 }
@@ -167,8 +169,8 @@ void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *requ
 /* ---- starting ---- */
 
 /* Each connection logs its own errors. */
-static void ignore_channel_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
-                                   link_err_t code, const char *text)
+static void ignore_channel_error(struct channel_env *env, const char *address, int64_t failing_until_us,
+                                 link_err_t code, const char *text)
 {
     (void)env;
     (void)address;
@@ -195,7 +197,7 @@ static void init_env(struct peers *peers, enum peer_kind kind)
                                                          .idle_us = -1,
                                                          .no_hints = true},
                                             .random = (uint64_t)reactor_now_us(&peers->reactor) | 1,
-                                            .on_trouble = ignore_channel_trouble,
+                                            .on_error = ignore_channel_error,
                                             .on_up = ignore_channel_up};
 }
 
@@ -211,14 +213,14 @@ enum pst_status peers_start(const struct peers_settings *settings, struct peers 
     peers->certificates = settings->certificates;
     pthread_mutex_init(&peers->lock, NULL);
     snprintf(peers->client_id, sizeof peers->client_id, "penstock-%" PRId64, settings->options->node_id);
-    list_init(&peers->lines);
+    list_init(&peers->connections);
     peers_controller_init(peers);
     for (unsigned kind = 0; kind < PEER_KINDS; kind++) {
         init_env(peers, kind);
         if (status == PST_OK)
-            status = peers_open_access(peers, kind, messages);
+            status = peers_open_security(peers, kind, messages);
     }
-    peers->arena = arena_new(ANSWER_BYTES_MAX);
+    peers->arena = arena_new(RESPONSE_ARENA_BYTES);
     peers->brokers = hashmap_new();
     if (status == PST_OK && (peers->arena == NULL || peers->brokers == NULL))
         status = PST_NOMEM;
@@ -247,7 +249,7 @@ static void close_peers(void *arg)
     peers_controller_close(peers);
     while (hashmap_next(peers->brokers, &cursor, &key, &broker))
         free_broker(broker, LINK_ERR_CLOSED, "closed");
-    peer_lines_close(peers);
+    peer_connections_close(peers);
 }
 
 void peers_stop(struct peers *peers)
@@ -265,7 +267,7 @@ void peers_free(struct peers *peers)
     if (peers == NULL)
         return;
     reactor_close(&peers->reactor);
-    peers_close_access(peers);
+    peers_close_security(peers);
     hashmap_free(peers->brokers);
     arena_free(peers->arena);
     pthread_mutex_destroy(&peers->lock);

@@ -36,8 +36,14 @@ void peers_post(struct peers *peers, struct mail *mail);
 
 /* ---- requests ---- */
 
-enum controller_line { LINE_HEARTBEATS, LINE_PARTITIONS, LINE_FORWARDED, LINE_AUTO_TOPICS, LINE_OTHERS };
-#define CONTROLLER_LINES 5
+enum controller_connection {
+    CONNECTION_HEARTBEATS,
+    CONNECTION_PARTITIONS,
+    CONNECTION_FORWARDED,
+    CONNECTION_AUTO_TOPICS,
+    CONNECTION_OTHERS
+};
+#define CONTROLLER_CONNECTIONS 5
 
 /* The sender embeds this in a struct of its own, and keeps it and `body` alive until on_response. */
 struct peer_request {
@@ -51,8 +57,9 @@ struct peer_request {
      * With LINK_ERR_NONE, `response` is a struct of the API's response schema. It and everything it points
      * to are valid only during the call; a reference to request->frame keeps the raw bytes alive. With any
      * other error, `text` gives the reason and the address. */
-    void (*answered)(struct peer_request *request, link_err_t error, const char *text, const void *response);
-    /* For peers_ask_controller: returns true if the response says that the node is not the active
+    void (*on_response)(struct peer_request *request, link_err_t error, const char *text,
+                        const void *response);
+    /* For peers_send_to_controller: returns true if the response says that the node is not the active
      * controller. If NULL, the response's top-level ErrorCode decides. */
     bool (*is_misdirected)(const void *response);
 
@@ -64,9 +71,9 @@ struct peer_request {
     struct list link; /* in the queue of requests that wait for a controller */
     struct peers *peers;
     int64_t deadline_us;
-    int64_t again_us;
+    int64_t retry_at_us;
     int32_t broker_id;
-    enum controller_line controller_line;
+    enum controller_connection controller_connection;
     void (*ended)(struct peer_request *request, link_err_t error, const char *text, const void *response);
 };
 
@@ -79,33 +86,35 @@ enum peer_kind {
 };
 #define PEER_KINDS 2
 
-struct peer_line;
+struct peer_connection;
 
 /* The first request opens the connection. Returns NULL if out of memory. */
-struct peer_line *peer_line_new(struct peers *peers, enum peer_kind kind, const char *host, uint16_t port);
+struct peer_connection *peer_connection_new(struct peers *peers, enum peer_kind kind, const char *host,
+                                            uint16_t port);
 /* Creates a connection that follows a broker to any new address. Returns NULL if the broker has no address
  * or memory runs out. Thread: peers. */
-struct peer_line *peer_line_to(struct peers *peers, int32_t broker_id);
+struct peer_connection *peer_connection_to(struct peers *peers, int32_t broker_id);
 /* Changes the address. Requests in flight to the old address fail with LINK_ERR_TRANSPORT. */
-void peer_line_aim(struct peer_line *line, const char *host, uint16_t port);
+void peer_connection_redirect(struct peer_connection *connection, const char *host, uint16_t port);
 /* Responses arrive in the order of the requests. A request that times out closes the connection, because
  * all later responses would have to wait for its response. */
-void peer_line_send(struct peer_line *line, struct peer_request *request);
+void peer_connection_send(struct peer_connection *connection, struct peer_request *request);
 /* Fails the pending requests with LINK_ERR_CLOSED. Accepts NULL. Thread: peers, or any after peers_stop. */
-void peer_line_free(struct peer_line *line);
+void peer_connection_free(struct peer_connection *connection);
 
 /* ---- shared connections.  Any thread ---- */
 
 /* Sets a broker's address. A NULL host means that the broker has left the cluster. */
 void peers_set_broker(struct peers *peers, int32_t id, const char *host, uint16_t port);
 /* Sends a request to a broker. The request fails with LINK_ERR_TRANSPORT if the broker is unknown. */
-void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *request);
+void peers_send(struct peers *peers, int32_t broker_id, struct peer_request *request);
 
 /* Sets the active controller, which the metadata observer discovers. A NULL host means that it is unknown. */
 void peers_set_controller(struct peers *peers, int32_t id, const char *host, uint16_t port);
 /* Sends a request to the active controller. Until the timeout, retries if the controller changes or the
  * connection breaks. The controllers may therefore execute a request twice. */
-void peers_ask_controller(struct peers *peers, enum controller_line line, struct peer_request *request);
+void peers_send_to_controller(struct peers *peers, enum controller_connection connection,
+                              struct peer_request *request);
 
 /* Narrows a version range to what the active controller supports, if that is known yet. If *high ends up
  * below *low, the controller supports no version of the range. */

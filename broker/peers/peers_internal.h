@@ -28,17 +28,17 @@ struct peer_broker {
     struct peers *peers;
     int32_t id;
     struct peer_notice *notice; /* the latest address */
-    struct peer_line *lines[API_COUNT];
+    struct peer_connection *connections[API_COUNT];
 };
 
 struct peers_controller {
-    struct peer_notice *notice;                /* NULL: unknown */
-    struct peer_line *lines[CONTROLLER_LINES]; /* created on first use */
-    struct list waiting;                       /* requests to send or to retry */
-    struct timer timer;                        /* fires when the first of them is due */
+    struct peer_notice *notice;                                  /* NULL: unknown */
+    struct peer_connection *connections[CONTROLLER_CONNECTIONS]; /* created on first use */
+    struct list waiting;                                         /* requests to send or to retry */
+    struct timer timer;                                          /* fires when the first of them is due */
     struct peer_request versions_request;
     struct api_versions_request versions_body;
-    bool asks_versions;
+    bool is_requesting_versions;
 };
 
 struct peers {
@@ -46,8 +46,8 @@ struct peers {
     struct channel_env env[PEER_KINDS];
     struct certificates *certificates;
     char client_id[32];
-    struct arena *arena; /* for the response being handled */
-    struct list lines;   /* all that are not closed */
+    struct arena *arena;     /* for the response being handled */
+    struct list connections; /* all that are not closed */
     struct hashmap *brokers;
     struct peers_controller controller;
     bool closed; /* no more requests are sent */
@@ -67,28 +67,29 @@ void peers_note_address(struct peers *peers, int32_t id, const char *host, uint1
 /* Any thread. Returns INT64_MAX if the timeout is too long to represent. */
 int64_t peers_deadline_us(const struct peers *peers, int64_t timeout_ms);
 
-void peers_introduce_us(struct api_versions_request *body);                   /* fills the whole body */
+void peers_fill_api_versions(struct api_versions_request *body);              /* fills the whole body */
 struct peer_broker *peers_find_broker(const struct peers *peers, int32_t id); /* NULL if unknown */
 
 /* ---- security.c ---- */
 
 /* Sets up TLS and SASL for one kind of peer. On failure `messages` names the setting. Thread: any, before
  * the reactor runs. */
-MUST_CHECK enum pst_status peers_open_access(struct peers *peers, enum peer_kind kind, struct buf *messages);
-void peers_close_access(struct peers *peers);
+MUST_CHECK enum pst_status peers_open_security(struct peers *peers, enum peer_kind kind,
+                                               struct buf *messages);
+void peers_close_security(struct peers *peers);
 
 /* ---- connection.c ---- */
 
 /* Sends the request. Calls request->ended with the result, at request->deadline_us at the latest. */
-void peer_line_submit(struct peer_line *line, struct peer_request *request);
+void peer_connection_submit(struct peer_connection *connection, struct peer_request *request);
 /* Stops the connection from logging errors, because the caller logs them. */
-void peer_line_hush(struct peer_line *line);
-/* Fails the pending requests with this error. Afterwards, only peer_line_free has any effect on the
+void peer_connection_mute(struct peer_connection *connection);
+/* Fails the pending requests with this error. Afterwards, only peer_connection_free has any effect on the
  * connection. */
-void peer_line_close(struct peer_line *line, link_err_t error, const char *text);
+void peer_connection_close(struct peer_connection *connection, link_err_t error, const char *text);
 /* redirects all connections to this broker */
-void peer_lines_aim(struct peers *peers, const struct peer_notice *broker);
-void peer_lines_close(struct peers *peers); /* closes all with LINK_ERR_CLOSED */
+void peer_connections_redirect(struct peers *peers, const struct peer_notice *broker);
+void peer_connections_close(struct peers *peers); /* closes all with LINK_ERR_CLOSED */
 
 /* ---- controller.c ---- */
 

@@ -21,8 +21,8 @@ static struct tls_context *context_for_controllers(void *certificates)
     return certificates_context(certificates, CERTIFICATES_TO_CONTROLLERS);
 }
 
-static enum pst_status refuse_account(const struct listener_address *listener, const char *mechanism,
-                                      struct buf *messages)
+static enum pst_status refuse_peer_credentials(const struct listener_address *listener, const char *mechanism,
+                                               struct buf *messages)
 {
     char key[LISTENER_NAME_MAX + 100];
 
@@ -34,12 +34,13 @@ static enum pst_status refuse_account(const struct listener_address *listener, c
     return PST_INVALID;
 }
 
-static enum pst_status open_peer_account(const struct broker_options *options,
-                                         const struct listener_address *listener, const char *mechanism_key,
-                                         const char *mechanism, struct account **ret, struct buf *messages)
+static enum pst_status open_peer_credentials(const struct broker_options *options,
+                                             const struct listener_address *listener,
+                                             const char *mechanism_key, const char *mechanism,
+                                             struct sasl_credentials **ret, struct buf *messages)
 {
     const char *text = listener_option(options, listener->name, mechanism, "sasl.jaas.config");
-    struct account_settings settings = {.mechanism = mechanism};
+    struct sasl_credentials_settings settings = {.mechanism = mechanism};
     struct arena *arena = arena_new(JAAS_ARENA_BYTES);
     struct jaas_module module = {0};
     enum pst_status status = arena == NULL ? PST_NOMEM : PST_OK;
@@ -56,14 +57,14 @@ static enum pst_status open_peer_account(const struct broker_options *options,
         settings.user = arena_str_dup(arena, jaas_option(&module, "username"));
         settings.password = arena_str_dup(arena, jaas_option(&module, "password"));
         status = settings.user == NULL || settings.password == NULL
-                     ? refuse_account(listener, mechanism, messages)
-                     : account_new(&settings, ret);
+                     ? refuse_peer_credentials(listener, mechanism, messages)
+                     : sasl_credentials_new(&settings, ret);
     }
     arena_free(arena);
     return status;
 }
 
-enum pst_status peers_open_access(struct peers *peers, enum peer_kind kind, struct buf *messages)
+enum pst_status peers_open_security(struct peers *peers, enum peer_kind kind, struct buf *messages)
 {
     const struct broker_options *options = peers->options;
     struct link_settings *link = &peers->env[kind].settings;
@@ -81,12 +82,12 @@ enum pst_status peers_open_access(struct peers *peers, enum peer_kind kind, stru
     }
     if (status == PST_OK &&
         (listener.protocol == LISTENER_SASL_PLAINTEXT || listener.protocol == LISTENER_SASL_SSL))
-        status = open_peer_account(options, &listener, key, mechanism, &link->account, messages);
+        status = open_peer_credentials(options, &listener, key, mechanism, &link->credentials, messages);
     return status;
 }
 
-void peers_close_access(struct peers *peers)
+void peers_close_security(struct peers *peers)
 {
     for (unsigned kind = 0; kind < PEER_KINDS; kind++)
-        account_unref(peers->env[kind].settings.account);
+        sasl_credentials_unref(peers->env[kind].settings.credentials);
 }

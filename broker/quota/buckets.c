@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#define LOOKED_AT 8u /* buckets checked for eviction whenever one is created */
+#define EVICTION_SAMPLE 8u /* buckets checked for eviction whenever one is created */
 
 struct bucket_key {
     struct quota_entity counted;
@@ -108,7 +108,7 @@ static void make_bucket_room(struct buckets *buckets, int64_t now_ms)
     size_t idlest = 0;
     int64_t idle_ms = -1;
 
-    for (unsigned i = 0; i < LOOKED_AT && buckets->count > 0; i++) {
+    for (unsigned i = 0; i < EVICTION_SAMPLE && buckets->count > 0; i++) {
         size_t index = buckets->next++ % buckets->count;
         int64_t own_ms = now_ms - atomic_load(&buckets->all[index]->used_ms);
 

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 /* Reserved values. A name hashes to one of them with a probability of about 1 in 2^126. */
-static const struct hash128 nobody = {0, 0};
-static const struct hash128 anybody = {0, 1}; /* the default entity */
+static const struct hash128 absent = {0, 0};
+static const struct hash128 any_name = {0, 1}; /* the default entity */
 static const struct hash128 an_address = {0, 2};
 
 static const char *const kind_keys[QUOTA_KINDS] = {
@@ -110,17 +110,17 @@ static bool hash_address_text(const struct limits *limits, struct str text, stru
 static bool entity_of(const struct limits *limits, const struct metadata_quota *quota,
                       struct quota_entity *ret)
 {
-    *ret = (struct quota_entity){nobody, nobody};
+    *ret = (struct quota_entity){absent, absent};
     for (int32_t i = 0; i < quota->part_count; i++) {
         const struct metadata_quota_part *part = &quota->parts[i];
         bool is_default = str_is_null(part->name);
 
         if (str_equal_text(part->type, "user")) {
-            ret->user = is_default ? anybody : limits_hash(limits, part->name);
+            ret->user = is_default ? any_name : limits_hash(limits, part->name);
         } else if (str_equal_text(part->type, "client-id")) {
-            ret->client_id = is_default ? anybody : limits_hash(limits, part->name);
+            ret->client_id = is_default ? any_name : limits_hash(limits, part->name);
         } else {
-            ret->user = anybody;
+            ret->user = any_name;
             ret->client_id = an_address;
             if (!str_equal_text(part->type, "ip") ||
                 (!is_default && !hash_address_text(limits, part->name, &ret->user)))
@@ -183,10 +183,10 @@ void limits_of_client(const struct limits *limits, struct hash128 user, struct h
         struct quota_entity named;
         struct quota_entity counted;
     } order[] = {
-        {{user, client_id}, {user, client_id}},     {{user, anybody}, {user, client_id}},
-        {{user, nobody}, {user, nobody}},           {{anybody, client_id}, {user, client_id}},
-        {{anybody, anybody}, {user, client_id}},    {{anybody, nobody}, {user, nobody}},
-        {{nobody, client_id}, {nobody, client_id}}, {{nobody, anybody}, {nobody, client_id}},
+        {{user, client_id}, {user, client_id}},     {{user, any_name}, {user, client_id}},
+        {{user, absent}, {user, absent}},           {{any_name, client_id}, {user, client_id}},
+        {{any_name, any_name}, {user, client_id}},  {{any_name, absent}, {user, absent}},
+        {{absent, client_id}, {absent, client_id}}, {{absent, any_name}, {absent, client_id}},
     };
 
     memset(ret, 0, QUOTA_KINDS * sizeof *ret);
@@ -202,7 +202,7 @@ void limits_of_client(const struct limits *limits, struct hash128 user, struct h
 
 struct quota_match limits_of_address(const struct limits *limits, const struct sockaddr_storage *peer)
 {
-    struct quota_entity own = {anybody, an_address};
+    struct quota_entity own = {any_name, an_address};
     struct quota_entity others = own;
     const struct entity_limits *entity;
 

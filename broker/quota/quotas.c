@@ -195,8 +195,8 @@ void quota_client_unref(struct quota_client *client)
     free(client);
 }
 
-static bool is_as_remembered(const struct quotas *quotas, const struct quota_client *client,
-                             const struct principal *principal, struct hash128 client_id)
+static bool is_cached_client_valid(const struct quotas *quotas, const struct quota_client *client,
+                                   const struct principal *principal, struct hash128 client_id)
 {
     if (client == NULL || client->principal != principal || client->client_id.low != client_id.low ||
         client->client_id.high != client_id.high || client->generation != atomic_load(&quotas->generation))
@@ -213,16 +213,16 @@ bool quotas_limit_clients(const struct quotas *quotas)
     return quotas != NULL && atomic_load_explicit(&quotas->limits_clients, memory_order_relaxed);
 }
 
-struct quota_client *quotas_client(struct quotas *quotas, struct quota_client **remembered,
+struct quota_client *quotas_client(struct quotas *quotas, struct quota_client **cached,
                                    struct principal *principal, struct str client_id)
 {
     struct hash128 hash = limits_hash(quotas->limits, client_id);
 
-    if (!is_as_remembered(quotas, *remembered, principal, hash)) {
-        quota_client_unref(*remembered);
-        *remembered = client_new(quotas, principal, hash);
+    if (!is_cached_client_valid(quotas, *cached, principal, hash)) {
+        quota_client_unref(*cached);
+        *cached = client_new(quotas, principal, hash);
     }
-    return *remembered != NULL && (*remembered)->limited ? quota_client_ref(*remembered) : NULL;
+    return *cached != NULL && (*cached)->limited ? quota_client_ref(*cached) : NULL;
 }
 
 /* ---- usage ---- */

@@ -42,7 +42,7 @@ struct quota_client;
 bool quotas_limit_clients(const struct quotas *quotas);
 /* Returns a reference to the client's limits, or NULL if it has none or memory ran out. `*cached` is
  * the session's cache: it starts as NULL, and the session finally passes it to quota_client_unref. */
-struct quota_client *quotas_client(struct quotas *quotas, struct quota_client **remembered,
+struct quota_client *quotas_client(struct quotas *quotas, struct quota_client **cached,
                                    struct principal *principal, struct str client_id);
 struct quota_client *quota_client_ref(struct quota_client *client);
 void quota_client_unref(struct quota_client *client); /* accepts NULL */

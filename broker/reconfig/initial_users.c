@@ -64,9 +64,9 @@ static bool has_password(const struct metadata_image *image, const struct jaas_o
     return found;
 }
 
-static void ignore_completion(struct metadata_intent *intent)
+static void ignore_completion(struct metadata_op *op)
 {
-    (void)intent; /* a standalone broker completes the operation before the call returns */
+    (void)op; /* a standalone broker completes the operation before the call returns */
 }
 
 static enum pst_status add_users(struct metadata *metadata, const struct jaas_module *users,
@@ -74,7 +74,7 @@ static enum pst_status add_users(struct metadata *metadata, const struct jaas_mo
 {
     unsigned count = (unsigned)users->option_count * 2;
     struct metadata_altered_credential *credentials = arena_array(arena, count, sizeof *credentials);
-    struct metadata_intent intent = {.done = ignore_completion};
+    struct metadata_op op = {.done = ignore_completion};
 
     for (unsigned i = 0; i < count; i++) {
         enum scram_mechanism mechanism = i % 2 == 0 ? SCRAM_SHA_256 : SCRAM_SHA_512;
@@ -94,9 +94,9 @@ static enum pst_status add_users(struct metadata *metadata, const struct jaas_mo
                                  SCRAM_ITERATIONS_MIN, salted))
             return PST_NOMEM;
     }
-    metadata_alter_credentials(metadata, credentials, count, &intent);
+    metadata_alter_credentials(metadata, credentials, count, &op);
     for (unsigned i = 0; i < count; i++) {
-        if (intent.error != KAFKA_NONE || credentials[i].error != KAFKA_NONE)
+        if (op.error != KAFKA_NONE || credentials[i].error != KAFKA_NONE)
             return PST_IO;
     }
     LOG_INFO("users.initial", "created=%zu", users->option_count);
@@ -134,7 +134,7 @@ enum pst_status initial_users_create(const struct broker_options *options, struc
 
     if (options->scram_initial_users[0] == '\0')
         return PST_OK;
-    if (!metadata_is_alone(metadata)) {
+    if (!metadata_is_standalone(metadata)) {
         LOG_WARN("users.initial", "reason=\"" KEY " has no effect: the controllers store the SCRAM users\"");
         return PST_OK;
     }

@@ -249,8 +249,8 @@ static enum pst_status (*const checks[])(const struct broker_options *options, s
 };
 
 /* Checks the SASL settings by building the mechanisms and freeing them again. */
-static enum pst_status try_logins(const struct broker_options *options,
-                                  const struct listener_addresses *listeners, struct buf *messages)
+static enum pst_status check_sasl_mechanisms(const struct broker_options *options,
+                                             const struct listener_addresses *listeners, struct buf *messages)
 {
     struct logins *logins;
     enum pst_status status = logins_new(options, listeners, &logins, messages);
@@ -272,7 +272,7 @@ static enum pst_status check_working(const struct broker_options *options, struc
     status = listeners_check(options, &listeners, &advertised, &reason);
     buf_free(&reason);
     if (status == PST_OK)
-        status = try_logins(options, &listeners, messages);
+        status = check_sasl_mechanisms(options, &listeners, messages);
     if (status == PST_OK)
         listener_rules_warn(options, &listeners, messages);
     cluster_options_warn(options, messages);

@@ -21,7 +21,7 @@
 #define TRANSIENT_FAILURES_MAX   10 /* about five seconds with the default backoff */
 
 /* The kind of the current or next request. */
-enum question {
+enum fetcher_request_kind {
     NOTHING,
     RECORDS,
     /* This and the next get the leader's end and start offsets, for partitions whose offset is out of
@@ -34,24 +34,24 @@ enum question {
 struct fetched {
     struct uuid topic_id;
     int32_t index;
-    struct follow_answer answer;
+    struct follow_response response;
 };
 
 struct fetcher {
-    struct fetching *fetching;
+    struct fetcher_env *fetching;
     int32_t leader;
     bool catches_up;       /* this fetcher has the partitions that are far behind, `other` the rest */
     struct fetcher *other; /* for the same leader; the fetcher with !catches_up owns both */
 
     pthread_mutex_t lock; /* guards the next two fields */
-    struct list told;     /* struct looked */
+    struct list rechecks; /* struct recheck */
     bool is_woken;        /* `wake` is in flight */
 
     /* owned by the peers' thread */
     struct mail wake;
     struct mail worked;
     struct timer timer;
-    struct peer_line *line;
+    struct peer_connection *connection;
     _Atomic bool busy; /* a request is in flight or a worker is running; read by other threads */
 
     /* owned by a worker, or by the peers' thread while it sends and receives */
@@ -59,15 +59,15 @@ struct fetcher {
     struct followed_set set;
     struct arena *arena; /* holds the request, then its response */
     struct peer_request request;
-    enum question question;
+    enum fetcher_request_kind request_kind;
     struct fetch_request fetch;
     struct list_offsets_request ends;
-    struct followed **asked; /* the partitions of the ListOffsets request, in its order */
-    int32_t session_id;      /* 0 if there is no session yet */
+    struct followed **requested; /* the partitions of the ListOffsets request, in its order */
+    int32_t session_id;          /* 0 if there is no session yet */
     int32_t session_epoch;
-    int32_t given_up_id;    /* the previous session, which the next request closes; 0 if none */
-    int64_t pause_until_us; /* backoff after a connection failure */
-    int64_t resume_us;      /* when to run again; INT64_MAX if only a metadata change wakes it */
+    int32_t closing_session_id; /* the previous session, which the next request closes; 0 if none */
+    int64_t pause_until_us;     /* backoff after a connection failure */
+    int64_t resume_us;          /* when to run again; INT64_MAX if only a metadata change wakes it */
     struct frame_ref *frame;
     struct fetched *fetched;
     unsigned fetched_count;
@@ -76,7 +76,7 @@ struct fetcher {
 };
 
 /* A partition whose state the fetcher must check again. */
-struct looked {
+struct recheck {
     struct list link;
     struct uuid topic_id;
     int32_t index;
@@ -88,17 +88,17 @@ static int64_t fetcher_now_us(const struct fetcher *fetcher)
 }
 
 /* Makes the fetcher check the partition before its next request. */
-static enum pst_status let_look(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index)
+static enum pst_status queue_recheck(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index)
 {
-    struct looked *looked = malloc(sizeof *looked);
+    struct recheck *recheck = malloc(sizeof *recheck);
     bool wake;
 
-    if (looked == NULL)
+    if (recheck == NULL)
         return PST_NOMEM;
-    looked->topic_id = *topic_id;
-    looked->index = index;
+    recheck->topic_id = *topic_id;
+    recheck->index = index;
     pthread_mutex_lock(&fetcher->lock);
-    list_push_back(&fetcher->told, &looked->link);
+    list_push_back(&fetcher->rechecks, &recheck->link);
     wake = !fetcher->is_woken;
     fetcher->is_woken = true;
     pthread_mutex_unlock(&fetcher->lock);
@@ -111,27 +111,27 @@ static enum pst_status let_look(struct fetcher *fetcher, const struct uuid *topi
 
 /* The first fetcher to request a partition gets it, because the other one may be waiting for records.
  * After that the partition moves to the fetcher where it belongs, with that fetcher's next request. */
-static bool may_ask(const struct fetcher *fetcher, const struct follow_position *position)
+static bool may_fetch_partition(const struct fetcher *fetcher, const struct follow_position *position)
 {
-    return position->asker != fetcher->other || position->catches_up == fetcher->catches_up;
+    return position->owner != fetcher->other || position->catches_up == fetcher->catches_up;
 }
 
 /* Gets the partition's fetch position. If the position goes into the next request, also makes this fetcher
  * the partition's owner. Returns false if this fetcher's leader does not lead the partition, the partition
  * is not here, the other fetcher owns it, or its assignment is deferred. */
-static bool find_position(const struct fetcher *fetcher, const struct followed *followed, bool asks,
+static bool find_position(const struct fetcher *fetcher, const struct followed *followed, bool claims,
                           struct follow_position *ret, struct str *ret_topic)
 {
     struct partition *partition;
     bool follows;
 
-    *ret = (struct follow_position){.put_off = false};
+    *ret = (struct follow_position){.deferred = false};
     if (registry_find_by_id(fetcher->fetching->registry, &followed->topic_id, followed->index, &partition) !=
         PST_OK)
         return false;
-    follows =
-        partition_follow_position(partition, ret) && ret->leader == fetcher->leader && may_ask(fetcher, ret);
-    if (follows && asks)
+    follows = partition_follow_position(partition, ret) && ret->leader == fetcher->leader &&
+              may_fetch_partition(fetcher, ret);
+    if (follows && claims)
         partition_follow_by(partition, fetcher);
     if (follows && ret_topic != NULL)
         *ret_topic =
@@ -144,9 +144,9 @@ static bool find_position(const struct fetcher *fetcher, const struct followed *
  * fetcher must be notified, because it may have dropped the partition. */
 static void drop_or_pause(struct fetcher *fetcher, struct followed *followed)
 {
-    if (!followed->asked.put_off &&
-        (may_ask(fetcher, &followed->asked) ||
-         let_look(fetcher->other, &followed->topic_id, followed->index) == PST_OK)) {
+    if (!followed->requested.deferred &&
+        (may_fetch_partition(fetcher, &followed->requested) ||
+         queue_recheck(fetcher->other, &followed->topic_id, followed->index) == PST_OK)) {
         followed_drop(&fetcher->set, followed);
         return;
     }
@@ -156,21 +156,21 @@ static void drop_or_pause(struct fetcher *fetcher, struct followed *followed)
         fetcher->resume_us = followed->resume_us;
 }
 
-static void take_told(struct fetcher *fetcher)
+static void take_rechecks(struct fetcher *fetcher)
 {
-    struct list told;
+    struct list rechecks;
 
     pthread_mutex_lock(&fetcher->lock);
-    list_push_back(&fetcher->told, &told); /* moves the elements to the local list */
-    list_remove(&fetcher->told);
+    list_push_back(&fetcher->rechecks, &rechecks); /* moves the elements to the local list */
+    list_remove(&fetcher->rechecks);
     pthread_mutex_unlock(&fetcher->lock);
-    while (!list_is_empty(&told)) {
-        struct looked *looked = CONTAINER_OF(told.next, struct looked, link);
+    while (!list_is_empty(&rechecks)) {
+        struct recheck *recheck = CONTAINER_OF(rechecks.next, struct recheck, link);
 
-        list_remove(&looked->link);
-        if (followed_add(&fetcher->set, &looked->topic_id, looked->index) != PST_OK)
-            LOG_ERROR("replication.partition", "partition=%d reason=\"out of memory\"", looked->index);
-        free(looked);
+        list_remove(&recheck->link);
+        if (followed_add(&fetcher->set, &recheck->topic_id, recheck->index) != PST_OK)
+            LOG_ERROR("replication.partition", "partition=%d reason=\"out of memory\"", recheck->index);
+        free(recheck);
     }
 }
 
@@ -178,10 +178,10 @@ static void take_told(struct fetcher *fetcher)
 static void forget_session(struct fetcher *fetcher)
 {
     if (fetcher->session_id != 0)
-        fetcher->given_up_id = fetcher->session_id;
+        fetcher->closing_session_id = fetcher->session_id;
     fetcher->session_id = 0;
     fetcher->session_epoch = 0;
-    followed_say_all(&fetcher->set);
+    followed_make_all_due(&fetcher->set);
 }
 
 static void add_to_fetch(struct fetcher *fetcher, const struct followed *followed)
@@ -202,10 +202,10 @@ static void add_to_fetch(struct fetcher *fetcher, const struct followed *followe
     partition = topic->partitions + topic->partitions_count++;
     message_init(&fetch_request_partition_schema, partition);
     partition->partition = followed->index;
-    partition->current_leader_epoch = followed->asked.leader_epoch;
-    partition->fetch_offset = followed->asked.offset;
-    partition->last_fetched_epoch = followed->asked.last_epoch;
-    partition->log_start_offset = followed->asked.log_start_offset;
+    partition->current_leader_epoch = followed->requested.leader_epoch;
+    partition->fetch_offset = followed->requested.offset;
+    partition->last_fetched_epoch = followed->requested.last_epoch;
+    partition->log_start_offset = followed->requested.log_start_offset;
     partition->partition_max_bytes = (int32_t)fetcher->fetching->options->replica_fetch_max_bytes;
 }
 
@@ -237,14 +237,14 @@ static bool add_forgotten(struct fetcher *fetcher)
 
 /* Notifies the other fetcher, so that it takes over a partition that belongs to it, or drops one that this
  * fetcher has taken over. */
-static void tell_other(struct fetcher *fetcher, struct followed *followed)
+static void notify_other_fetcher(struct fetcher *fetcher, struct followed *followed)
 {
-    bool is_taken = followed->asked.asker == fetcher->other;
-    bool is_others = followed->asked.catches_up != fetcher->catches_up;
+    bool is_taken = followed->requested.owner == fetcher->other;
+    bool is_others = followed->requested.catches_up != fetcher->catches_up;
 
     if (is_taken || (is_others && !followed->is_offered))
         followed->is_offered =
-            let_look(fetcher->other, &followed->topic_id, followed->index) == PST_OK && is_others;
+            queue_recheck(fetcher->other, &followed->topic_id, followed->index) == PST_OK && is_others;
 }
 
 static bool make_fetch(struct fetcher *fetcher)
@@ -262,7 +262,7 @@ static bool make_fetch(struct fetcher *fetcher)
     }
     fetch->min_bytes = (int32_t)options->replica_fetch_min_bytes;
     fetch->max_bytes = (int32_t)options->replica_fetch_response_max_bytes;
-    fetch->session_id = fetcher->session_id != 0 ? fetcher->session_id : fetcher->given_up_id;
+    fetch->session_id = fetcher->session_id != 0 ? fetcher->session_id : fetcher->closing_session_id;
     fetch->session_epoch = fetcher->session_epoch;
     fetch->rack_id = STR_LITERAL("");
     fetch->topics = arena_array(fetcher->arena, count + 1, sizeof *fetch->topics);
@@ -274,13 +274,13 @@ static bool make_fetch(struct fetcher *fetcher)
     LIST_FOR_EACH (link, &fetcher->set.due) {
         struct followed *followed = CONTAINER_OF(link, struct followed, link);
 
-        if (!find_position(fetcher, followed, true, &followed->asked, NULL)) {
+        if (!find_position(fetcher, followed, true, &followed->requested, NULL)) {
             drop_or_pause(fetcher, followed);
             continue;
         }
-        tell_other(fetcher, followed);
+        notify_other_fetcher(fetcher, followed);
         add_to_fetch(fetcher, followed);
-        followed_said(&fetcher->set, followed);
+        followed_make_known(&fetcher->set, followed);
     }
     if (!list_is_empty(&fetcher->set.known)) /* otherwise the request only removes partitions */
         fetch->max_wait_ms = (int32_t)options->replica_fetch_wait_max_ms;
@@ -288,7 +288,7 @@ static bool make_fetch(struct fetcher *fetcher)
 }
 
 /* Uses one topic entry per partition, because these requests are small and rare. */
-static bool make_question_for_ends(struct fetcher *fetcher, int64_t timestamp)
+static bool make_fetcher_list_offsets(struct fetcher *fetcher, int64_t timestamp)
 {
     struct list_offsets_request *ends = &fetcher->ends;
     unsigned count = followed_count_lost(&fetcher->set);
@@ -298,26 +298,26 @@ static bool make_question_for_ends(struct fetcher *fetcher, int64_t timestamp)
     message_init(&list_offsets_request_schema, ends);
     ends->replica_id = fetcher->fetching->node_id;
     ends->topics = arena_array(fetcher->arena, count, sizeof *ends->topics);
-    fetcher->asked = arena_array(fetcher->arena, count, sizeof(struct followed *));
-    if (partitions == NULL || ends->topics == NULL || fetcher->asked == NULL)
+    fetcher->requested = arena_array(fetcher->arena, count, sizeof(struct followed *));
+    if (partitions == NULL || ends->topics == NULL || fetcher->requested == NULL)
         return false;
     LIST_FOR_EACH (link, &fetcher->set.lost) {
         struct followed *followed = CONTAINER_OF(link, struct followed, link);
         struct list_offsets_request_topic *topic = &ends->topics[ends->topics_count];
 
         message_init(&list_offsets_request_topic_schema, topic);
-        if (!find_position(fetcher, followed, true, &followed->asked, &topic->name)) {
+        if (!find_position(fetcher, followed, true, &followed->requested, &topic->name)) {
             drop_or_pause(fetcher, followed);
             continue;
         }
         if (topic->name.at == NULL)
             return false;
-        fetcher->asked[ends->topics_count] = followed;
+        fetcher->requested[ends->topics_count] = followed;
         topic->partitions = &partitions[ends->topics_count++];
         topic->partitions_count = 1;
         message_init(&list_offsets_request_partition_schema, topic->partitions);
         topic->partitions->partition_index = followed->index;
-        topic->partitions->current_leader_epoch = followed->asked.leader_epoch;
+        topic->partitions->current_leader_epoch = followed->requested.leader_epoch;
         topic->partitions->timestamp = timestamp;
     }
     return true;
@@ -329,30 +329,30 @@ static void make_fetcher_request(struct fetcher *fetcher)
     bool made = true;
 
     arena_clear(fetcher->arena);
-    fetcher->question = NOTHING;
+    fetcher->request_kind = NOTHING;
     fetcher->resume_us = fetcher->pause_until_us;
     if (fetcher->pause_until_us > fetcher_now_us(fetcher))
         return;
     followed_resume(&fetcher->set, fetcher_now_us(fetcher), &fetcher->resume_us);
     if (!list_is_empty(&fetcher->set.lost)) {
-        fetcher->question = fetcher->set.has_ends ? BEGINNINGS : ENDS;
-        made = make_question_for_ends(fetcher, fetcher->set.has_ends ? TIME_EARLIEST : TIME_LATEST);
+        fetcher->request_kind = fetcher->set.has_ends ? BEGINNINGS : ENDS;
+        made = make_fetcher_list_offsets(fetcher, fetcher->set.has_ends ? TIME_EARLIEST : TIME_LATEST);
         if (fetcher->ends.topics_count > 0 || !made)
             goto end;
     }
     if (fetcher->session_id == 0) /* without a session, every request lists all partitions */
         forget_session(fetcher);
-    fetcher->question = RECORDS;
+    fetcher->request_kind = RECORDS;
     made = make_fetch(fetcher);
     if (made && followed_is_empty(&fetcher->set))
-        fetcher->question = NOTHING;
+        fetcher->request_kind = NOTHING;
 
 end:
     if (made)
         return;
     LOG_ERROR("replication.fetch", "leader=%d reason=\"out of memory\"", fetcher->leader);
     forget_session(fetcher);
-    fetcher->question = NOTHING;
+    fetcher->request_kind = NOTHING;
     fetcher->resume_us =
         fetcher_now_us(fetcher) + fetcher->fetching->options->replica_fetch_backoff_ms * 1000;
 }
@@ -372,20 +372,20 @@ static void take_outcome(struct fetcher *fetcher, struct followed *followed, enu
     struct follow_position position;
 
     switch (outcome) {
-    case FOLLOW_ON:
+    case FOLLOW_CONTINUE:
         followed->failures = 0;
         if (followed->in_session && find_position(fetcher, followed, false, &position, NULL) &&
-            position.asker == fetcher && is_known(&position, &followed->asked))
+            position.owner == fetcher && is_known(&position, &followed->requested))
             return;
-        followed_say(&fetcher->set, followed);
+        followed_make_due(&fetcher->set, followed);
         return;
-    case FOLLOW_LATER:
+    case FOLLOW_BACK_OFF:
         followed_pause(&fetcher->set, followed, fetcher_now_us(fetcher), pause_us);
         return;
-    case FOLLOW_ANEW:
+    case FOLLOW_OUT_OF_RANGE:
         followed_lose(&fetcher->set, followed);
         return;
-    case FOLLOW_WHEN_TOLD:
+    case FOLLOW_AWAIT_METADATA:
         followed_drop(&fetcher->set, followed);
         return;
     }
@@ -401,9 +401,10 @@ static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
     struct followed *followed;
     int64_t wait_us;
 
-    copy_limits_note(limits, THROTTLED_AS_FOLLOWER, partition, (int64_t)fetched->answer.records_length);
+    copy_limits_note(limits, THROTTLED_AS_FOLLOWER, partition, (int64_t)fetched->response.records_length);
     if (!partition_is_throttled(partition, THROTTLED_AS_FOLLOWER) ||
-        !partition_follow_position(partition, &position) || position.offset >= fetched->answer.high_watermark)
+        !partition_follow_position(partition, &position) ||
+        position.offset >= fetched->response.high_watermark)
         return;
     wait_us = copy_limits_wait_us(limits, THROTTLED_AS_FOLLOWER, partition);
     followed = followed_find(&fetcher->set, &fetched->topic_id, fetched->index);
@@ -454,33 +455,33 @@ static void take_fetched(struct fetcher *fetcher, struct fetched *fetched)
     struct followed *followed = followed_find(&fetcher->set, &fetched->topic_id, fetched->index);
     struct partition *partition;
 
-    if (followed == NULL || (fetcher->question == RECORDS && !followed->in_session))
+    if (followed == NULL || (fetcher->request_kind == RECORDS && !followed->in_session))
         return; /* not requested */
     if (registry_find_by_id(fetcher->fetching->registry, &fetched->topic_id, fetched->index, &partition) !=
         PST_OK) {
         followed_drop(&fetcher->set, followed);
         return;
     }
-    log_fetch_error(fetcher, followed, partition, fetched->answer.error);
-    if (fetcher->question == RECORDS) {
-        fetched->answer.leader_epoch = followed->asked.leader_epoch;
-        fetched->answer.offset = followed->asked.offset;
-        fetched->answer.asker = fetcher;
-        take_outcome(fetcher, followed, partition_follow(partition, &fetched->answer));
+    log_fetch_error(fetcher, followed, partition, fetched->response.error);
+    if (fetcher->request_kind == RECORDS) {
+        fetched->response.leader_epoch = followed->requested.leader_epoch;
+        fetched->response.offset = followed->requested.offset;
+        fetched->response.owner = fetcher;
+        take_outcome(fetcher, followed, partition_follow(partition, &fetched->response));
         hold_throttled(fetcher, partition, fetched);
-    } else if (fetched->answer.error != KAFKA_NONE || fetched->answer.offset < 0) {
-        take_outcome(fetcher, followed, FOLLOW_LATER);
-    } else if (fetcher->question == ENDS) {
-        followed->leader_end = fetched->answer.offset;
+    } else if (fetched->response.error != KAFKA_NONE || fetched->response.offset < 0) {
+        take_outcome(fetcher, followed, FOLLOW_BACK_OFF);
+    } else if (fetcher->request_kind == ENDS) {
+        followed->leader_end = fetched->response.offset;
     } else {
         take_outcome(fetcher, followed,
-                     partition_follow_ends(partition, fetcher, followed->asked.leader_epoch,
-                                           fetched->answer.offset, followed->leader_end));
+                     partition_follow_out_of_range(partition, fetcher, followed->requested.leader_epoch,
+                                                   fetched->response.offset, followed->leader_end));
     }
     partition_unref(partition);
 }
 
-static void take_fetcher_answer(struct fetcher *fetcher)
+static void apply_fetcher_response(struct fetcher *fetcher)
 {
     if (fetcher->has_failed) {
         fetcher->has_failed = false;
@@ -493,12 +494,12 @@ static void take_fetcher_answer(struct fetcher *fetcher)
         forget_session(fetcher);
         return;
     }
-    if (fetcher->question == RECORDS)
+    if (fetcher->request_kind == RECORDS)
         fetcher->set.forgotten_count = 0; /* the leader has applied the removals */
     for (unsigned i = 0; i < fetcher->fetched_count; i++)
         take_fetched(fetcher, &fetcher->fetched[i]);
-    if (fetcher->question == ENDS || fetcher->question == BEGINNINGS)
-        fetcher->set.has_ends = fetcher->question == ENDS;
+    if (fetcher->request_kind == ENDS || fetcher->request_kind == BEGINNINGS)
+        fetcher->set.has_ends = fetcher->request_kind == ENDS;
     fetcher->fetched_count = 0;
     frame_ref_drop(fetcher->frame);
     fetcher->frame = NULL;
@@ -508,8 +509,8 @@ static void run_fetcher(struct worker_job *job)
 {
     struct fetcher *fetcher = CONTAINER_OF(job, struct fetcher, job);
 
-    take_fetcher_answer(fetcher);
-    take_told(fetcher);
+    apply_fetcher_response(fetcher);
+    take_rechecks(fetcher);
     if (atomic_load(&fetcher->fetching->stopping))
         return;
     make_fetcher_request(fetcher);
@@ -527,21 +528,21 @@ static void start_work(struct fetcher *fetcher)
 static void work_done(struct mail *mail)
 {
     struct fetcher *fetcher = CONTAINER_OF(mail, struct fetcher, worked);
-    struct fetching *fetching = fetcher->fetching;
-    bool is_fetch = fetcher->question == RECORDS;
+    struct fetcher_env *fetching = fetcher->fetching;
+    bool is_fetch = fetcher->request_kind == RECORDS;
     int16_t version = atomic_load(is_fetch ? &fetching->fetch_version : &fetching->ends_version);
 
-    if (fetcher->question != NOTHING && fetcher->line == NULL)
-        fetcher->line = peer_line_to(fetching->peers, fetcher->leader);
-    if (fetcher->question != NOTHING && fetcher->line == NULL) { /* the broker is unknown */
+    if (fetcher->request_kind != NOTHING && fetcher->connection == NULL)
+        fetcher->connection = peer_connection_to(fetching->peers, fetcher->leader);
+    if (fetcher->request_kind != NOTHING && fetcher->connection == NULL) { /* the broker is unknown */
         fetcher->has_failed = true;
         start_work(fetcher);
         return;
     }
-    if (fetcher->question == NOTHING) {
+    if (fetcher->request_kind == NOTHING) {
         fetcher->busy = false;
         pthread_mutex_lock(&fetcher->lock);
-        if (!list_is_empty(&fetcher->told))
+        if (!list_is_empty(&fetcher->rechecks))
             fetcher->resume_us = 0;
         pthread_mutex_unlock(&fetcher->lock);
         if (fetcher->resume_us != INT64_MAX)
@@ -553,7 +554,7 @@ static void work_done(struct mail *mail)
     fetcher->request.body = is_fetch ? (const void *)&fetcher->fetch : (const void *)&fetcher->ends;
     fetcher->request.timeout_ms =
         fetching->options->replica_socket_timeout_ms + fetching->options->replica_fetch_wait_max_ms;
-    peer_line_send(fetcher->line, &fetcher->request);
+    peer_connection_send(fetcher->connection, &fetcher->request);
 }
 
 static void fetcher_due(struct timer *timer)
@@ -593,13 +594,13 @@ static bool keep_partitions(struct fetcher *fetcher, const struct fetch_response
             fetcher->fetched[fetcher->fetched_count++] =
                 (struct fetched){.topic_id = topic->topic_id,
                                  .index = data->partition_index,
-                                 .answer = {.error = data->error_code,
-                                            .high_watermark = data->high_watermark,
-                                            .log_start_offset = data->log_start_offset,
-                                            .diverging_epoch = data->diverging_epoch.epoch,
-                                            .diverging_end_offset = data->diverging_epoch.end_offset,
-                                            .records = data->records.at,
-                                            .records_length = data->records.length}};
+                                 .response = {.error = data->error_code,
+                                              .high_watermark = data->high_watermark,
+                                              .log_start_offset = data->log_start_offset,
+                                              .diverging_epoch = data->diverging_epoch.epoch,
+                                              .diverging_end_offset = data->diverging_epoch.end_offset,
+                                              .records = data->records.at,
+                                              .records_length = data->records.length}};
         }
     }
     return true;
@@ -619,16 +620,17 @@ static bool take_session(struct fetcher *fetcher, const struct fetch_response *r
                              : fetcher->session_epoch == INT32_MAX ? 1
                                                                    : fetcher->session_epoch + 1;
     fetcher->session_id = response->session_id;
-    fetcher->given_up_id = 0;
+    fetcher->closing_session_id = 0;
     return true;
 }
 
 /* The leader groups partitions by topic, however the request listed them. */
-static const struct followed *find_asked(const struct fetcher *fetcher, struct str topic, int32_t index)
+static const struct followed *find_requested_partition(const struct fetcher *fetcher, struct str topic,
+                                                       int32_t index)
 {
     for (int32_t i = 0; i < fetcher->ends.topics_count; i++) {
-        if (fetcher->asked[i]->index == index && str_equal(fetcher->ends.topics[i].name, topic))
-            return fetcher->asked[i];
+        if (fetcher->requested[i]->index == index && str_equal(fetcher->ends.topics[i].name, topic))
+            return fetcher->requested[i];
     }
     return NULL;
 }
@@ -644,21 +646,22 @@ static bool keep_ends(struct fetcher *fetcher, const struct list_offsets_respons
 
         for (int32_t k = 0; k < topic->partitions_count; k++) {
             const struct list_offsets_response_partition_response *found = &topic->partitions[k];
-            const struct followed *followed = find_asked(fetcher, topic->name, found->partition_index);
+            const struct followed *followed =
+                find_requested_partition(fetcher, topic->name, found->partition_index);
 
             if (followed == NULL || fetcher->fetched_count == (unsigned)fetcher->ends.topics_count)
                 return false;
             fetcher->fetched[fetcher->fetched_count++] =
                 (struct fetched){.topic_id = followed->topic_id,
                                  .index = followed->index,
-                                 .answer = {.error = found->error_code, .offset = found->offset}};
+                                 .response = {.error = found->error_code, .offset = found->offset}};
         }
     }
     return fetcher->fetched_count == (unsigned)fetcher->ends.topics_count;
 }
 
-static void leader_answered(struct peer_request *request, link_err_t error, const char *text,
-                            const void *response)
+static void on_fetcher_response(struct peer_request *request, link_err_t error, const char *text,
+                                const void *response)
 {
     struct fetcher *fetcher = CONTAINER_OF(request, struct fetcher, request);
 
@@ -667,7 +670,7 @@ static void leader_answered(struct peer_request *request, link_err_t error, cons
     fetcher->has_lost_session = false;
     if (error != LINK_ERR_NONE)
         fetcher->has_failed = true;
-    else if (fetcher->question == RECORDS)
+    else if (fetcher->request_kind == RECORDS)
         fetcher->has_failed = !take_session(fetcher, response) || !keep_partitions(fetcher, response);
     else
         fetcher->has_failed = !keep_ends(fetcher, response);
@@ -679,7 +682,7 @@ static void leader_answered(struct peer_request *request, link_err_t error, cons
 
 /* ---- lifecycle ---- */
 
-static struct fetcher *make_fetcher(struct fetching *fetching, int32_t leader)
+static struct fetcher *make_fetcher(struct fetcher_env *fetching, int32_t leader)
 {
     struct fetcher *fetcher = calloc(1, sizeof *fetcher);
 
@@ -688,12 +691,12 @@ static struct fetcher *make_fetcher(struct fetching *fetching, int32_t leader)
     fetcher->fetching = fetching;
     fetcher->leader = leader;
     pthread_mutex_init(&fetcher->lock, NULL);
-    list_init(&fetcher->told);
+    list_init(&fetcher->rechecks);
     timer_init(&fetcher->timer, fetcher_due);
     fetcher->wake.deliver = fetcher_woken;
     fetcher->worked.deliver = work_done;
     fetcher->job.run = run_fetcher;
-    fetcher->request.answered = leader_answered;
+    fetcher->request.on_response = on_fetcher_response;
     fetcher->resume_us = INT64_MAX;
     fetcher->arena = arena_new(REQUEST_BYTES_MAX);
     if (fetcher->arena == NULL || followed_set_init(&fetcher->set) != PST_OK) {
@@ -703,7 +706,7 @@ static struct fetcher *make_fetcher(struct fetching *fetching, int32_t leader)
     return fetcher;
 }
 
-struct fetcher *fetcher_new(struct fetching *fetching, int32_t leader)
+struct fetcher *fetcher_new(struct fetcher_env *fetching, int32_t leader)
 {
     struct fetcher *fetcher = make_fetcher(fetching, leader);
 
@@ -726,12 +729,12 @@ void fetcher_free(struct fetcher *fetcher)
     if (!fetcher->catches_up)
         fetcher_free(fetcher->other);
     reactor_disarm(peers_reactor(fetcher->fetching->peers), &fetcher->timer);
-    peer_line_free(fetcher->line);
-    while (!list_is_empty(&fetcher->told)) {
-        struct looked *looked = CONTAINER_OF(fetcher->told.next, struct looked, link);
+    peer_connection_free(fetcher->connection);
+    while (!list_is_empty(&fetcher->rechecks)) {
+        struct recheck *recheck = CONTAINER_OF(fetcher->rechecks.next, struct recheck, link);
 
-        list_remove(&looked->link);
-        free(looked);
+        list_remove(&recheck->link);
+        free(recheck);
     }
     followed_set_free(&fetcher->set);
     frame_ref_drop(fetcher->frame);
@@ -740,10 +743,10 @@ void fetcher_free(struct fetcher *fetcher)
     free(fetcher);
 }
 
-enum pst_status fetcher_look(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index)
+enum pst_status fetcher_recheck(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index)
 {
     bool is_busy = atomic_load(&fetcher->busy); /* possibly for replica.fetch.wait.max.ms */
-    enum pst_status status = let_look(fetcher, topic_id, index);
+    enum pst_status status = queue_recheck(fetcher, topic_id, index);
 
-    return status == PST_OK && is_busy ? let_look(fetcher->other, topic_id, index) : status;
+    return status == PST_OK && is_busy ? queue_recheck(fetcher->other, topic_id, index) : status;
 }

@@ -25,7 +25,7 @@ struct peers;
 struct registry;
 
 /* The context that all fetchers share; it outlives them. */
-struct fetching {
+struct fetcher_env {
     struct peers *peers;
     struct copy_limits *limits;
     struct registry *registry;
@@ -41,12 +41,13 @@ struct fetching {
 };
 
 /* The fetcher connects once it has a partition to follow. Returns NULL if out of memory. */
-struct fetcher *fetcher_new(struct fetching *fetching, int32_t leader);
+struct fetcher *fetcher_new(struct fetcher_env *fetching, int32_t leader);
 /* Call it after peers_stop, when no worker is running. Accepts NULL. */
 void fetcher_free(struct fetcher *fetcher);
 
 /* Reports that the partition's metadata has changed. The fetcher follows the partition from now on if its
  * leader leads it, and drops it otherwise. Any thread. Fails with PST_NOMEM. */
-MUST_CHECK enum pst_status fetcher_look(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index);
+MUST_CHECK enum pst_status fetcher_recheck(struct fetcher *fetcher, const struct uuid *topic_id,
+                                           int32_t index);
 
 #endif

@@ -13,7 +13,7 @@ struct leader {
 };
 
 struct fetchers {
-    struct fetching *fetching;
+    struct fetcher_env *fetching;
     struct repairs *repairs;
     unsigned each; /* num.replica.fetchers */
     struct leader *leaders;
@@ -28,7 +28,7 @@ static const struct {
 } versions[] = {{29, 18, 11}, {27, 18, 10}, {25, 17, 10}, {21, 17, 9},
                 {19, 16, 8},  {10, 15, 8},  {9, 14, 8},   {0, 13, 7}};
 
-static void choose_versions(struct fetching *fetching, const struct metadata_image *image)
+static void choose_versions(struct fetcher_env *fetching, const struct metadata_image *image)
 {
     int16_t level = metadata_feature_level(image, STR_LITERAL("metadata.version"));
     size_t i = 0;
@@ -39,7 +39,7 @@ static void choose_versions(struct fetching *fetching, const struct metadata_ima
     atomic_store(&fetching->ends_version, versions[i].ends);
 }
 
-struct fetchers *fetchers_new(struct fetching *fetching)
+struct fetchers *fetchers_new(struct fetcher_env *fetching)
 {
     struct fetchers *fetchers = calloc(1, sizeof *fetchers);
 
@@ -116,15 +116,15 @@ static bool is_followed(const struct fetchers *fetchers, const struct metadata_p
            metadata_ids_have(partition->replicas, partition->replica_count, us);
 }
 
-static void tell_fetcher(struct fetchers *fetchers, const struct metadata_topic *topic,
-                         const struct metadata_partition *partition)
+static void notify_fetcher(struct fetchers *fetchers, const struct metadata_topic *topic,
+                           const struct metadata_partition *partition)
 {
     struct fetcher *fetcher;
 
     if (!is_followed(fetchers, partition))
         return;
     fetcher = fetcher_of(fetchers, partition->leader, partition->index);
-    if (fetcher == NULL || fetcher_look(fetcher, &topic->id, partition->index) != PST_OK)
+    if (fetcher == NULL || fetcher_recheck(fetcher, &topic->id, partition->index) != PST_OK)
         LOG_ERROR("replication.partition", "topic=%s partition=%d leader=%d reason=\"out of memory\"",
                   topic->name, partition->index, partition->leader);
 }
@@ -141,10 +141,10 @@ static void follow_topic_change(struct fetchers *fetchers, const struct metadata
         if (was == is)
             continue;
         if (was != NULL && was->leader != is->leader)
-            tell_fetcher(fetchers, before, was);
+            notify_fetcher(fetchers, before, was);
         if (was == NULL || was->leader_epoch != is->leader_epoch || was->leader != is->leader ||
             is_followed(fetchers, was) != is_followed(fetchers, is))
-            tell_fetcher(fetchers, after, is);
+            notify_fetcher(fetchers, after, is);
     }
 }
 
@@ -152,7 +152,7 @@ void fetchers_follow_made(struct fetchers *fetchers, const struct metadata_topic
                           int32_t to)
 {
     for (int32_t i = from; i < to; i++)
-        tell_fetcher(fetchers, topic, topic->partitions[i]);
+        notify_fetcher(fetchers, topic, topic->partitions[i]);
 }
 
 static bool follow_topic(void *arg, const struct metadata_topic *topic)

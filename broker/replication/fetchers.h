@@ -13,7 +13,7 @@ struct metadata_image;
 struct metadata_topic;
 
 /* `fetching` must outlive the result. Returns NULL if out of memory. */
-struct fetchers *fetchers_new(struct fetching *fetching);
+struct fetchers *fetchers_new(struct fetcher_env *fetching);
 /* A metadata_subscriber, to be called after the partitions have applied the image. With a NULL delta,
  * everything is new. */
 void fetchers_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);

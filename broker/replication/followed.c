@@ -73,7 +73,7 @@ enum pst_status followed_add(struct followed_set *set, const struct uuid *topic_
     if (followed != NULL) {
         followed->failures = 0;
         followed->is_offered = false;
-        followed_say(set, followed);
+        followed_make_due(set, followed);
         return PST_OK;
     }
     followed = calloc(1, sizeof *followed);
@@ -104,19 +104,19 @@ bool followed_is_empty(const struct followed_set *set)
     return list_is_empty(&set->due) && list_is_empty(&set->known) && set->forgotten_count == 0;
 }
 
-void followed_say(struct followed_set *set, struct followed *followed)
+void followed_make_due(struct followed_set *set, struct followed *followed)
 {
     put_in(&set->due, followed);
 }
 
 /* The partitions to remove from the session go into the same request. */
-void followed_said(struct followed_set *set, struct followed *followed)
+void followed_make_known(struct followed_set *set, struct followed *followed)
 {
     followed->in_session = true;
     put_in(&set->known, followed);
 }
 
-void followed_say_all(struct followed_set *set)
+void followed_make_all_due(struct followed_set *set)
 {
     LIST_FOR_EACH (link, &set->due)
         put_in(&set->known, CONTAINER_OF(link, struct followed, link));

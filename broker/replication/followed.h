@@ -16,11 +16,11 @@ struct followed {
     struct list link; /* in one of the set's lists */
     struct uuid topic_id;
     int32_t index;
-    struct follow_position asked; /* the position last sent to the leader */
-    int64_t leader_end;           /* valid while the partition is in `lost` */
-    int64_t resume_us;            /* valid while the partition is paused */
-    unsigned failures;            /* consecutive failures */
-    int16_t logged_error;         /* the error that was logged last; 0 after a good response */
+    struct follow_position requested; /* the position last sent to the leader */
+    int64_t leader_end;               /* valid while the partition is in `lost` */
+    int64_t resume_us;                /* valid while the partition is paused */
+    unsigned failures;                /* consecutive failures */
+    int16_t logged_error;             /* the error that was logged last; 0 after a good response */
     bool in_session;
     bool is_offered; /* the other fetcher has been told to take it over */
 };
@@ -53,11 +53,11 @@ void followed_drop(struct followed_set *set, struct followed *followed);
 /* True if there is nothing to fetch and nothing to remove from the session. */
 bool followed_is_empty(const struct followed_set *set);
 
-void followed_say(struct followed_set *set, struct followed *followed);  /* moves it to `due` */
-void followed_said(struct followed_set *set, struct followed *followed); /* moves it to `known` */
+void followed_make_due(struct followed_set *set, struct followed *followed);   /* moves it to `due` */
+void followed_make_known(struct followed_set *set, struct followed *followed); /* moves it to `known` */
 /* Ends the session: every known partition becomes due, ahead of those that just received records, so that
  * partitions take turns at filling the leader's response. */
-void followed_say_all(struct followed_set *set);
+void followed_make_all_due(struct followed_set *set);
 void followed_lose(struct followed_set *set, struct followed *followed);
 /* Backs off for a time that doubles with each failure, up to pause_us. It starts short, because errors for
  * a new partition last only a moment. */

@@ -12,8 +12,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define AT_ONCE_MAX       1000u
-#define AGAIN_US          50000
+#define PROPOSALS_MAX     1000u
+#define BACKOFF_US        50000
 #define REQUEST_BYTES_MAX (256u << 20)
 #define TIMEOUT_MS        60000 /* after a timeout the request is retried, without limit */
 #define ALTER_VERSION     3
@@ -35,7 +35,7 @@ struct proposed {
 };
 
 struct isr_changes {
-    const struct fetching *fetching;
+    const struct fetcher_env *fetching;
     pthread_mutex_t lock; /* guards the next two fields */
     struct list wanted;
     bool busy; /* an AlterPartition request is queued or in flight */
@@ -54,14 +54,14 @@ struct isr_changes {
 
 /* ---- the request ---- */
 
-/* Takes up to AT_ONCE_MAX queued partitions. Returns false if there are none; the next proposal then
+/* Takes up to PROPOSALS_MAX queued partitions. Returns false if there are none; the next proposal then
  * restarts the job. */
 static bool take_wanted(struct isr_changes *changes)
 {
     unsigned count = 0;
 
     pthread_mutex_lock(&changes->lock);
-    while (!list_is_empty(&changes->wanted) && count < AT_ONCE_MAX) {
+    while (!list_is_empty(&changes->wanted) && count < PROPOSALS_MAX) {
         struct wanted *wanted = CONTAINER_OF(changes->wanted.next, struct wanted, link);
 
         list_remove(&wanted->link);
@@ -176,7 +176,7 @@ static void take_proposed(struct isr_changes *changes, const struct proposed *pr
     if (registry_find_by_id(changes->fetching->registry, &proposed->topic_id, proposed->index, &partition) !=
         PST_OK)
         return;
-    partition_isr_answered(partition, &proposed->proposal, proposed->error, &proposed->committed);
+    partition_handle_isr_response(partition, &proposed->proposal, proposed->error, &proposed->committed);
     partition_unref(partition);
 }
 
@@ -194,7 +194,7 @@ static void run_isr_changes(struct worker_job *job)
         made = make_body(changes);
     } while (made && changes->count == 0);
     if (made) {
-        peers_ask_controller(changes->fetching->peers, LINE_PARTITIONS, &changes->request);
+        peers_send_to_controller(changes->fetching->peers, CONNECTION_PARTITIONS, &changes->request);
         return;
     }
     LOG_ERROR("replication.isr", "reason=\"out of memory\"");
@@ -215,7 +215,7 @@ static void pause_isr_changes(struct mail *mail)
     struct isr_changes *changes = CONTAINER_OF(mail, struct isr_changes, pausing);
     struct reactor *reactor = peers_reactor(changes->fetching->peers);
 
-    reactor_arm(reactor, &changes->timer, reactor_now_us(reactor) + AGAIN_US);
+    reactor_arm(reactor, &changes->timer, reactor_now_us(reactor) + BACKOFF_US);
 }
 
 /* The response is in request order, so each search starts after the previous match. */
@@ -266,7 +266,8 @@ static bool is_to_pause(const struct isr_changes *changes)
     return false;
 }
 
-static void isr_answered(struct peer_request *request, link_err_t error, const char *text, const void *body)
+static void on_alter_partition_response(struct peer_request *request, link_err_t error, const char *text,
+                                        const void *body)
 {
     struct isr_changes *changes = CONTAINER_OF(request, struct isr_changes, request);
     const struct alter_partition_response *response = body;
@@ -296,7 +297,7 @@ static void isr_answered(struct peer_request *request, link_err_t error, const c
 
 /* ---- lifecycle ---- */
 
-struct isr_changes *isr_changes_new(const struct fetching *fetching)
+struct isr_changes *isr_changes_new(const struct fetcher_env *fetching)
 {
     struct isr_changes *changes = calloc(1, sizeof *changes);
 
@@ -309,13 +310,13 @@ struct isr_changes *isr_changes_new(const struct fetching *fetching)
     changes->pausing.deliver = pause_isr_changes;
     changes->job.run = run_isr_changes;
     changes->arena = arena_new(REQUEST_BYTES_MAX);
-    changes->proposed = calloc(AT_ONCE_MAX, sizeof *changes->proposed);
+    changes->proposed = calloc(PROPOSALS_MAX, sizeof *changes->proposed);
     changes->request = (struct peer_request){.api_key = API_ALTER_PARTITION,
                                              .version_min = ALTER_VERSION,
                                              .version_max = ALTER_VERSION,
                                              .body = &changes->body,
                                              .timeout_ms = TIMEOUT_MS,
-                                             .answered = isr_answered};
+                                             .on_response = on_alter_partition_response};
     if (changes->arena == NULL || changes->proposed == NULL) {
         isr_changes_free(changes);
         return NULL;

@@ -10,7 +10,7 @@ struct isr_changes;
 struct partition;
 
 /* Returns NULL if out of memory. */
-struct isr_changes *isr_changes_new(const struct fetching *fetching);
+struct isr_changes *isr_changes_new(const struct fetcher_env *fetching);
 /* Call it after peers_stop, when no worker is running. Accepts NULL. */
 void isr_changes_free(struct isr_changes *changes);
 

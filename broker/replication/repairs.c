@@ -25,7 +25,7 @@ struct repair_task {
     struct list link;
     struct uuid topic_id;
     int32_t index;
-    struct log_suspicion suspicion;
+    struct log_damage_report report;
     bool is_confirmed;
     struct log_damage damage;
     unsigned failures;
@@ -34,7 +34,7 @@ struct repair_task {
 
 /* Owned in turn by the peers' thread and one worker. */
 struct repairs {
-    struct fetching *fetching;
+    struct fetcher_env *fetching;
     struct timer timer;
     struct mail idle;
     struct worker_job job;
@@ -66,26 +66,26 @@ static bool is_same_replica(const struct repair_task *a, const struct repair_tas
     return a->index == b->index && uuid_equal(&a->topic_id, &b->topic_id);
 }
 
-static void collect_suspicion(struct partition *partition, void *arg)
+static void collect_damage_report(struct partition *partition, void *arg)
 {
     struct repairs *repairs = arg;
-    struct log_suspicion suspicion;
+    struct log_damage_report report;
     struct repair_task *task;
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
     bool is_suspected;
 
     if (log == NULL)
         return;
-    is_suspected = log_take_suspicion(log, &suspicion);
-    partition_leave(partition, visit);
+    is_suspected = log_take_damage_report(log, &report);
+    partition_unpin_log(partition, pin);
     if (!is_suspected || repairs->task_count == REPAIR_TASKS_MAX)
         return; /* the next read finds the damage again */
     task = calloc(1, sizeof *task);
     if (task == NULL)
         return;
-    *task = (struct repair_task){
-        .topic_id = partition->topic_id, .index = partition->index, .suspicion = suspicion};
+    *task =
+        (struct repair_task){.topic_id = partition->topic_id, .index = partition->index, .report = report};
     list_push_back(&repairs->tasks, &task->link);
     repairs->task_count++;
 }
@@ -123,26 +123,26 @@ static struct repair_task *next_due_task(const struct repairs *repairs)
 struct repaired_replica {
     struct partition *partition;
     struct log *log;
-    unsigned visit;
+    unsigned pin;
 };
 
 /* Returns false if the replica is deleted or offline. */
-static bool enter_replica(const struct repairs *repairs, struct repaired_replica *ret)
+static bool pin_repaired_replica(const struct repairs *repairs, struct repaired_replica *ret)
 {
     const struct repair_task *task = repairs->task;
 
     if (registry_find_by_id(repairs->fetching->registry, &task->topic_id, task->index, &ret->partition) !=
         PST_OK)
         return false;
-    ret->log = partition_enter(ret->partition, &ret->visit);
+    ret->log = partition_pin_log(ret->partition, &ret->pin);
     if (ret->log == NULL)
         partition_unref(ret->partition);
     return ret->log != NULL;
 }
 
-static void leave_replica(const struct repaired_replica *replica)
+static void unpin_repaired_replica(const struct repaired_replica *replica)
 {
-    partition_leave(replica->partition, replica->visit);
+    partition_unpin_log(replica->partition, replica->pin);
     partition_unref(replica->partition);
 }
 
@@ -152,10 +152,10 @@ static enum pst_status with_log(struct repairs *repairs,
     struct repaired_replica replica;
     enum pst_status status;
 
-    if (!enter_replica(repairs, &replica))
+    if (!pin_repaired_replica(repairs, &replica))
         return PST_NOT_FOUND;
     status = step(replica.log, repairs->repair);
-    leave_replica(&replica);
+    unpin_repaired_replica(&replica);
     return status;
 }
 
@@ -168,14 +168,14 @@ static enum pst_status confirm_damage(struct repairs *repairs)
     struct repaired_replica replica;
     enum pst_status status;
 
-    if (!enter_replica(repairs, &replica))
+    if (!pin_repaired_replica(repairs, &replica))
         return PST_NOT_FOUND;
     status =
-        log_repair_open(replica.log, task->suspicion.offset, &repairs->fetching->stopping, &repairs->repair);
-    leave_replica(&replica);
+        log_repair_open(replica.log, task->report.offset, &repairs->fetching->stopping, &repairs->repair);
+    unpin_repaired_replica(&replica);
     if (status != PST_OK)
         return status;
-    status = log_repair_check(repairs->repair, task->suspicion.is_certain, &task->damage);
+    status = log_repair_check(repairs->repair, task->report.is_certain, &task->damage);
     if (status != PST_CORRUPT)
         return status == PST_OK ? PST_NOT_FOUND : status;
     if (is_known_damage(repairs, &task->damage))
@@ -217,14 +217,14 @@ static void announce_damage(const struct repairs *repairs)
 {
     struct repaired_replica replica;
 
-    if (!enter_replica(repairs, &replica))
+    if (!pin_repaired_replica(repairs, &replica))
         return;
     if (!partition_is_led(replica.partition) || repairs->gap.first < log_offsets(replica.log).high_watermark)
         partition_set_damaged(replica.partition, true);
     if (repairs->task->failures == 0)
         LOG_WARN("replica.damaged", "topic=%s partition=%d first_offset=%" PRId64 " end_offset=%" PRId64,
                  replica.partition->topic, replica.partition->index, repairs->gap.first, repairs->gap.end);
-    leave_replica(&replica);
+    unpin_repaired_replica(&replica);
 }
 
 static enum pst_status begin_repair(struct repairs *repairs)
@@ -234,7 +234,7 @@ static enum pst_status begin_repair(struct repairs *repairs)
     if (status == PST_OK)
         status = with_log(repairs, log_repair_prepare);
     if (status == PST_OK)
-        status = log_repair_survey(repairs->repair, &repairs->gap);
+        status = log_repair_find_gap(repairs->repair, &repairs->gap);
     if (status != PST_OK)
         return status;
     announce_damage(repairs);
@@ -266,7 +266,7 @@ static void report_repair(const struct repairs *repairs, const struct repaired_r
                   " reason=\"%s\" effect=\"the log stays as it is, and the "
                   "broker tries again\" help=\"start a broker that has these records, or delete them with "
                   "DeleteRecords\"",
-                  partition->topic, partition->index, repairs->task->suspicion.offset,
+                  partition->topic, partition->index, repairs->task->report.offset,
                   repair_failure(repairs, status));
 }
 
@@ -278,11 +278,11 @@ static void end_repair(struct repairs *repairs, enum pst_status status)
 
     log_repair_free(repairs->repair);
     repairs->repair = NULL;
-    if (enter_replica(repairs, &replica)) {
+    if (pin_repaired_replica(repairs, &replica)) {
         report_repair(repairs, &replica, status);
         if (status == PST_NOT_FOUND && task->is_confirmed && !is_known_damage(repairs, NULL))
             partition_set_damaged(replica.partition, false);
-        leave_replica(&replica);
+        unpin_repaired_replica(&replica);
     }
     repairs->task = NULL;
     if (status == PST_NOT_FOUND) {
@@ -290,7 +290,7 @@ static void end_repair(struct repairs *repairs, enum pst_status status)
         repairs->task_count--;
         free(task);
     } else if (status == PST_OK) {
-        task->suspicion.is_certain = true;
+        task->report.is_certain = true;
         task->failures = 0;
         task->due_us = clock_monotonic_us(repairs->fetching->clock) + REPAIR_POLL_US / 2;
     } else {
@@ -317,7 +317,7 @@ static void fetch_missing(struct repairs *repairs, int64_t offset)
     repairs->fetch_partition.partition = repairs->task->index;
     repairs->fetch_partition.fetch_offset = offset;
     repairs->fetch_partition.partition_max_bytes = REPAIR_FETCH_BYTES;
-    peers_ask(repairs->fetching->peers, repairs->sources[repairs->source_at], &repairs->request);
+    peers_send(repairs->fetching->peers, repairs->sources[repairs->source_at], &repairs->request);
 }
 
 /* A source is used for as long as it sends good batches; then the next one continues. */
@@ -359,12 +359,12 @@ static void run_repairs(struct worker_job *job)
 {
     struct repairs *repairs = CONTAINER_OF(job, struct repairs, job);
     const _Atomic bool *stopping = &repairs->fetching->stopping;
-    unsigned suspicions = log_suspicion_count();
+    unsigned suspicions = log_damage_report_count();
 
     if (*stopping || (repairs->task != NULL && continue_repair(repairs, take_repair_response(repairs))))
         return;
     if (suspicions != repairs->seen_suspicions)
-        registry_each(repairs->fetching->registry, collect_suspicion, repairs);
+        registry_each(repairs->fetching->registry, collect_damage_report, repairs);
     repairs->seen_suspicions = suspicions;
     while (!*stopping && (repairs->task = next_due_task(repairs)) != NULL)
         if (continue_repair(repairs, begin_repair(repairs)))
@@ -406,13 +406,13 @@ static void wait_for_damage(struct mail *mail)
                 clock_monotonic_us(repairs->fetching->clock) + REPAIR_POLL_US);
 }
 
-static void look_for_damage(struct timer *timer)
+static void poll_for_damage(struct timer *timer)
 {
     struct repairs *repairs = CONTAINER_OF(timer, struct repairs, timer);
 
     if (atomic_load(&repairs->fetching->stopping))
         return;
-    if (log_suspicion_count() != repairs->seen_suspicions || next_due_task(repairs) != NULL)
+    if (log_damage_report_count() != repairs->seen_suspicions || next_due_task(repairs) != NULL)
         workers_submit(repairs->fetching->workers, &repairs->job);
     else
         wait_for_damage(&repairs->idle);
@@ -420,7 +420,7 @@ static void look_for_damage(struct timer *timer)
 
 /* ---- lifecycle ---- */
 
-struct repairs *repairs_start(struct fetching *fetching)
+struct repairs *repairs_start(struct fetcher_env *fetching)
 {
     struct repairs *repairs = calloc(1, sizeof *repairs);
 
@@ -428,7 +428,7 @@ struct repairs *repairs_start(struct fetching *fetching)
         return NULL;
     repairs->fetching = fetching;
     list_init(&repairs->tasks);
-    timer_init(&repairs->timer, look_for_damage);
+    timer_init(&repairs->timer, poll_for_damage);
     repairs->idle.deliver = wait_for_damage;
     repairs->job.run = run_repairs;
     repairs->request = (struct peer_request){.api_key = API_FETCH,
@@ -436,7 +436,7 @@ struct repairs *repairs_start(struct fetching *fetching)
                                              .version_max = REPAIR_FETCH_VERSION,
                                              .body = &repairs->fetch,
                                              .timeout_ms = fetching->options->replica_socket_timeout_ms,
-                                             .answered = source_responded};
+                                             .on_response = source_responded};
     peers_post(fetching->peers, &repairs->idle);
     return repairs;
 }

@@ -1,7 +1,7 @@
 /* Repairs damaged batches of the local replicas from other replicas, one at a time.
  *
- * Code that finds damage calls log_suspect (broker/log/repair.h). A timer on the peers' thread notices the
- * report. A worker then checks the segment, fetches the damaged offsets, trying the leader first, and
+ * Code that finds damage calls log_report_damage (broker/log/repair.h). A timer on the peers' thread notices
+ * the report. A worker then checks the segment, fetches the damaged offsets, trying the leader first, and
  * replaces the file. */
 #ifndef PENSTOCK_BROKER_REPLICATION_REPAIRS_H
 #define PENSTOCK_BROKER_REPLICATION_REPAIRS_H
@@ -15,7 +15,7 @@
 struct repairs;
 
 /* `fetching` must outlive the result. Any thread. Returns NULL if out of memory. */
-struct repairs *repairs_start(struct fetching *fetching);
+struct repairs *repairs_start(struct fetcher_env *fetching);
 /* Call it after peers_stop, when no worker is running. Accepts NULL. */
 void repairs_free(struct repairs *repairs);
 

@@ -13,21 +13,21 @@
 
 /* The most memory that a decoded request may take in addition to its frame. A Fetch of 100,000 partitions
  * decodes to about 10 MB. */
-#define DECODED_BYTES_MAX (64u << 20)
-#define LARGE_FRAME_BYTES (256u << 10)
+#define DECODED_BYTES_MAX   (64u << 20)
+#define LARGE_FRAME_BYTES   (256u << 10)
 /* A response may take an eighth of the memory, within these bounds; file slices do not count. The configs
  * of 100,000 topics take 300 MB. */
-#define ANSWER_BYTES_LOW  (256u << 20)
-#define ANSWER_BYTES_HIGH (1u << 30)
+#define RESPONSE_BYTES_LOW  (256u << 20)
+#define RESPONSE_BYTES_HIGH (1u << 30)
 
-static void call_come_home(struct mail *mail);
-static size_t answer_bytes_max(void)
+static void call_deliver_response(struct mail *mail);
+static size_t response_bytes_max(void)
 {
     uint64_t share = memory_size_bytes() / 8;
 
-    return share < ANSWER_BYTES_LOW    ? ANSWER_BYTES_LOW
-           : share > ANSWER_BYTES_HIGH ? ANSWER_BYTES_HIGH
-                                       : share;
+    return share < RESPONSE_BYTES_LOW    ? RESPONSE_BYTES_LOW
+           : share > RESPONSE_BYTES_HIGH ? RESPONSE_BYTES_HIGH
+                                         : share;
 }
 
 enum pst_status api_loop_new(struct loop *loop, struct api_loop **ret)
@@ -37,7 +37,7 @@ enum pst_status api_loop_new(struct loop *loop, struct api_loop **ret)
     if (api_loop == NULL)
         return PST_NOMEM;
     api_loop->loop = loop;
-    api_loop->answer_bytes_max = answer_bytes_max();
+    api_loop->response_bytes_max = response_bytes_max();
     list_init(&api_loop->calls_free);
     list_init(&api_loop->fetches_ready);
     *ret = api_loop;
@@ -105,8 +105,8 @@ struct call *call_new(struct session *session, const struct api_row *row)
                           .begun_us = clock_monotonic_us(session->env->clock),
                           .listener = session->listener};
     arena_set_budget(arena, DECODED_BYTES_MAX);
-    buf_init(&call->bytes, api_loop->answer_bytes_max);
-    call->mail.deliver = call_come_home;
+    buf_init(&call->bytes, api_loop->response_bytes_max);
+    call->mail.deliver = call_deliver_response;
     memcpy(call->peer, conn_peer(session->conn), sizeof call->peer);
     list_push_back(&session->calls, &call->link);
     session->calls_open++;
@@ -126,9 +126,9 @@ void call_set_frame(struct call *call, size_t length)
     frame_memory_count(call->frame_memory, (int64_t)length);
 }
 
-void call_begin_answer(struct call *call)
+void call_begin_response(struct call *call)
 {
-    arena_set_budget(call->arena, arena_used_bytes(call->arena) + call_api_loop(call)->answer_bytes_max);
+    arena_set_budget(call->arena, arena_used_bytes(call->arena) + call_api_loop(call)->response_bytes_max);
     call_find_quotas(call);
 }
 
@@ -215,7 +215,7 @@ static void call_finish(struct call *call)
     call_discard(call);
 }
 
-static void call_come_home(struct mail *mail)
+static void call_deliver_response(struct mail *mail)
 {
     call_finish(CONTAINER_OF(mail, struct call, mail));
 }
@@ -226,12 +226,12 @@ static void call_return(struct call *call)
         call_finish(call);
         return;
     }
-    call->mail.deliver = call_come_home;
+    call->mail.deliver = call_deliver_response;
     loop_post(call->loop, &call->mail);
 }
 
 /* Records the position in the encoded response at which a slice's records belong. */
-static void place_slice(void *arg, size_t position, const struct wire_records *records)
+static void note_slice_position(void *arg, size_t position, const struct wire_records *records)
 {
     struct response_slice *slice = records->external;
 
@@ -244,12 +244,13 @@ static bool call_encode(struct call *call, const void *response)
     const struct api *api = api_find(call->row->key);
     enum pst_status status;
 
-    if (!call->faultless)
+    if (!call->has_no_errors)
         request_errors_note(call->row->key, api->response, call->version, response);
     if (call->throttle.client != NULL)
         response = call_throttle(call, response);
     response_header_encode(call->row->key, call->version, call->correlation_id, &call->bytes);
-    status = message_encode_external(api->response, call->version, response, &call->bytes, place_slice, NULL);
+    status = message_encode_external(api->response, call->version, response, &call->bytes,
+                                     note_slice_position, NULL);
     if (status == PST_OK)
         return true;
     LOG_ERROR("api.response.encode.failed", "api=%s version=%d reason=\"%s\"", api->name, call->version,
@@ -365,7 +366,7 @@ void call_on_loop(struct call *call, api_handler handler)
 
 void call_run(struct call *call)
 {
-    switch (call->row->place) {
+    switch (call->row->executor) {
     case API_ON_LOOP:
         call_work(call, call->row->handler);
         return;

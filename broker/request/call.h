@@ -30,7 +30,7 @@ struct session;
 
 typedef void (*api_handler)(struct call *call);
 
-enum api_place {
+enum api_executor {
     API_ON_LOOP,
     API_ON_CONTROL,
     API_ON_WORKER,
@@ -52,7 +52,7 @@ struct api_row {
     int16_t key;
     int16_t version_min;
     int16_t version_max;
-    enum api_place place;
+    enum api_executor executor;
     unsigned flags;
     enum acl_operation operation;
     enum acl_resource resource;
@@ -82,7 +82,7 @@ struct call {
     struct throttle throttle;   /* handlers record the client's quota usage here */
     bool exclusive;             /* no other call of its connection starts until this one has ended */
     /* set by a handler that knows its response has no error: skips the scan for errors */
-    bool faultless;
+    bool has_no_errors;
     /* called by call_respond; may be NULL */
     void (*on_response)(const struct call *call, const void *response);
 

@@ -63,8 +63,8 @@ int32_t call_operations(const struct call *call, enum acl_resource resource, str
 
 /* Returns the error for a partition that this broker does not have. Authorization comes first, because not
  * every principal may learn about the topic. */
-static int16_t find_elsewhere(const struct call *call, enum acl_operation operation,
-                              const struct metadata_topic *topic, int32_t index)
+static int16_t missing_partition_error(const struct call *call, enum acl_operation operation,
+                                       const struct metadata_topic *topic, int32_t index)
 {
     int16_t error = call_authorize(call, operation, ACL_TOPIC, metadata_topic_name(topic));
 
@@ -107,7 +107,7 @@ int16_t call_partition_by_id(const struct call *call, enum acl_operation operati
     }
     image = metadata_acquire(call->env->metadata);
     topic = metadata_topic_find_by_id(image, topic_id);
-    error = topic == NULL ? KAFKA_UNKNOWN_TOPIC_ID : find_elsewhere(call, operation, topic, index);
+    error = topic == NULL ? KAFKA_UNKNOWN_TOPIC_ID : missing_partition_error(call, operation, topic, index);
     metadata_release(image);
     return error;
 }

@@ -99,7 +99,7 @@ static void log_created_topics(const struct call *call, const struct create_topi
     }
 }
 
-void change_log_first_use(const struct call *call, struct str topic)
+void change_log_auto_created(const struct call *call, struct str topic)
 {
     struct audit_text name;
 

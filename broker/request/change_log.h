@@ -13,6 +13,6 @@ void change_log_response(const struct call *call, const void *response);
 /* Logs the settings of a resource that was altered, without sensitive values. */
 void change_log_configs(const struct call *call, const struct metadata_altered_resource *resource);
 /* Logs a topic that a Metadata request has auto-created. */
-void change_log_first_use(const struct call *call, struct str topic);
+void change_log_auto_created(const struct call *call, struct str topic);
 
 #endif

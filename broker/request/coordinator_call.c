@@ -2,12 +2,12 @@
 
 #include "protocol/error_codes.h"
 
-#define KEPT_BYTES_MAX (64u << 20) /* limit for one group's part of a response */
+#define COPY_BYTES_MAX (64u << 20) /* limit for one group's part of a response */
 
 struct coordinator_call {
     struct shard_request request;
     struct call *call;
-    void (*answered)(struct call *call, const void *response);
+    void (*on_response)(struct call *call, const void *response);
     void (*refuse)(struct call *call, int16_t error);
     api_handler done;
 };
@@ -36,11 +36,11 @@ static struct shard_request shard_request_of(struct call *call)
 
 /* ---- one group ---- */
 
-static void call_answered(struct shard_request *request, const void *response)
+static void on_shard_response(struct shard_request *request, const void *response)
 {
     const struct coordinator_call *one = CONTAINER_OF(request, struct coordinator_call, request);
 
-    one->answered(one->call, response);
+    one->on_response(one->call, response);
 }
 
 static void call_sent(struct shard_request *request, int16_t error)
@@ -57,7 +57,7 @@ static void call_sent(struct shard_request *request, int16_t error)
 
 static void call_coordinator(struct call *call, struct coordinator *coordinator, struct str id,
                              shard_handler run, const void *body,
-                             void (*answered)(struct call *call, const void *response),
+                             void (*on_response)(struct call *call, const void *response),
                              void (*refuse)(struct call *call, int16_t error), api_handler done)
 {
     struct coordinator_call *one = arena_alloc_zero(call->arena, sizeof *one);
@@ -70,10 +70,10 @@ static void call_coordinator(struct call *call, struct coordinator *coordinator,
     one->request = shard_request_of(call);
     one->request.run = run;
     one->request.body = body;
-    one->request.answered = call_answered;
+    one->request.on_response = on_shard_response;
     one->request.sent = call_sent;
     one->call = call;
-    one->answered = answered;
+    one->on_response = on_response;
     one->refuse = refuse;
     one->done = done;
     error = coordinator_submit(coordinator, coordinator_partition_of(coordinator, id), &one->request);
@@ -82,7 +82,7 @@ static void call_coordinator(struct call *call, struct coordinator *coordinator,
 }
 
 void group_call_in_part(struct call *call, struct str group_id, shard_handler run, const void *body,
-                        void (*answered)(struct call *call, const void *response),
+                        void (*on_response)(struct call *call, const void *response),
                         void (*refuse)(struct call *call, int16_t error))
 {
     int16_t error = call_authorize(call, call->row->operation, ACL_GROUP, group_id);
@@ -90,7 +90,7 @@ void group_call_in_part(struct call *call, struct str group_id, shard_handler ru
     if (error != KAFKA_NONE)
         refuse(call, error);
     else
-        call_coordinator(call, call->env->groups, group_id, run, body, answered, refuse, NULL);
+        call_coordinator(call, call->env->groups, group_id, run, body, on_response, refuse, NULL);
 }
 
 void group_call(struct call *call, struct str group_id, shard_handler run,
@@ -138,7 +138,7 @@ static int16_t send_next(struct call_series *series)
     return coordinator_submit(series->coordinator, series->partition, &series->request);
 }
 
-static void go_on(struct call_series *series)
+static void continue_series(struct call_series *series)
 {
     while (series->index < series->count) {
         int16_t error = send_next(series);
@@ -151,11 +151,11 @@ static void go_on(struct call_series *series)
     series->kind->end(series);
 }
 
-static void series_answered(struct shard_request *request, const void *response)
+static void on_series_response(struct shard_request *request, const void *response)
 {
     struct call_series *series = CONTAINER_OF(request, struct call_series, request);
 
-    series->kind->answered(series, response);
+    series->kind->on_response(series, response);
 }
 
 static void series_sent(struct shard_request *request, int16_t error)
@@ -165,7 +165,7 @@ static void series_sent(struct shard_request *request, int16_t error)
     if (error != KAFKA_NONE)
         series->kind->refused(series, error);
     series->index++;
-    go_on(series);
+    continue_series(series);
 }
 
 static void begin_series(struct call *call, struct coordinator *coordinator,
@@ -178,14 +178,14 @@ static void begin_series(struct call *call, struct coordinator *coordinator,
         return;
     }
     series->request = shard_request_of(call);
-    series->request.answered = series_answered;
+    series->request.on_response = on_series_response;
     series->request.sent = series_sent;
     series->call = call;
     series->coordinator = coordinator;
     series->kind = kind;
     series->count = count;
     series->response = response;
-    go_on(series);
+    continue_series(series);
 }
 
 void group_series_begin(struct call *call, const struct call_series_kind *kind, int32_t count, void *response)
@@ -198,7 +198,7 @@ void txn_series_begin(struct call *call, const struct call_series_kind *kind, in
     begin_series(call, call->env->txns, kind, count, response);
 }
 
-bool call_series_keep(struct call_series *series, const struct message_schema *schema, int16_t version,
+bool call_series_copy(struct call_series *series, const struct message_schema *schema, int16_t version,
                       const void *message, void *ret)
 {
     struct arena *arena = series->call->arena;
@@ -207,7 +207,7 @@ bool call_series_keep(struct call_series *series, const struct message_schema *s
     uint8_t *copy;
     bool kept = false;
 
-    buf_init(&bytes, KEPT_BYTES_MAX);
+    buf_init(&bytes, COPY_BYTES_MAX);
     if (message_encode(schema, version, message, &bytes) == PST_OK) {
         copy = arena_alloc(arena, bytes.length);
         if (copy != NULL) {

@@ -19,7 +19,7 @@ void group_call(struct call *call, struct str group_id, shard_handler run,
  * `body` builds the complete response from the shard's response, which is valid only during the callback,
  * and finishes with call_prepare. */
 void group_call_in_part(struct call *call, struct str group_id, shard_handler run, const void *body,
-                        void (*answered)(struct call *call, const void *response),
+                        void (*on_response)(struct call *call, const void *response),
                         void (*refuse)(struct call *call, int16_t error));
 
 /* Like group_call, for the transaction coordinator and with a body that the handler supplies. `done` sends
@@ -50,7 +50,7 @@ struct call_series_kind {
     /* Called before each request. Sets request.run, request.body, and either `id` or `partition`. */
     void (*prepare)(struct call_series *series);
     /* Receives the shard's response, which is valid only during the callback. */
-    void (*answered)(struct call_series *series, const void *response);
+    void (*on_response)(struct call_series *series, const void *response);
     /* Called if the request failed, for example because the principal lacks the row's permission on the
      * id. */
     void (*refused)(struct call_series *series, int16_t error);
@@ -63,7 +63,7 @@ void group_series_begin(struct call *call, const struct call_series_kind *kind, 
 void txn_series_begin(struct call *call, const struct call_series_kind *kind, int32_t count, void *response);
 /* Makes a deep copy of a message in the call's arena by encoding and decoding it. Returns false if memory
  * runs out. */
-bool call_series_keep(struct call_series *series, const struct message_schema *schema, int16_t version,
+bool call_series_copy(struct call_series *series, const struct message_schema *schema, int16_t version,
                       const void *message, void *ret);
 
 #endif

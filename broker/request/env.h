@@ -22,13 +22,13 @@ struct producer_ids;
 struct listener_addresses;
 struct logins;
 struct quotas;
-struct replica_moves;
+struct dir_moves;
 struct peers;
-struct txn_desk;
+struct add_partitions_manager;
 
 /* Counts the creations of topics with many partitions, which run in steps and finish in order. Control
  * thread. */
-struct making_progress {
+struct topic_creation_progress {
     uint64_t begun;
     uint64_t ended;
 };
@@ -44,8 +44,8 @@ struct api_env {
     const struct authorizer *authorizer; /* NULL: every request is allowed */
     struct registry *registry;
     struct log_manager *logs;
-    struct replica_moves *moves;
-    const struct making_progress *making;
+    struct dir_moves *moves;
+    const struct topic_creation_progress *creation;
     struct metadata *metadata;
     struct peers *peers;                       /* NULL on a standalone broker */
     struct broker_options *options;            /* the values in effect */
@@ -54,7 +54,7 @@ struct api_env {
     struct producer_ids *producer_ids;
     struct coordinator *groups;
     struct coordinator *txns;
-    struct txn_desk *txn_desk;
+    struct add_partitions_manager *add_partitions_manager;
     struct copy_limits *copy_limits;             /* replication throttles; NULL on a standalone broker */
     const struct listener_addresses *advertised; /* indexed by listener */
     struct api_loop **loops;                     /* indexed by loop_index */

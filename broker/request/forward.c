@@ -107,16 +107,16 @@ static int16_t open_envelope(const struct forwarding *forwarding, const struct e
     return KAFKA_NONE;
 }
 
-static void envelope_answered(struct peer_request *request, link_err_t error, const char *text,
-                              const void *response)
+static void on_envelope_response(struct peer_request *request, link_err_t error, const char *text,
+                                 const void *response)
 {
     struct forwarding *forwarding = CONTAINER_OF(request, struct forwarding, request);
     struct audit_text user;
-    void *answer = NULL;
+    void *inner_response = NULL;
     int16_t code;
 
     if (error == LINK_ERR_NONE)
-        code = open_envelope(forwarding, response, &answer);
+        code = open_envelope(forwarding, response, &inner_response);
     else
         code = error == LINK_ERR_TIMED_OUT || error == LINK_ERR_TRANSPORT || error == LINK_ERR_CLOSED
                    ? KAFKA_REQUEST_TIMED_OUT
@@ -125,7 +125,7 @@ static void envelope_answered(struct peer_request *request, link_err_t error, co
         LOG_WARN("api.forward.failed", "api=%s peer=%s user=\"%s\" reason=\"%s\"",
                  api_find(forwarding->api_key)->name, forwarding->call->peer,
                  audit_escape(forwarding->call->principal->name, &user), text);
-    forwarding->answered(forwarding, code, answer);
+    forwarding->on_response(forwarding, code, inner_response);
 }
 
 /* ---- sending ---- */
@@ -133,15 +133,16 @@ static void envelope_answered(struct peer_request *request, link_err_t error, co
 static void send_envelope(struct forwarding *forwarding)
 {
     if (!fill_envelope(forwarding)) {
-        forwarding->answered(forwarding, KAFKA_UNKNOWN_SERVER_ERROR, NULL);
+        forwarding->on_response(forwarding, KAFKA_UNKNOWN_SERVER_ERROR, NULL);
         return;
     }
     forwarding->request = (struct peer_request){.api_key = API_ENVELOPE,
                                                 .body = &forwarding->envelope,
                                                 .timeout_ms = forwarding->timeout_ms,
-                                                .answered = envelope_answered};
-    peers_ask_controller(forwarding->call->env->peers,
-                         forwarding->is_automatic ? LINE_AUTO_TOPICS : LINE_FORWARDED, &forwarding->request);
+                                                .on_response = on_envelope_response};
+    peers_send_to_controller(forwarding->call->env->peers,
+                             forwarding->is_automatic ? CONNECTION_AUTO_TOPICS : CONNECTION_FORWARDED,
+                             &forwarding->request);
 }
 
 void forward_request(struct forwarding *forwarding)
@@ -166,7 +167,7 @@ void forward_close(struct call *call)
     call_respond_prepared(call); /* no response is prepared, which closes the connection */
 }
 
-static void answer_forwarded(struct forwarding *forwarding, int16_t error, const void *response)
+static void relay_controller_response(struct forwarding *forwarding, int16_t error, const void *response)
 {
     struct call *call = forwarding->call;
 
@@ -234,7 +235,7 @@ void forward_call(struct call *call)
                                       .api_key = call->row->key,
                                       .version = forwarded_version(call->row->key, call->version),
                                       .timeout_ms = FORWARD_TIMEOUT_MS,
-                                      .answered = answer_forwarded};
+                                      .on_response = relay_controller_response};
     if (call->row->key == API_CREATE_TOPICS)
         fill_topic_defaults(call->env->options, call->request);
     if (call->row->key == API_CREATE_TOPICS || forwarding->version != call->version) {

@@ -33,7 +33,7 @@ struct forwarding {
     /* Runs on the peers' thread. With KAFKA_NONE, `response` is a struct of the response schema, valid
      * during the callback. Any other error means that forwarding failed. After UNSUPPORTED_VERSION, the
      * only remedy is forward_close. */
-    void (*answered)(struct forwarding *forwarding, int16_t error, const void *response);
+    void (*on_response)(struct forwarding *forwarding, int16_t error, const void *response);
 
     /* private */
     struct str frame;

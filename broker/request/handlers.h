@@ -63,6 +63,6 @@ struct api_versions_response;
 /* Fills in the supported and finalized features from the metadata image. Allocates in the call's arena. */
 void api_fill_features(struct call *call, struct api_versions_response *response);
 /* Responds to an ApiVersions request of an unknown version: in version 0, with the supported range. */
-void api_answer_unsupported_api_versions(struct call *call);
+void api_respond_unsupported_api_versions(struct call *call);
 
 #endif

@@ -23,11 +23,12 @@ const struct metadata_endpoint *call_endpoint(const struct call *call, const str
     return metadata_broker_endpoint(broker, str_of(call->env->advertised->at[call->listener].name));
 }
 
-bool call_reach(const struct call *call, const struct metadata_image *image, struct reach *ret)
+bool call_reachable_brokers(const struct call *call, const struct metadata_image *image,
+                            struct reachable_brokers *ret)
 {
     unsigned count = metadata_broker_count(image);
 
-    *ret = (struct reach){.ids = arena_array(call->arena, count, sizeof *ret->ids)};
+    *ret = (struct reachable_brokers){.ids = arena_array(call->arena, count, sizeof *ret->ids)};
     for (unsigned i = 0; i < count && ret->ids != NULL; i++) {
         const struct metadata_broker *broker = metadata_broker_at(image, i);
 
@@ -37,16 +38,16 @@ bool call_reach(const struct call *call, const struct metadata_image *image, str
     return ret->ids != NULL;
 }
 
-bool reach_has(const struct reach *reach, int32_t broker_id)
+bool reachable_has(const struct reachable_brokers *reachable, int32_t broker_id)
 {
-    uint32_t low = 0, high = reach->count;
+    uint32_t low = 0, high = reachable->count;
 
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
-        if (reach->ids[middle] == broker_id)
+        if (reachable->ids[middle] == broker_id)
             return true;
-        if (reach->ids[middle] < broker_id)
+        if (reachable->ids[middle] < broker_id)
             low = middle + 1;
         else
             high = middle;
@@ -69,21 +70,21 @@ static bool is_directory_online(const struct metadata_broker *broker, const stru
     return broker->directory_count == 0 && !uuid_equal(directory, &lost);
 }
 
-static bool is_replica_offline(const struct reach *reach, const struct metadata_image *image,
+static bool is_replica_offline(const struct reachable_brokers *reachable, const struct metadata_image *image,
                                const struct metadata_partition *partition, int32_t index)
 {
-    return !reach_has(reach, partition->replicas[index]) ||
+    return !reachable_has(reachable, partition->replicas[index]) ||
            (partition->directories != NULL &&
             !is_directory_online(metadata_broker_find(image, partition->replicas[index]),
                                  &partition->directories[index]));
 }
 
-bool reach_offline_replicas(const struct reach *reach, const struct metadata_image *image,
-                            const struct metadata_partition *partition, struct arena *arena, int32_t **ret,
-                            int32_t *ret_count)
+bool find_offline_replicas(const struct reachable_brokers *reachable, const struct metadata_image *image,
+                           const struct metadata_partition *partition, struct arena *arena, int32_t **ret,
+                           int32_t *ret_count)
 {
     for (int32_t i = 0; i < partition->replica_count; i++) {
-        if (!is_replica_offline(reach, image, partition, i))
+        if (!is_replica_offline(reachable, image, partition, i))
             continue;
         if (*ret_count == 0)
             *ret = arena_array(arena, (size_t)partition->replica_count, sizeof **ret);

@@ -13,19 +13,21 @@ const struct metadata_image *call_image(struct call *call);
 const struct metadata_endpoint *call_endpoint(const struct call *call, const struct metadata_broker *broker);
 
 /* The unfenced brokers that have an endpoint on the call's listener. */
-struct reach {
+struct reachable_brokers {
     int32_t *ids; /* ascending */
     uint32_t count;
 };
 
 /* Allocates in the call's arena. Returns false if memory runs out. */
-MUST_CHECK bool call_reach(const struct call *call, const struct metadata_image *image, struct reach *ret);
-bool reach_has(const struct reach *reach, int32_t broker_id);
+MUST_CHECK bool call_reachable_brokers(const struct call *call, const struct metadata_image *image,
+                                       struct reachable_brokers *ret);
+bool reachable_has(const struct reachable_brokers *reachable, int32_t broker_id);
 /* Lists, in the arena, the replicas that are on unreachable brokers or in failed log directories. Usually
  * there are none. Returns false if memory runs out. */
-MUST_CHECK bool reach_offline_replicas(const struct reach *reach, const struct metadata_image *image,
-                                       const struct metadata_partition *partition, struct arena *arena,
-                                       int32_t **ret, int32_t *ret_count);
+MUST_CHECK bool find_offline_replicas(const struct reachable_brokers *reachable,
+                                      const struct metadata_image *image,
+                                      const struct metadata_partition *partition, struct arena *arena,
+                                      int32_t **ret, int32_t *ret_count);
 
 /* Returns the broker to report as the controller, or -1 if there is none. Any live broker will do, because
  * each one forwards to the controller. */

@@ -64,7 +64,7 @@ static bool refuse_topic_deletions(struct call *call, int16_t error, void *to)
     return response->responses != NULL;
 }
 
-static bool refuse_growth(struct call *call, int16_t error, void *to)
+static bool refuse_partition_creations(struct call *call, int16_t error, void *to)
 {
     const struct create_partitions_request *request = call->request;
     struct create_partitions_response *response = to;
@@ -366,7 +366,7 @@ static fill_refusal find_refusal(int16_t key)
     case API_DELETE_TOPICS:
         return refuse_topic_deletions;
     case API_CREATE_PARTITIONS:
-        return refuse_growth;
+        return refuse_partition_creations;
     case API_CREATE_ACLS:
         return refuse_acl_creations;
     case API_DELETE_ACLS:

@@ -49,20 +49,20 @@ uint64_t request_errors_count(int16_t key, int16_t error)
     return is_countable(key, error) ? atomic_load_explicit(&counts[key][error + 1], memory_order_relaxed) : 0;
 }
 
-uint64_t request_errors_total(bool broker_alone)
+uint64_t request_errors_total(bool only_broker_errors)
 {
     uint64_t total = 0;
 
     for (int16_t key = 0; key < (int)REQUEST_KEYS; key++) {
         for (int16_t error = -1; error < ERRORS_MAX - 1; error++) {
-            if (!broker_alone || request_error_is_brokers(error))
+            if (!only_broker_errors || request_error_is_broker_fault(error))
                 total += request_errors_count(key, error);
         }
     }
     return total;
 }
 
-bool request_error_is_brokers(int16_t error)
+bool request_error_is_broker_fault(int16_t error)
 {
     switch (error) {
     case KAFKA_UNKNOWN_SERVER_ERROR:

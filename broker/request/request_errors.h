@@ -19,9 +19,9 @@ void request_errors_note(int16_t key, const struct message_schema *schema, int16
 /* Returns the count since the broker started; 0 for an API that is not served. */
 uint64_t request_errors_count(int16_t key, int16_t error);
 /* Returns the sum over all APIs. If the argument is true, errors that clients cause are left out. */
-uint64_t request_errors_total(bool broker_alone);
+uint64_t request_errors_total(bool only_broker_errors);
 
 /* Returns true if the error indicates a problem in the broker, rather than in the client's request. */
-bool request_error_is_brokers(int16_t error);
+bool request_error_is_broker_fault(int16_t error);
 
 #endif

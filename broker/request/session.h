@@ -17,8 +17,8 @@ struct session {
     unsigned calls_open;
     unsigned calls_exclusive; /* calls without API_OVERLAP, or after call_set_exclusive; at most 1 */
     uint16_t listener;
-    bool open;           /* requests are served: the client has authenticated, or does not need to */
-    struct login *login; /* see sasl.h; NULL if the listener does not use SASL */
+    bool open;                 /* requests are served: the client has authenticated, or does not need to */
+    struct sasl_session *auth; /* see sasl.h; NULL if the listener does not use SASL */
     /* what the client reports about itself, for operators; null until it has done so */
     struct str client_id;
     struct str software;
@@ -30,7 +30,7 @@ void session_note_text(struct str *kept, struct str text);
 
 /* Creates the session (the conn_data) of an internal connection, on which `principal` is served without
  * authentication. Returns NULL if memory runs out. */
-struct session *session_new_inside(struct api_env *env, struct principal *principal);
+struct session *session_new_internal(struct api_env *env, struct principal *principal);
 void session_free(struct session *session); /* the session must have no calls; accepts NULL */
 
 /* Returns true if the client has authenticated, or if its listener does not require that. */
@@ -40,7 +40,7 @@ struct api_loop {
     struct loop *loop;
     struct list calls_free; /* pooled struct call */
     unsigned calls_free_count;
-    size_t answer_bytes_max;        /* limit for one response, and for the structs it is encoded from */
+    size_t response_bytes_max;      /* limit for one response, and for the structs it is encoded from */
     struct list fetches_ready;      /* parked fetches woken in this loop iteration (fetch.c) */
     struct produce_round *produces; /* see produce_round.c; NULL until first used */
     struct durations times[REQUEST_KEYS];
@@ -61,7 +61,7 @@ struct call *call_new(struct session *session, const struct api_row *row);
 void call_set_frame(struct call *call, size_t length);
 /* Called once the request is decoded. From then on the arena's budget is that of a response, whose size
  * grows with the cluster. */
-void call_begin_answer(struct call *call);
+void call_begin_response(struct call *call);
 
 /* ---- quotas (call_quota.c) ---- */
 

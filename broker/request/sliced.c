@@ -8,19 +8,19 @@
 static void serve_next(struct call *call);
 
 /* Delays the response until all partitions exist. Other requests are served while they are created. */
-static void end_when_made(struct call *call)
+static void end_when_created(struct call *call)
 {
     struct sliced *sliced = call->state;
 
-    if (call->env->making->ended < sliced->awaited)
-        call_on_control(call, end_when_made);
+    if (call->env->creation->ended < sliced->awaited)
+        call_on_control(call, end_when_created);
     else
         sliced->end(call, sliced);
 }
 
-static void slice_done(struct metadata_intent *intent)
+static void slice_done(struct metadata_op *op)
 {
-    struct sliced *sliced = CONTAINER_OF(intent, struct sliced, intent);
+    struct sliced *sliced = CONTAINER_OF(op, struct sliced, op);
     struct call *call = sliced->call;
     int64_t taken_us = clock_monotonic_us(call->env->clock) - sliced->begun_us;
 
@@ -28,10 +28,10 @@ static void slice_done(struct metadata_intent *intent)
         call_fail(call, "out of memory");
         return;
     }
-    if (call->env->making->begun != sliced->begun)
-        sliced->awaited = call->env->making->begun;
+    if (call->env->creation->begun != sliced->begun)
+        sliced->awaited = call->env->creation->begun;
     if (sliced->to == sliced->count) {
-        end_when_made(call);
+        end_when_created(call);
         return;
     }
     if (taken_us < LONG_US)
@@ -50,15 +50,15 @@ static void serve_next(struct call *call)
     left = sliced->count - sliced->from;
     sliced->to += left < sliced->size ? left : sliced->size;
     sliced->begun_us = clock_monotonic_us(call->env->clock);
-    sliced->begun = call->env->making->begun;
-    sliced->intent.done = slice_done;
+    sliced->begun = call->env->creation->begun;
+    sliced->op.done = slice_done;
     if (!sliced->change(call, sliced, sliced->from, sliced->to))
-        slice_done(&sliced->intent);
+        slice_done(&sliced->op);
 }
 
-static void check_done(struct metadata_intent *intent)
+static void check_done(struct metadata_op *op)
 {
-    serve_next(CONTAINER_OF(intent, struct sliced, intent)->call);
+    serve_next(CONTAINER_OF(op, struct sliced, op)->call);
 }
 
 void sliced_begin(struct call *call, struct sliced *sliced)
@@ -68,7 +68,7 @@ void sliced_begin(struct call *call, struct sliced *sliced)
     sliced->to = 0;
     sliced->size = FIRST_SIZE;
     call->state = sliced;
-    sliced->intent.done = check_done;
+    sliced->op.done = check_done;
     if (sliced->check != NULL)
         sliced->check(call, sliced);
     else

@@ -20,7 +20,7 @@ struct sliced { /* embedded by its owner, in the call's arena */
     void (*end)(struct call *call, struct sliced *sliced); /* after the last slice; sends the response */
     uint32_t count;
 
-    struct metadata_intent intent;
+    struct metadata_op op;
 
     /* private */
     struct call *call;

@@ -57,8 +57,8 @@ static bool check_hosts(const X509 *old, const X509 *fresh, struct buf *reason)
     return same;
 }
 
-enum pst_status successor_check(const X509 *old, const X509 *fresh, bool any_subject, bool any_hosts,
-                                struct buf *reason)
+enum pst_status certificate_compat_check(const X509 *old, const X509 *fresh, bool any_subject, bool any_hosts,
+                                         struct buf *reason)
 {
     if ((!any_subject && !check_subject(old, fresh, reason)) ||
         (!any_hosts && !check_hosts(old, fresh, reason)))

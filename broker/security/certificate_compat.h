@@ -10,7 +10,7 @@
 
 /* As in Kafka, the new certificate must have the same subject, ignoring case, and all of the old one's
  * subject alternative names. Returns PST_INVALID, with the difference in `reason`. */
-MUST_CHECK enum pst_status successor_check(const X509 *old, const X509 *fresh, bool any_subject,
-                                           bool any_hosts, struct buf *reason);
+MUST_CHECK enum pst_status certificate_compat_check(const X509 *old, const X509 *fresh, bool any_subject,
+                                                    bool any_hosts, struct buf *reason);
 
 #endif

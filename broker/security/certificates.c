@@ -13,7 +13,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define LOOK_INTERVAL_US INT64_C(2000000)
+#define POLL_INTERVAL_US INT64_C(2000000)
 #define WARN_INTERVAL_US INT64_C(86400000000)
 #define WARN_DAYS        14
 #define DAY_S            86400
@@ -36,12 +36,12 @@ struct tls_endpoint {
 
 struct certificates {
     struct tls_endpoint at[ENDPOINTS_MAX];
-    pthread_mutex_t renewing; /* held while stores are read; taken before `current` */
-    pthread_mutex_t current;  /* held briefly, to read or swap a context */
+    pthread_mutex_t reloading; /* held while stores are read; taken before `current` */
+    pthread_mutex_t current;   /* held briefly, to read or swap a context */
     struct worker_job watch;
     const struct clock *clock; /* used by the watch */
-    int64_t looked_us;         /* thread: the caller of certificates_watch */
-    _Atomic bool looking;
+    int64_t polled_us;         /* thread: the caller of certificates_watch */
+    _Atomic bool polling;
 };
 
 /* ---- logging ---- */
@@ -140,7 +140,7 @@ static enum pst_status start_endpoint(struct certificates *certificates, const s
         status =
             listener_tls_read(options, &endpoint->address, !endpoint->outgoing, &endpoint->in_use, &reason);
     if (status == PST_OK)
-        status = listener_tls_look(&endpoint->in_use, &reason);
+        status = listener_tls_scan(&endpoint->in_use, &reason);
     if (status == PST_OK)
         status = listener_tls_copy(&endpoint->in_use, &endpoint->last_seen);
     if (status == PST_OK)
@@ -166,7 +166,7 @@ enum pst_status certificates_new(const struct broker_options *options,
 
     if (certificates == NULL)
         return PST_NOMEM;
-    pthread_mutex_init(&certificates->renewing, NULL);
+    pthread_mutex_init(&certificates->reloading, NULL);
     pthread_mutex_init(&certificates->current, NULL);
     for (unsigned i = 0; i < listeners->count && status == PST_OK; i++) {
         certificates->at[i].address = listeners->at[i];
@@ -186,7 +186,7 @@ enum pst_status certificates_add_peers(struct certificates *certificates,
 {
     enum pst_status status = PST_OK;
 
-    pthread_mutex_lock(&certificates->renewing);
+    pthread_mutex_lock(&certificates->reloading);
     for (unsigned i = CERTIFICATES_TO_BROKERS; i < ENDPOINTS_MAX && status == PST_OK; i++) {
         struct tls_endpoint *endpoint = &certificates->at[i];
 
@@ -197,7 +197,7 @@ enum pst_status certificates_add_peers(struct certificates *certificates,
         if (status == PST_OK)
             status = start_endpoint(certificates, options, endpoint, messages);
     }
-    pthread_mutex_unlock(&certificates->renewing);
+    pthread_mutex_unlock(&certificates->reloading);
     return status;
 }
 
@@ -213,7 +213,7 @@ void certificates_free(struct certificates *certificates)
         principal_rules_free(endpoint->rules);
         tls_context_unref(endpoint->context);
     }
-    pthread_mutex_destroy(&certificates->renewing);
+    pthread_mutex_destroy(&certificates->reloading);
     pthread_mutex_destroy(&certificates->current);
     free(certificates);
 }
@@ -309,8 +309,9 @@ static enum pst_status check_trust(const struct tls_context *old, const struct t
 
 /* Builds the context for `next`, and checks that it may replace the current one. The caller holds
  * `reloading`. */
-static enum pst_status make_successor(const struct tls_endpoint *endpoint, const struct listener_tls *next,
-                                      struct tls_context **ret, struct buf *reason)
+static enum pst_status make_replacement_context(const struct tls_endpoint *endpoint,
+                                                const struct listener_tls *next, struct tls_context **ret,
+                                                struct buf *reason)
 {
     const X509 *old = tls_context_certificate(endpoint->context);
     bool had_trust = tls_store_is_set(&endpoint->in_use.settings.trust);
@@ -327,8 +328,8 @@ static enum pst_status make_successor(const struct tls_endpoint *endpoint, const
         buf_append_text(reason, "a key store cannot be removed while the broker runs; restart it");
         status = PST_INVALID;
     } else {
-        status =
-            successor_check(old, tls_context_certificate(*ret), next->any_subject, next->any_hosts, reason);
+        status = certificate_compat_check(old, tls_context_certificate(*ret), next->any_subject,
+                                          next->any_hosts, reason);
     }
     if (status == PST_OK && had_trust && endpoint->between_brokers)
         status = check_trust(endpoint->context, *ret, reason);
@@ -339,8 +340,8 @@ static enum pst_status make_successor(const struct tls_endpoint *endpoint, const
     return status;
 }
 
-static void log_refused_renewal(const struct tls_endpoint *endpoint, enum pst_status status,
-                                const struct buf *reason)
+static void log_refused_reload(const struct tls_endpoint *endpoint, enum pst_status status,
+                               const struct buf *reason)
 {
     LOG_ERROR("tls.renewal.refused", "listener=%s role=%s text=\"the old certificate stays\" reason=\"%.*s\"",
               endpoint->address.name, role_of(endpoint), STR_FORMAT(reason_or_status(reason, status)));
@@ -348,8 +349,8 @@ static void log_refused_renewal(const struct tls_endpoint *endpoint, enum pst_st
 
 /* After a refused reload, applies the trust store and CRLs of `next` with the old keys, so that a bad key
  * store cannot keep a revoked certificate or a removed CA trusted.  The caller holds `reloading`. */
-static void renew_trust_only(struct certificates *certificates, struct tls_endpoint *endpoint,
-                             const struct listener_tls *next)
+static void reload_trust_only(struct certificates *certificates, struct tls_endpoint *endpoint,
+                              const struct listener_tls *next)
 {
     bool had_trust = tls_store_is_set(&endpoint->in_use.settings.trust);
     struct tls_context *fresh = NULL;
@@ -381,8 +382,8 @@ static void renew_trust_only(struct certificates *certificates, struct tls_endpo
 
 /* Updates the context to match `next`, and takes ownership of `next`. After a refusal the old key stays in
  * use, and the watch retries only when something changes again. The caller holds `reloading`. */
-static void renew_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint,
-                           struct listener_tls *next, bool retry)
+static void reload_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint,
+                            struct listener_tls *next, bool retry)
 {
     struct listener_tls copy = {0};
     struct tls_context *fresh = NULL;
@@ -390,13 +391,13 @@ static void renew_endpoint(struct certificates *certificates, struct tls_endpoin
     struct buf reason;
 
     buf_init(&reason, REASON_BYTES_MAX);
-    status = listener_tls_look(next, &reason);
+    status = listener_tls_scan(next, &reason);
     if (!listener_tls_same(next, &endpoint->in_use) &&
         (retry || !listener_tls_same(next, &endpoint->last_seen))) {
         if (status == PST_OK)
             status = listener_tls_copy(next, &copy);
         if (status == PST_OK)
-            status = make_successor(endpoint, next, &fresh, &reason);
+            status = make_replacement_context(endpoint, next, &fresh, &reason);
         if (status == PST_OK) {
             set_context(certificates, endpoint, fresh);
             listener_tls_free(&endpoint->in_use);
@@ -404,8 +405,8 @@ static void renew_endpoint(struct certificates *certificates, struct tls_endpoin
             log_certificate(endpoint, false);
         } else {
             listener_tls_free(&copy);
-            log_refused_renewal(endpoint, status, &reason);
-            renew_trust_only(certificates, endpoint, next);
+            log_refused_reload(endpoint, status, &reason);
+            reload_trust_only(certificates, endpoint, next);
         }
     }
     listener_tls_free(&endpoint->last_seen);
@@ -425,9 +426,9 @@ static enum pst_status check_endpoint(const struct tls_endpoint *endpoint,
     buf_printf(reason, "listener %s: ", endpoint->address.name);
     status = listener_tls_read(options, &endpoint->address, !endpoint->outgoing, &next, reason);
     if (status == PST_OK)
-        status = listener_tls_look(&next, reason);
+        status = listener_tls_scan(&next, reason);
     if (status == PST_OK && !listener_tls_same(&next, &endpoint->in_use))
-        status = make_successor(endpoint, &next, &fresh, reason);
+        status = make_replacement_context(endpoint, &next, &fresh, reason);
     if (status == PST_OK)
         reason->length = start;
     tls_context_unref(fresh);
@@ -440,21 +441,21 @@ enum pst_status certificates_check(struct certificates *certificates, const stru
 {
     enum pst_status status = PST_OK;
 
-    pthread_mutex_lock(&certificates->renewing);
+    pthread_mutex_lock(&certificates->reloading);
     for (unsigned i = 0; i < ENDPOINTS_MAX && status == PST_OK; i++) {
         if (certificates->at[i].context != NULL)
             status = check_endpoint(&certificates->at[i], next, reason);
     }
-    pthread_mutex_unlock(&certificates->renewing);
+    pthread_mutex_unlock(&certificates->reloading);
     return status;
 }
 
-void certificates_renew(struct certificates *certificates, const struct broker_options *options)
+void certificates_reload(struct certificates *certificates, const struct broker_options *options)
 {
     struct buf reason;
 
     buf_init(&reason, REASON_BYTES_MAX);
-    pthread_mutex_lock(&certificates->renewing);
+    pthread_mutex_lock(&certificates->reloading);
     for (unsigned i = 0; i < ENDPOINTS_MAX; i++) {
         struct tls_endpoint *endpoint = &certificates->at[i];
         struct listener_tls next;
@@ -465,23 +466,23 @@ void certificates_renew(struct certificates *certificates, const struct broker_o
         buf_reset(&reason);
         status = listener_tls_read(options, &endpoint->address, !endpoint->outgoing, &next, &reason);
         if (status == PST_OK)
-            renew_endpoint(certificates, endpoint, &next, true);
+            reload_endpoint(certificates, endpoint, &next, true);
         else
-            log_refused_renewal(endpoint, status, &reason);
+            log_refused_reload(endpoint, status, &reason);
     }
-    pthread_mutex_unlock(&certificates->renewing);
+    pthread_mutex_unlock(&certificates->reloading);
     buf_free(&reason);
 }
 
 /* ---- the watch ---- */
 
 /* The caller holds `reloading`. */
-static void look_at_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint, int64_t now_us)
+static void poll_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint, int64_t now_us)
 {
     struct listener_tls next;
 
     if (listener_tls_copy(&endpoint->last_seen, &next) == PST_OK)
-        renew_endpoint(certificates, endpoint, &next, false);
+        reload_endpoint(certificates, endpoint, &next, false);
     if (endpoint->warned_us == 0) {
         endpoint->warned_us = now_us; /* startup has just logged it */
     } else if (now_us - endpoint->warned_us > WARN_INTERVAL_US) {
@@ -490,29 +491,29 @@ static void look_at_endpoint(struct certificates *certificates, struct tls_endpo
     }
 }
 
-static void look_at_files(struct worker_job *job)
+static void poll_tls_files(struct worker_job *job)
 {
     struct certificates *certificates = CONTAINER_OF(job, struct certificates, watch);
     int64_t now_us = clock_monotonic_us(certificates->clock);
 
-    pthread_mutex_lock(&certificates->renewing);
+    pthread_mutex_lock(&certificates->reloading);
     for (unsigned i = 0; i < ENDPOINTS_MAX; i++)
         if (certificates->at[i].context != NULL)
-            look_at_endpoint(certificates, &certificates->at[i], now_us);
-    pthread_mutex_unlock(&certificates->renewing);
-    certificates->looking = false;
+            poll_endpoint(certificates, &certificates->at[i], now_us);
+    pthread_mutex_unlock(&certificates->reloading);
+    certificates->polling = false;
 }
 
 void certificates_watch(struct certificates *certificates, struct workers *workers, const struct clock *clock)
 {
     int64_t now_us = clock_monotonic_us(clock);
 
-    if (certificates->looking ||
-        (certificates->looked_us != 0 && now_us - certificates->looked_us < LOOK_INTERVAL_US))
+    if (certificates->polling ||
+        (certificates->polled_us != 0 && now_us - certificates->polled_us < POLL_INTERVAL_US))
         return;
-    certificates->looked_us = now_us;
+    certificates->polled_us = now_us;
     certificates->clock = clock;
-    certificates->looking = true;
-    certificates->watch = (struct worker_job){.run = look_at_files};
+    certificates->polling = true;
+    certificates->watch = (struct worker_job){.run = poll_tls_files};
     workers_submit(workers, &certificates->watch);
 }

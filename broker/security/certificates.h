@@ -54,7 +54,7 @@ MUST_CHECK enum pst_status certificates_check(struct certificates *certificates,
                                               const struct broker_options *next, struct buf *reason);
 /* Thread: control. Switches to the stores that the options name, and reloads files that have changed.
  * Blocks. */
-void certificates_renew(struct certificates *certificates, const struct broker_options *options);
+void certificates_reload(struct certificates *certificates, const struct broker_options *options);
 /* Call it as often as convenient, always from the same thread. Every two seconds it has a worker reload
  * changed files, and once a day warn of certificates that expire soon. */
 void certificates_watch(struct certificates *certificates, struct workers *workers,

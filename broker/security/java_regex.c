@@ -9,7 +9,7 @@
 #define MATCH_STEPS_MAX       100000u /* a few milliseconds */
 #define MATCH_HEAP_KIB_MAX    1024u
 
-struct part {
+struct replacement_part {
     struct str text;
     int group; /* -1 for a literal, which is in `text` */
 };
@@ -18,7 +18,7 @@ struct java_regex {
     pcre2_code *code;
     pcre2_match_context *limits;
     char *replacement; /* the parts' strings point into it */
-    struct part parts[REPLACEMENT_PARTS_MAX];
+    struct replacement_part parts[REPLACEMENT_PARTS_MAX];
     unsigned part_count;
     uint32_t groups;
     bool any_case; /* has the flag i */
@@ -46,10 +46,10 @@ static const char *check_flags(const char *at, const char *end, bool *any_case)
 /* Describes the first construct that PCRE2 and Java interpret differently, or returns NULL. */
 static const char *find_difference(struct str pattern, bool *any_case)
 {
-    const char *end = pattern.at + pattern.length, *complaint = NULL;
+    const char *end = pattern.at + pattern.length, *difference = NULL;
     bool in_class = false;
 
-    for (const char *at = pattern.at; at < end && complaint == NULL; at++) {
+    for (const char *at = pattern.at; at < end && difference == NULL; at++) {
         char next = at + 1 < end ? at[1] : 0;
 
         if (*at == '\\' && next == 'Q') {
@@ -59,21 +59,21 @@ static const char *find_difference(struct str pattern, bool *any_case)
             at++;
         } else if (*at == '\\') {
             if (next >= '1' && next <= '9' && at + 2 < end && is_number(at[2]))
-                complaint = "references to a group above 9 are not supported";
+                difference = "references to a group above 9 are not supported";
             at++;
         } else if (in_class) {
             in_class = *at != ']';
             if (*at == '[' || (*at == '&' && next == '&'))
-                complaint = "a class within a class, or && in one, is not supported";
+                difference = "a class within a class, or && in one, is not supported";
         } else if (*at == '[') {
             in_class = true;
             at += next == '^';
             at += at + 1 < end && at[1] == ']'; /* a leading ] is literal */
         } else if (*at == '(' && next == '?') {
-            complaint = check_flags(at + 2, end, any_case);
+            difference = check_flags(at + 2, end, any_case);
         }
     }
-    return complaint;
+    return difference;
 }
 
 /* The flag i covers ASCII letters in Java, but all letters in PCRE2. */
@@ -129,7 +129,7 @@ static enum pst_status compile_pattern(struct java_regex *regex, struct str patt
 
 /* ---- replacements ---- */
 
-static enum pst_status add_part(struct java_regex *regex, struct part part, struct buf *reason)
+static enum pst_status add_part(struct java_regex *regex, struct replacement_part part, struct buf *reason)
 {
     if (regex->part_count == REPLACEMENT_PARTS_MAX) {
         buf_append_text(reason, "the replacement is too long");
@@ -177,12 +177,13 @@ static int read_group_name(const struct java_regex *regex, const char **at, cons
 static enum pst_status take_reference(struct java_regex *regex, const char **at, const char *end,
                                       struct buf *reason)
 {
-    struct part part = {.group = -1};
+    struct replacement_part part = {.group = -1};
 
     if (*at < end && is_number(**at)) {
         part.group = read_group_number(regex, at, end);
         if (part.group < 0 && regex->groups > 0)
-            return add_part(regex, (struct part){.text = str_of_bytes(*at - 1, 1), .group = -1}, reason);
+            return add_part(regex, (struct replacement_part){.text = str_of_bytes(*at - 1, 1), .group = -1},
+                            reason);
     } else if (*at < end && **at == '{') {
         (*at)++;
         part.group = read_group_name(regex, at, end);
@@ -208,7 +209,7 @@ static enum pst_status compile_replacement(struct java_regex *regex, struct str 
     at = regex->replacement;
     end = at + replacement.length;
     while (status == PST_OK && at < end) {
-        struct part text = {.group = -1};
+        struct replacement_part text = {.group = -1};
         const char *start = at;
 
         if (*at == '$') {
@@ -261,7 +262,7 @@ void java_regex_free(struct java_regex *regex)
 
 /* Case-insensitive PCRE2 also matches U+017F as s and U+212A as k. A subject must not get a user name
  * through them. */
-static bool has_false_letters(struct str text)
+static bool has_lookalike_letters(struct str text)
 {
     return memmem(text.at, text.length, "\xC5\xBF", 2) != NULL ||
            memmem(text.at, text.length, "\xE2\x84\xAA", 3) != NULL;
@@ -282,7 +283,7 @@ static void append_parts(const struct java_regex *regex, struct str text, const 
                          struct buf *to)
 {
     for (unsigned i = 0; i < regex->part_count; i++) {
-        const struct part *part = &regex->parts[i];
+        const struct replacement_part *part = &regex->parts[i];
 
         if (part->group < 0)
             buf_append_str(to, part->text);
@@ -330,7 +331,7 @@ enum pst_status java_regex_replace(const struct java_regex *regex, struct str te
     if (data == NULL)
         return PST_NOMEM;
     status = match_from(regex, text, 0, PCRE2_ANCHORED | PCRE2_ENDANCHORED, data);
-    if (status == PST_OK && regex->any_case && has_false_letters(text))
+    if (status == PST_OK && regex->any_case && has_lookalike_letters(text))
         status = PST_NOT_FOUND;
     if (status == PST_OK)
         status = replace_matches(regex, text, data, to);

@@ -116,14 +116,14 @@ bool cluster_find_id(void *arg, char *ret, size_t size)
 
 enum pst_status cluster_begin(struct cluster *cluster, const struct api_env *api)
 {
-    cluster->fetching = (struct fetching){.peers = cluster->peers,
-                                          .limits = &cluster->limits,
-                                          .registry = api->registry,
-                                          .workers = api->workers,
-                                          .metadata = api->metadata,
-                                          .clock = api->clock,
-                                          .options = cluster->options,
-                                          .node_id = api->node_id};
+    cluster->fetching = (struct fetcher_env){.peers = cluster->peers,
+                                             .limits = &cluster->limits,
+                                             .registry = api->registry,
+                                             .workers = api->workers,
+                                             .metadata = api->metadata,
+                                             .clock = api->clock,
+                                             .options = cluster->options,
+                                             .node_id = api->node_id};
     cluster->fetchers = fetchers_new(&cluster->fetching);
     cluster->isr_changes = isr_changes_new(&cluster->fetching);
     cluster->partitions =

@@ -27,7 +27,7 @@ struct cluster {
     struct buf *messages;
     struct partition_env partitions;
     struct copy_limits limits;
-    struct fetching fetching;
+    struct fetcher_env fetching;
     struct fetchers *fetchers;
     struct isr_changes *isr_changes;
     pthread_rwlock_t lock; /* a leaf lock; guards the two fields below */

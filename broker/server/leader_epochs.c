@@ -10,8 +10,8 @@
 
 #define SETTLED_AT_ONCE 1000u
 
-struct later {
-    struct metadata_intent intent;
+struct epoch_repair {
+    struct metadata_op op;
     struct registry *registry;
     struct metadata *metadata;
     void (*settled)(void *arg);
@@ -20,20 +20,20 @@ struct later {
     struct metadata_leader_epoch at[SETTLED_AT_ONCE];
 };
 
-static void find_later(struct partition *partition, void *arg)
+static void find_newer_log_epoch(struct partition *partition, void *arg)
 {
-    struct later *later = arg;
+    struct epoch_repair *repair = arg;
     int32_t known = partition_leader_epoch(partition);
     int32_t latest = partition_log(partition) == NULL ? -1 : log_latest_epoch(partition_log(partition));
 
-    if (latest <= known || later->count == SETTLED_AT_ONCE)
+    if (latest <= known || repair->count == SETTLED_AT_ONCE)
         return;
     LOG_WARN("partition.epoch",
              "topic=%s partition=%" PRId32 " metadata=%" PRId32 " records=%" PRId32
              " reason=\"the metadata is older than the records; a new leader epoch begins\"",
              partition->topic, partition->index, known, latest);
-    later->at[later->count++] = (struct metadata_leader_epoch){partition->topic_id, partition->index,
-                                                               latest < INT32_MAX ? latest + 1 : latest};
+    repair->at[repair->count++] = (struct metadata_leader_epoch){partition->topic_id, partition->index,
+                                                                 latest < INT32_MAX ? latest + 1 : latest};
 }
 
 static void report_epoch_failure(const char *reason)
@@ -44,48 +44,48 @@ static void report_epoch_failure(const char *reason)
               reason);
 }
 
-static void end_settling(struct later *later)
+static void end_settling(struct epoch_repair *repair)
 {
-    later->settled(later->arg);
-    free(later);
+    repair->settled(repair->arg);
+    free(repair);
 }
 
-static void settle_next(struct later *later)
+static void settle_next(struct epoch_repair *repair)
 {
-    later->count = 0;
-    registry_each(later->registry, find_later, later);
-    if (later->count > 0)
-        metadata_raise_leader_epochs(later->metadata, later->at, later->count, &later->intent);
+    repair->count = 0;
+    registry_each(repair->registry, find_newer_log_epoch, repair);
+    if (repair->count > 0)
+        metadata_raise_leader_epochs(repair->metadata, repair->at, repair->count, &repair->op);
     else
-        end_settling(later);
+        end_settling(repair);
 }
 
-static void epochs_raised(struct metadata_intent *intent)
+static void epochs_raised(struct metadata_op *op)
 {
-    struct later *later = CONTAINER_OF(intent, struct later, intent);
+    struct epoch_repair *repair = CONTAINER_OF(op, struct epoch_repair, op);
 
-    if (intent->error != KAFKA_NONE)
-        report_epoch_failure(intent->error_text);
-    if (intent->error == KAFKA_NONE && later->count == SETTLED_AT_ONCE)
-        settle_next(later);
+    if (op->error != KAFKA_NONE)
+        report_epoch_failure(op->error_text);
+    if (op->error == KAFKA_NONE && repair->count == SETTLED_AT_ONCE)
+        settle_next(repair);
     else
-        end_settling(later);
+        end_settling(repair);
 }
 
 void leader_epochs_settle(struct registry *registry, struct metadata *metadata, void (*settled)(void *arg),
                           void *arg)
 {
-    struct later *later = malloc(sizeof *later);
+    struct epoch_repair *repair = malloc(sizeof *repair);
 
-    if (later == NULL) {
+    if (repair == NULL) {
         report_epoch_failure(pst_status_text(PST_NOMEM));
         settled(arg);
         return;
     }
-    later->intent.done = epochs_raised;
-    later->registry = registry;
-    later->metadata = metadata;
-    later->settled = settled;
-    later->arg = arg;
-    settle_next(later);
+    repair->op.done = epochs_raised;
+    repair->registry = registry;
+    repair->metadata = metadata;
+    repair->settled = settled;
+    repair->arg = arg;
+    settle_next(repair);
 }

@@ -62,7 +62,7 @@ void readiness_update(const struct api_env *api, struct health *health)
 {
     const struct metadata_image *image;
 
-    if (metadata_is_alone(api->metadata))
+    if (metadata_is_standalone(api->metadata))
         return;
     image = metadata_acquire(api->metadata);
     health->membership = (int)find_membership(api, image, health);

@@ -186,7 +186,7 @@ static void run_dirs_pass(struct replica_dirs *dirs)
     const struct api_env *env = dirs->env;
     struct dirs_pass pass = {.dirs = dirs, .is_clustered = env->peers != NULL};
 
-    if (dirs->is_asking || env->health->state == HEALTH_STOPPING)
+    if (dirs->is_in_flight || env->health->state == HEALTH_STOPPING)
         return;
     pass.checks_all = atomic_exchange(&dirs->is_due, false);
     if (pass.is_clustered)
@@ -198,9 +198,9 @@ static void run_dirs_pass(struct replica_dirs *dirs)
     metadata_release(pass.image);
     for (unsigned i = 0; i < pass.gaps_count && dirs->settled == NULL; i++)
         dirs->copy_again(dirs, &pass.with_gaps[i].topic_id, pass.with_gaps[i].partition);
-    dirs->is_asking = dirs->count > 0;
-    if (dirs->is_asking) {
-        metadata_assign_directories(env->metadata, dirs->batch, dirs->count, &dirs->intent);
+    dirs->is_in_flight = dirs->count > 0;
+    if (dirs->is_in_flight) {
+        metadata_assign_directories(env->metadata, dirs->batch, dirs->count, &dirs->op);
         return;
     }
     dirs->last_error = KAFKA_NONE;
@@ -222,25 +222,24 @@ static void queue_dirs_pass(struct replica_dirs *dirs)
 }
 
 /* Whatever the response says, the next pass checks the result in the image. */
-static void dirs_assigned(struct metadata_intent *intent)
+static void dirs_assigned(struct metadata_op *op)
 {
-    struct replica_dirs *dirs = CONTAINER_OF(intent, struct replica_dirs, intent);
+    struct replica_dirs *dirs = CONTAINER_OF(op, struct replica_dirs, op);
     bool has_more = atomic_exchange(&dirs->is_due, true) || dirs->count == REPLICA_DIRS_BATCH;
 
-    dirs->is_asking = false;
-    if (intent->error != KAFKA_NONE && intent->error != dirs->last_error)
-        LOG_WARN("partition.place", "reason=\"%s\" effect=\"the broker tries again\"", intent->error_text);
-    dirs->last_error = intent->error;
-    if (intent->error != KAFKA_NONE)
-        report_dirs_settled(dirs, intent->error_text != NULL ? intent->error_text
-                                                             : kafka_error_text(intent->error));
+    dirs->is_in_flight = false;
+    if (op->error != KAFKA_NONE && op->error != dirs->last_error)
+        LOG_WARN("partition.place", "reason=\"%s\" effect=\"the broker tries again\"", op->error_text);
+    dirs->last_error = op->error;
+    if (op->error != KAFKA_NONE)
+        report_dirs_settled(dirs, op->error_text != NULL ? op->error_text : kafka_error_text(op->error));
     else if (has_more || dirs->env->peers != NULL)
         queue_dirs_pass(dirs);
 }
 
 void replica_dirs_init(struct replica_dirs *dirs, const struct api_env *env)
 {
-    *dirs = (struct replica_dirs){.env = env, .job.run = run_dirs_job, .intent.done = dirs_assigned};
+    *dirs = (struct replica_dirs){.env = env, .job.run = run_dirs_job, .op.done = dirs_assigned};
 }
 
 void replica_dirs_changed(struct replica_dirs *dirs)

@@ -21,9 +21,9 @@ struct replica_dirs {
     struct worker_job job;
     _Atomic bool is_queued; /* `job` is queued */
     _Atomic bool is_due;    /* the next pass must check every replica */
-    bool is_asking;         /* the metadata operation is pending */
+    bool is_in_flight;      /* the metadata operation is pending */
     int16_t last_error;     /* of the last request */
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct metadata_directory_assignment batch[REPLICA_DIRS_BATCH];
     unsigned count;
     int64_t full_until_us[DIRECTORIES_MAX]; /* by index of the log directory; monotonic */

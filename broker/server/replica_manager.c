@@ -25,8 +25,8 @@ static struct str get_topic_config(const void *configs, struct str name)
     return metadata_config_get(configs, name);
 }
 
-static void resolve_topic(struct replicas *replicas, const struct metadata_image *image, struct str topic,
-                          struct log_config *ret, int32_t *ret_min_in_sync)
+static void resolve_topic(struct replica_manager *replicas, const struct metadata_image *image,
+                          struct str topic, struct log_config *ret, int32_t *ret_min_in_sync)
 {
     topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
                          replicas->env->options, ret, ret_min_in_sync);
@@ -53,7 +53,7 @@ static bool names_replica(struct str list, int32_t partition, int32_t broker)
 }
 
 /* Notes whether a replication throttle applies to the partition (broker/replication/limits.h). */
-static void note_throttled(const struct replicas *replicas, const struct metadata_image *image,
+static void note_throttled(const struct replica_manager *replicas, const struct metadata_image *image,
                            struct partition *partition)
 {
     static const char *const keys[] = {
@@ -77,21 +77,23 @@ static void note_throttled(const struct replicas *replicas, const struct metadat
 
 /* Returns true if this node has a replica. A standalone broker has all partitions, whatever the metadata
  * of an adopted directory says. */
-static bool has_replica(const struct replicas *replicas, const struct metadata_partition *partition)
+static bool has_replica(const struct replica_manager *replicas, const struct metadata_partition *partition)
 {
     return replicas->partitions == NULL || metadata_ids_have(partition->replicas, partition->replica_count,
                                                              replicas->partitions->replicas.node_id);
 }
 
 /* Returns true if this node had the replica before the change. `before` is NULL for a new topic. */
-static bool had_replica(const struct replicas *replicas, const struct metadata_topic *before, int32_t index)
+static bool had_replica(const struct replica_manager *replicas, const struct metadata_topic *before,
+                        int32_t index)
 {
     return before != NULL && index < before->partition_count &&
            has_replica(replicas, before->partitions[index]);
 }
 
 /* Returns the faults (enum partition_fault) that an earlier process reported for the replica. */
-static uint8_t reported_faults(const struct replicas *replicas, const struct metadata_partition *partition)
+static uint8_t reported_faults(const struct replica_manager *replicas,
+                               const struct metadata_partition *partition)
 {
     enum replica_mark mark = replica_mark_of(partition, replicas->env->node_id);
 
@@ -100,7 +102,7 @@ static uint8_t reported_faults(const struct replicas *replicas, const struct met
 
 /* Returns the faults (enum partition_fault) that were found when the log of an existing replica was
  * opened. */
-static uint8_t found_faults(struct replicas *replicas, struct str topic,
+static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
                             const struct metadata_partition *partition)
 {
     static const char *const reasons[] = {
@@ -126,7 +128,7 @@ static uint8_t found_faults(struct replicas *replicas, struct str topic,
 }
 
 /* `is_new` means that the replica has just been assigned to this broker. */
-static void add_replica(struct replicas *replicas, const struct metadata_image *image,
+static void add_replica(struct replica_manager *replicas, const struct metadata_image *image,
                         const struct metadata_topic *topic, int32_t index, int32_t min_in_sync,
                         struct log *log, bool is_new)
 {
@@ -151,7 +153,7 @@ fail:
 }
 
 /* Returns the directory that the metadata has for this node's replica, or the zero id if it is unknown. */
-static struct uuid assigned_directory(const struct replicas *replicas,
+static struct uuid assigned_directory(const struct replica_manager *replicas,
                                       const struct metadata_partition *partition)
 {
     static const uint8_t reserved[15] = {0}; /* UNASSIGNED, LOST and MIGRATING differ only in the last byte */
@@ -162,7 +164,7 @@ static struct uuid assigned_directory(const struct replicas *replicas,
 
 /* If the metadata does not know the directory of an existing partition, the partition may be in an offline
  * directory. */
-static bool may_be_offline(const struct replicas *replicas, const struct log_wanted *wanted)
+static bool may_be_offline(const struct replica_manager *replicas, const struct log_wanted *wanted)
 {
     return uuid_is_zero(&wanted->directory) && !log_manager_is_complete(replicas->env->logs);
 }
@@ -174,7 +176,7 @@ struct part_range {
 };
 
 /* Opens or creates the missing logs of the partitions that are new on this node. Logs any failure. */
-static void open_missing_logs(struct replicas *replicas, const struct metadata_topic *topic,
+static void open_missing_logs(struct replica_manager *replicas, const struct metadata_topic *topic,
                               struct part_range range, const struct metadata_topic *before,
                               const struct log_config *config, bool new)
 {
@@ -217,7 +219,8 @@ static void open_missing_logs(struct replicas *replicas, const struct metadata_t
     free(wanted);
 }
 
-static bool is_registered(const struct replicas *replicas, const struct metadata_topic *topic, int32_t index)
+static bool is_registered(const struct replica_manager *replicas, const struct metadata_topic *topic,
+                          int32_t index)
 {
     struct partition *partition;
 
@@ -227,7 +230,7 @@ static bool is_registered(const struct replicas *replicas, const struct metadata
     return true;
 }
 
-static unsigned add_range(struct replicas *replicas, const struct metadata_image *image,
+static unsigned add_range(struct replica_manager *replicas, const struct metadata_image *image,
                           const struct metadata_topic *topic, struct part_range range,
                           const struct metadata_topic *before)
 {
@@ -254,26 +257,26 @@ static unsigned add_range(struct replicas *replicas, const struct metadata_image
 /* ---- topics with many new partitions ---- */
 
 /* The number of partitions created in one step. The control thread runs other jobs between steps. */
-#define MADE_AT_ONCE 256
+#define CREATED_PER_STEP 256
 
-struct unmade {
+struct pending_range {
     struct list link;
     struct uuid topic_id;
     struct part_range range;
 };
 
-static struct part_range cut_range(struct part_range *range)
+static struct part_range take_first_range(struct part_range *range)
 {
     struct part_range first = *range;
 
-    if (first.to - first.from > MADE_AT_ONCE)
-        first.to = first.from + MADE_AT_ONCE;
+    if (first.to - first.from > CREATED_PER_STEP)
+        first.to = first.from + CREATED_PER_STEP;
     range->from = first.to;
     return first;
 }
 
-static void make_range(struct replicas *replicas, const struct metadata_image *image,
-                       const struct metadata_topic *topic, struct part_range range)
+static void create_replica_range(struct replica_manager *replicas, const struct metadata_image *image,
+                                 const struct metadata_topic *topic, struct part_range range)
 {
     add_range(replicas, image, topic, range, NULL);
     if (replicas->fetchers != NULL)
@@ -281,17 +284,17 @@ static void make_range(struct replicas *replicas, const struct metadata_image *i
 }
 
 /* Thread: control. */
-static void make_some(struct worker_job *job)
+static void create_pending_replicas(struct worker_job *job)
 {
-    struct replicas *replicas = CONTAINER_OF(job, struct replicas, making);
-    struct unmade *first = CONTAINER_OF(replicas->unmade.next, struct unmade, link);
+    struct replica_manager *replicas = CONTAINER_OF(job, struct replica_manager, making);
+    struct pending_range *first = CONTAINER_OF(replicas->pending.next, struct pending_range, link);
     const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, &first->topic_id);
 
     if (topic == NULL || replicas->env->health->state == HEALTH_STOPPING) /* the next start creates them */
         first->range.from = first->range.to;
     else
-        make_range(replicas, image, topic, cut_range(&first->range));
+        create_replica_range(replicas, image, topic, take_first_range(&first->range));
     metadata_release(image);
     if (first->range.from == first->range.to) {
         list_remove(&first->link);
@@ -300,45 +303,46 @@ static void make_some(struct worker_job *job)
         if (log_manager_dir_count(replicas->env->logs) > 1)
             replica_dirs_changed(&replicas->dirs);
     }
-    if (!list_is_empty(&replicas->unmade))
+    if (!list_is_empty(&replicas->pending))
         workers_submit(replicas->env->control, job);
 }
 
 /* Returns false if out of memory. */
-static bool make_later(struct replicas *replicas, const struct metadata_topic *topic, struct part_range range)
+static bool defer_replica_creation(struct replica_manager *replicas, const struct metadata_topic *topic,
+                                   struct part_range range)
 {
-    struct unmade *unmade = calloc(1, sizeof *unmade);
+    struct pending_range *pending = calloc(1, sizeof *pending);
 
-    if (unmade == NULL)
+    if (pending == NULL)
         return false;
-    *unmade = (struct unmade){.topic_id = topic->id, .range = range};
-    if (list_is_empty(&replicas->unmade))
+    *pending = (struct pending_range){.topic_id = topic->id, .range = range};
+    if (list_is_empty(&replicas->pending))
         workers_submit(replicas->env->control, &replicas->making);
-    list_push_back(&replicas->unmade, &unmade->link);
+    list_push_back(&replicas->pending, &pending->link);
     replicas->progress.begun++;
     return true;
 }
 
 /* Adds the topic's replicas that are new on this node, and returns their number. */
-static unsigned add_replicas(struct replicas *replicas, const struct metadata_image *image,
+static unsigned add_replicas(struct replica_manager *replicas, const struct metadata_image *image,
                              const struct metadata_topic *topic, const struct metadata_topic *before)
 {
     struct part_range all = {0, topic->partition_count};
     struct part_range new = {before == NULL ? 0 : before->partition_count, topic->partition_count};
 
     /* internal topics are created at once, because coordinators expect all their partitions */
-    if (replicas->serving && !topic->internal && new.to - new.from > MADE_AT_ONCE) {
-        int32_t first_end = cut_range(&new).to;
+    if (replicas->serving && !topic->internal && new.to - new.from > CREATED_PER_STEP) {
+        int32_t first_end = take_first_range(&new).to;
 
-        if (make_later(replicas, topic, new))
+        if (defer_replica_creation(replicas, topic, new))
             all.to = first_end;
     }
     return add_range(replicas, image, topic, all, before);
 }
 
 /* The state for opening the logs of all topics. */
-struct loading {
-    struct replicas *replicas;
+struct replica_load {
+    struct replica_manager *replicas;
     const struct metadata_image *image;
     const struct metadata_topic *topic; /* the topic of the previous partition; `config` has its settings */
     struct log_config config;
@@ -347,8 +351,8 @@ struct loading {
 
 static bool open_missing_of(void *arg, const struct metadata_topic *topic)
 {
-    const struct loading *loading = arg;
-    struct replicas *replicas = loading->replicas;
+    const struct replica_load *loading = arg;
+    struct replica_manager *replicas = loading->replicas;
     struct str name = metadata_topic_name(topic);
     struct log_config config;
     int32_t min_in_sync;
@@ -377,15 +381,15 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
 
 struct control_job {
     struct worker_job job;
-    struct replicas *replicas;
+    struct replica_manager *replicas;
 };
 
 /* Thread: control. */
 static void open_missing(struct worker_job *job)
 {
     struct control_job *control = CONTAINER_OF(job, struct control_job, job);
-    struct loading loading = {.replicas = control->replicas,
-                              .image = metadata_acquire(control->replicas->env->metadata)};
+    struct replica_load loading = {.replicas = control->replicas,
+                                   .image = metadata_acquire(control->replicas->env->metadata)};
 
     metadata_topic_each(loading.image, open_missing_of, &loading);
     metadata_release(loading.image);
@@ -393,7 +397,7 @@ static void open_missing(struct worker_job *job)
     free(control);
 }
 
-void replicas_tick(struct replicas *replicas)
+void replica_manager_tick(struct replica_manager *replicas)
 {
     struct control_job *control;
 
@@ -415,12 +419,12 @@ void replicas_tick(struct replicas *replicas)
  * have released it, then deletes its log. */
 static void drop_partition(struct partition *partition, void *arg)
 {
-    struct replicas *replicas = arg;
+    struct replica_manager *replicas = arg;
     struct log *log = partition_log(partition);
 
     atomic_store_explicit(&partition->deleted, true, memory_order_release);
     partition_wait_unused(partition);
-    replica_moves_forget(replicas->env->moves, partition);
+    dir_moves_forget(replicas->env->moves, partition);
     if (log != NULL && log_manager_delete(replicas->env->logs, log) != PST_OK)
         LOG_ERROR("partition.delete.failed", "topic=%s partition=%d", partition->topic, partition->index);
     else if (log != NULL)
@@ -432,7 +436,7 @@ static void drop_partition(struct partition *partition, void *arg)
  * metadata still has the mark that caused the copy. */
 static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t index)
 {
-    struct replicas *replicas = CONTAINER_OF(dirs, struct replicas, dirs);
+    struct replica_manager *replicas = CONTAINER_OF(dirs, struct replica_manager, dirs);
     const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
     struct partition *partition =
@@ -445,7 +449,7 @@ static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *top
                  partition->topic, index);
         drop_partition(partition, replicas);
         log_manager_forget_deleted(replicas->env->logs);
-        make_range(replicas, image, topic, (struct part_range){index, index + 1});
+        create_replica_range(replicas, image, topic, (struct part_range){index, index + 1});
         if (registry_find_by_id(replicas->env->registry, topic_id, index, &partition) == PST_OK) {
             atomic_store(&partition->faults, PARTITION_INCOMPLETE);
             partition_unref(partition);
@@ -456,7 +460,7 @@ static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *top
 }
 
 struct reconfiguring {
-    struct replicas *replicas;
+    struct replica_manager *replicas;
     const struct metadata_image *image;
 };
 
@@ -476,7 +480,8 @@ static void reconfigure_partition(struct partition *partition, void *arg)
         log_set_config(partition_log(partition), &config);
 }
 
-static void reconfigure_topic(struct replicas *replicas, const struct metadata_image *image, struct str name)
+static void reconfigure_topic(struct replica_manager *replicas, const struct metadata_image *image,
+                              struct str name)
 {
     const struct metadata_topic *topic = metadata_topic_find(image, name);
     struct reconfiguring r = {replicas, image};
@@ -495,7 +500,7 @@ static void reconfigure_topic(struct replicas *replicas, const struct metadata_i
 }
 
 /* Updates the replicas that this node already had. Returns how many were reassigned away. */
-static unsigned update_replicas(struct replicas *replicas, const struct metadata_image *image,
+static unsigned update_replicas(struct replica_manager *replicas, const struct metadata_image *image,
                                 const struct metadata_topic *before, const struct metadata_topic *topic)
 {
     struct log_config config;
@@ -526,7 +531,7 @@ static unsigned update_replicas(struct replicas *replicas, const struct metadata
 static void topic_metadata_changed(void *arg, const struct metadata_image *image,
                                    const struct metadata_delta *delta)
 {
-    struct replicas *replicas = arg;
+    struct replica_manager *replicas = arg;
     unsigned dropped = 0;
     unsigned added = 0;
 
@@ -554,7 +559,7 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
 
 static enum log_resolution resolve_log(void *arg, const struct log_identity *identity, struct log_known *ret)
 {
-    struct loading *loading = arg;
+    struct replica_load *loading = arg;
     const struct metadata_topic *topic = metadata_topic_find(loading->image, identity->topic);
     int32_t min_in_sync;
 
@@ -589,7 +594,7 @@ static void log_failed(void *arg, const struct log_identity *identity, enum pst_
 static void log_progress(void *arg, const struct log_progress *progress)
 {
     int64_t left = progress->bytes - progress->verified_bytes;
-    const struct loading *loading = arg;
+    const struct replica_load *loading = arg;
     struct health *health = loading->replicas->env->health;
     char text[200];
 
@@ -609,30 +614,31 @@ static void log_progress(void *arg, const struct log_progress *progress)
 
 static bool adopt_topic(void *arg, const struct metadata_topic *topic)
 {
-    const struct loading *loading = arg;
+    const struct replica_load *loading = arg;
 
     add_replicas(loading->replicas, loading->image, topic, NULL);
     return true;
 }
 
-void replicas_init(struct replicas *replicas, const struct api_env *env)
+void replica_manager_init(struct replica_manager *replicas, const struct api_env *env)
 {
-    *replicas = (struct replicas){.env = env, .making.run = make_some, .reopen_at_us = INT64_MAX};
-    list_init(&replicas->unmade);
+    *replicas = (struct replica_manager){
+        .env = env, .making.run = create_pending_replicas, .reopen_at_us = INT64_MAX};
+    list_init(&replicas->pending);
     replica_dirs_init(&replicas->dirs, env);
     replicas->dirs.copy_again = copy_replica_again;
 }
 
-void replicas_reconfigure(struct replicas *replicas, const struct metadata_image *image)
+void replica_manager_reconfigure(struct replica_manager *replicas, const struct metadata_image *image)
 {
     struct reconfiguring r = {replicas, image};
 
     registry_each(replicas->env->registry, reconfigure_partition, &r);
 }
 
-enum pst_status replicas_load(struct replicas *replicas)
+enum pst_status replica_manager_load(struct replica_manager *replicas)
 {
-    struct loading loading = {.replicas = replicas, .image = metadata_acquire(replicas->env->metadata)};
+    struct replica_load loading = {.replicas = replicas, .image = metadata_acquire(replicas->env->metadata)};
     struct log_resolver resolver = {
         .resolve = resolve_log, .failed = log_failed, .progress = log_progress, .arg = &loading};
     enum pst_status status = log_manager_load(replicas->env->logs, &resolver);

@@ -27,7 +27,7 @@ static unsigned loops_wanted(const struct broker_options *options)
     return count > LOOPS_MAX ? LOOPS_MAX : (unsigned)count;
 }
 
-static enum pst_status add_loop(struct network *network)
+static enum pst_status add_loop(struct socket_server *network)
 {
     unsigned index = network->loop_count;
     enum pst_status status = loop_new(index, network->api->clock, &network->loops[index]);
@@ -86,17 +86,18 @@ static struct tls_context *give_context(void *data)
 }
 
 /* The quotas are created after the listeners are opened, but before connections are accepted. */
-static int32_t ask_quotas(void *arg, const struct sockaddr_storage *peer)
+static int32_t admit_by_quotas(void *arg, const struct sockaddr_storage *peer)
 {
-    const struct network *network = arg;
+    const struct socket_server *network = arg;
 
     return quotas_admit(network->api->quotas, peer);
 }
 
-static struct conn_limits connection_limits(struct network *network, const struct listener_address *address)
+static struct conn_limits connection_limits(struct socket_server *network,
+                                            const struct listener_address *address)
 {
     const struct broker_options *options = network->api->options;
-    bool asks = address->protocol == LISTENER_SASL_PLAINTEXT || address->protocol == LISTENER_SASL_SSL;
+    bool uses_sasl = address->protocol == LISTENER_SASL_PLAINTEXT || address->protocol == LISTENER_SASL_SSL;
 
     return (struct conn_limits){
         .frame_bytes_max = options->socket_request_max_bytes,
@@ -105,13 +106,13 @@ static struct conn_limits connection_limits(struct network *network, const struc
         .unsent_bytes_max = (uint64_t)options->connection_unsent_max_bytes,
         .send_stall_ms_max = options->connection_stall_ms,
         .frame_memory = &network->frame_memory,
-        .login_frame_bytes_max =
-            asks ? listener_number(options, address->name, NULL, "sasl.server.max.receive.size") : 0,
-        .login_delay_ms = options->connection_failed_authentication_delay_ms,
+        .sasl_frame_bytes_max =
+            uses_sasl ? listener_number(options, address->name, NULL, "sasl.server.max.receive.size") : 0,
+        .auth_failure_delay_ms = options->connection_failed_authentication_delay_ms,
     };
 }
 
-static enum pst_status open_listener(struct network *network, unsigned index, bool privileged)
+static enum pst_status open_listener(struct socket_server *network, unsigned index, bool privileged)
 {
     const struct broker_options *options = network->api->options;
     const struct listener_address *address = &network->listen.at[index];
@@ -126,7 +127,7 @@ static enum pst_status open_listener(struct network *network, unsigned index, bo
         .per_second_max = network_per_second_max(options, address->name),
         .admission = network->admission,
         .privileged = privileged,
-        .admit = ask_quotas,
+        .admit = admit_by_quotas,
         .admit_arg = network,
         .limits = connection_limits(network, address),
         .owner = &api_conn_owner,
@@ -141,8 +142,8 @@ static enum pst_status open_listener(struct network *network, unsigned index, bo
     return listener_open(&settings, network->loops, network->loop_count, &network->listeners[index]);
 }
 
-static enum pst_status say_why_not(const struct network *network, unsigned index, enum pst_status status,
-                                   struct buf *messages)
+static enum pst_status explain_listen_error(const struct socket_server *network, unsigned index,
+                                            enum pst_status status, struct buf *messages)
 {
     const struct listener_address *address = &network->listen.at[index];
 
@@ -151,7 +152,7 @@ static enum pst_status say_why_not(const struct network *network, unsigned index
     return status;
 }
 
-static enum pst_status open_listeners(struct network *network, struct buf *messages)
+static enum pst_status open_listeners(struct socket_server *network, struct buf *messages)
 {
     int for_brokers = listeners_find_inter_broker(network->api->options, &network->listen);
 
@@ -161,24 +162,24 @@ static enum pst_status open_listeners(struct network *network, struct buf *messa
             open_listener(network, i, network->listen.count > 1 && (int)i == for_brokers);
 
         if (status != PST_OK)
-            return say_why_not(network, i, status, messages);
+            return explain_listen_error(network, i, status, messages);
     }
     return PST_OK;
 }
 
-enum pst_status network_listen(struct network *network, struct buf *messages)
+enum pst_status socket_server_listen(struct socket_server *network, struct buf *messages)
 {
     for (unsigned i = 0; i < network->listen.count; i++) {
         enum pst_status status = listener_listen(network->listeners[i]);
 
         if (status != PST_OK)
-            return say_why_not(network, i, status, messages);
+            return explain_listen_error(network, i, status, messages);
     }
     return PST_OK;
 }
 
 /* Runs before any listener is opened, so that the broker never offers TLS that it cannot serve. */
-static enum pst_status open_encryption(struct network *network, struct buf *messages)
+static enum pst_status open_encryption(struct socket_server *network, struct buf *messages)
 {
     const struct broker_options *options = network->api->options;
     enum pst_status status =
@@ -193,7 +194,7 @@ static enum pst_status open_encryption(struct network *network, struct buf *mess
 }
 
 /* Sets up the connection limits that all listeners share. */
-static enum pst_status open_admission(struct network *network, struct buf *messages)
+static enum pst_status open_admission(struct socket_server *network, struct buf *messages)
 {
     const struct broker_options *options = network->api->options;
     struct rate_window window = {(unsigned)options->quota_window_num,
@@ -211,7 +212,7 @@ static enum pst_status open_admission(struct network *network, struct buf *messa
     return status;
 }
 
-static enum pst_status parse_addresses(struct network *network, struct buf *messages)
+static enum pst_status parse_addresses(struct socket_server *network, struct buf *messages)
 {
     const struct broker_options *options = network->api->options;
     struct buf reason;
@@ -225,7 +226,7 @@ static enum pst_status parse_addresses(struct network *network, struct buf *mess
     return status;
 }
 
-enum pst_status network_open(struct network *network, struct api_env *api, struct buf *messages)
+enum pst_status socket_server_open(struct socket_server *network, struct api_env *api, struct buf *messages)
 {
     enum pst_status status;
 
@@ -243,7 +244,7 @@ enum pst_status network_open(struct network *network, struct api_env *api, struc
     return status == PST_OK ? open_listeners(network, messages) : status;
 }
 
-void network_fill_ports(struct network *network)
+void socket_server_fill_ports(struct socket_server *network)
 {
     for (unsigned i = 0; i < network->advertised.count; i++) {
         if (network->advertised.at[i].port == 0)
@@ -251,7 +252,7 @@ void network_fill_ports(struct network *network)
     }
 }
 
-static enum pst_status start_loops(struct network *network)
+static enum pst_status start_loops(struct socket_server *network)
 {
     enum pst_status status = PST_OK;
 
@@ -263,7 +264,7 @@ static enum pst_status start_loops(struct network *network)
     return status;
 }
 
-enum pst_status network_start(struct network *network)
+enum pst_status socket_server_start(struct socket_server *network)
 {
     enum pst_status status;
 
@@ -275,23 +276,23 @@ enum pst_status network_start(struct network *network)
     return status;
 }
 
-int network_connect_inside(struct network *network, struct principal *principal)
+int socket_server_connect_inside(struct socket_server *network, struct principal *principal)
 {
-    struct session *session = session_new_inside(network->api, principal);
+    struct session *session = session_new_internal(network->api, principal);
     int ends[2];
 
     if (session == NULL || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0) {
         session_free(session);
         return -1;
     }
-    if (listener_connect_inside(network->listeners[0], ends[0], session) == PST_OK)
+    if (listener_connect_internal(network->listeners[0], ends[0], session) == PST_OK)
         return ends[1];
     session_free(session);
     close(ends[1]);
     return -1;
 }
 
-unsigned network_loops(struct network *network)
+unsigned socket_server_loops(struct socket_server *network)
 {
     unsigned count;
 
@@ -303,10 +304,10 @@ unsigned network_loops(struct network *network)
 
 _Static_assert(LISTENERS_MAX <= LOOP_LISTENERS_MAX, "loops count by listener");
 
-struct loop_traffic network_traffic(struct network *network, unsigned listener)
+struct loop_traffic socket_server_traffic(struct socket_server *network, unsigned listener)
 {
     struct loop_traffic sums = {0};
-    unsigned count = network_loops(network);
+    unsigned count = socket_server_loops(network);
 
     for (unsigned i = 0; i < count; i++) {
         struct loop_traffic one = loop_traffic(network->loops[i], listener);
@@ -317,7 +318,7 @@ struct loop_traffic network_traffic(struct network *network, unsigned listener)
     return sums;
 }
 
-int64_t network_connections(const struct network *network)
+int64_t socket_server_connections(const struct socket_server *network)
 {
     int64_t count = 0;
 
@@ -326,7 +327,7 @@ int64_t network_connections(const struct network *network)
     return count;
 }
 
-void network_adjust(struct network *network)
+void socket_server_adjust(struct socket_server *network)
 {
     const struct broker_options *options = network->api->options;
     unsigned wanted = loops_wanted(options);
@@ -356,7 +357,7 @@ void network_adjust(struct network *network)
     buf_free(&reason);
 }
 
-void network_stop(struct network *network)
+void socket_server_stop(struct socket_server *network)
 {
     if (network->api == NULL)
         return;
@@ -368,7 +369,7 @@ void network_stop(struct network *network)
     handshakes_stop(network->handshakes);
 }
 
-void network_close(struct network *network)
+void socket_server_close(struct socket_server *network)
 {
     if (network->api == NULL)
         return;

@@ -3,7 +3,7 @@
  * The listeners are opened before any data, so that a port in use is noticed before a long recovery. The
  * loops start when the broker can serve.
  *
- * Thread: the one that starts and stops the broker. network_adjust runs on the control thread. */
+ * Thread: the one that starts and stops the broker. socket_server_adjust runs on the control thread. */
 #ifndef PENSTOCK_BROKER_SERVER_SOCKET_SERVER_H
 #define PENSTOCK_BROKER_SERVER_SOCKET_SERVER_H
 
@@ -18,10 +18,10 @@
 
 #define LOOPS_MAX 256u /* the limit of num.network.threads */
 
-struct network {
+struct socket_server {
     struct api_env *api;
     struct listener_addresses listen;
-    struct listener_addresses advertised; /* network_fill_ports replaces port 0 */
+    struct listener_addresses advertised; /* socket_server_fill_ports replaces port 0 */
     struct listener_context contexts[LISTENERS_MAX];
     struct listener *listeners[LISTENERS_MAX];
     struct admission *admission;
@@ -39,29 +39,30 @@ struct network {
 
 /* Binds the addresses, but connections are still refused. On failure `messages` says what is wrong and
  * what to do. */
-MUST_CHECK enum pst_status network_open(struct network *network, struct api_env *api, struct buf *messages);
+MUST_CHECK enum pst_status socket_server_open(struct socket_server *network, struct api_env *api,
+                                              struct buf *messages);
 /* Replaces port 0 in the advertised addresses with the port that the kernel chose. */
-void network_fill_ports(struct network *network);
-/* Starts to listen; connections then wait for network_start. May be called again. A broker in a cluster
+void socket_server_fill_ports(struct socket_server *network);
+/* Starts to listen; connections then wait for socket_server_start. May be called again. A broker in a cluster
  * calls it only when it can serve, because a refused connection makes clients and other brokers try
  * another broker at once. `messages` is used as above. */
-MUST_CHECK enum pst_status network_listen(struct network *network, struct buf *messages);
-MUST_CHECK enum pst_status network_start(struct network *network);
+MUST_CHECK enum pst_status socket_server_listen(struct socket_server *network, struct buf *messages);
+MUST_CHECK enum pst_status socket_server_start(struct socket_server *network);
 /* Returns a socket that is connected to the broker in-process, as a client with this principal. The caller
  * closes it. Returns -1 if out of descriptors or memory. Any thread. */
-int network_connect_inside(struct network *network, struct principal *principal);
+int socket_server_connect_inside(struct socket_server *network, struct principal *principal);
 /* Returns the number of started loops, which are the first elements of network->loops. Any thread. */
-unsigned network_loops(struct network *network);
+unsigned socket_server_loops(struct socket_server *network);
 /* Returns the bytes received from and sent to the clients of one listener. Any thread. */
-struct loop_traffic network_traffic(struct network *network, unsigned listener);
+struct loop_traffic socket_server_traffic(struct socket_server *network, unsigned listener);
 /* Returns the number of client connections on all listeners. Any thread. */
-int64_t network_connections(const struct network *network);
+int64_t socket_server_connections(const struct socket_server *network);
 /* Applies num.network.threads and the connection limits. If there are now too many threads, the surplus
  * ones keep their connections but get no new ones. */
-void network_adjust(struct network *network);
+void socket_server_adjust(struct socket_server *network);
 /* Closes the connections and ends the loops. Mail may still be posted to them. */
-void network_stop(struct network *network);
+void socket_server_stop(struct socket_server *network);
 /* Frees everything. No thread may post mail to the loops any more. */
-void network_close(struct network *network);
+void socket_server_close(struct socket_server *network);
 
 #endif

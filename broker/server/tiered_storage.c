@@ -27,7 +27,7 @@ static bool find_index_cache(const char *const *dirs, unsigned count, char ret[P
 static int64_t first_local_offset(const char *dir, const struct offset_checkpoint_entry *entry)
 {
     char path[PATH_MAX];
-    struct listing listing;
+    struct segment_listing listing;
     int64_t offset;
 
     if (snprintf(path, sizeof path, "%s/%.*s-%d", dir, STR_FORMAT(entry->topic), entry->partition) >=

@@ -14,182 +14,183 @@
 
 #define VERSION_OF_BATCHES   4    /* has several transactions per request, and verify_only */
 #define VERSION_OF_ABORTABLE 5    /* knows TRANSACTION_ABORTABLE */
-#define QUESTIONS_MAX        1000 /* per request */
+#define CALLS_MAX            1000 /* per request */
 #define REQUEST_BYTES_MAX    (64u << 20)
-#define ANSWER_TIMEOUT_MS    30000 /* as long as clients wait for their response */
+#define RESPONSE_TIMEOUT_MS  30000 /* as long as clients wait for their response */
 
-typedef struct add_partitions_to_txn_request_transaction asked_txn;
-typedef struct add_partitions_to_txn_response_result answered_txn;
+typedef struct add_partitions_to_txn_request_transaction request_txn;
+typedef struct add_partitions_to_txn_response_result response_txn;
 
 /* The queue for one remote coordinator, guarded by the manager's lock. While is_busy is set, `request`,
  * `arena` and `sent` belong to the peers' thread. */
-struct txn_line {
-    struct txn_line *next;
-    struct txn_desk *desk;
+struct coordinator_queue {
+    struct coordinator_queue *next;
+    struct add_partitions_manager *manager;
     int32_t broker_id;
     bool is_busy;
-    struct list waiting; /* struct txn_question */
+    struct list waiting; /* struct add_partitions_call */
     struct list sent;
     struct arena *arena;
     struct add_partitions_to_txn_request body;
     struct peer_request request;
 };
 
-struct txn_desk {
-    struct txn_desk_settings settings;
+struct add_partitions_manager {
+    struct add_partitions_settings settings;
     pthread_mutex_t lock;
-    struct txn_line *lines;
+    struct coordinator_queue *lines;
     /* owned by the peers' thread */
-    struct list resting; /* struct txn_question, waiting for a retry */
+    struct list retrying; /* struct add_partitions_call, waiting for a retry */
     bool is_stopped;
 };
 
-struct txn_desk *txn_desk_new(const struct txn_desk_settings *settings)
+struct add_partitions_manager *add_partitions_new(const struct add_partitions_settings *settings)
 {
-    struct txn_desk *desk = calloc(1, sizeof *desk);
+    struct add_partitions_manager *manager = calloc(1, sizeof *manager);
 
-    if (desk == NULL)
+    if (manager == NULL)
         return NULL;
-    desk->settings = *settings;
-    pthread_mutex_init(&desk->lock, NULL);
-    list_init(&desk->resting);
-    return desk;
+    manager->settings = *settings;
+    pthread_mutex_init(&manager->lock, NULL);
+    list_init(&manager->retrying);
+    return manager;
 }
 
-void txn_desk_free(struct txn_desk *desk)
+void add_partitions_free(struct add_partitions_manager *manager)
 {
-    struct txn_line *next;
+    struct coordinator_queue *next;
 
-    if (desk == NULL)
+    if (manager == NULL)
         return;
-    for (struct txn_line *line = desk->lines; line != NULL; line = next) {
-        next = line->next;
-        arena_free(line->arena);
-        free(line);
+    for (struct coordinator_queue *queue = manager->lines; queue != NULL; queue = next) {
+        next = queue->next;
+        arena_free(queue->arena);
+        free(queue);
     }
-    pthread_mutex_destroy(&desk->lock);
-    free(desk);
+    pthread_mutex_destroy(&manager->lock);
+    free(manager);
 }
 
 /* ---- results and retries ---- */
 
-static bool meets_end(const struct txn_question *question, int16_t error)
+static bool is_concurrent_txn(const struct add_partitions_call *call, int16_t error)
 {
-    for (uint32_t i = 0; i < question->wanted.count && error == KAFKA_NONE; i++)
-        error = question->wanted.partitions[i].error;
+    for (uint32_t i = 0; i < call->wanted.count && error == KAFKA_NONE; i++)
+        error = call->wanted.partitions[i].error;
     return error == KAFKA_CONCURRENT_TRANSACTIONS;
 }
 
-static void end_resting(struct txn_question *question)
+static void fail_retrying_call(struct add_partitions_call *call)
 {
-    question->is_remote = true; /* tells the owner that this is the peers' thread */
-    question->answered(question, KAFKA_CONCURRENT_TRANSACTIONS);
+    call->is_remote = true; /* tells the owner that this is the peers' thread */
+    call->on_response(call, KAFKA_CONCURRENT_TRANSACTIONS);
 }
 
-static void wake_question(struct timer *timer)
+static void retry_add_partitions_call(struct timer *timer)
 {
-    struct txn_question *question = CONTAINER_OF(timer, struct txn_question, timer);
+    struct add_partitions_call *call = CONTAINER_OF(timer, struct add_partitions_call, timer);
 
-    list_remove(&question->link);
-    for (uint32_t i = 0; i < question->wanted.count; i++)
-        question->wanted.partitions[i].error = KAFKA_NONE;
-    txn_ask(question->desk, question);
+    list_remove(&call->link);
+    for (uint32_t i = 0; i < call->wanted.count; i++)
+        call->wanted.partitions[i].error = KAFKA_NONE;
+    add_partitions_submit(call->manager, call);
 }
 
-static void rest_question(struct mail *mail)
+static void schedule_call_retry(struct mail *mail)
 {
-    struct txn_question *question = CONTAINER_OF(mail, struct txn_question, mail);
-    struct txn_desk *desk = question->desk;
-    struct reactor *reactor = peers_reactor(desk->settings.peers);
+    struct add_partitions_call *call = CONTAINER_OF(mail, struct add_partitions_call, mail);
+    struct add_partitions_manager *manager = call->manager;
+    struct reactor *reactor = peers_reactor(manager->settings.peers);
 
-    if (desk->is_stopped) {
-        end_resting(question);
+    if (manager->is_stopped) {
+        fail_retrying_call(call);
         return;
     }
-    list_push_back(&desk->resting, &question->link);
-    timer_init(&question->timer, wake_question);
-    reactor_arm(reactor, &question->timer,
+    list_push_back(&manager->retrying, &call->link);
+    timer_init(&call->timer, retry_add_partitions_call);
+    reactor_arm(reactor, &call->timer,
                 reactor_now_us(reactor) +
-                    desk->settings.options->add_partitions_to_txn_retry_backoff_ms * 1000);
+                    manager->settings.options->add_partitions_to_txn_retry_backoff_ms * 1000);
 }
 
-static void settle_question(struct txn_question *question, int16_t error)
+static void finish_or_retry_call(struct add_partitions_call *call, int16_t error)
 {
-    const struct txn_desk_settings *settings = &question->desk->settings;
+    const struct add_partitions_settings *settings = &call->manager->settings;
 
-    if (settings->peers == NULL || question->wanted.verify_only || !meets_end(question, error) ||
-        reactor_now_us(peers_reactor(settings->peers)) - question->asked_us >=
+    if (settings->peers == NULL || call->wanted.verify_only || !is_concurrent_txn(call, error) ||
+        reactor_now_us(peers_reactor(settings->peers)) - call->first_attempt_us >=
             settings->options->add_partitions_to_txn_retry_backoff_max_ms * 1000) {
-        question->answered(question, error);
+        call->on_response(call, error);
         return;
     }
-    question->mail.deliver = rest_question;
-    reactor_post(peers_reactor(settings->peers), &question->mail);
+    call->mail.deliver = schedule_call_retry;
+    reactor_post(peers_reactor(settings->peers), &call->mail);
 }
 
-static void end_all_resting(void *arg)
+static void fail_all_retrying_calls(void *arg)
 {
-    struct txn_desk *desk = arg;
+    struct add_partitions_manager *manager = arg;
 
-    desk->is_stopped = true;
-    while (!list_is_empty(&desk->resting)) {
-        struct txn_question *question = CONTAINER_OF(desk->resting.next, struct txn_question, link);
+    manager->is_stopped = true;
+    while (!list_is_empty(&manager->retrying)) {
+        struct add_partitions_call *call =
+            CONTAINER_OF(manager->retrying.next, struct add_partitions_call, link);
 
-        list_remove(&question->link);
-        reactor_disarm(peers_reactor(desk->settings.peers), &question->timer);
-        end_resting(question);
+        list_remove(&call->link);
+        reactor_disarm(peers_reactor(manager->settings.peers), &call->timer);
+        fail_retrying_call(call);
     }
 }
 
-void txn_desk_stop(struct txn_desk *desk)
+void add_partitions_stop(struct add_partitions_manager *manager)
 {
-    if (desk != NULL && desk->settings.peers != NULL)
-        reactor_run(peers_reactor(desk->settings.peers), end_all_resting, desk);
+    if (manager != NULL && manager->settings.peers != NULL)
+        reactor_run(peers_reactor(manager->settings.peers), fail_all_retrying_calls, manager);
 }
 
 /* ---- the local coordinator ---- */
 
-static void answered_here(struct shard_request *request, int16_t error)
+static void local_call_done(struct shard_request *request, int16_t error)
 {
-    settle_question(CONTAINER_OF(request, struct txn_question, request), error);
+    finish_or_retry_call(CONTAINER_OF(request, struct add_partitions_call, request), error);
 }
 
-static void ask_here(const struct txn_desk *desk, struct txn_question *question)
+static void submit_to_local_coordinator(const struct add_partitions_manager *manager,
+                                        struct add_partitions_call *call)
 {
-    struct coordinator *txns = desk->settings.txns;
+    struct coordinator *txns = manager->settings.txns;
     int16_t error;
 
-    question->request =
-        (struct shard_request){.run = txn_add_partitions, .body = &question->wanted, .sent = answered_here};
-    error =
-        coordinator_submit(txns, coordinator_partition_of(txns, question->wanted.txn_id), &question->request);
+    call->request =
+        (struct shard_request){.run = txn_add_partitions, .body = &call->wanted, .sent = local_call_done};
+    error = coordinator_submit(txns, coordinator_partition_of(txns, call->wanted.txn_id), &call->request);
     if (error != KAFKA_NONE)
-        question->answered(question, error);
+        call->on_response(call, error);
 }
 
 /* ---- a remote coordinator: the request ---- */
 
 /* A transactional id may appear only once in a request. */
-static bool is_sent(const struct txn_line *line, struct str txn_id)
+static bool is_sent(const struct coordinator_queue *queue, struct str txn_id)
 {
-    LIST_FOR_EACH (link, &line->sent) {
-        if (str_equal(CONTAINER_OF(link, struct txn_question, link)->wanted.txn_id, txn_id))
+    LIST_FOR_EACH (link, &queue->sent) {
+        if (str_equal(CONTAINER_OF(link, struct add_partitions_call, link)->wanted.txn_id, txn_id))
             return true;
     }
     return false;
 }
 
-static int32_t take_questions(struct txn_line *line)
+static int32_t take_waiting_calls(struct coordinator_queue *queue)
 {
     int32_t count = 0;
 
-    LIST_FOR_EACH (link, &line->waiting) {
-        if (count == QUESTIONS_MAX)
+    LIST_FOR_EACH (link, &queue->waiting) {
+        if (count == CALLS_MAX)
             break;
-        if (is_sent(line, CONTAINER_OF(link, struct txn_question, link)->wanted.txn_id))
+        if (is_sent(queue, CONTAINER_OF(link, struct add_partitions_call, link)->wanted.txn_id))
             continue;
         list_remove(link);
-        list_push_back(&line->sent, link);
+        list_push_back(&queue->sent, link);
         count++;
     }
     return count;
@@ -201,7 +202,8 @@ static void clear_names(void *names)
 }
 
 /* Returns false if out of memory. */
-static bool fill_asked_txn(struct arena *arena, const struct txn_partitions_wanted *wanted, asked_txn *ret)
+static bool fill_request_txn(struct arena *arena, const struct txn_partitions_wanted *wanted,
+                             request_txn *ret)
 {
     struct partition_names *names = arena_alloc_zero(arena, sizeof *names);
     struct named_topic *topics;
@@ -228,23 +230,23 @@ static bool fill_asked_txn(struct arena *arena, const struct txn_partitions_want
     return true;
 }
 
-static bool fill_question_request(struct txn_line *line, int32_t count)
+static bool fill_add_partitions_request(struct coordinator_queue *queue, int32_t count)
 {
-    struct add_partitions_to_txn_request *body = &line->body;
+    struct add_partitions_to_txn_request *body = &queue->body;
 
-    if (line->arena == NULL)
-        line->arena = arena_new(REQUEST_BYTES_MAX);
-    if (line->arena == NULL)
+    if (queue->arena == NULL)
+        queue->arena = arena_new(REQUEST_BYTES_MAX);
+    if (queue->arena == NULL)
         return false;
-    arena_clear(line->arena);
+    arena_clear(queue->arena);
     message_init(&add_partitions_to_txn_request_schema, body);
-    body->transactions = arena_array(line->arena, (size_t)count, sizeof *body->transactions);
+    body->transactions = arena_array(queue->arena, (size_t)count, sizeof *body->transactions);
     if (body->transactions == NULL)
         return false;
-    LIST_FOR_EACH (link, &line->sent) {
-        const struct txn_question *question = CONTAINER_OF(link, struct txn_question, link);
+    LIST_FOR_EACH (link, &queue->sent) {
+        const struct add_partitions_call *call = CONTAINER_OF(link, struct add_partitions_call, link);
 
-        if (!fill_asked_txn(line->arena, &question->wanted, &body->transactions[body->transactions_count++]))
+        if (!fill_request_txn(queue->arena, &call->wanted, &body->transactions[body->transactions_count++]))
             return false;
     }
     return true;
@@ -252,8 +254,8 @@ static bool fill_question_request(struct txn_line *line, int32_t count)
 
 /* ---- a remote coordinator: the response ---- */
 
-static const answered_txn *find_answer(const struct add_partitions_to_txn_response *response,
-                                       struct str txn_id)
+static const response_txn *find_txn_result(const struct add_partitions_to_txn_response *response,
+                                           struct str txn_id)
 {
     for (int32_t i = 0; response != NULL && i < response->results_by_transaction_count; i++)
         if (str_equal(response->results_by_transaction[i].transactional_id, txn_id))
@@ -261,10 +263,10 @@ static const answered_txn *find_answer(const struct add_partitions_to_txn_respon
     return NULL;
 }
 
-static int16_t error_of_partition(const answered_txn *answer, const struct txn_named_partition *partition)
+static int16_t error_of_partition(const response_txn *result, const struct txn_named_partition *partition)
 {
-    for (int32_t i = 0; i < answer->topic_results_count; i++) {
-        const struct add_partitions_to_txn_response_topic_result *topic = &answer->topic_results[i];
+    for (int32_t i = 0; i < result->topic_results_count; i++) {
+        const struct add_partitions_to_txn_response_topic_result *topic = &result->topic_results[i];
 
         if (!str_equal(topic->name, partition->topic))
             continue;
@@ -275,121 +277,123 @@ static int16_t error_of_partition(const answered_txn *answer, const struct txn_n
     return KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
-static void answer_question(struct txn_question *question, const answered_txn *answer, int16_t error)
+static void finish_remote_call(struct add_partitions_call *call, const response_txn *result, int16_t error)
 {
-    if (error == KAFKA_NONE && answer == NULL)
+    if (error == KAFKA_NONE && result == NULL)
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    for (uint32_t i = 0; i < question->wanted.count && error == KAFKA_NONE; i++)
-        question->wanted.partitions[i].error = error_of_partition(answer, &question->wanted.partitions[i]);
-    question->is_remote = true;
-    settle_question(question, error);
+    for (uint32_t i = 0; i < call->wanted.count && error == KAFKA_NONE; i++)
+        call->wanted.partitions[i].error = error_of_partition(result, &call->wanted.partitions[i]);
+    call->is_remote = true;
+    finish_or_retry_call(call, error);
 }
 
-static void answer_sent(struct txn_line *line, const struct add_partitions_to_txn_response *response,
-                        int16_t error)
+static void finish_sent_calls(struct coordinator_queue *queue,
+                              const struct add_partitions_to_txn_response *response, int16_t error)
 {
-    while (!list_is_empty(&line->sent)) {
-        struct txn_question *question = CONTAINER_OF(line->sent.next, struct txn_question, link);
+    while (!list_is_empty(&queue->sent)) {
+        struct add_partitions_call *call = CONTAINER_OF(queue->sent.next, struct add_partitions_call, link);
 
-        list_remove(&question->link);
-        answer_question(question, find_answer(response, question->wanted.txn_id), error);
+        list_remove(&call->link);
+        finish_remote_call(call, find_txn_result(response, call->wanted.txn_id), error);
     }
 }
 
 /* Sends the waiting calls. If `error` is set, fails them all with it instead. */
-static void go_on_with_line(struct txn_line *line, int16_t error)
+static void send_coordinator_queue(struct coordinator_queue *queue, int16_t error)
 {
-    struct txn_desk *desk = line->desk;
+    struct add_partitions_manager *manager = queue->manager;
     int32_t count;
 
     for (;;) {
-        pthread_mutex_lock(&desk->lock);
-        count = take_questions(line);
-        line->is_busy = count > 0;
-        pthread_mutex_unlock(&desk->lock);
+        pthread_mutex_lock(&manager->lock);
+        count = take_waiting_calls(queue);
+        queue->is_busy = count > 0;
+        pthread_mutex_unlock(&manager->lock);
         if (count == 0)
             return;
-        if (error == KAFKA_NONE && fill_question_request(line, count))
+        if (error == KAFKA_NONE && fill_add_partitions_request(queue, count))
             break;
-        answer_sent(line, NULL, error == KAFKA_NONE ? KAFKA_COORDINATOR_NOT_AVAILABLE : error);
+        finish_sent_calls(queue, NULL, error == KAFKA_NONE ? KAFKA_COORDINATOR_NOT_AVAILABLE : error);
     }
-    peers_ask(desk->settings.peers, line->broker_id, &line->request);
+    peers_send(manager->settings.peers, queue->broker_id, &queue->request);
 }
 
 /* Runs on the peers' thread. */
-static void questions_answered(struct peer_request *request, link_err_t code, const char *text,
-                               const void *body)
+static void on_add_partitions_response(struct peer_request *request, link_err_t code, const char *text,
+                                       const void *body)
 {
-    struct txn_line *line = CONTAINER_OF(request, struct txn_line, request);
+    struct coordinator_queue *queue = CONTAINER_OF(request, struct coordinator_queue, request);
     const struct add_partitions_to_txn_response *response = body;
     int16_t error = KAFKA_NONE;
 
     if (code != 0) {
-        LOG_WARN("txn.ask", "coordinator=%d reason=\"%s\"", line->broker_id, text);
+        LOG_WARN("txn.ask", "coordinator=%d reason=\"%s\"", queue->broker_id, text);
         error = KAFKA_NETWORK_EXCEPTION;
     } else if (response->error_code != KAFKA_NONE) {
-        LOG_ERROR("txn.ask", "coordinator=%d reason=%s", line->broker_id,
+        LOG_ERROR("txn.ask", "coordinator=%d reason=%s", queue->broker_id,
                   kafka_error_name(response->error_code));
         error = response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED ? KAFKA_INVALID_TXN_STATE
                                                                            : response->error_code;
     }
-    answer_sent(line, response, error);
+    finish_sent_calls(queue, response, error);
     /* LINK_ERR_CLOSED means that the broker is stopping. */
-    go_on_with_line(line, code == LINK_ERR_CLOSED ? error : KAFKA_NONE);
+    send_coordinator_queue(queue, code == LINK_ERR_CLOSED ? error : KAFKA_NONE);
 }
 
 /* ---- finding the coordinator ---- */
 
 /* The caller holds the manager's lock. Returns NULL if out of memory. */
-static struct txn_line *line_to(struct txn_desk *desk, int32_t broker_id)
+static struct coordinator_queue *coordinator_queue_to(struct add_partitions_manager *manager,
+                                                      int32_t broker_id)
 {
-    struct txn_line *line = desk->lines;
+    struct coordinator_queue *queue = manager->lines;
 
-    while (line != NULL && line->broker_id != broker_id)
-        line = line->next;
-    if (line != NULL)
-        return line;
-    line = calloc(1, sizeof *line);
-    if (line == NULL)
+    while (queue != NULL && queue->broker_id != broker_id)
+        queue = queue->next;
+    if (queue != NULL)
+        return queue;
+    queue = calloc(1, sizeof *queue);
+    if (queue == NULL)
         return NULL;
-    line->next = desk->lines;
-    desk->lines = line;
-    line->desk = desk;
-    line->broker_id = broker_id;
-    list_init(&line->waiting);
-    list_init(&line->sent);
-    line->request = (struct peer_request){.api_key = API_ADD_PARTITIONS_TO_TXN,
-                                          .version_min = VERSION_OF_BATCHES,
-                                          .version_max = VERSION_OF_ABORTABLE,
-                                          .body = &line->body,
-                                          .timeout_ms = ANSWER_TIMEOUT_MS,
-                                          .answered = questions_answered};
-    return line;
+    queue->next = manager->lines;
+    manager->lines = queue;
+    queue->manager = manager;
+    queue->broker_id = broker_id;
+    list_init(&queue->waiting);
+    list_init(&queue->sent);
+    queue->request = (struct peer_request){.api_key = API_ADD_PARTITIONS_TO_TXN,
+                                           .version_min = VERSION_OF_BATCHES,
+                                           .version_max = VERSION_OF_ABORTABLE,
+                                           .body = &queue->body,
+                                           .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                           .on_response = on_add_partitions_response};
+    return queue;
 }
 
-static void ask_broker(struct txn_desk *desk, int32_t broker_id, struct txn_question *question)
+static void submit_to_remote_coordinator(struct add_partitions_manager *manager, int32_t broker_id,
+                                         struct add_partitions_call *call)
 {
-    struct txn_line *line;
+    struct coordinator_queue *queue;
     bool is_first = false;
 
-    pthread_mutex_lock(&desk->lock);
-    line = line_to(desk, broker_id);
-    if (line != NULL) {
-        list_push_back(&line->waiting, &question->link);
-        is_first = !line->is_busy;
-        line->is_busy = true;
+    pthread_mutex_lock(&manager->lock);
+    queue = coordinator_queue_to(manager, broker_id);
+    if (queue != NULL) {
+        list_push_back(&queue->waiting, &call->link);
+        is_first = !queue->is_busy;
+        queue->is_busy = true;
     }
-    pthread_mutex_unlock(&desk->lock);
-    if (line == NULL)
-        answer_question(question, NULL, KAFKA_COORDINATOR_NOT_AVAILABLE);
+    pthread_mutex_unlock(&manager->lock);
+    if (queue == NULL)
+        finish_remote_call(call, NULL, KAFKA_COORDINATOR_NOT_AVAILABLE);
     else if (is_first)
-        go_on_with_line(line, KAFKA_NONE);
+        send_coordinator_queue(queue, KAFKA_NONE);
 }
 
 /* Returns METADATA_NO_LEADER if there is no coordinator now. */
-static int32_t find_coordinator(const struct txn_desk *desk, struct str txn_id)
+static int32_t find_coordinator(const struct add_partitions_manager *manager, struct str txn_id)
 {
-    const struct metadata_image *image = metadata_acquire(desk->settings.metadata);
+    const struct metadata_image *image = metadata_acquire(manager->settings.metadata);
     const struct metadata_topic *topic = metadata_topic_find(image, STR_LITERAL(TXN_TOPIC));
     int32_t leader =
         topic == NULL
@@ -400,21 +404,21 @@ static int32_t find_coordinator(const struct txn_desk *desk, struct str txn_id)
     return leader;
 }
 
-void txn_ask(struct txn_desk *desk, struct txn_question *question)
+void add_partitions_submit(struct add_partitions_manager *manager, struct add_partitions_call *call)
 {
-    int32_t leader = desk->settings.node_id;
+    int32_t leader = manager->settings.node_id;
 
-    question->desk = desk;
-    question->is_remote = false;
-    if (desk->settings.peers != NULL) {
-        leader = find_coordinator(desk, question->wanted.txn_id);
-        if (question->asked_us == 0)
-            question->asked_us = reactor_now_us(peers_reactor(desk->settings.peers));
+    call->manager = manager;
+    call->is_remote = false;
+    if (manager->settings.peers != NULL) {
+        leader = find_coordinator(manager, call->wanted.txn_id);
+        if (call->first_attempt_us == 0)
+            call->first_attempt_us = reactor_now_us(peers_reactor(manager->settings.peers));
     }
-    if (leader == desk->settings.node_id)
-        ask_here(desk, question);
+    if (leader == manager->settings.node_id)
+        submit_to_local_coordinator(manager, call);
     else if (leader == METADATA_NO_LEADER)
-        answer_question(question, NULL, KAFKA_COORDINATOR_NOT_AVAILABLE);
+        finish_remote_call(call, NULL, KAFKA_COORDINATOR_NOT_AVAILABLE);
     else
-        ask_broker(desk, leader, question);
+        submit_to_remote_coordinator(manager, leader, call);
 }

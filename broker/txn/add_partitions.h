@@ -15,28 +15,28 @@
 struct broker_options;
 struct metadata;
 struct peers;
-struct txn_desk;
+struct add_partitions_manager;
 
 /* One call to a coordinator. The owner embeds it, and keeps it and everything it points to until the
  * callback. */
-struct txn_question {
+struct add_partitions_call {
     struct txn_partitions_wanted wanted; /* each partition's `error` receives its result */
     /* An `error` other than KAFKA_NONE applies to all partitions. Runs on the coordinator's thread, where
      * no marker of the transaction can overtake the caller. With `is_remote` it runs on the peers' thread
      * and must not block. It may free the call. */
-    void (*answered)(struct txn_question *question, int16_t error);
+    void (*on_response)(struct add_partitions_call *call, int16_t error);
     bool is_remote; /* out */
 
     /* private */
-    struct txn_desk *desk;
+    struct add_partitions_manager *manager;
     struct shard_request request;
     struct list link;
     struct mail mail;
     struct timer timer;
-    int64_t asked_us; /* time of the first attempt */
+    int64_t first_attempt_us; /* time of the first attempt */
 };
 
-struct txn_desk_settings { /* all pointers are borrowed */
+struct add_partitions_settings { /* all pointers are borrowed */
     struct coordinator *txns;
     struct metadata *metadata;
     struct peers *peers; /* NULL on a standalone broker */
@@ -45,14 +45,14 @@ struct txn_desk_settings { /* all pointers are borrowed */
 };
 
 /* Returns NULL if out of memory. */
-struct txn_desk *txn_desk_new(const struct txn_desk_settings *settings);
+struct add_partitions_manager *add_partitions_new(const struct add_partitions_settings *settings);
 /* Fails the calls that wait for a retry. Call it before peers_stop, when no new calls are made. Accepts
  * NULL. */
-void txn_desk_stop(struct txn_desk *desk);
+void add_partitions_stop(struct add_partitions_manager *manager);
 /* Call it after peers_stop, when no call is open. Accepts NULL. */
-void txn_desk_free(struct txn_desk *desk);
+void add_partitions_free(struct add_partitions_manager *manager);
 
 /* The callback may run before this returns. */
-void txn_ask(struct txn_desk *desk, struct txn_question *question);
+void add_partitions_submit(struct add_partitions_manager *manager, struct add_partitions_call *call);
 
 #endif

@@ -52,7 +52,7 @@ void txn_list(struct shard *shard, struct shard_request *request)
                                                                       .transaction_state =
                                                                           str_of(txn_state_name(txn->state))};
     }
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }
 
 /* ---- DescribeTransactions ---- */
@@ -94,7 +94,7 @@ void txn_describe(struct shard *shard, struct shard_request *request)
     response.producer_id = txn->producer_id;
     response.producer_epoch = txn->epoch;
     if (fill_txn_topics(request->arena, txn, &response))
-        shard_answer(shard, request, &response);
+        shard_respond(shard, request, &response);
     else
         shard_refuse(shard, request, KAFKA_UNKNOWN_SERVER_ERROR);
 }

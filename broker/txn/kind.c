@@ -119,7 +119,7 @@ static void txn_shard_loaded(struct shard *shard)
         if (txn_is_ending(txn))
             txn_send_markers(shard, txn);
         else if (txn->state == TXN_ONGOING)
-            txn_watch(shard, txn);
+            txn_start_timeout(shard, txn);
     }
     shard_timer_init(&table->expiry, expire_txn_ids);
     shard_timer_start(shard, &table->expiry, shard->env->options->transaction_remove_expired_interval_ms);

@@ -10,45 +10,46 @@
 
 static bool new_producer_id(void *arg, int64_t *ret)
 {
-    const struct txn_outside *outside = arg;
+    const struct marker_router *router = arg;
 
-    return producer_ids_take(outside->producer_ids, ret);
+    return producer_ids_take(router->producer_ids, ret);
 }
 
 /* ---- markers that are not written at once ---- */
 
 /* A marker that waits for the group coordinator, another broker, or the followers of a local partition.
  * Its result goes back to the transaction's shard. */
-struct errand {
-    struct txn_outside *outside;
+struct pending_marker {
+    struct marker_router *router;
     int32_t home; /* the transaction's partition of __transaction_state */
     struct txn_marked_partition marked;
     struct shard_request request;
-    struct posted_marker posted;
-    struct partition_promise promise;
+    struct remote_marker remote;
+    struct pending_ack ack;
     struct partition *partition; /* a reference, held until the ack finishes */
     char names[];                /* the transactional id and the topic name */
 };
 
 /* Returns NULL if out of memory. */
-static struct errand *errand_new(struct txn_outside *outside, const struct shard *shard, struct str txn_id,
-                                 struct str topic, int32_t index, const struct txn_marker *marker)
+static struct pending_marker *pending_marker_new(struct marker_router *router, const struct shard *shard,
+                                                 struct str txn_id, struct str topic, int32_t index,
+                                                 const struct txn_marker *marker)
 {
-    struct errand *errand = calloc(1, sizeof *errand + txn_id.length + topic.length);
+    struct pending_marker *pending = calloc(1, sizeof *pending + txn_id.length + topic.length);
 
-    if (errand == NULL)
+    if (pending == NULL)
         return NULL;
-    memcpy(errand->names, txn_id.at, txn_id.length);
-    memcpy(errand->names + txn_id.length, topic.at, topic.length);
-    errand->outside = outside;
-    errand->home = shard->partition;
-    errand->marked =
+    memcpy(pending->names, txn_id.at, txn_id.length);
+    memcpy(pending->names + txn_id.length, topic.at, topic.length);
+    pending->router = router;
+    pending->home = shard->partition;
+    pending->marked =
         (struct txn_marked_partition){.shard_serial = shard->serial,
-                                      .txn_id = str_of_bytes(errand->names, txn_id.length),
-                                      .topic = str_of_bytes(errand->names + txn_id.length, topic.length),
+                                      .txn_id = str_of_bytes(pending->names, txn_id.length),
+                                      .topic = str_of_bytes(pending->names + txn_id.length, topic.length),
                                       .index = index,
                                       .marker = *marker};
-    return errand;
+    return pending;
 }
 
 /* Returns true if the partition needs no further attempt. INVALID_PRODUCER_EPOCH means that a later
@@ -59,56 +60,58 @@ static bool is_settled(int16_t error)
            error == KAFKA_UNSUPPORTED_FOR_MESSAGE_FORMAT || error == KAFKA_UNSUPPORTED_VERSION;
 }
 
-static void free_errand(struct shard_request *request, int16_t error)
+static void free_pending_marker(struct shard_request *request, int16_t error)
 {
     (void)error; /* a discarded shard resends its markers after it is reloaded */
-    free(CONTAINER_OF(request, struct errand, request));
+    free(CONTAINER_OF(request, struct pending_marker, request));
 }
 
-static void end_errand(struct errand *errand, int16_t error)
+static void finish_pending_marker(struct pending_marker *pending, int16_t error)
 {
-    errand->marked.written = is_settled(error);
-    errand->marked.fenced = error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
-    errand->request = (struct shard_request){.run = txn_marked, .body = &errand->marked, .sent = free_errand};
-    if (coordinator_submit(errand->outside->txns, errand->home, &errand->request) != KAFKA_NONE)
-        free(errand);
+    pending->marked.written = is_settled(error);
+    pending->marked.fenced = error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
+    pending->request =
+        (struct shard_request){.run = txn_marked, .body = &pending->marked, .sent = free_pending_marker};
+    if (coordinator_submit(pending->router->txns, pending->home, &pending->request) != KAFKA_NONE)
+        free(pending);
 }
 
 /* Runs on the group coordinator's thread. */
 static void offsets_marked(struct shard_request *request, int16_t error)
 {
-    end_errand(CONTAINER_OF(request, struct errand, request), error);
+    finish_pending_marker(CONTAINER_OF(request, struct pending_marker, request), error);
 }
 
 /* Runs on the peers' thread. */
-static void marker_answered(struct posted_marker *posted, int16_t error)
+static void on_remote_marker_done(struct remote_marker *remote, int16_t error)
 {
-    struct errand *errand = CONTAINER_OF(posted, struct errand, posted);
+    struct pending_marker *pending = CONTAINER_OF(remote, struct pending_marker, remote);
 
     /* Network errors were already logged once for the whole request. */
     if (error != KAFKA_NONE && error != KAFKA_NETWORK_EXCEPTION)
-        LOG_WARN("txn.marker", "id=%.*s topic=%.*s partition=%d error=%s", STR_FORMAT(errand->marked.txn_id),
-                 STR_FORMAT(posted->topic), posted->index, kafka_error_name(error));
-    end_errand(errand, error);
+        LOG_WARN("txn.marker", "id=%.*s topic=%.*s partition=%d error=%s", STR_FORMAT(pending->marked.txn_id),
+                 STR_FORMAT(remote->topic), remote->index, kafka_error_name(error));
+    finish_pending_marker(pending, error);
 }
 
-static enum txn_marking mark_offsets(struct errand *errand)
+static enum txn_marking mark_offsets(struct pending_marker *pending)
 {
-    errand->request = (struct shard_request){
-        .run = errand->outside->write_offsets_marker, .body = &errand->marked.marker, .sent = offsets_marked};
-    if (coordinator_submit(errand->outside->groups, errand->marked.index, &errand->request) == KAFKA_NONE)
+    pending->request = (struct shard_request){.run = pending->router->write_offsets_marker,
+                                              .body = &pending->marked.marker,
+                                              .sent = offsets_marked};
+    if (coordinator_submit(pending->router->groups, pending->marked.index, &pending->request) == KAFKA_NONE)
         return TXN_MARK_PENDING;
-    free(errand);
+    free(pending);
     return TXN_MARK_FAILED;
 }
 
-static enum txn_marking mark_elsewhere(struct errand *errand, int32_t leader)
+static enum txn_marking mark_elsewhere(struct pending_marker *pending, int32_t leader)
 {
-    errand->posted = (struct posted_marker){.topic = errand->marked.topic,
-                                            .index = errand->marked.index,
-                                            .marker = errand->marked.marker,
-                                            .done = marker_answered};
-    marker_post_add(&errand->outside->post, leader, &errand->posted);
+    pending->remote = (struct remote_marker){.topic = pending->marked.topic,
+                                             .index = pending->marked.index,
+                                             .marker = pending->marked.marker,
+                                             .done = on_remote_marker_done};
+    marker_sender_add(&pending->router->sender, leader, &pending->remote);
     return TXN_MARK_PENDING;
 }
 
@@ -136,34 +139,34 @@ static const char *why_not_written(enum txn_marking marking)
 }
 
 /* Any thread. */
-static void marker_is_safe(struct partition_promise *promise, int16_t error)
+static void on_marker_acked(struct pending_ack *ack, int16_t error)
 {
-    struct errand *errand = CONTAINER_OF(promise, struct errand, promise);
+    struct pending_marker *pending = CONTAINER_OF(ack, struct pending_marker, ack);
 
-    partition_unref(errand->partition);
-    end_errand(errand, error);
+    partition_unref(pending->partition);
+    finish_pending_marker(pending, error);
 }
 
-static enum txn_marking mark_here(struct txn_outside *outside, const struct shard *shard,
+static enum txn_marking mark_here(struct marker_router *router, const struct shard *shard,
                                   struct partition *partition, struct str txn_id,
                                   const struct txn_marker *marker)
 {
-    struct partition_promise promise;
-    enum append_outcome outcome = marker_write(partition, marker, outside->clock, &promise);
-    struct errand *errand;
+    struct pending_ack ack;
+    enum append_outcome outcome = marker_write(partition, marker, router->clock, &ack);
+    struct pending_marker *pending;
 
     if (outcome != APPEND_OK)
         LOG_WARN("txn.marker", "id=%.*s topic=%s partition=%d reason=\"%s\"", STR_FORMAT(txn_id),
                  partition->topic, partition->index, why_not_written(marking_of(outcome)));
-    if (outcome != APPEND_OK || !partition_promise_is_open(&promise))
+    if (outcome != APPEND_OK || !pending_ack_must_wait(&ack))
         return marking_of(outcome);
-    errand = errand_new(outside, shard, txn_id, partition_topic(partition), partition->index, marker);
-    if (errand == NULL)
+    pending = pending_marker_new(router, shard, txn_id, partition_topic(partition), partition->index, marker);
+    if (pending == NULL)
         return TXN_MARK_FAILED;
-    errand->partition = partition_ref(partition);
-    errand->promise = promise;
-    errand->promise.done = marker_is_safe;
-    partition_wait_safe(partition, &errand->promise);
+    pending->partition = partition_ref(partition);
+    pending->ack = ack;
+    pending->ack.done = on_marker_acked;
+    partition_await_ack(partition, &pending->ack);
     return TXN_MARK_PENDING;
 }
 
@@ -180,45 +183,47 @@ static int32_t leader_of(const struct shard *shard, struct str topic, int32_t in
                                                             : found->partitions[index]->leader;
 }
 
-static enum txn_marking mark(void *arg, struct shard *shard, struct str txn_id, struct str topic,
-                             int32_t index, const struct txn_marker *marker)
+static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct str txn_id, struct str topic,
+                                         int32_t index, const struct txn_marker *marker)
 {
-    struct txn_outside *outside = arg;
-    int32_t leader = outside->peers == NULL ? outside->node_id : leader_of(shard, topic, index);
+    struct marker_router *router = arg;
+    int32_t leader = router->peers == NULL ? router->node_id : leader_of(shard, topic, index);
     struct partition *partition = NULL;
     enum txn_marking marking = TXN_MARK_FAILED;
-    struct errand *errand;
+    struct pending_marker *pending;
 
     if (leader == METADATA_NO_LEADER)
         return TXN_MARK_FAILED;
     if (leader == PARTITION_IS_GONE)
         return TXN_MARKED;
     /* Standalone, the partition was deleted. In a cluster it may not have been created here yet. */
-    if (leader == outside->node_id && registry_find(outside->registry, topic, index, &partition) != PST_OK)
-        return outside->peers == NULL ? TXN_MARKED : TXN_MARK_FAILED;
-    if (partition != NULL && !str_equal_text(topic, outside->groups_topic)) {
-        marking = mark_here(outside, shard, partition, txn_id, marker);
+    if (leader == router->node_id && registry_find(router->registry, topic, index, &partition) != PST_OK)
+        return router->peers == NULL ? TXN_MARKED : TXN_MARK_FAILED;
+    if (partition != NULL && !str_equal_text(topic, router->groups_topic)) {
+        marking = mark_here(router, shard, partition, txn_id, marker);
     } else {
-        errand = errand_new(outside, shard, txn_id, topic, index, marker);
-        if (errand != NULL)
-            marking = partition != NULL ? mark_offsets(errand) : mark_elsewhere(errand, leader);
+        pending = pending_marker_new(router, shard, txn_id, topic, index, marker);
+        if (pending != NULL)
+            marking = partition != NULL ? mark_offsets(pending) : mark_elsewhere(pending, leader);
     }
     partition_unref(partition);
     return marking;
 }
 
-static void marks_end(void *arg)
+static void flush_markers(void *arg)
 {
-    struct txn_outside *outside = arg;
+    struct marker_router *router = arg;
 
-    marker_post_send(&outside->post);
+    marker_sender_send(&router->sender);
 }
 
-void txn_outside_init(struct txn_outside *outside)
+void marker_router_init(struct marker_router *router)
 {
-    outside->context = (struct txn_context){
-        .new_producer_id = new_producer_id, .mark = mark, .marks_end = marks_end, .arg = outside};
-    outside->post = (struct marker_post){.peers = outside->peers};
-    if (outside->peers != NULL)
-        producer_ids_prepare(outside->producer_ids);
+    router->context = (struct txn_context){.new_producer_id = new_producer_id,
+                                           .write_txn_marker = write_txn_marker,
+                                           .flush_markers = flush_markers,
+                                           .arg = router};
+    router->sender = (struct marker_sender){.peers = router->peers};
+    if (router->peers != NULL)
+        producer_ids_prepare(router->producer_ids);
 }

@@ -14,7 +14,7 @@
 #include "broker/txn/producer_ids.h"
 #include "broker/txn/table.h"
 
-struct txn_outside { /* all pointers are borrowed */
+struct marker_router { /* all pointers are borrowed */
     const struct clock *clock;
     struct registry *registry;
     struct peers *peers; /* NULL on a standalone broker */
@@ -25,11 +25,11 @@ struct txn_outside { /* all pointers are borrowed */
     const char *groups_topic;
     /* Runs on a shard of the group coordinator. The body is a struct txn_marker. */
     void (*write_offsets_marker)(struct shard *shard, struct shard_request *request);
-    struct txn_context context; /* txn_outside_init sets this field and the next */
-    struct marker_post post;
+    struct txn_context context; /* marker_router_init sets this field and the next */
+    struct marker_sender sender;
 };
 
 /* In a cluster, also prefetches producer ids, so that some are available while the controllers are down. */
-void txn_outside_init(struct txn_outside *outside);
+void marker_router_init(struct marker_router *router);
 
 #endif

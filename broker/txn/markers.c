@@ -4,10 +4,10 @@
 
 #include "msg/end_txn.h"
 
-#define RETRY_MS    100 /* delay before a failed marker is retried */
-#define PATIENCE_MS 500 /* how long EndTxn waits for markers in flight */
+#define RETRY_MS        100 /* delay before a failed marker is retried */
+#define END_TXN_WAIT_MS 500 /* how long EndTxn waits for markers in flight */
 
-void txn_answer_waiting(struct shard *shard, struct txn *txn)
+void txn_respond_to_waiting(struct shard *shard, struct txn *txn)
 {
     struct shard_request *request = txn->waiting;
     struct end_txn_response response;
@@ -17,8 +17,8 @@ void txn_answer_waiting(struct shard *shard, struct txn *txn)
     txn->waiting = NULL;
     message_init(&end_txn_response_schema, &response);
     if (request->version >= END_VERSION_EPOCHS)
-        txn_successor(txn, &response.producer_id, &response.producer_epoch);
-    shard_answer(shard, request, &response);
+        txn_next_producer(txn, &response.producer_id, &response.producer_epoch);
+    shard_respond(shard, request, &response);
 }
 
 static void complete_if_marked(struct shard *shard, struct txn *txn)
@@ -27,13 +27,13 @@ static void complete_if_marked(struct shard *shard, struct txn *txn)
         return;
     shard_timer_stop(shard, &txn->timer);
     txn_complete(shard, txn);
-    txn_answer_waiting(shard, txn);
+    txn_respond_to_waiting(shard, txn);
 }
 
 /* Responds to the client now, because the partition may be unavailable for a long time. */
 static void try_markers_later(struct shard *shard, struct txn *txn)
 {
-    txn_answer_waiting(shard, txn);
+    txn_respond_to_waiting(shard, txn);
     shard_timer_start(shard, &txn->timer, RETRY_MS);
 }
 
@@ -49,16 +49,16 @@ static void mark_partitions(struct shard *shard, struct txn *txn)
     for (uint32_t i = txn->partitions.count; i > 0; i--) {
         struct named_partition *partition = &txn->partitions.items[i - 1];
 
-        if (partition->is_asked)
+        if (partition->is_requested)
             continue;
-        switch (
-            context->mark(context->arg, shard, txn_id(txn), partition->topic, partition->index, &marker)) {
+        switch (context->write_txn_marker(context->arg, shard, txn_id(txn), partition->topic,
+                                          partition->index, &marker)) {
         case TXN_MARKED:
             partition_names_remove(&txn->partitions, partition);
             break;
         case TXN_MARK_PENDING:
         case TXN_MARK_FENCED: /* this shard never sends the marker again */
-            partition->is_asked = true;
+            partition->is_requested = true;
             break;
         case TXN_MARK_FAILED:
             try_markers_later(shard, txn);
@@ -66,7 +66,7 @@ static void mark_partitions(struct shard *shard, struct txn *txn)
         }
     }
     if (txn->waiting != NULL && txn->partitions.count > 0)
-        shard_timer_start(shard, &txn->timer, PATIENCE_MS);
+        shard_timer_start(shard, &txn->timer, END_TXN_WAIT_MS);
     complete_if_marked(shard, txn);
 }
 
@@ -83,15 +83,15 @@ void txn_decisions_committed(struct shard *shard)
         mark_partitions(shard, txn);
         shard_end_operation(shard); /* one operation each, so that any number may end in one turn */
     }
-    if (context->marks_end != NULL)
-        context->marks_end(context->arg);
+    if (context->flush_markers != NULL)
+        context->flush_markers(context->arg);
 }
 
 static void try_again(struct shard *shard, struct shard_timer *timer)
 {
     struct txn *txn = CONTAINER_OF(timer, struct txn, timer);
 
-    txn_answer_waiting(shard, txn);
+    txn_respond_to_waiting(shard, txn);
     list_remove(&txn->ending);
     list_push_back(&txn_table(shard)->ending, &txn->ending);
 }
@@ -119,7 +119,7 @@ void txn_marked(struct shard *shard, struct shard_request *request)
             partition_names_remove(&txn->partitions, partition);
             complete_if_marked(shard, txn);
         } else if (partition != NULL && !marked->fenced) {
-            partition->is_asked = false;
+            partition->is_requested = false;
             try_markers_later(shard, txn);
         }
     }

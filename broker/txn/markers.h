@@ -25,6 +25,6 @@ struct txn_marked_partition {
 void txn_marked(struct shard *shard, struct shard_request *request);
 
 /* Responds to the EndTxn request that waits for the transaction, if there is one. */
-void txn_answer_waiting(struct shard *shard, struct txn *txn);
+void txn_respond_to_waiting(struct shard *shard, struct txn *txn);
 
 #endif

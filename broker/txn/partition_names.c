@@ -11,8 +11,8 @@ static int compare_named_partition(const struct named_partition *item, struct st
 }
 
 /* Returns the partition's position, or its insertion point if *ret_found is false. */
-static uint32_t named_partition_place(const struct partition_names *list, struct str topic, int32_t index,
-                                      bool *ret_found)
+static uint32_t named_partition_position(const struct partition_names *list, struct str topic, int32_t index,
+                                         bool *ret_found)
 {
     uint32_t from = 0;
     uint32_t to = list->count;
@@ -33,7 +33,7 @@ struct named_partition *partition_names_find(const struct partition_names *list,
                                              int32_t index)
 {
     bool found;
-    uint32_t at = named_partition_place(list, topic, index, &found);
+    uint32_t at = named_partition_position(list, topic, index, &found);
 
     return found ? &list->items[at] : NULL;
 }
@@ -47,7 +47,7 @@ enum pst_status partition_names_add(struct partition_names *list, struct str top
 {
     struct named_partition *items = list->items;
     bool found;
-    uint32_t at = named_partition_place(list, topic, index, &found);
+    uint32_t at = named_partition_position(list, topic, index, &found);
     char *name;
 
     if (found)

@@ -12,7 +12,7 @@
 struct named_partition {
     struct str topic; /* allocated and owned by the list */
     int32_t index;
-    bool is_asked; /* its marker was requested but is not yet written (markers.c) */
+    bool is_requested; /* its marker was requested but is not yet written (markers.c) */
 };
 
 struct partition_names {

@@ -24,18 +24,18 @@ struct producer_ids {
 
     /* owned by the control thread */
     struct list waiting; /* struct producer_ids_refill */
-    struct metadata_intent intent;
-    bool is_asking; /* the metadata operation is in flight */
-    int64_t first;  /* first id of the block that the operation allocates */
+    struct metadata_op op;
+    bool is_in_flight; /* the metadata operation is in flight */
+    int64_t first;     /* first id of the block that the operation allocates */
 };
 
 static void await_block(struct producer_ids *ids, struct producer_ids_refill *refill)
 {
     list_push_back(&ids->waiting, &refill->link);
-    if (ids->is_asking)
+    if (ids->is_in_flight)
         return;
-    ids->is_asking = true;
-    metadata_allocate_producer_ids(ids->metadata, &ids->first, &ids->intent);
+    ids->is_in_flight = true;
+    metadata_allocate_producer_ids(ids->metadata, &ids->first, &ids->op);
 }
 
 /* The caller holds `lock`. */
@@ -77,7 +77,7 @@ static void own_refilled(struct producer_ids_refill *refill, int16_t error)
     pthread_mutex_unlock(&ids->lock);
 }
 
-static void block_allocated(struct metadata_intent *intent);
+static void block_allocated(struct metadata_op *op);
 
 struct producer_ids *producer_ids_new(struct workers *control)
 {
@@ -90,7 +90,7 @@ struct producer_ids *producer_ids_new(struct workers *control)
     ids->spare = NO_BLOCK;
     ids->job.run = run_refill;
     ids->own.done = own_refilled;
-    ids->intent.done = block_allocated;
+    ids->op.done = block_allocated;
     list_init(&ids->waiting);
     return ids;
 }
@@ -149,10 +149,10 @@ bool producer_ids_are_left(struct producer_ids *ids)
     return left;
 }
 
-static void block_allocated(struct metadata_intent *intent)
+static void block_allocated(struct metadata_op *op)
 {
-    struct producer_ids *ids = CONTAINER_OF(intent, struct producer_ids, intent);
-    int16_t error = intent->error; /* copied, because a waiter may resubmit the operation */
+    struct producer_ids *ids = CONTAINER_OF(op, struct producer_ids, op);
+    int16_t error = op->error; /* copied, because a waiter may resubmit the operation */
     struct list served;
 
     if (error == KAFKA_NONE) {
@@ -161,7 +161,7 @@ static void block_allocated(struct metadata_intent *intent)
         begin_spare_if_empty(ids);
         pthread_mutex_unlock(&ids->lock);
     }
-    ids->is_asking = false;
+    ids->is_in_flight = false;
     /* Move the waiters to a local list, so that those that retry now wait for the next result. */
     list_push_back(&ids->waiting, &served);
     list_remove(&ids->waiting);

@@ -62,7 +62,7 @@ static void time_out(struct shard *shard, struct shard_timer *timer)
         shard_timer_start(shard, timer, NO_ID_RETRY_MS);
 }
 
-void txn_watch(struct shard *shard, struct txn *txn)
+void txn_start_timeout(struct shard *shard, struct txn *txn)
 {
     int64_t left_ms = txn->start_ms + txn->timeout_ms - shard_now_ms(shard);
 
@@ -169,7 +169,7 @@ void txn_init_producer(struct shard *shard, struct shard_request *request)
     message_init(&init_producer_id_response_schema, &response);
     response.producer_id = txn->producer_id;
     response.producer_epoch = txn->epoch;
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }
 
 /* ---- partitions ---- */
@@ -225,7 +225,7 @@ static int16_t add_txn_partitions(struct shard *shard, struct txn *txn,
     }
     txn_partitions_added(shard, txn, wanted->version);
     if (!was_open)
-        txn_watch(shard, txn);
+        txn_start_timeout(shard, txn);
     return KAFKA_NONE;
 }
 
@@ -312,5 +312,5 @@ void txn_end(struct shard *shard, struct shard_request *request)
     }
     txn->waiting = request;
     if (is_over)
-        txn_answer_waiting(shard, txn);
+        txn_respond_to_waiting(shard, txn);
 }

@@ -34,6 +34,6 @@ void txn_add_partitions(struct shard *shard, struct shard_request *request);
 void txn_end(struct shard *shard, struct shard_request *request);
 
 /* Starts the timeout of an open transaction, after which it is aborted. */
-void txn_watch(struct shard *shard, struct txn *txn);
+void txn_start_timeout(struct shard *shard, struct txn *txn);
 
 #endif

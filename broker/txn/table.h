@@ -40,10 +40,10 @@ struct txn_context {
     /* Gets a new producer id. Returns false if none is available now; the caller retries later. */
     bool (*new_producer_id)(void *arg, int64_t *ret);
     /* Writes the marker of txn_id's transaction into a partition. */
-    enum txn_marking (*mark)(void *arg, struct shard *shard, struct str txn_id, struct str topic,
-                             int32_t index, const struct txn_marker *marker);
+    enum txn_marking (*write_txn_marker)(void *arg, struct shard *shard, struct str txn_id, struct str topic,
+                                         int32_t index, const struct txn_marker *marker);
     /* Called after the last marker of a turn. May be NULL. */
-    void (*marks_end)(void *arg);
+    void (*flush_markers)(void *arg);
     void *arg;
 };
 

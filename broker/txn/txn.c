@@ -204,7 +204,7 @@ void txn_prepare(struct shard *shard, struct txn *txn, bool commit, int16_t vers
     change(shard, txn, commit ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT);
 }
 
-void txn_successor(const struct txn *txn, int64_t *ret_producer_id, int16_t *ret_epoch)
+void txn_next_producer(const struct txn *txn, int64_t *ret_producer_id, int16_t *ret_epoch)
 {
     bool changes = txn->version >= TXN_VERSION_EPOCHS && txn->next_producer_id != -1;
 
@@ -215,7 +215,7 @@ void txn_successor(const struct txn *txn, int64_t *ret_producer_id, int16_t *ret
 void txn_complete(struct shard *shard, struct txn *txn)
 {
     txn->previous_producer_id = txn->producer_id;
-    txn_successor(txn, &txn->producer_id, &txn->epoch);
+    txn_next_producer(txn, &txn->producer_id, &txn->epoch);
     txn->next_producer_id = -1;
     partition_names_clear(&txn->partitions);
     change(shard, txn, txn->state == TXN_PREPARE_COMMIT ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT);

@@ -85,7 +85,7 @@ void txn_prepare(struct shard *shard, struct txn *txn, bool commit, int16_t vers
 /* Call it when all markers are written. */
 void txn_complete(struct shard *shard, struct txn *txn);
 /* Gets the producer id and epoch that the client has after txn_complete. */
-void txn_successor(const struct txn *txn, int64_t *ret_producer_id, int16_t *ret_epoch);
+void txn_next_producer(const struct txn *txn, int64_t *ret_producer_id, int16_t *ret_epoch);
 
 /* ---- records ---- */
 

@@ -3,7 +3,7 @@
 #include "broker/coordinator/for_each_shard.h"
 #include "broker/txn/table.h"
 
-static void survey_txns_of(void *arg, struct shard *shard)
+static void count_open_txns(void *arg, struct shard *shard)
 {
     int64_t now_ms = shard_now_ms(shard);
     struct open_txns *open = arg;
@@ -21,10 +21,10 @@ static void survey_txns_of(void *arg, struct shard *shard)
     }
 }
 
-struct open_txns txns_survey(struct coordinator *txns)
+struct open_txns txn_snapshot(struct coordinator *txns)
 {
     struct open_txns open = {0};
 
-    coordinator_visit(txns, survey_txns_of, &open);
+    coordinator_for_each_shard(txns, count_open_txns, &open);
     return open;
 }

@@ -13,6 +13,6 @@ struct open_txns {
     int64_t oldest_ms; /* age of the oldest; 0 if there is none */
 };
 
-struct open_txns txns_survey(struct coordinator *txns);
+struct open_txns txn_snapshot(struct coordinator *txns);
 
 #endif

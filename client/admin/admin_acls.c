@@ -10,29 +10,29 @@
 
 /* ---- names ---- */
 
-static const char *word_of(const char *const *words, size_t count, int value)
+static const char *acl_name_of(const char *const *names, size_t count, int value)
 {
-    return value < 1 || (size_t)value > count ? NULL : words[value - 1];
+    return value < 1 || (size_t)value > count ? NULL : names[value - 1];
 }
 
 const char *pst_acl_resource_name(int resource)
 {
-    static const char *const words[] = {
+    static const char *const names[] = {
         "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER"};
 
-    return word_of(words, sizeof words / sizeof words[0], resource);
+    return acl_name_of(names, sizeof names / sizeof names[0], resource);
 }
 
 const char *pst_acl_pattern_name(int pattern)
 {
-    static const char *const words[] = {"ANY", "MATCH", "LITERAL", "PREFIXED"};
+    static const char *const names[] = {"ANY", "MATCH", "LITERAL", "PREFIXED"};
 
-    return word_of(words, sizeof words / sizeof words[0], pattern);
+    return acl_name_of(names, sizeof names / sizeof names[0], pattern);
 }
 
 const char *pst_acl_operation_name(int operation)
 {
-    static const char *const words[] = {
+    static const char *const names[] = {
         "ANY",
         "ALL",
         "READ",
@@ -50,14 +50,14 @@ const char *pst_acl_operation_name(int operation)
         "TWO_PHASE_COMMIT",
     };
 
-    return word_of(words, sizeof words / sizeof words[0], operation);
+    return acl_name_of(names, sizeof names / sizeof names[0], operation);
 }
 
 const char *pst_acl_permission_name(int permission)
 {
-    static const char *const words[] = {"ANY", "DENY", "ALLOW"};
+    static const char *const names[] = {"ANY", "DENY", "ALLOW"};
 
-    return word_of(words, sizeof words / sizeof words[0], permission);
+    return acl_name_of(names, sizeof names / sizeof names[0], permission);
 }
 
 /* ---- entries ---- */
@@ -99,20 +99,20 @@ static bool copy_acl_texts(struct arena *arena, struct pst_acl *acl, struct str 
 
 /* ---- describe ---- */
 
-static size_t count_acls(const struct describe_acls_response *answer)
+static size_t count_acls(const struct describe_acls_response *response)
 {
     size_t count = 0;
 
-    for (int32_t i = 0; i < answer->resources_count; i++)
-        count += answer->resources[i].acls_count < 0 ? 0 : (size_t)answer->resources[i].acls_count;
+    for (int32_t i = 0; i < response->resources_count; i++)
+        count += response->resources[i].acls_count < 0 ? 0 : (size_t)response->resources[i].acls_count;
     return count;
 }
 
-static bool copy_described(struct arena *arena, const struct describe_acls_response *answer,
+static bool copy_described(struct arena *arena, const struct describe_acls_response *response,
                            struct pst_acl *to)
 {
-    for (int32_t i = 0; i < answer->resources_count; i++) {
-        const struct describe_acls_response_resource *resource = &answer->resources[i];
+    for (int32_t i = 0; i < response->resources_count; i++) {
+        const struct describe_acls_response_resource *resource = &response->resources[i];
 
         for (int32_t k = 0; k < resource->acls_count; k++, to++) {
             const struct describe_acls_response_acl_description *from = &resource->acls[k];
@@ -128,20 +128,20 @@ static bool copy_described(struct arena *arena, const struct describe_acls_respo
     return true;
 }
 
-static pst_err_t take_described(const struct describe_acls_response *answer, const struct pst_acls **ret,
+static pst_err_t take_described(const struct describe_acls_response *response, const struct pst_acls **ret,
                                 struct pst_error *error)
 {
     struct pst_acl *acls = NULL;
-    size_t count = count_acls(answer);
+    size_t count = count_acls(response);
     struct pst_acls *result;
     struct arena *arena;
 
-    if (answer->error_code != 0)
-        return error_set_words(error, answer->error_code, answer->error_message);
+    if (response->error_code != 0)
+        return error_set_message(error, response->error_code, response->error_message);
     result = result_new(sizeof *result, &arena);
     if (result != NULL)
         acls = arena_array(arena, count, sizeof *acls);
-    if (acls == NULL || !copy_described(arena, answer, acls)) {
+    if (acls == NULL || !copy_described(arena, response, acls)) {
         pst_result_free(result);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
@@ -210,7 +210,7 @@ pst_err_t pst_create_acls(struct pst_client *client, struct pst_new_acl *acls, s
                         .request_schema = &create_acls_request_schema,
                         .request = &request,
                         .response_schema = &create_acls_response_schema};
-    const struct create_acls_response *answer;
+    const struct create_acls_response *response;
     struct reply reply;
     pst_err_t code;
 
@@ -232,10 +232,11 @@ pst_err_t pst_create_acls(struct pst_client *client, struct pst_new_acl *acls, s
     free(request.creations);
     if (code != PST_ERR_NONE)
         return code;
-    answer = reply.message;
+    response = reply.message;
     for (size_t i = 0; i < count; i++)
-        if (i < (size_t)answer->results_count)
-            outcome_set(&acls[i].outcome, answer->results[i].error_code, answer->results[i].error_message);
+        if (i < (size_t)response->results_count)
+            outcome_set(&acls[i].outcome, response->results[i].error_code,
+                        response->results[i].error_message);
         else
             outcome_set(&acls[i].outcome, PST_ERR_BAD_RESPONSE,
                         STR_LITERAL("the response does not include this item"));
@@ -259,12 +260,12 @@ static void fill_deletion(struct delete_acls_request_filter *to, const struct ps
 
 /* Records the first error of a filter.  Returns false if memory runs out. */
 static bool note_deletion_failure(struct arena *arena, struct pst_acl_deletion *to, int16_t code,
-                                  struct str words)
+                                  struct str names)
 {
     if (code == 0 || to->code != PST_ERR_NONE)
         return true;
     to->code = code;
-    to->text = words.length > 0 ? arena_str_dup(arena, words) : pst_err_text(code);
+    to->text = names.length > 0 ? arena_str_dup(arena, names) : pst_err_text(code);
     return to->text != NULL;
 }
 
@@ -296,7 +297,7 @@ static bool copy_deletion(struct arena *arena, struct pst_acl_deletion *to,
     return true;
 }
 
-static pst_err_t take_deletions(const struct delete_acls_response *answer, size_t count,
+static pst_err_t take_deletions(const struct delete_acls_response *response, size_t count,
                                 const struct pst_acl_deletions **ret, struct pst_error *error)
 {
     struct pst_acl_deletion *deletions = NULL;
@@ -304,13 +305,13 @@ static pst_err_t take_deletions(const struct delete_acls_response *answer, size_
     struct arena *arena;
     bool copied = true;
 
-    if (answer->filter_results_count < 0 || (size_t)answer->filter_results_count != count)
+    if (response->filter_results_count < 0 || (size_t)response->filter_results_count != count)
         return error_set(error, PST_ERR_BAD_RESPONSE, "the response does not include every filter");
     result = result_new(sizeof *result, &arena);
     if (result != NULL)
         deletions = arena_array(arena, count, sizeof *deletions);
     for (size_t i = 0; i < count && deletions != NULL && copied; i++)
-        copied = copy_deletion(arena, &deletions[i], &answer->filter_results[i]);
+        copied = copy_deletion(arena, &deletions[i], &response->filter_results[i]);
     if (deletions == NULL || !copied) {
         pst_result_free(result);
         return error_set_code(error, PST_ERR_NO_MEMORY);

@@ -20,7 +20,7 @@ const char *pst_config_source_name(int source)
 
 /* Finds the broker that must handle the resource: a broker's configs are available only from that broker.
  * *ret_id is -1 if any broker will do.  Returns false if the name is not a valid broker id. */
-static bool parse_home(int type, const char *name, int32_t *ret_id)
+static bool parse_config_broker(int type, const char *name, int32_t *ret_id)
 {
     int64_t id = -1;
 
@@ -31,10 +31,10 @@ static bool parse_home(int type, const char *name, int32_t *ret_id)
     return true;
 }
 
-static void aim(struct call *call, int32_t home, enum call_target otherwise)
+static void target_config_call(struct call *call, int32_t broker_id, enum call_target otherwise)
 {
-    call->target = home >= 0 ? CALL_BROKER : otherwise;
-    call->broker = home;
+    call->target = broker_id >= 0 ? CALL_BROKER : otherwise;
+    call->broker = broker_id;
 }
 
 /* ---- describe ---- */
@@ -92,10 +92,10 @@ static bool copy_values(struct arena *arena, struct pst_resource_configs *to,
 }
 
 static bool take_resource(struct arena *arena, struct pst_resource_configs *to,
-                          const struct describe_configs_response *answer)
+                          const struct describe_configs_response *response)
 {
-    for (int32_t i = 0; i < answer->results_count; i++) {
-        const struct describe_configs_response_result *from = &answer->results[i];
+    for (int32_t i = 0; i < response->results_count; i++) {
+        const struct describe_configs_response_result *from = &response->results[i];
 
         if (from->resource_type != to->type || !str_equal_text(from->resource_name, to->name))
             continue;
@@ -111,10 +111,10 @@ static bool take_resource(struct arena *arena, struct pst_resource_configs *to,
 }
 
 /* Requests all resources that the given broker must handle, and fills in their results. */
-static pst_err_t describe_home(struct pst_client *client, struct describe_configs_request *request,
-                               int32_t home, struct pst_resource_configs *items, const int32_t *homes,
-                               size_t count, struct arena *arena, int64_t deadline_us,
-                               struct pst_error *error)
+static pst_err_t describe_broker_configs(struct pst_client *client, struct describe_configs_request *request,
+                                         int32_t broker_id, struct pst_resource_configs *items,
+                                         const int32_t *broker_ids, size_t count, struct arena *arena,
+                                         int64_t deadline_us, struct pst_error *error)
 {
     struct reply reply;
     struct call call = {.api_key = API_DESCRIBE_CONFIGS,
@@ -130,7 +130,7 @@ static pst_err_t describe_home(struct pst_client *client, struct describe_config
     for (size_t i = 0; i < count; i++) {
         struct describe_configs_request_resource *resource;
 
-        if (homes[i] != home)
+        if (broker_ids[i] != broker_id)
             continue;
         resource = &request->resources[request->resources_count++];
         message_init(&describe_configs_request_resource_schema, resource);
@@ -138,21 +138,21 @@ static pst_err_t describe_home(struct pst_client *client, struct describe_config
         resource->resource_name = str_of(items[i].name);
         resource->configuration_keys_count = -1; /* a null array requests all keys */
     }
-    aim(&call, home, CALL_ANY);
+    target_config_call(&call, broker_id, CALL_ANY);
     code = call_send(client, &call, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)
-        if (homes[i] == home && !take_resource(arena, &items[i], reply.message))
+        if (broker_ids[i] == broker_id && !take_resource(arena, &items[i], reply.message))
             code = error_set_code(error, PST_ERR_NO_MEMORY);
     reply_free(&reply);
     return code;
 }
 
-static bool asked_before(const int32_t *homes, size_t index)
+static bool is_repeated_broker(const int32_t *broker_ids, size_t index)
 {
     for (size_t i = 0; i < index; i++)
-        if (homes[i] == homes[index])
+        if (broker_ids[i] == broker_ids[index])
             return true;
     return false;
 }
@@ -166,7 +166,7 @@ pst_err_t pst_describe_configs(struct pst_client *client, const struct pst_resou
     struct pst_configs *result;
     struct arena *arena;
     int64_t deadline_us;
-    int32_t *homes = NULL;
+    int32_t *broker_ids = NULL;
     pst_err_t code = PST_ERR_NONE;
 
     if (client == NULL || ret == NULL || (resources == NULL && count > 0) || count > ITEMS_MAX)
@@ -175,10 +175,10 @@ pst_err_t pst_describe_configs(struct pst_client *client, const struct pst_resou
     result = result_new(sizeof *result, &arena);
     if (result != NULL) {
         items = arena_array(arena, count, sizeof *items);
-        homes = arena_array(arena, count, sizeof *homes);
+        broker_ids = arena_array(arena, count, sizeof *broker_ids);
         request.resources = arena_array(arena, count, sizeof *request.resources);
     }
-    if (items == NULL || homes == NULL || request.resources == NULL) {
+    if (items == NULL || broker_ids == NULL || request.resources == NULL) {
         pst_result_free(result);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
@@ -188,12 +188,13 @@ pst_err_t pst_describe_configs(struct pst_client *client, const struct pst_resou
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) {
         items[i].type = resources[i].type;
         items[i].name = arena_str_dup(arena, str_of(resources[i].name));
-        if (items[i].name == NULL || !parse_home(items[i].type, items[i].name, &homes[i]))
+        if (items[i].name == NULL || !parse_config_broker(items[i].type, items[i].name, &broker_ids[i]))
             code = error_set(error, PST_ERR_INVALID_ARGUMENT, "resource %zu has no valid name", i);
     }
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)
-        if (!asked_before(homes, i))
-            code = describe_home(client, &request, homes[i], items, homes, count, arena, deadline_us, error);
+        if (!is_repeated_broker(broker_ids, i))
+            code = describe_broker_configs(client, &request, broker_ids[i], items, broker_ids, count, arena,
+                                           deadline_us, error);
     if (code != PST_ERR_NONE) {
         pst_result_free(result);
         return code;
@@ -234,15 +235,15 @@ static bool fill_alter(struct arena *arena, struct incremental_alter_configs_req
 }
 
 static void take_alter(struct pst_resource_changes *resource,
-                       const struct incremental_alter_configs_response *answer)
+                       const struct incremental_alter_configs_response *response)
 {
     outcome_set(&resource->outcome, PST_ERR_BAD_RESPONSE,
                 STR_LITERAL("the response does not include this item"));
-    for (int32_t i = 0; i < answer->responses_count; i++)
-        if (answer->responses[i].resource_type == resource->type &&
-            str_equal_text(answer->responses[i].resource_name, resource->name))
-            outcome_set(&resource->outcome, answer->responses[i].error_code,
-                        answer->responses[i].error_message);
+    for (int32_t i = 0; i < response->responses_count; i++)
+        if (response->responses[i].resource_type == resource->type &&
+            str_equal_text(response->responses[i].resource_name, resource->name))
+            outcome_set(&resource->outcome, response->responses[i].error_code,
+                        response->responses[i].error_message);
 }
 
 /* Sends one request per resource, because a broker accepts changes only to its own broker configs. */
@@ -259,15 +260,16 @@ static pst_err_t alter_resource_configs(struct pst_client *client, struct pst_re
                         .response_schema = &incremental_alter_configs_response_schema,
                         .deadline_us = deadline_us};
     pst_err_t code = PST_ERR_NO_MEMORY;
-    int32_t home = -1;
+    int32_t broker_id = -1;
 
     message_init(&incremental_alter_configs_request_schema, &request);
     request.validate_only = validate_only;
     if (arena == NULL || !fill_alter(arena, &request, resource, 1))
         error_set_code(error, code);
     else {
-        (void)parse_home(resource->type, resource->name, &home); /* check_resource_changes has checked it */
-        aim(&call, home, CALL_CONTROLLER);
+        (void)parse_config_broker(resource->type, resource->name,
+                                  &broker_id); /* check_resource_changes has checked it */
+        target_config_call(&call, broker_id, CALL_CONTROLLER);
         code = call_send(client, &call, &reply, error);
         if (code == PST_ERR_NONE) {
             take_alter(resource, reply.message);
@@ -286,7 +288,7 @@ static pst_err_t check_resource_changes(const struct pst_resource_changes *resou
     if (resource->name == NULL || (resource->changes == NULL && resource->change_count > 0))
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "resource %zu lacks its name or its changes",
                          index);
-    if (!parse_home(resource->type, resource->name, &broker))
+    if (!parse_config_broker(resource->type, resource->name, &broker))
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "\"%.100s\" is not a broker id", resource->name);
     for (size_t i = 0; i < resource->change_count; i++)
         if (resource->changes[i].name == NULL)

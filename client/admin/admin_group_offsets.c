@@ -16,14 +16,14 @@ static pst_err_t check_group_id(const struct pst_client *client, const char *gro
     return PST_ERR_NONE;
 }
 
-static struct group_identity nobody_of(const char *group_id)
+static struct group_identity non_member_identity(const char *group_id)
 {
     return (struct group_identity){.group_id = group_id, .member_id = "", .generation = -1};
 }
 
 /* ---- reading ---- */
 
-struct fetching_offsets {
+struct offset_fetch_call {
     struct offset_fetch_request request; /* must be first: shape_fetch casts it to this struct */
     struct arena *arena;
     const char *group_id;
@@ -33,8 +33,8 @@ struct fetching_offsets {
 
 static void shape_fetch(void *request, int16_t version)
 {
-    struct fetching_offsets *it = request;
-    struct group_identity identity = nobody_of(it->group_id);
+    struct offset_fetch_call *it = request;
+    struct group_identity identity = non_member_identity(it->group_id);
 
     message_init(&offset_fetch_request_schema, &it->request);
     if (!offset_fetch_fill(&it->request, version, it->arena, &identity, it->partitions, it->count, false))
@@ -55,7 +55,7 @@ static pst_err_t fetch_error(const void *response, int16_t version)
     return offset_fetch_each(response, version, ignore_offset, NULL);
 }
 
-struct collecting {
+struct offset_collector {
     struct arena *arena; /* owned by the result */
     struct pst_group_offset *offsets;
     size_t count;
@@ -66,13 +66,13 @@ static void count_offset(void *arg, const struct pst_group_offset *found, struct
                          struct str metadata)
 {
     ignore_offset(arg, found, topic, metadata);
-    ((struct collecting *)arg)->count++;
+    ((struct offset_collector *)arg)->count++;
 }
 
 static void copy_offset(void *arg, const struct pst_group_offset *found, struct str topic,
                         struct str metadata)
 {
-    struct collecting *to = arg;
+    struct offset_collector *to = arg;
     struct pst_group_offset *copy = &to->offsets[to->count++];
 
     *copy = *found;
@@ -92,23 +92,23 @@ static int compare_offsets(const void *a, const void *b)
 static struct pst_group_offsets *copy_offsets(const struct reply *reply)
 {
     struct pst_group_offsets *result;
-    struct collecting collecting = {0};
+    struct offset_collector collector = {0};
 
-    result = result_new(sizeof *result, &collecting.arena);
+    result = result_new(sizeof *result, &collector.arena);
     if (result == NULL)
         return NULL;
-    offset_fetch_each(reply->message, reply->version, count_offset, &collecting);
-    collecting.offsets = arena_array(collecting.arena, collecting.count, sizeof *collecting.offsets);
-    collecting.count = 0;
-    if (collecting.offsets != NULL)
-        offset_fetch_each(reply->message, reply->version, copy_offset, &collecting);
-    if (collecting.offsets == NULL || collecting.failed) {
+    offset_fetch_each(reply->message, reply->version, count_offset, &collector);
+    collector.offsets = arena_array(collector.arena, collector.count, sizeof *collector.offsets);
+    collector.count = 0;
+    if (collector.offsets != NULL)
+        offset_fetch_each(reply->message, reply->version, copy_offset, &collector);
+    if (collector.offsets == NULL || collector.failed) {
         pst_result_free(result);
         return NULL;
     }
-    if (collecting.count > 0)
-        qsort(collecting.offsets, collecting.count, sizeof *collecting.offsets, compare_offsets);
-    *result = (struct pst_group_offsets){collecting.offsets, collecting.count};
+    if (collector.count > 0)
+        qsort(collector.offsets, collector.count, sizeof *collector.offsets, compare_offsets);
+    *result = (struct pst_group_offsets){collector.offsets, collector.count};
     return result;
 }
 
@@ -116,7 +116,7 @@ pst_err_t pst_group_offsets(struct pst_client *client, const char *group_id,
                             const struct pst_partition_name *partitions, size_t count, int64_t timeout_ms,
                             const struct pst_group_offsets **ret, struct pst_error *error)
 {
-    struct fetching_offsets fetching = {.group_id = group_id, .partitions = partitions, .count = count};
+    struct offset_fetch_call fetching = {.group_id = group_id, .partitions = partitions, .count = count};
     struct coordinator_call call = {.call = {.api_key = API_OFFSET_FETCH,
                                              .version_min = partitions == NULL ? 2 : 1,
                                              .version_max = OFFSET_FETCH_VERSION_MAX,
@@ -151,11 +151,11 @@ pst_err_t pst_group_offsets(struct pst_client *client, const char *group_id,
 
 static pst_err_t commit_error(const void *message, int16_t version)
 {
-    const struct offset_commit_response *answer = message;
+    const struct offset_commit_response *response = message;
 
     (void)version;
-    return answer->topics_count > 0 && answer->topics[0].partitions_count > 0
-               ? answer->topics[0].partitions[0].error_code
+    return response->topics_count > 0 && response->topics[0].partitions_count > 0
+               ? response->topics[0].partitions[0].error_code
                : PST_ERR_NONE;
 }
 
@@ -163,7 +163,7 @@ pst_err_t pst_alter_group_offsets(struct pst_client *client, const char *group_i
                                   size_t count, int64_t timeout_ms, struct pst_error *error)
 {
     struct offset_commit_request request;
-    struct group_identity identity = nobody_of(group_id);
+    struct group_identity identity = non_member_identity(group_id);
     struct coordinator_call call = {.call = {.api_key = API_OFFSET_COMMIT,
                                              .version_min = 2,
                                              .version_max = OFFSET_COMMIT_VERSION_MAX,

@@ -21,30 +21,30 @@ static const char *copy(struct arena *arena, struct str text)
 
 /* ---- list ---- */
 
-struct listing {
+struct group_collector {
     struct arena *arena; /* owned by the result */
     struct pst_group_listing *groups;
     size_t count;
     size_t capacity;
 };
 
-static bool take_list(struct listing *listing, const struct list_groups_response *answer)
+static bool take_list(struct group_collector *collector, const struct list_groups_response *response)
 {
-    for (int32_t i = 0; i < answer->groups_count; i++) {
-        const struct list_groups_response_listed_group *from = &answer->groups[i];
+    for (int32_t i = 0; i < response->groups_count; i++) {
+        const struct list_groups_response_listed_group *from = &response->groups[i];
 
-        if (listing->count == listing->capacity) {
-            size_t capacity = listing->capacity == 0 ? 64 : listing->capacity * 2;
-            struct pst_group_listing *groups = realloc(listing->groups, capacity * sizeof *groups);
+        if (collector->count == collector->capacity) {
+            size_t capacity = collector->capacity == 0 ? 64 : collector->capacity * 2;
+            struct pst_group_listing *groups = realloc(collector->groups, capacity * sizeof *groups);
 
             if (groups == NULL)
                 return false;
-            listing->groups = groups;
-            listing->capacity = capacity;
+            collector->groups = groups;
+            collector->capacity = capacity;
         }
-        listing->groups[listing->count++] = (struct pst_group_listing){
-            copy(listing->arena, from->group_id), copy(listing->arena, from->protocol_type),
-            copy(listing->arena, from->group_state), copy(listing->arena, from->group_type)};
+        collector->groups[collector->count++] = (struct pst_group_listing){
+            copy(collector->arena, from->group_id), copy(collector->arena, from->protocol_type),
+            copy(collector->arena, from->group_state), copy(collector->arena, from->group_type)};
     }
     return true;
 }
@@ -57,7 +57,7 @@ static int compare_groups(const void *a, const void *b)
 
 /* Lists the groups that one broker coordinates. */
 static pst_err_t list_of(struct pst_client *client, int32_t broker, int64_t deadline_us,
-                         struct listing *listing, struct pst_error *error)
+                         struct group_collector *collector, struct pst_error *error)
 {
     struct list_groups_request request;
     struct call call = {.target = CALL_BROKER,
@@ -71,15 +71,15 @@ static pst_err_t list_of(struct pst_client *client, int32_t broker, int64_t dead
 
     message_init(&list_groups_request_schema, &request);
     for (unsigned attempt = 0;; attempt++) {
-        const struct list_groups_response *answer;
+        const struct list_groups_response *response;
         struct reply reply;
         pst_err_t code = call_send(client, &call, &reply, error);
 
         if (code != PST_ERR_NONE)
             return code;
-        answer = reply.message;
-        code = answer->error_code;
-        if (code == PST_ERR_NONE && !take_list(listing, answer))
+        response = reply.message;
+        code = response->error_code;
+        if (code == PST_ERR_NONE && !take_list(collector, response))
             code = PST_ERR_NO_MEMORY;
         reply_free(&reply);
         if (code != KAFKA_COORDINATOR_LOAD_IN_PROGRESS)
@@ -96,7 +96,7 @@ pst_err_t pst_list_groups(struct pst_client *client, int64_t timeout_ms, const s
     const struct pst_cluster *cluster;
     struct pst_group_listing *groups;
     struct pst_group_list *result;
-    struct listing listing = {0};
+    struct group_collector collector = {0};
     int64_t deadline_us;
     pst_err_t code;
 
@@ -106,25 +106,25 @@ pst_err_t pst_list_groups(struct pst_client *client, int64_t timeout_ms, const s
     code = pst_describe_cluster(client, timeout_ms, &cluster, error);
     if (code != PST_ERR_NONE)
         return code;
-    result = result_new(sizeof *result, &listing.arena);
+    result = result_new(sizeof *result, &collector.arena);
     if (result == NULL)
         code = error_set_code(error, PST_ERR_NO_MEMORY);
     for (size_t i = 0; code == PST_ERR_NONE && i < cluster->broker_count; i++)
-        code = list_of(client, cluster->brokers[i].id, deadline_us, &listing, error);
+        code = list_of(client, cluster->brokers[i].id, deadline_us, &collector, error);
     pst_result_free(cluster);
-    groups = code == PST_ERR_NONE ? arena_array(listing.arena, listing.count, sizeof *groups) : NULL;
+    groups = code == PST_ERR_NONE ? arena_array(collector.arena, collector.count, sizeof *groups) : NULL;
     if (code == PST_ERR_NONE && groups == NULL)
         code = error_set_code(error, PST_ERR_NO_MEMORY);
-    if (code == PST_ERR_NONE && listing.count > 0) {
-        memcpy(groups, listing.groups, listing.count * sizeof *groups);
-        qsort(groups, listing.count, sizeof *groups, compare_groups);
+    if (code == PST_ERR_NONE && collector.count > 0) {
+        memcpy(groups, collector.groups, collector.count * sizeof *groups);
+        qsort(groups, collector.count, sizeof *groups, compare_groups);
     }
-    free(listing.groups);
+    free(collector.groups);
     if (code != PST_ERR_NONE) {
         pst_result_free(result);
         return code;
     }
-    *result = (struct pst_group_list){groups, listing.count};
+    *result = (struct pst_group_list){groups, collector.count};
     *ret = result;
     return PST_ERR_NONE;
 }
@@ -253,18 +253,18 @@ static void take_848(const struct consumer_group_describe_response_described_gro
 
 static pst_err_t error_of_848(const void *message, int16_t version)
 {
-    const struct consumer_group_describe_response *answer = message;
+    const struct consumer_group_describe_response *response = message;
 
     (void)version;
-    return answer->groups_count == 1 ? answer->groups[0].error_code : PST_ERR_BAD_RESPONSE;
+    return response->groups_count == 1 ? response->groups[0].error_code : PST_ERR_BAD_RESPONSE;
 }
 
 static pst_err_t error_of_classic(const void *message, int16_t version)
 {
-    const struct describe_groups_response *answer = message;
+    const struct describe_groups_response *response = message;
 
     (void)version;
-    return answer->groups_count == 1 ? answer->groups[0].error_code : PST_ERR_BAD_RESPONSE;
+    return response->groups_count == 1 ? response->groups[0].error_code : PST_ERR_BAD_RESPONSE;
 }
 
 /* Returns false if the group is not a KIP-848 group, the broker does not support such groups, or the
@@ -358,10 +358,10 @@ pst_err_t pst_describe_groups(struct pst_client *client, const char *const *grou
 
 static pst_err_t error_of_deletion(const void *message, int16_t version)
 {
-    const struct delete_groups_response *answer = message;
+    const struct delete_groups_response *response = message;
 
     (void)version;
-    return answer->results_count == 1 ? answer->results[0].error_code : PST_ERR_BAD_RESPONSE;
+    return response->results_count == 1 ? response->results[0].error_code : PST_ERR_BAD_RESPONSE;
 }
 
 pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal *groups, size_t count,
@@ -413,7 +413,7 @@ pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_
                                    struct pst_error *error)
 {
     struct leave_group_request request;
-    const struct leave_group_response *answer;
+    const struct leave_group_response *response;
     struct coordinator_call call = {.call = {.api_key = API_LEAVE_GROUP,
                                              .version_min = 3,
                                              .version_max = 5,
@@ -446,15 +446,15 @@ pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_
     free(request.members);
     if (code != PST_ERR_NONE)
         return code;
-    answer = reply.message;
-    code = answer->error_code;
+    response = reply.message;
+    code = response->error_code;
     if (code != PST_ERR_NONE)
         error_set(error, code, "group %.100s: %s", group_id, pst_err_text(code));
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) { /* the response has the request's order */
-        bool answered = (int32_t)i < answer->members_count;
+        bool has_response = (int32_t)i < response->members_count;
 
-        outcome_set(&members[i].outcome, answered ? answer->members[i].error_code : PST_ERR_BAD_RESPONSE,
-                    str_null());
+        outcome_set(&members[i].outcome,
+                    has_response ? response->members[i].error_code : PST_ERR_BAD_RESPONSE, str_null());
     }
     reply_free(&reply);
     return code;

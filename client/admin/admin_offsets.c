@@ -67,14 +67,14 @@ static void *build_offsets(struct arena *arena, const struct leader_item *items,
 static void take_listed_offsets(const void *message, int16_t version, struct leader_item *items,
                                 const size_t *chosen, size_t count, void *arg)
 {
-    const struct list_offsets_response *answer = message;
+    const struct list_offsets_response *response = message;
     struct offsets_arg *offsets = arg;
 
     (void)version;
-    for (int32_t i = 0; i < answer->topics_count; i++) {
-        for (int32_t k = 0; k < answer->topics[i].partitions_count; k++) {
-            const struct list_offsets_response_partition_response *from = &answer->topics[i].partitions[k];
-            size_t at = leader_find(items, chosen, count, answer->topics[i].name, from->partition_index);
+    for (int32_t i = 0; i < response->topics_count; i++) {
+        for (int32_t k = 0; k < response->topics[i].partitions_count; k++) {
+            const struct list_offsets_response_partition_response *from = &response->topics[i].partitions[k];
+            size_t at = leader_find(items, chosen, count, response->topics[i].name, from->partition_index);
 
             if (at == SIZE_MAX)
                 continue;
@@ -208,14 +208,14 @@ static void *build_deletion(struct arena *arena, const struct leader_item *items
 static void take_deletion(const void *message, int16_t version, struct leader_item *items,
                           const size_t *chosen, size_t count, void *arg)
 {
-    const struct delete_records_response *answer = message;
+    const struct delete_records_response *response = message;
     struct pst_record_deletion *deletions = arg;
 
     (void)version;
-    for (int32_t i = 0; i < answer->topics_count; i++) {
-        for (int32_t k = 0; k < answer->topics[i].partitions_count; k++) {
-            const struct delete_records_response_partition_result *from = &answer->topics[i].partitions[k];
-            size_t at = leader_find(items, chosen, count, answer->topics[i].name, from->partition_index);
+    for (int32_t i = 0; i < response->topics_count; i++) {
+        for (int32_t k = 0; k < response->topics[i].partitions_count; k++) {
+            const struct delete_records_response_partition_result *from = &response->topics[i].partitions[k];
+            size_t at = leader_find(items, chosen, count, response->topics[i].name, from->partition_index);
 
             if (at == SIZE_MAX)
                 continue;
@@ -308,15 +308,15 @@ static void copy_producers(struct arena *arena, struct pst_partition_producers *
 static void take_producers(const void *message, int16_t version, struct leader_item *items,
                            const size_t *chosen, size_t count, void *arg)
 {
-    const struct describe_producers_response *answer = message;
+    const struct describe_producers_response *response = message;
     struct producers_arg *producers = arg;
 
     (void)version;
-    for (int32_t i = 0; i < answer->topics_count; i++) {
-        for (int32_t k = 0; k < answer->topics[i].partitions_count; k++) {
+    for (int32_t i = 0; i < response->topics_count; i++) {
+        for (int32_t k = 0; k < response->topics[i].partitions_count; k++) {
             const struct describe_producers_response_partition_response *from =
-                &answer->topics[i].partitions[k];
-            size_t at = leader_find(items, chosen, count, answer->topics[i].name, from->partition_index);
+                &response->topics[i].partitions[k];
+            size_t at = leader_find(items, chosen, count, response->topics[i].name, from->partition_index);
 
             if (at == SIZE_MAX)
                 continue;
@@ -326,8 +326,9 @@ static void take_producers(const void *message, int16_t version, struct leader_i
     }
 }
 
-static pst_err_t ask_producers(struct pst_client *client, struct pst_partition_producers *partitions,
-                               size_t count, struct arena *arena, int64_t timeout_ms, struct pst_error *error)
+static pst_err_t request_producers(struct pst_client *client, struct pst_partition_producers *partitions,
+                                   size_t count, struct arena *arena, int64_t timeout_ms,
+                                   struct pst_error *error)
 {
     struct leader_item *items = arena_array(arena, count, sizeof *items);
     struct pst_outcome *outcomes = arena_array(arena, count, sizeof *outcomes);
@@ -375,7 +376,7 @@ pst_err_t pst_describe_producers(struct pst_client *client, const struct pst_par
                 error_set(error, PST_ERR_INVALID_ARGUMENT, "item %zu has an invalid topic or partition", i);
     }
     if (code == PST_ERR_NONE)
-        code = ask_producers(client, partitions, count, arena, timeout_ms, error);
+        code = request_producers(client, partitions, count, arena, timeout_ms, error);
     if (code != PST_ERR_NONE) {
         pst_result_free(result);
         return code;
@@ -421,8 +422,8 @@ static bool copy_dir(struct arena *arena, struct pst_log_dir *to,
     return true;
 }
 
-static pst_err_t ask_dirs(struct pst_client *client, int32_t broker, int64_t deadline_us, struct reply *ret,
-                          struct pst_error *error)
+static pst_err_t request_log_dirs(struct pst_client *client, int32_t broker, int64_t deadline_us,
+                                  struct reply *ret, struct pst_error *error)
 {
     struct describe_log_dirs_request request;
     struct call call = {.target = CALL_BROKER,
@@ -462,23 +463,23 @@ static pst_err_t collect_dirs(struct pst_client *client, const int32_t *brokers,
                               struct pst_error *error)
 {
     for (size_t i = 0; i < broker_count; i++) {
-        const struct describe_log_dirs_response *answer;
+        const struct describe_log_dirs_response *response;
         struct reply reply;
-        pst_err_t code = ask_dirs(client, brokers[i], deadline_us, &reply, error);
+        pst_err_t code = request_log_dirs(client, brokers[i], deadline_us, &reply, error);
 
         if (code != PST_ERR_NONE)
             return code;
-        answer = reply.message;
-        if (answer->error_code != 0)
-            code = error_set_code(error, answer->error_code);
-        else if (!grow_dirs(arena, result, (size_t)answer->results_count))
+        response = reply.message;
+        if (response->error_code != 0)
+            code = error_set_code(error, response->error_code);
+        else if (!grow_dirs(arena, result, (size_t)response->results_count))
             code = error_set_code(error, PST_ERR_NO_MEMORY);
-        for (int32_t k = 0; code == PST_ERR_NONE && k < answer->results_count; k++) {
+        for (int32_t k = 0; code == PST_ERR_NONE && k < response->results_count; k++) {
             struct pst_log_dir *dir = (struct pst_log_dir *)(uintptr_t)&result->dirs[result->count];
 
             dir->broker = brokers[i];
-            ((bool *)(uintptr_t)result->cordoned)[result->count++] = answer->results[k].is_cordoned;
-            if (!copy_dir(arena, dir, &answer->results[k]))
+            ((bool *)(uintptr_t)result->cordoned)[result->count++] = response->results[k].is_cordoned;
+            if (!copy_dir(arena, dir, &response->results[k]))
                 code = error_set_code(error, PST_ERR_NO_MEMORY);
         }
         reply_free(&reply);

@@ -32,20 +32,20 @@ copy_quorum_nodes(struct arena *arena, const struct describe_quorum_response_rep
     return nodes;
 }
 
-static pst_err_t copy_quorum(const struct describe_quorum_response *answer, const struct pst_quorum **ret,
+static pst_err_t copy_quorum(const struct describe_quorum_response *response, const struct pst_quorum **ret,
                              struct pst_error *error)
 {
     const struct describe_quorum_response_partition_data *part;
     struct pst_quorum *result;
     struct arena *arena;
 
-    if (answer->error_code != 0)
-        return error_set_words(error, answer->error_code, answer->error_message);
-    if (answer->topics_count != 1 || answer->topics[0].partitions_count != 1)
+    if (response->error_code != 0)
+        return error_set_message(error, response->error_code, response->error_message);
+    if (response->topics_count != 1 || response->topics[0].partitions_count != 1)
         return error_set_code(error, PST_ERR_BAD_RESPONSE);
-    part = &answer->topics[0].partitions[0];
+    part = &response->topics[0].partitions[0];
     if (part->error_code != 0)
-        return error_set_words(error, part->error_code, part->error_message);
+        return error_set_message(error, part->error_code, part->error_message);
     result = result_new(sizeof *result, &arena);
     if (result == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);

@@ -97,22 +97,22 @@ static bool copy_entry(struct arena *arena, struct pst_quota_entry *to,
     return true;
 }
 
-static pst_err_t take_quotas(const struct describe_client_quotas_response *answer,
+static pst_err_t take_quotas(const struct describe_client_quotas_response *response,
                              const struct pst_quotas **ret, struct pst_error *error)
 {
-    size_t count = answer->entries_count < 0 ? 0 : (size_t)answer->entries_count;
+    size_t count = response->entries_count < 0 ? 0 : (size_t)response->entries_count;
     struct pst_quota_entry *entries = NULL;
     struct pst_quotas *result;
     struct arena *arena;
     bool copied = true;
 
-    if (answer->error_code != 0)
-        return error_set_words(error, answer->error_code, answer->error_message);
+    if (response->error_code != 0)
+        return error_set_message(error, response->error_code, response->error_message);
     result = result_new(sizeof *result, &arena);
     if (result != NULL)
         entries = arena_array(arena, count, sizeof *entries);
     for (size_t i = 0; i < count && entries != NULL && copied; i++)
-        copied = copy_entry(arena, &entries[i], &answer->entries[i]);
+        copied = copy_entry(arena, &entries[i], &response->entries[i]);
     if (entries == NULL || !copied) {
         pst_result_free(result);
         return error_set_code(error, PST_ERR_NO_MEMORY);
@@ -210,13 +210,14 @@ static bool is_of_entity(const struct alter_client_quotas_response_entry_data *e
 }
 
 static void take_quota_outcome(struct pst_quota_changes *changes,
-                               const struct alter_client_quotas_response *answer)
+                               const struct alter_client_quotas_response *response)
 {
     outcome_set(&changes->outcome, PST_ERR_BAD_RESPONSE,
                 STR_LITERAL("the response does not include this item"));
-    for (int32_t i = 0; i < answer->entries_count; i++)
-        if (is_of_entity(&answer->entries[i], &changes->entity))
-            outcome_set(&changes->outcome, answer->entries[i].error_code, answer->entries[i].error_message);
+    for (int32_t i = 0; i < response->entries_count; i++)
+        if (is_of_entity(&response->entries[i], &changes->entity))
+            outcome_set(&changes->outcome, response->entries[i].error_code,
+                        response->entries[i].error_message);
 }
 
 static pst_err_t check_quota_changes(const struct pst_quota_changes *entities, size_t count,

@@ -51,7 +51,7 @@ static int compare_reassignments(const void *a, const void *b)
     return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
 }
 
-static pst_err_t copy_reassignments(const struct list_partition_reassignments_response *answer,
+static pst_err_t copy_reassignments(const struct list_partition_reassignments_response *response,
                                     const struct pst_reassignments **ret, struct pst_error *error)
 {
     struct pst_reassignments *result;
@@ -60,19 +60,19 @@ static pst_err_t copy_reassignments(const struct list_partition_reassignments_re
     size_t count = 0;
     bool copied;
 
-    if (answer->error_code != 0)
-        return error_set_words(error, answer->error_code, answer->error_message);
+    if (response->error_code != 0)
+        return error_set_message(error, response->error_code, response->error_message);
     result = result_new(sizeof *result, &arena);
     if (result == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
-    for (int32_t i = 0; i < answer->topics_count; i++)
-        count += answer->topics[i].partitions_count < 0 ? 0 : (size_t)answer->topics[i].partitions_count;
+    for (int32_t i = 0; i < response->topics_count; i++)
+        count += response->topics[i].partitions_count < 0 ? 0 : (size_t)response->topics[i].partitions_count;
     items = arena_array(arena, count, sizeof *items);
     copied = items != NULL;
-    for (int32_t i = 0; copied && i < answer->topics_count; i++) {
-        copied = copy_topic_reassignments(arena, &answer->topics[i], items + result->count);
+    for (int32_t i = 0; copied && i < response->topics_count; i++) {
+        copied = copy_topic_reassignments(arena, &response->topics[i], items + result->count);
         result->count +=
-            answer->topics[i].partitions_count < 0 ? 0 : (size_t)answer->topics[i].partitions_count;
+            response->topics[i].partitions_count < 0 ? 0 : (size_t)response->topics[i].partitions_count;
     }
     if (!copied) {
         pst_result_free(result);

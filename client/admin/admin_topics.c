@@ -51,7 +51,7 @@ static pst_err_t send_to_controller(struct pst_client *client, const struct call
 /* ---- waiting until a change is visible ---- */
 
 #define VISIBLE_WITHIN_US 2000000 /* the longest wait for a broker that is slow or down */
-#define LOOK_AGAIN_US     5000
+#define POLL_INTERVAL_US  5000
 
 static struct call metadata_call(struct metadata_request *request, int64_t deadline_us)
 {
@@ -90,7 +90,7 @@ static void await_broker(struct pst_client *client, const struct call *call, int
         reply_free(&reply);
         if (!waits)
             return;
-        usleep(LOOK_AGAIN_US);
+        usleep(POLL_INTERVAL_US);
     }
 }
 
@@ -130,9 +130,9 @@ static void await_brokers(struct pst_client *client, const char *name, int32_t p
 
 static bool create_not_controller(const void *message)
 {
-    const struct create_topics_response *answer = message;
+    const struct create_topics_response *response = message;
 
-    return answer->topics_count > 0 && answer->topics[0].error_code == KAFKA_NOT_CONTROLLER;
+    return response->topics_count > 0 && response->topics[0].error_code == KAFKA_NOT_CONTROLLER;
 }
 
 static bool fill_create(struct arena *arena, struct create_topics_request *request,
@@ -163,14 +163,14 @@ static bool fill_create(struct arena *arena, struct create_topics_request *reque
 }
 
 static void take_create(struct pst_new_topic *topics, size_t count,
-                        const struct create_topics_response *answer)
+                        const struct create_topics_response *response)
 {
     for (size_t i = 0; i < count; i++) {
         outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE,
                     STR_LITERAL("the response does not include this item"));
         memset(topics[i].topic_id, 0, sizeof topics[i].topic_id);
-        for (int32_t k = 0; k < answer->topics_count; k++) {
-            const struct create_topics_response_creatable_topic_result *from = &answer->topics[k];
+        for (int32_t k = 0; k < response->topics_count; k++) {
+            const struct create_topics_response_creatable_topic_result *from = &response->topics[k];
 
             if (!str_equal_text(from->name, topics[i].name))
                 continue;
@@ -225,9 +225,9 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
 
 static bool delete_not_controller(const void *message)
 {
-    const struct delete_topics_response *answer = message;
+    const struct delete_topics_response *response = message;
 
-    return answer->responses_count > 0 && answer->responses[0].error_code == KAFKA_NOT_CONTROLLER;
+    return response->responses_count > 0 && response->responses[0].error_code == KAFKA_NOT_CONTROLLER;
 }
 
 /* From version 6 on, the topic names are in a different field. */
@@ -245,15 +245,15 @@ static void shape_delete(void *request, int16_t version)
 }
 
 static void take_delete(struct pst_topic_removal *topics, size_t count,
-                        const struct delete_topics_response *answer)
+                        const struct delete_topics_response *response)
 {
     for (size_t i = 0; i < count; i++) {
         outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE,
                     STR_LITERAL("the response does not include this item"));
-        for (int32_t k = 0; k < answer->responses_count; k++)
-            if (str_equal_text(answer->responses[k].name, topics[i].name))
-                outcome_set(&topics[i].outcome, answer->responses[k].error_code,
-                            answer->responses[k].error_message);
+        for (int32_t k = 0; k < response->responses_count; k++)
+            if (str_equal_text(response->responses[k].name, topics[i].name))
+                outcome_set(&topics[i].outcome, response->responses[k].error_code,
+                            response->responses[k].error_message);
     }
 }
 
@@ -314,16 +314,16 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
 
 static bool grow_not_controller(const void *message)
 {
-    const struct create_partitions_response *answer = message;
+    const struct create_partitions_response *response = message;
 
-    return answer->results_count > 0 && answer->results[0].error_code == KAFKA_NOT_CONTROLLER;
+    return response->results_count > 0 && response->results[0].error_code == KAFKA_NOT_CONTROLLER;
 }
 
 pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_partitions *topics, size_t count,
                                 bool validate_only, int64_t timeout_ms, struct pst_error *error)
 {
     struct create_partitions_request request;
-    const struct create_partitions_response *answer;
+    const struct create_partitions_response *response;
     struct reply reply;
     struct call call = {.target = CALL_CONTROLLER,
                         .api_key = API_CREATE_PARTITIONS,
@@ -354,14 +354,14 @@ pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_parti
     free(request.topics);
     if (code != PST_ERR_NONE)
         return code;
-    answer = reply.message;
+    response = reply.message;
     for (size_t i = 0; i < count; i++) {
         outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE,
                     STR_LITERAL("the response does not include this item"));
-        for (int32_t k = 0; k < answer->results_count; k++)
-            if (str_equal_text(answer->results[k].name, topics[i].topic))
-                outcome_set(&topics[i].outcome, answer->results[k].error_code,
-                            answer->results[k].error_message);
+        for (int32_t k = 0; k < response->results_count; k++)
+            if (str_equal_text(response->results[k].name, topics[i].topic))
+                outcome_set(&topics[i].outcome, response->results[k].error_code,
+                            response->results[k].error_message);
     }
     reply_free(&reply);
     for (size_t i = count; !validate_only && i > 0; i--) {
@@ -431,10 +431,10 @@ static bool copy_partitions(struct arena *arena, struct pst_topic_info *to,
     return true;
 }
 
-static pst_err_t copy_topics(const struct metadata_response *answer, const struct pst_topics **ret,
+static pst_err_t copy_topics(const struct metadata_response *response, const struct pst_topics **ret,
                              struct pst_error *error)
 {
-    size_t count = answer->topics_count < 0 ? 0 : (size_t)answer->topics_count;
+    size_t count = response->topics_count < 0 ? 0 : (size_t)response->topics_count;
     struct pst_topic_info *topics;
     struct arena *arena;
     struct pst_topics *result = result_new(sizeof *result, &arena);
@@ -443,7 +443,7 @@ static pst_err_t copy_topics(const struct metadata_response *answer, const struc
         return error_set_code(error, PST_ERR_NO_MEMORY);
     topics = arena_array(arena, count, sizeof *topics);
     for (size_t i = 0; topics != NULL && i < count; i++) {
-        const struct metadata_response_topic *from = &answer->topics[i];
+        const struct metadata_response_topic *from = &response->topics[i];
 
         topics[i].code = from->error_code;
         topics[i].name = arena_str_dup(arena, from->name);
@@ -463,8 +463,8 @@ static pst_err_t copy_topics(const struct metadata_response *answer, const struc
     return PST_ERR_NONE;
 }
 
-static pst_err_t ask_metadata(struct pst_client *client, struct metadata_request *request, int64_t timeout_ms,
-                              struct reply *ret, struct pst_error *error)
+static pst_err_t request_metadata(struct pst_client *client, struct metadata_request *request,
+                                  int64_t timeout_ms, struct reply *ret, struct pst_error *error)
 {
     struct call call = metadata_call(request, call_deadline_us(client, timeout_ms));
 
@@ -489,7 +489,7 @@ pst_err_t pst_describe_topics(struct pst_client *client, const char *const *name
         request.topics[i].name = str_of(names[i]);
     }
     request.topics_count = count == 0 ? -1 : (int32_t)count; /* a null array requests all topics */
-    code = ask_metadata(client, &request, timeout_ms, &reply, error);
+    code = request_metadata(client, &request, timeout_ms, &reply, error);
     free(request.topics);
     if (code != PST_ERR_NONE)
         return code;
@@ -509,7 +509,7 @@ pst_err_t pst_describe_cluster(struct pst_client *client, int64_t timeout_ms, co
                                struct pst_error *error)
 {
     static struct metadata_request_topic none;
-    const struct metadata_response *answer;
+    const struct metadata_response *response;
     struct metadata_request request;
     struct pst_broker_info *brokers;
     struct pst_cluster *result;
@@ -522,28 +522,28 @@ pst_err_t pst_describe_cluster(struct pst_client *client, int64_t timeout_ms, co
     message_init(&metadata_request_schema, &request);
     request.topics = &none; /* an empty array requests no topics; null would request all */
     request.topics_count = 0;
-    code = ask_metadata(client, &request, timeout_ms, &reply, error);
+    code = request_metadata(client, &request, timeout_ms, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
-    answer = reply.message;
+    response = reply.message;
     result = result_new(sizeof *result, &arena);
-    brokers = result == NULL ? NULL : arena_array(arena, (size_t)answer->brokers_count, sizeof *brokers);
+    brokers = result == NULL ? NULL : arena_array(arena, (size_t)response->brokers_count, sizeof *brokers);
     if (brokers == NULL) {
         pst_result_free(result);
         reply_free(&reply);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
-    for (int32_t i = 0; i < answer->brokers_count; i++) {
-        brokers[i].id = answer->brokers[i].node_id;
-        brokers[i].host = arena_str_dup(arena, answer->brokers[i].host);
-        brokers[i].port = answer->brokers[i].port;
-        brokers[i].rack = arena_str_dup(arena, answer->brokers[i].rack);
+    for (int32_t i = 0; i < response->brokers_count; i++) {
+        brokers[i].id = response->brokers[i].node_id;
+        brokers[i].host = arena_str_dup(arena, response->brokers[i].host);
+        brokers[i].port = response->brokers[i].port;
+        brokers[i].rack = arena_str_dup(arena, response->brokers[i].rack);
     }
-    qsort(brokers, (size_t)answer->brokers_count, sizeof *brokers, compare_brokers);
-    result->cluster_id = arena_str_dup(arena, answer->cluster_id);
-    result->controller = answer->controller_id;
+    qsort(brokers, (size_t)response->brokers_count, sizeof *brokers, compare_brokers);
+    result->cluster_id = arena_str_dup(arena, response->cluster_id);
+    result->controller = response->controller_id;
     result->brokers = brokers;
-    result->broker_count = (size_t)answer->brokers_count;
+    result->broker_count = (size_t)response->brokers_count;
     reply_free(&reply);
     *ret = result;
     return PST_ERR_NONE;
@@ -561,8 +561,8 @@ static int compare_apis(const void *a, const void *b)
 static pst_err_t copy_versions(const struct reply *reply, const struct pst_api_versions **ret,
                                struct pst_error *error)
 {
-    const struct api_versions_response *answer = reply->message;
-    size_t count = answer->api_keys_count < 0 ? 0 : (size_t)answer->api_keys_count;
+    const struct api_versions_response *response = reply->message;
+    size_t count = response->api_keys_count < 0 ? 0 : (size_t)response->api_keys_count;
     struct arena *arena;
     struct pst_api_versions *result = result_new(sizeof *result, &arena);
     struct pst_api_range *ranges = result == NULL ? NULL : arena_array(arena, count, sizeof *ranges);
@@ -572,10 +572,10 @@ static pst_err_t copy_versions(const struct reply *reply, const struct pst_api_v
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
     for (size_t i = 0; i < count; i++) {
-        const struct api *api = api_find(answer->api_keys[i].api_key);
+        const struct api *api = api_find(response->api_keys[i].api_key);
 
-        ranges[i] = (struct pst_api_range){answer->api_keys[i].api_key, answer->api_keys[i].min_version,
-                                           answer->api_keys[i].max_version, api == NULL ? NULL : api->name};
+        ranges[i] = (struct pst_api_range){response->api_keys[i].api_key, response->api_keys[i].min_version,
+                                           response->api_keys[i].max_version, api == NULL ? NULL : api->name};
     }
     qsort(ranges, count, sizeof *ranges, compare_apis);
     result->broker = reply->broker;

@@ -54,22 +54,22 @@ static bool copy_user(struct arena *arena, struct pst_user *to,
     return true;
 }
 
-static pst_err_t copy_users(const struct describe_user_scram_credentials_response *answer,
+static pst_err_t copy_users(const struct describe_user_scram_credentials_response *response,
                             const struct pst_users **ret, struct pst_error *error)
 {
-    size_t count = answer->results_count < 0 ? 0 : (size_t)answer->results_count;
+    size_t count = response->results_count < 0 ? 0 : (size_t)response->results_count;
     struct pst_user *users = NULL;
     struct pst_users *result;
     struct arena *arena;
     bool copied = true;
 
-    if (answer->error_code != 0)
-        return error_set_words(error, answer->error_code, answer->error_message);
+    if (response->error_code != 0)
+        return error_set_message(error, response->error_code, response->error_message);
     result = result_new(sizeof *result, &arena);
     if (result != NULL)
         users = arena_array(arena, count, sizeof *users);
     for (size_t i = 0; i < count && users != NULL && copied; i++)
-        copied = copy_user(arena, &users[i], &answer->results[i]);
+        copied = copy_user(arena, &users[i], &response->results[i]);
     if (users == NULL || !copied) {
         pst_result_free(result);
         return error_set_code(error, PST_ERR_NO_MEMORY);
@@ -189,13 +189,14 @@ static bool fill_changes(struct alter_user_scram_credentials_request *request, s
 }
 
 static void take_user_outcome(struct pst_password_change *change,
-                              const struct alter_user_scram_credentials_response *answer)
+                              const struct alter_user_scram_credentials_response *response)
 {
     outcome_set(&change->outcome, PST_ERR_BAD_RESPONSE,
                 STR_LITERAL("the response does not include this item"));
-    for (int32_t i = 0; i < answer->results_count; i++)
-        if (str_equal_text(answer->results[i].user, change->user))
-            outcome_set(&change->outcome, answer->results[i].error_code, answer->results[i].error_message);
+    for (int32_t i = 0; i < response->results_count; i++)
+        if (str_equal_text(response->results[i].user, change->user))
+            outcome_set(&change->outcome, response->results[i].error_code,
+                        response->results[i].error_message);
 }
 
 static void wipe_hashes(const struct alter_user_scram_credentials_request *request)

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* A set of co-partitioned topics. */
-struct likeness {
+struct copartitioned {
     const struct strategy_group *group;
     const struct strategy_table *table;
     const uint32_t *topics;
@@ -21,19 +21,19 @@ struct likeness {
     uint32_t *owner; /* for each partition, an index in `members`, or NOBODY */
 };
 
-static bool member_has_room(const struct likeness *it, uint32_t member)
+static bool member_has_room(const struct copartitioned *it, uint32_t member)
 {
     return it->given[member] < it->each + (it->extra > 0);
 }
 
-static void give(struct likeness *it, uint32_t member, uint32_t partition)
+static void give(struct copartitioned *it, uint32_t member, uint32_t partition)
 {
     it->owner[partition] = member;
     if (++it->given[member] > it->each)
         it->extra--;
 }
 
-static bool matches(const struct likeness *it, uint32_t member, uint32_t partition)
+static bool matches(const struct copartitioned *it, uint32_t member, uint32_t partition)
 {
     for (size_t i = 0; i < it->topic_count; i++)
         if (!strategy_rack_matches(&it->group->members[it->members[member]],
@@ -43,7 +43,7 @@ static bool matches(const struct likeness *it, uint32_t member, uint32_t partiti
 }
 
 /* Iterates over the members for a single topic, and over the partitions for several topics. */
-static void match_racks(struct likeness *it)
+static void match_racks(struct copartitioned *it)
 {
     if (it->topic_count == 1) {
         for (uint32_t m = 0; m < it->member_count; m++)
@@ -58,7 +58,7 @@ static void match_racks(struct likeness *it)
                 give(it, m, p);
 }
 
-static void deal_rest(struct likeness *it)
+static void deal_rest(struct copartitioned *it)
 {
     uint32_t p = 0;
 
@@ -68,7 +68,7 @@ static void deal_rest(struct likeness *it)
                 give(it, m, p);
 }
 
-static bool divide(struct likeness *it, struct strategy_table *table, bool use_racks)
+static bool divide(struct copartitioned *it, struct strategy_table *table, bool use_racks)
 {
     struct arena *arena = it->group->arena;
 
@@ -91,7 +91,7 @@ static bool divide(struct likeness *it, struct strategy_table *table, bool use_r
     return true;
 }
 
-static int compare_likeness(const void *a, const void *b, void *arg)
+static int compare_copartitioning(const void *a, const void *b, void *arg)
 {
     const struct strategy_table *table = arg;
     uint32_t left = *(const uint32_t *)a, right = *(const uint32_t *)b;
@@ -118,9 +118,9 @@ bool strategy_divide_range(const struct strategy_group *group, struct strategy_t
         topics[t] = (uint32_t)t;
         use_racks = use_racks || strategy_racks_matter(group, table, t, 1);
     }
-    qsort_r(topics, group->topic_count, sizeof *topics, compare_likeness, table);
+    qsort_r(topics, group->topic_count, sizeof *topics, compare_copartitioning, table);
     for (size_t t = 0; t < group->topic_count; t += count) {
-        struct likeness likeness = {.group = group,
+        struct copartitioned set = {.group = group,
                                     .table = table,
                                     .topics = topics + t,
                                     .members = table->subscribers[topics[t]],
@@ -128,10 +128,11 @@ bool strategy_divide_range(const struct strategy_group *group, struct strategy_t
                                     .partition_count = table->first[topics[t] + 1] - table->first[topics[t]]};
 
         count = 1;
-        while (t + count < group->topic_count && compare_likeness(&topics[t], &topics[t + count], table) == 0)
+        while (t + count < group->topic_count &&
+               compare_copartitioning(&topics[t], &topics[t + count], table) == 0)
             count++;
-        likeness.topic_count = count;
-        if (!divide(&likeness, table, use_racks))
+        set.topic_count = count;
+        if (!divide(&set, table, use_racks))
             return false;
     }
     return true;

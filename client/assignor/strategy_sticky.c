@@ -16,7 +16,7 @@ struct division {
 };
 
 /* Returns the partition's index in the table, or NOBODY if the topic has no such partition. */
-static uint32_t table_place(const struct strategy_table *table, const struct strategy_partition *partition)
+static uint32_t table_index(const struct strategy_table *table, const struct strategy_partition *partition)
 {
     uint32_t first = table->first[partition->topic], count = table->first[partition->topic + 1] - first;
 
@@ -42,7 +42,7 @@ static bool keep_owned(struct division *division)
         const struct strategy_member *member = &group->members[m];
 
         for (size_t i = 0; i < member->owned_count; i++) {
-            uint32_t p = table_place(table, &member->owned[i]);
+            uint32_t p = table_index(table, &member->owned[i]);
 
             if (p == NOBODY || member->generation < generation[p])
                 continue;
@@ -204,7 +204,7 @@ bool strategy_hold_back(const struct strategy_group *group, struct strategy_tabl
     for (int round = 0; round < 2; round++) { /* find the partitions that stay, then unassign the rest */
         for (uint32_t m = 0; m < group->member_count; m++) {
             for (size_t i = 0; i < group->members[m].owned_count; i++) {
-                uint32_t p = table_place(table, &group->members[m].owned[i]);
+                uint32_t p = table_index(table, &group->members[m].owned[i]);
 
                 if (p == NOBODY)
                     continue;

@@ -127,7 +127,7 @@ static int read_resource(const struct acls *acls, const char *word, int *ret)
 }
 
 /* Brokers compare addresses as strings, so the address is normalized to their format. */
-static int read_host(const struct acls *acls, struct str host, struct acl_words *words)
+static int read_host(const struct acls *acls, struct str host, struct acl_args *words)
 {
     struct sockaddr_storage address = {0};
     char text[PEER_HOST_BYTES], *copy = str_dup(host);
@@ -150,7 +150,7 @@ static int read_host(const struct acls *acls, struct str host, struct acl_words 
     return words->hosts[words->host_count - 1] == NULL ? CLI_FAILED : CLI_OK;
 }
 
-static int read_hosts(const struct acls *acls, struct acl_words *words)
+static int read_hosts(const struct acls *acls, struct acl_args *words)
 {
     struct str rest = str_of(acls->hosts), host;
     size_t count = 1;
@@ -167,7 +167,7 @@ static int read_hosts(const struct acls *acls, struct acl_words *words)
 }
 
 /* Kafka accepts any combination of operation and resource, but some never have an effect. */
-static int check_fit(const struct acls *acls, const struct acl_words *words)
+static int check_fit(const struct acls *acls, const struct acl_args *words)
 {
     unsigned strange = words->operations & ~(sensible[words->resource] | BIT(PST_ACL_ALL));
     char wrong[128], right[256], resource[32];
@@ -181,7 +181,7 @@ static int check_fit(const struct acls *acls, const struct acl_words *words)
     return cli_usage(&acls->cli, "brokers never check for %s on a %s, only for %s", wrong, resource, right);
 }
 
-static int check_names(const struct acls *acls, bool whole, struct acl_words *words)
+static int check_names(const struct acls *acls, bool whole, struct acl_args *words)
 {
     static const char *const cluster[] = {CLUSTER_NAME};
 
@@ -209,12 +209,12 @@ static int check_names(const struct acls *acls, bool whole, struct acl_words *wo
     return CLI_OK;
 }
 
-int acl_words_read(const struct acls *acls, bool whole, struct acl_words *ret)
+int acl_args_read(const struct acls *acls, bool whole, struct acl_args *ret)
 {
     int argc = acls->cli.argc, code = CLI_OK;
     char **argv = acls->cli.argv;
 
-    *ret = (struct acl_words){.principal = read_principal(argv[1]), .resource = PST_ACL_RESOURCE_ANY};
+    *ret = (struct acl_args){.principal = read_principal(argv[1]), .resource = PST_ACL_RESOURCE_ANY};
     if (ret->principal == NULL)
         return CLI_FAILED;
     if (whole && strncasecmp(argv[1], "User:", 5) == 0 && strncmp(argv[1], "User:", 5) != 0)
@@ -237,13 +237,13 @@ int acl_words_read(const struct acls *acls, bool whole, struct acl_words *ret)
     return code;
 }
 
-void acl_words_free(struct acl_words *words)
+void acl_args_free(struct acl_args *words)
 {
     for (int i = 0; i < words->host_count; i++)
         free(words->hosts[i]);
     free(words->hosts);
     free(words->principal);
-    *words = (struct acl_words){0};
+    *words = (struct acl_args){0};
 }
 
 /* ---- printing ---- */
@@ -268,7 +268,7 @@ static void print_word(const char *word, FILE *out)
     fputc('\'', out);
 }
 
-void acl_words_print(const struct pst_acl *acl, FILE *out)
+void acl_args_print(const struct pst_acl *acl, FILE *out)
 {
     static name_fn *const name_fns[] = {pst_acl_permission_name, pst_acl_operation_name,
                                         pst_acl_resource_name};
@@ -307,9 +307,9 @@ void acl_put_json(struct buf *json, const struct pst_acl *acl)
     json_put_text(json, "host", str_of(acl->host));
 }
 
-void acls_complain(const struct acls *acls, const char *what, const struct pst_error *error)
+void acls_report_error(const struct acls *acls, const char *what, const struct pst_error *error)
 {
-    cli_complain_error(&acls->cli, what, error);
+    cli_report_error(&acls->cli, what, error);
     if (error->code == KAFKA_SECURITY_DISABLED)
         fputs("This broker has no authorizer. To enable ACLs, set super.users=User:NAME and\n"
               "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n",

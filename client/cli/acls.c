@@ -42,7 +42,7 @@ static const struct cli_flag flags[] = {
 };
 
 /* `outcome` is NULL when the ACL is only listed. */
-static void tell_acl(const struct acls *acls, const char *outcome, const struct pst_acl *acl)
+static void print_acl_outcome(const struct acls *acls, const char *outcome, const struct pst_acl *acl)
 {
     if (outcome != NULL && acls->cli.quiet)
         return;
@@ -56,7 +56,7 @@ static void tell_acl(const struct acls *acls, const char *outcome, const struct 
     } else {
         if (outcome != NULL)
             printf("%s: ", outcome);
-        acl_words_print(acl, stdout);
+        acl_args_print(acl, stdout);
         putchar('\n');
     }
 }
@@ -69,7 +69,7 @@ struct acl_list {
 };
 
 /* Without --host, the host of `entry` is kept. */
-static void add_for_hosts(const struct acl_words *words, struct pst_acl entry, struct acl_list *list)
+static void add_for_hosts(const struct acl_args *words, struct pst_acl entry, struct acl_list *list)
 {
     for (int i = 0; i < words->host_count || i == 0; i++) {
         if (words->host_count > 0)
@@ -85,7 +85,7 @@ static size_t at_least_one(int count)
 
 /* Builds one ACL for each combination of name, operation and host. If `group` is not NULL, adds READ on
  * that group. Returns false if memory runs out. */
-static bool combine(const struct acl_words *words, const char *group, struct pst_acl entry,
+static bool combine(const struct acl_args *words, const char *group, struct pst_acl entry,
                     struct acl_list *ret)
 {
     size_t operations = at_least_one(__builtin_popcount(words->operations));
@@ -136,17 +136,17 @@ static int create_entries(const struct acls *acls, const struct acl_list *list)
     for (size_t i = 0; i < list->count; i++)
         entries[i].acl = list->at[i];
     if (pst_create_acls(acls->cli.client, entries, list->count, CLI_TIMEOUT_MS, &error) != 0) {
-        acls_complain(acls, acls->cli.argv[0], &error);
+        acls_report_error(acls, acls->cli.argv[0], &error);
         code = CLI_FAILED;
     }
     for (size_t i = 0; i < list->count && code == CLI_OK; i++) {
         if (entries[i].outcome.code == 0) {
-            tell_acl(acls, "created", &entries[i].acl);
+            print_acl_outcome(acls, "created", &entries[i].acl);
             continue;
         }
         snprintf(error.text, sizeof error.text, "%s", entries[i].outcome.text);
         error.code = entries[i].outcome.code;
-        acls_complain(acls, acls->cli.argv[0], &error);
+        acls_report_error(acls, acls->cli.argv[0], &error);
         code = CLI_FAILED;
     }
     free(entries);
@@ -156,16 +156,16 @@ static int create_entries(const struct acls *acls, const struct acl_list *list)
 static int grant(struct acls *acls, int permission)
 {
     const struct pst_acl entry = {.pattern = pattern_of(acls), .host = "*", .permission = permission};
-    struct acl_words words;
+    struct acl_args words;
     struct acl_list list = {0};
-    int code = acl_words_read(acls, true, &words);
+    int code = acl_args_read(acls, true, &words);
 
     if (code == CLI_OK && (!combine(&words, acls->group, entry, &list) || !cli_connect(&acls->cli)))
         code = CLI_FAILED;
     if (code == CLI_OK)
         code = create_entries(acls, &list);
     free(list.at);
-    acl_words_free(&words);
+    acl_args_free(&words);
     return code;
 }
 
@@ -180,7 +180,7 @@ static int deny(void *arg)
 }
 
 /* Prints the deleted ACLs, and an error for each filter that failed. */
-static int tell_deletions(const struct acls *acls, const struct pst_acl_deletions *deletions)
+static int print_acl_deletions(const struct acls *acls, const struct pst_acl_deletions *deletions)
 {
     size_t deleted = 0;
     int code = CLI_OK;
@@ -189,15 +189,15 @@ static int tell_deletions(const struct acls *acls, const struct pst_acl_deletion
         const struct pst_acl_deletion *deletion = &deletions->filters[i];
 
         for (size_t k = 0; k < deletion->acl_count; k++)
-            tell_acl(acls, "deleted", &deletion->acls[k]);
+            print_acl_outcome(acls, "deleted", &deletion->acls[k]);
         deleted += deletion->acl_count;
         if (deletion->code != 0) {
-            cli_complain_code(&acls->cli, deletion->code, deletion->text, "delete");
+            cli_report_code(&acls->cli, deletion->code, deletion->text, "delete");
             code = CLI_FAILED;
         }
     }
     if (code == CLI_OK && deleted == 0) {
-        cli_complain(&acls->cli, "there is no such ACL; penstock acls list shows the existing ones");
+        cli_error(&acls->cli, "there is no such ACL; penstock acls list shows the existing ones");
         code = CLI_FAILED;
     }
     return code;
@@ -218,7 +218,7 @@ static bool confirm_denies(const struct acls *acls, const struct acl_list *filte
 
         filter.permission = PST_ACL_DENY;
         if (pst_describe_acls(acls->cli.client, &filter, CLI_TIMEOUT_MS, &found, &error) != 0) {
-            acls_complain(acls, "delete", &error);
+            acls_report_error(acls, "delete", &error);
             return false;
         }
         count += found->count;
@@ -235,9 +235,9 @@ static int remove_acls(void *arg)
     const struct pst_acl_deletions *deletions;
     struct pst_acl entry = PST_ACL_FILTER_INIT;
     struct acl_list list = {0};
-    struct acl_words words;
+    struct acl_args words;
     struct pst_error error;
-    int code = acl_words_read(acls, false, &words);
+    int code = acl_args_read(acls, false, &words);
 
     if (words.name_count > 0 || acls->prefix)
         entry.pattern = pattern_of(acls);
@@ -248,14 +248,14 @@ static int remove_acls(void *arg)
         code = CLI_FAILED;
     if (code == CLI_OK &&
         pst_delete_acls(acls->cli.client, list.at, list.count, CLI_TIMEOUT_MS, &deletions, &error) != 0) {
-        acls_complain(acls, "delete", &error);
+        acls_report_error(acls, "delete", &error);
         code = CLI_FAILED;
     } else if (code == CLI_OK) {
-        code = tell_deletions(acls, deletions);
+        code = print_acl_deletions(acls, deletions);
         pst_result_free(deletions);
     }
     free(list.at);
-    acl_words_free(&words);
+    acl_args_free(&words);
     return code;
 }
 
@@ -287,17 +287,17 @@ static int show_acls(void *arg)
     if (!cli_connect(&acls->cli))
         return CLI_FAILED;
     if (pst_describe_acls(acls->cli.client, &filter, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        acls_complain(acls, "list", &error);
+        acls_report_error(acls, "list", &error);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < found->count; i++)
         if (is_listed(acls, &found->acls[i])) {
-            tell_acl(acls, NULL, &found->acls[i]);
+            print_acl_outcome(acls, NULL, &found->acls[i]);
             listed++;
         }
     if (listed == 0)
-        cli_remark(&acls->cli, "no ACLs found; without an ACL only super users have access, unless the "
-                               "broker sets allow.everyone.if.no.acl.found=true");
+        cli_hint(&acls->cli, "no ACLs found; without an ACL only super users have access, unless the "
+                             "broker sets allow.everyone.if.no.acl.found=true");
     pst_result_free(found);
     return CLI_OK;
 }

@@ -16,8 +16,8 @@ struct acls {
     bool prefix;                /* the names are prefixes */
 };
 
-/* The parsed arguments after the verb. The strings are valid until acl_words_free. */
-struct acl_words {
+/* The parsed arguments after the verb. The strings are valid until acl_args_free. */
+struct acl_args {
     char *principal;     /* "User:alice" */
     unsigned operations; /* one bit per operation; 0 if not given */
     int resource;        /* enum pst_acl_resource; PST_ACL_RESOURCE_ANY if not given */
@@ -29,16 +29,16 @@ struct acl_words {
 
 /* Parses the arguments. If `whole` is set, none may be omitted, and the operations must apply to the
  * resource. Returns CLI_OK, CLI_USAGE after printing an error, or CLI_FAILED if memory runs out. */
-int acl_words_read(const struct acls *acls, bool whole, struct acl_words *ret);
-void acl_words_free(struct acl_words *words);
+int acl_args_read(const struct acls *acls, bool whole, struct acl_args *ret);
+void acl_args_free(struct acl_args *words);
 
 /* Prints an ACL as arguments that can be typed again. */
-void acl_words_print(const struct pst_acl *acl, FILE *out);
+void acl_args_print(const struct pst_acl *acl, FILE *out);
 
 /* Writes the ACL's fields into an open JSON object. */
 void acl_put_json(struct buf *json, const struct pst_acl *acl);
-/* Like cli_complain_error, but also explains how to enable ACLs if the broker has no authorizer. */
-void acls_complain(const struct acls *acls, const char *what, const struct pst_error *error);
+/* Like cli_report_error, but also explains how to enable ACLs if the broker has no authorizer. */
+void acls_report_error(const struct acls *acls, const char *what, const struct pst_error *error);
 
 /* Runs `penstock acls check`. */
 int acls_check(void *arg);

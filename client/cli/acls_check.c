@@ -37,15 +37,15 @@ static struct judgement judge(const struct acl_rules *rules, const struct princi
     for (size_t i = 0; i < entries->count && judgement.verdict.reason == ACL_BY_ENTRY; i++) {
         struct acl rule = rule_of(&entries->acls[i]);
 
-        if (acl_fits(&rule, &judgement.verdict.entry))
+        if (acl_matches_filter(&rule, &judgement.verdict.entry))
             judgement.entry = &entries->acls[i];
     }
     return judgement;
 }
 
-static void tell_judgement(const struct acls *acls, const char *name, const struct judgement *judgement)
+static void print_judgement(const struct acls *acls, const char *name, const struct judgement *judgement)
 {
-    const char *answer = judgement->verdict.allowed ? "allowed" : "denied";
+    const char *label = judgement->verdict.allowed ? "allowed" : "denied";
 
     if (acls->cli.json) {
         struct buf *json = json_line_begin();
@@ -64,10 +64,10 @@ static void tell_judgement(const struct acls *acls, const char *name, const stru
     }
     if (acls->cli.argc > 5)
         cli_printf(stdout, "%s: ", name);
-    fputs(answer, stdout);
+    fputs(label, stdout);
     if (judgement->entry != NULL) {
         fputs(" by the entry: ", stdout);
-        acl_words_print(judgement->entry, stdout);
+        acl_args_print(judgement->entry, stdout);
         putchar('\n');
     } else {
         puts(": no entry allows it");
@@ -90,7 +90,7 @@ static struct acl_rules *rules_of_entries(const struct pst_acls *entries)
     return rules;
 }
 
-static int judge_all(const struct acls *acls, const struct acl_words *words, const struct pst_acls *entries)
+static int judge_all(const struct acls *acls, const struct acl_args *words, const struct pst_acls *entries)
 {
     const char *colon = strchr(words->principal, ':');
     struct principal *principal =
@@ -104,14 +104,14 @@ static int judge_all(const struct acls *acls, const struct acl_words *words, con
         struct judgement judgement =
             judge(rules, principal, operation, words->resource, words->names[i], entries);
 
-        tell_judgement(acls, words->names[i], &judgement);
+        print_judgement(acls, words->names[i], &judgement);
         if (!judgement.verdict.allowed)
             code = CLI_FAILED;
     }
     if (code != CLI_OK)
-        cli_remark(&acls->cli,
-                   "the broker's super.users have access regardless, and allow.everyone.if.no.acl.found=true "
-                   "opens resources without ACLs to all users");
+        cli_hint(&acls->cli,
+                 "the broker's super.users have access regardless, and allow.everyone.if.no.acl.found=true "
+                 "opens resources without ACLs to all users");
     acl_rules_free(rules);
     principal_unref(principal);
     return code;
@@ -122,9 +122,9 @@ int acls_check(void *arg)
     struct acls *acls = arg;
     struct pst_acl filter = PST_ACL_FILTER_INIT;
     const struct pst_acls *entries;
-    struct acl_words words;
+    struct acl_args words;
     struct pst_error error;
-    int code = acl_words_read(acls, true, &words);
+    int code = acl_args_read(acls, true, &words);
 
     if (code == CLI_OK && (__builtin_popcount(words.operations) != 1 ||
                            words.operations == 1u << PST_ACL_ALL || words.host_count > 1))
@@ -133,12 +133,12 @@ int acls_check(void *arg)
         code = CLI_FAILED;
     if (code == CLI_OK &&
         pst_describe_acls(acls->cli.client, &filter, CLI_TIMEOUT_MS, &entries, &error) != 0) {
-        acls_complain(acls, "check", &error);
+        acls_report_error(acls, "check", &error);
         code = CLI_FAILED;
     } else if (code == CLI_OK) {
         code = judge_all(acls, &words, entries);
         pst_result_free(entries);
     }
-    acl_words_free(&words);
+    acl_args_free(&words);
     return code;
 }

@@ -48,11 +48,11 @@ static const char examples[] = "  penstock certs tls\n"
                                "  penstock certs tls --client alice\n"
                                "  penstock certs tls --client alice --replace\n";
 
-#define AUTHORITY_DAYS 3650
-#define PEM_BYTES_MAX  65536u
-#define PORT           9093
-#define DATA           "data"
-#define ADDRESS_BYTES  320
+#define CA_DAYS       3650
+#define PEM_BYTES_MAX 65536u
+#define PORT          9093
+#define DATA          "data"
+#define ADDRESS_BYTES 320
 
 struct certs {
     struct cli cli;
@@ -69,7 +69,7 @@ struct certs {
     int64_t port;
     bool replace;
     struct out_dir dir;
-    struct identity authority;
+    struct identity ca;
 };
 
 /* ---- the command line ---- */
@@ -89,8 +89,8 @@ static bool take_hosts(void *arg, const char *hosts)
 
         free(text);
         if (!valid) {
-            cli_complain(&certs->cli, "--host %s: '%.*s' is neither a host name nor an IP address", hosts,
-                         STR_FORMAT(host));
+            cli_error(&certs->cli, "--host %s: '%.*s' is neither a host name nor an IP address", hosts,
+                      STR_FORMAT(host));
             return false;
         }
     }
@@ -135,7 +135,7 @@ static const struct cli_flag flags[] = {
      "--user: the existing log.dirs, else data, beside the certificates)"},
     {0, "port", "N", CLI_NUMBER(struct certs, port, 1, 65535), NULL,
      "the port in the settings (default: the existing one, else 9093)"},
-    {0, "days", "N", CLI_NUMBER(struct certs, days, 1, AUTHORITY_DAYS), NULL,
+    {0, "days", "N", CLI_NUMBER(struct certs, days, 1, CA_DAYS), NULL,
      "validity in days (default: 730; the CA is valid for 10 years)"},
     {0, "replace", NULL, CLI_SWITCH(struct certs, replace), NULL,
      "replace existing certificates, and keep the broker's settings unless a flag changes them; a running "
@@ -145,14 +145,14 @@ static const struct cli_flag flags[] = {
 /* ---- files ---- */
 
 /* Checks for existing files before anything is written. */
-static bool has_place(const struct certs *certs, const char *name, const char *option)
+static bool check_no_files(const struct certs *certs, const char *name, const char *option)
 {
     if (name == NULL || certs->replace ||
         (!out_dir_has(&certs->dir, name, ".pem") && !out_dir_has(&certs->dir, name, ".properties")))
         return true;
-    cli_complain(
-        &certs->cli, "%s/%s%s already exists; use --replace to replace it, or %s NAME to create another",
-        certs->dir.path, name, out_dir_has(&certs->dir, name, ".pem") ? ".pem" : ".properties", option);
+    cli_error(&certs->cli,
+              "%s/%s%s already exists; use --replace to replace it, or %s NAME to create another",
+              certs->dir.path, name, out_dir_has(&certs->dir, name, ".pem") ? ".pem" : ".properties", option);
     return false;
 }
 
@@ -180,7 +180,7 @@ static void format_broker_address(const struct certs *certs, char address[ADDRES
         snprintf(address, ADDRESS_BYTES, bare ? "%.*s:%d" : "[%.*s]:%d", STR_FORMAT(host), (int)certs->port);
 }
 
-static void write_login_settings(const struct certs *certs, struct buf *to)
+static void write_sasl_settings(const struct certs *certs, struct buf *to)
 {
     buf_printf(
         to,
@@ -209,7 +209,7 @@ static void write_broker_settings(const struct certs *certs, const char *name, s
     if (certs->data_path[0] != '\0')
         client_files_put_property(to, "log.dirs", certs->data_path);
     if (certs->user != NULL) {
-        write_login_settings(certs, to);
+        write_sasl_settings(certs, to);
         return;
     }
     buf_append_text(
@@ -291,8 +291,8 @@ static bool write_broker_files(const struct certs *certs, const char *name, cons
 
 /* ---- creating certificates ---- */
 
-static void tell_made(const struct certs *certs, const char *name, const struct identity *made,
-                      const char *hosts)
+static void print_created_certificate(const struct certs *certs, const char *name,
+                                      const struct identity *made, const char *hosts)
 {
     const ASN1_TIME *end = X509_get0_notAfter(made->certificate);
     char path[PATH_MAX], date[16] = "";
@@ -316,16 +316,16 @@ static void tell_made(const struct certs *certs, const char *name, const struct 
                hosts == NULL ? "" : hosts);
 }
 
-static bool complain_issuer(const struct certs *certs, const char *name)
+static bool report_issuer_error(const struct certs *certs, const char *name)
 {
-    cli_complain(&certs->cli, "%s: OpenSSL: %s", name, issuer_failure());
+    cli_error(&certs->cli, "%s: OpenSSL: %s", name, issuer_failure());
     return false;
 }
 
-static bool make_authority(struct certs *certs)
+static bool create_ca(struct certs *certs)
 {
     char name[32];
-    struct identity_wish wish = {.use = IDENTITY_AUTHORITY, .name = name, .days = AUTHORITY_DAYS};
+    struct identity_spec spec = {.use = IDENTITY_CA, .name = name, .days = CA_DAYS};
     struct buf key, certificate;
     uint32_t random = 0;
     bool made;
@@ -334,35 +334,35 @@ static bool make_authority(struct certs *certs)
     snprintf(name, sizeof name, "Penstock CA %08x", random); /* distinguishes two such CAs */
     buf_init(&key, PEM_BYTES_MAX);
     buf_init(&certificate, PEM_BYTES_MAX);
-    made = issuer_issue(&wish, NULL, &certs->authority) && issuer_write_key(certs->authority.key, &key) &&
-           issuer_write_certificate(certs->authority.certificate, &certificate);
+    made = issuer_issue(&spec, NULL, &certs->ca) && issuer_write_key(certs->ca.key, &key) &&
+           issuer_write_certificate(certs->ca.certificate, &certificate);
     if (!made)
-        complain_issuer(certs, "ca");
+        report_issuer_error(certs, "ca");
     made = made && out_dir_write(&certs->dir, "ca-key", ".pem", 0600, NULL, &key) &&
            out_dir_write(&certs->dir, "ca", ".pem", 0644, NULL, &certificate);
     if (made)
-        tell_made(certs, "ca", &certs->authority, NULL);
+        print_created_certificate(certs, "ca", &certs->ca, NULL);
     buf_free(&key);
     buf_free(&certificate);
     return made;
 }
 
-static bool find_authority(struct certs *certs)
+static bool load_or_create_ca(struct certs *certs)
 {
     FILE *certificate, *key;
     bool loaded;
 
     if (!out_dir_has(&certs->dir, "ca", ".pem") && !out_dir_has(&certs->dir, "ca-key", ".pem"))
-        return make_authority(certs);
+        return create_ca(certs);
     certificate = out_dir_read(&certs->dir, "ca", ".pem");
     key = certificate == NULL ? NULL : out_dir_read(&certs->dir, "ca-key", ".pem");
-    loaded = key != NULL && issuer_load(certificate, key, &certs->authority);
+    loaded = key != NULL && issuer_load(certificate, key, &certs->ca);
     if (key == NULL)
-        cli_complain(&certs->cli, "%s/%s is needed to sign certificates: %s", certs->dir.path,
-                     certificate == NULL ? "ca.pem" : "ca-key.pem", strerror(errno));
+        cli_error(&certs->cli, "%s/%s is needed to sign certificates: %s", certs->dir.path,
+                  certificate == NULL ? "ca.pem" : "ca-key.pem", strerror(errno));
     else if (!loaded)
-        cli_complain(&certs->cli, "%s: ca.pem and ca-key.pem do not belong together, or are damaged: %s",
-                     certs->dir.path, issuer_failure());
+        cli_error(&certs->cli, "%s: ca.pem and ca-key.pem do not belong together, or are damaged: %s",
+                  certs->dir.path, issuer_failure());
     if (key != NULL)
         fclose(key);
     if (certificate != NULL)
@@ -372,7 +372,7 @@ static bool find_authority(struct certs *certs)
 
 static bool make_identity(struct certs *certs, enum identity_use use, const char *name)
 {
-    struct identity_wish wish = {.use = use,
+    struct identity_spec spec = {.use = use,
                                  .name = name,
                                  .hosts = use == IDENTITY_BROKER ? certs->hosts : NULL,
                                  .days = (int)certs->days};
@@ -381,18 +381,18 @@ static bool make_identity(struct certs *certs, enum identity_use use, const char
     bool done;
 
     buf_init(&pem, PEM_BYTES_MAX);
-    done = issuer_issue(&wish, &certs->authority, &made) && issuer_write_key(made.key, &pem) &&
+    done = issuer_issue(&spec, &certs->ca, &made) && issuer_write_key(made.key, &pem) &&
            issuer_write_certificate(made.certificate, &pem) &&
-           issuer_write_certificate(certs->authority.certificate, &pem);
+           issuer_write_certificate(certs->ca.certificate, &pem);
     if (!done)
-        complain_issuer(certs, name);
+        report_issuer_error(certs, name);
     else if (use == IDENTITY_BROKER)
         done = write_broker_files(certs, name, &pem);
     else
         done = out_dir_write(&certs->dir, name, ".pem", 0600, NULL, &pem) &&
                write_client_settings(certs, name, NULL);
     if (done)
-        tell_made(certs, name, &made, wish.hosts);
+        print_created_certificate(certs, name, &made, spec.hosts);
     identity_free(&made);
     buf_free(&pem);
     return done;
@@ -415,7 +415,7 @@ static bool make_user(const struct certs *certs)
     made = offline_user_alter(&certs->cli, &user) && write_client_settings(certs, certs->user, password);
     explicit_bzero(password, sizeof password);
     if (made && certs->cli.json)
-        cli_tell_done(&certs->cli, "created", "user", certs->user);
+        cli_print_done(&certs->cli, "created", "user", certs->user);
     else if (made && !certs->cli.quiet)
         cli_printf(stdout, "created %s, with the credentials of %s\n", path, certs->user);
     return made;
@@ -436,9 +436,9 @@ static bool adopt_old_settings(struct certs *certs)
         certs->port = old->port != 0 ? old->port : PORT;
     if (certs->broker != NULL && old->has_custom_listeners && (certs->host_given || certs->port_given) &&
         (certs->user == NULL || old->has_sasl) && !certs->cli.quiet)
-        cli_complain(&certs->cli,
-                     "%s.properties has custom listeners; update listeners and advertised.listeners yourself",
-                     certs->broker);
+        cli_error(&certs->cli,
+                  "%s.properties has custom listeners; update listeners and advertised.listeners yourself",
+                  certs->broker);
     return true;
 }
 
@@ -453,10 +453,10 @@ static bool adopt_old_data(struct certs *certs)
         return false;
     if (log_dirs[0] != '/' || strchr(log_dirs, ',') != NULL ||
         (out_dir_is_foreign(&certs->dir) && owner.st_uid != certs->dir.info.st_uid)) {
-        cli_complain(&certs->cli,
-                     "%s.properties has log.dirs=%s; use --data to name the directory that holds "
-                     "the metadata",
-                     certs->broker, log_dirs);
+        cli_error(&certs->cli,
+                  "%s.properties has log.dirs=%s; use --data to name the directory that holds "
+                  "the metadata",
+                  certs->broker, log_dirs);
         return false;
     }
     memcpy(certs->data_path, log_dirs, sizeof certs->data_path);
@@ -473,7 +473,7 @@ static bool find_data(struct certs *certs)
     if (certs->data == NULL && certs->user != NULL) {
         out_dir_path(&certs->dir, DATA, "", certs->data_path);
         if (out_dir_is_for_service(&certs->dir) && !certs->cli.quiet)
-            cli_complain(
+            cli_error(
                 &certs->cli,
                 "the packaged service cannot write to %s; for the service, use --data /var/lib/penstock",
                 certs->data_path);
@@ -487,7 +487,7 @@ static bool find_data(struct certs *certs)
         snprintf(certs->data_path, PATH_MAX, "%s%s%s", current, current[0] != '\0' ? "/" : "", certs->data) <
             PATH_MAX)
         return true;
-    cli_complain(&certs->cli, "--data %s: %s", certs->data, strerror(errno));
+    cli_error(&certs->cli, "--data %s: %s", certs->data, strerror(errno));
     return false;
 }
 
@@ -507,8 +507,8 @@ static void put_own_hosts(const struct certs *certs, struct buf *to)
         buf_printf(to, "%s,", own);
         freeaddrinfo(found);
     } else if (!certs->cli.quiet && certs->broker != NULL) {
-        cli_complain(&certs->cli, "this machine has no name that resolves, so the broker advertises "
-                                  "localhost; other machines need --host NAME");
+        cli_error(&certs->cli, "this machine has no name that resolves, so the broker advertises "
+                               "localhost; other machines need --host NAME");
     }
     buf_append_text(to, "localhost,127.0.0.1,::1");
     if (named && !resolves)
@@ -545,14 +545,15 @@ static int run_certs(struct certs *certs)
                                   (certs->user != NULL && strcmp(certs->broker, certs->user) == 0)))
         return cli_usage(&certs->cli, "the broker and the client need different names");
     if (!out_dir_open(&certs->dir, &certs->cli, certs->cli.argv[0], certs->replace) ||
-        !has_place(certs, certs->broker, "--broker") || !has_place(certs, certs->client, "--client") ||
-        !has_place(certs, certs->user, "--user") || !adopt_old_settings(certs) || !find_data(certs))
+        !check_no_files(certs, certs->broker, "--broker") ||
+        !check_no_files(certs, certs->client, "--client") || !check_no_files(certs, certs->user, "--user") ||
+        !adopt_old_settings(certs) || !find_data(certs))
         return CLI_FAILED;
     if (certs->old.has_sasl && default_names)
         certs->client = NULL;
     if (certs->hosts == NULL)
         find_hosts(certs);
-    if (certs->known_hosts.status != PST_OK || !find_authority(certs) ||
+    if (certs->known_hosts.status != PST_OK || !load_or_create_ca(certs) ||
         (certs->user != NULL && !make_user(certs)) ||
         (certs->broker != NULL && !make_identity(certs, IDENTITY_BROKER, certs->broker)) ||
         (certs->client != NULL && !make_identity(certs, IDENTITY_CLIENT, certs->client)))
@@ -573,7 +574,7 @@ int cli_certs(int argc, char **argv)
         code = run_certs(&certs);
     buf_free(&certs.old.text);
     out_dir_close(&certs.dir);
-    identity_free(&certs.authority);
+    identity_free(&certs.ca);
     buf_free(&certs.known_hosts);
     cli_end(&certs.cli);
     return code;

@@ -33,7 +33,7 @@ static int ping(void *arg)
     if (!cli_connect(cli))
         return CLI_FAILED;
     if (pst_api_versions(cli->client, -1, CLI_CONNECT_MS, &versions, &error) != 0) {
-        cli_complain_error(cli, "ping", &error);
+        cli_report_error(cli, "ping", &error);
         return CLI_FAILED;
     }
     if (!cli->quiet && cli->json) {
@@ -59,7 +59,7 @@ static int api_versions(void *arg)
     if (!cli_connect(cli))
         return CLI_FAILED;
     if (pst_api_versions(cli->client, -1, CLI_TIMEOUT_MS, &versions, &error) != 0) {
-        cli_complain_error(cli, "api-versions", &error);
+        cli_report_error(cli, "api-versions", &error);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < versions->count; i++) {
@@ -91,7 +91,7 @@ static int cluster_describe(void *arg)
     if (!cli_connect(cli))
         return CLI_FAILED;
     if (pst_describe_cluster(cli->client, CLI_TIMEOUT_MS, &cluster, &error) != 0) {
-        cli_complain_error(cli, "describe", &error);
+        cli_report_error(cli, "describe", &error);
         return CLI_FAILED;
     }
     if (!cli->json)
@@ -115,7 +115,7 @@ static int cluster_describe(void *arg)
     return CLI_OK;
 }
 
-static int tell_cluster_status(void *arg)
+static int run_cluster_status(void *arg)
 {
     return cluster_status(arg);
 }
@@ -144,7 +144,7 @@ static int promote(void *arg)
 
 static const struct cli_verb verbs[] = {{"ping", "", ping},
                                         {"describe", "", cluster_describe},
-                                        {"status", "", tell_cluster_status},
+                                        {"status", "", run_cluster_status},
                                         {"api-versions", "", api_versions},
                                         {"promote", "DIRECTORY", promote},
                                         {NULL, NULL, NULL}};

@@ -27,20 +27,20 @@ static const struct {
 };
 
 /* A broker that is online, or that has replicas but is missing. */
-struct broker_line {
+struct broker_summary {
     int32_t id;
     const struct pst_broker_info *info; /* NULL if the broker is missing */
-    uint64_t leads;
+    uint64_t leader_count;
     uint64_t replicas;
 };
 
-struct status {
+struct cluster_state {
     struct cli *cli;
     const struct pst_cluster *cluster;
     const struct pst_topics *topics;
     const struct pst_quorum *quorum; /* NULL if it could not be fetched; the same for `reassignments` */
     const struct pst_reassignments *reassignments;
-    struct broker_line *brokers;
+    struct broker_summary *brokers;
     size_t broker_count;
     int32_t *minimum; /* min.insync.replicas by topic; 1 for fully replicated topics */
     uint64_t partitions;
@@ -52,9 +52,9 @@ struct status {
 /* ---- counting ---- */
 
 /* Returns NULL if memory runs out. */
-static struct broker_line *find_broker_line(struct status *status, int32_t id)
+static struct broker_summary *find_broker_summary(struct cluster_state *status, int32_t id)
 {
-    struct broker_line *more;
+    struct broker_summary *more;
 
     for (size_t i = 0; i < status->broker_count; i++) {
         if (status->brokers[i].id == id)
@@ -64,36 +64,36 @@ static struct broker_line *find_broker_line(struct status *status, int32_t id)
     if (more == NULL)
         return NULL;
     status->brokers = more;
-    more[status->broker_count] = (struct broker_line){.id = id};
+    more[status->broker_count] = (struct broker_summary){.id = id};
     return &more[status->broker_count++];
 }
 
-static bool count_partition_replicas(struct status *status, const struct pst_partition_info *partition)
+static bool count_partition_replicas(struct cluster_state *status, const struct pst_partition_info *partition)
 {
-    struct broker_line *line;
+    struct broker_summary *line;
 
     for (size_t i = 0; i < partition->replica_count; i++) {
-        line = find_broker_line(status, partition->replicas[i]);
+        line = find_broker_summary(status, partition->replicas[i]);
         if (line == NULL)
             return false;
         line->replicas++;
-        line->leads += partition->replicas[i] == partition->leader;
+        line->leader_count += partition->replicas[i] == partition->leader;
     }
     status->partitions++;
     return true;
 }
 
-static int compare_broker_lines(const void *a, const void *b)
+static int compare_broker_summaries(const void *a, const void *b)
 {
-    const struct broker_line *left = a, *right = b;
+    const struct broker_summary *left = a, *right = b;
 
     return (left->id > right->id) - (left->id < right->id);
 }
 
-static bool count_brokers(struct status *status)
+static bool count_brokers(struct cluster_state *status)
 {
     for (size_t i = 0; i < status->cluster->broker_count; i++) {
-        struct broker_line *line = find_broker_line(status, status->cluster->brokers[i].id);
+        struct broker_summary *line = find_broker_summary(status, status->cluster->brokers[i].id);
 
         if (line == NULL)
             return false;
@@ -106,7 +106,7 @@ static bool count_brokers(struct status *status)
         }
     }
     if (status->broker_count > 0)
-        qsort(status->brokers, status->broker_count, sizeof *status->brokers, compare_broker_lines);
+        qsort(status->brokers, status->broker_count, sizeof *status->brokers, compare_broker_summaries);
     for (size_t i = 0; i < status->broker_count; i++)
         status->report.counts[CHECK_BROKER_DOWN] += status->brokers[i].info == NULL;
     return true;
@@ -123,15 +123,15 @@ static bool is_degraded(const struct pst_topic_info *topic)
 
 /* Fetches min.insync.replicas for one batch of under-replicated topics. The value stays 1 if the user may
  * not describe the topic's settings. */
-static bool ask_minimum(struct status *status, const struct pst_resource *resources, const size_t *topics,
-                        size_t count)
+static bool fetch_min_isr(struct cluster_state *status, const struct pst_resource *resources,
+                          const size_t *topics, size_t count)
 {
     const struct pst_configs *configs;
     struct pst_error error;
 
     if (pst_describe_configs(status->cli->client, resources, count, false, false, CLI_TIMEOUT_MS, &configs,
                              &error) != 0) {
-        cli_complain_error(status->cli, "status", &error);
+        cli_report_error(status->cli, "status", &error);
         return false;
     }
     for (size_t i = 0; i < configs->count && i < count; i++) {
@@ -146,7 +146,7 @@ static bool ask_minimum(struct status *status, const struct pst_resource *resour
     return true;
 }
 
-static bool find_minimums(struct status *status)
+static bool find_minimums(struct cluster_state *status)
 {
     struct pst_resource resources[CONFIG_TOPICS];
     size_t topics[CONFIG_TOPICS];
@@ -162,12 +162,12 @@ static bool find_minimums(struct status *status)
         resources[count] = (struct pst_resource){PST_RESOURCE_TOPIC, status->topics->topics[i].name};
         topics[count++] = i;
         if (count == CONFIG_TOPICS) {
-            if (!ask_minimum(status, resources, topics, count))
+            if (!fetch_min_isr(status, resources, topics, count))
                 return false;
             count = 0;
         }
     }
-    return count == 0 || ask_minimum(status, resources, topics, count);
+    return count == 0 || fetch_min_isr(status, resources, topics, count);
 }
 
 static int compare_moved(const void *a, const void *b)
@@ -179,7 +179,7 @@ static int compare_moved(const void *a, const void *b)
 }
 
 /* Returns NULL if the partition is not being reassigned. */
-static const struct pst_reassignment *find_reassignment(const struct status *status, const char *topic,
+static const struct pst_reassignment *find_reassignment(const struct cluster_state *status, const char *topic,
                                                         int32_t partition)
 {
     const struct pst_reassignment wanted = {.topic = topic, .partition = partition};
@@ -191,7 +191,7 @@ static const struct pst_reassignment *find_reassignment(const struct status *sta
 }
 
 /* Returns the partition's worst problem, or PROBLEM_COUNT if it has none. */
-static enum problem problem_of(const struct status *status, size_t topic,
+static enum problem problem_of(const struct cluster_state *status, size_t topic,
                                const struct pst_partition_info *partition)
 {
     const struct pst_reassignment *moved =
@@ -259,8 +259,8 @@ static void put_node_ids(struct buf *json, const char *name, const int32_t *ids,
     json_close(json, ']');
 }
 
-static void tell_partition(struct status *status, const struct pst_topic_info *topic,
-                           const struct pst_partition_info *partition, enum problem problem)
+static void print_problem_partition(struct cluster_state *status, const struct pst_topic_info *topic,
+                                    const struct pst_partition_info *partition, enum problem problem)
 {
     const struct pst_reassignment *moved = find_reassignment(status, topic->name, partition->partition);
 
@@ -295,9 +295,9 @@ static void tell_partition(struct status *status, const struct pst_topic_info *t
     printf("\n");
 }
 
-static void tell_problem(struct status *status, enum problem problem)
+static void print_problem_partitions(struct cluster_state *status, enum problem problem)
 {
-    bool said = false;
+    bool has_heading = false;
 
     for (size_t i = 0; i < status->topics->count; i++) {
         const struct pst_topic_info *topic = &status->topics->topics[i];
@@ -305,19 +305,19 @@ static void tell_problem(struct status *status, enum problem problem)
         for (size_t k = 0; k < topic->partition_count; k++) {
             if (problem_of(status, i, &topic->partitions[k]) != problem)
                 continue;
-            if (!said && !status->cli->json)
+            if (!has_heading && !status->cli->json)
                 printf("partitions %s:\n", problems[problem].text);
-            said = true;
+            has_heading = true;
             status->counts[problem]++;
             health_report_add(&status->report, problems[problem].check);
-            tell_partition(status, topic, &topic->partitions[k], problem);
+            print_problem_partition(status, topic, &topic->partitions[k], problem);
         }
     }
     if (status->counts[problem] > NAMED_MAX && !status->cli->json)
         printf("  and %" PRIu64 " more\n", status->counts[problem] - NAMED_MAX);
 }
 
-static void print_broker_json(const struct broker_line *line)
+static void print_broker_json(const struct broker_summary *line)
 {
     struct buf *json = json_line_begin();
     char address[320];
@@ -327,16 +327,16 @@ static void print_broker_json(const struct broker_line *line)
     json_put_number(json, "broker", line->id);
     json_put_bool(json, "online", line->info != NULL);
     json_put_text(json, "rack", str_of(line->info == NULL ? NULL : line->info->rack));
-    json_put_number(json, "leads", (int64_t)line->leads);
+    json_put_number(json, "leads", (int64_t)line->leader_count);
     json_put_number(json, "replicas", (int64_t)line->replicas);
     json_put_text(json, "address", str_of(line->info == NULL ? NULL : address));
     json_line_end(stdout);
 }
 
-static void tell_brokers(const struct status *status)
+static void print_broker_summaries(const struct cluster_state *status)
 {
     for (size_t i = 0; i < status->broker_count; i++) {
-        const struct broker_line *line = &status->brokers[i];
+        const struct broker_summary *line = &status->brokers[i];
 
         if (status->cli->json) {
             print_broker_json(line);
@@ -347,7 +347,7 @@ static void tell_brokers(const struct status *status)
                 stdout,
                 "broker %" PRId32 "  %s:%" PRId32 "%s%s  leads %" PRIu64 " of its %" PRIu64 " replicas\n",
                 line->id, line->info->host, line->info->port, line->info->rack != NULL ? "  rack " : "",
-                line->info->rack != NULL ? line->info->rack : "", line->leads, line->replicas);
+                line->info->rack != NULL ? line->info->rack : "", line->leader_count, line->replicas);
         }
     }
 }
@@ -362,7 +362,7 @@ static int64_t quorum_now_ms(const struct pst_quorum *quorum)
     return -1;
 }
 
-static void tell_controllers(struct status *status)
+static void print_controllers(struct cluster_state *status)
 {
     const struct pst_quorum *quorum = status->quorum;
     int64_t now_ms = quorum == NULL ? -1 : quorum_now_ms(quorum);
@@ -417,7 +417,7 @@ static void print_disk_problem(void *arg, const struct pst_log_dir *dir, enum he
     }
 }
 
-static void print_health_verdict(const struct status *status)
+static void print_health_verdict(const struct cluster_state *status)
 {
     static const char *const verdicts[] = {[HEALTH_LEVEL_OK] = "all is well",
                                            [HEALTH_LEVEL_UNKNOWN] =
@@ -442,19 +442,19 @@ static void print_health_verdict(const struct status *status)
            status->topics->count, status->partitions);
 }
 
-static int tell_status(struct status *status)
+static int print_cluster_status(struct cluster_state *status)
 {
     struct cli *cli = status->cli;
 
     if (!cli->json)
         cli_printf(stdout, "cluster %s\n",
                    status->cluster->cluster_id != NULL ? status->cluster->cluster_id : "-");
-    tell_controllers(status);
-    tell_brokers(status);
+    print_controllers(status);
+    print_broker_summaries(status);
     status->are_disks_known =
         cluster_check_disks(cli, status->cluster, &status->report, print_disk_problem, cli);
     for (enum problem problem = NO_LEADER; problem < PROBLEM_COUNT; problem++)
-        tell_problem(status, problem);
+        print_problem_partitions(status, problem);
     if (!cli->json)
         print_health_verdict(status);
     return health_report_level(&status->report) < HEALTH_LEVEL_DEGRADED ? CLI_OK : CLI_FAILED;
@@ -462,25 +462,25 @@ static int tell_status(struct status *status)
 
 /* The rest of the status can be shown without the controllers. A refusal is a response, so it does not
  * mean that the quorum is lost. */
-static void ask_controllers(struct status *status)
+static void describe_controllers(struct cluster_state *status)
 {
     struct cli *cli = status->cli;
     struct pst_error error;
 
     if (pst_describe_quorum(cli->client, QUORUM_MS, &status->quorum, &error) != 0) {
-        cli_complain_error(cli, "controllers", &error);
+        cli_report_error(cli, "controllers", &error);
         if (error.code == KAFKA_CLUSTER_AUTHORIZATION_FAILED || error.code == PST_ERR_UNSUPPORTED)
             status->report.is_incomplete = true;
         else
             health_report_add(&status->report, CHECK_NO_CONTROLLER);
     } else if (pst_list_reassignments(cli->client, CLI_TIMEOUT_MS, &status->reassignments, &error) != 0) {
-        cli_complain_error(cli, "reassignments", &error);
+        cli_report_error(cli, "reassignments", &error);
     }
 }
 
 int cluster_status(struct cli *cli)
 {
-    struct status status = {.cli = cli};
+    struct cluster_state status = {.cli = cli};
     struct pst_error error;
     int code = CLI_FAILED;
 
@@ -488,13 +488,13 @@ int cluster_status(struct cli *cli)
         return CLI_FAILED;
     if (pst_describe_cluster(cli->client, CLI_TIMEOUT_MS, &status.cluster, &error) != 0 ||
         pst_describe_topics(cli->client, NULL, 0, CLI_TIMEOUT_MS, &status.topics, &error) != 0) {
-        cli_complain_error(cli, "status", &error);
+        cli_report_error(cli, "status", &error);
     } else {
-        ask_controllers(&status);
+        describe_controllers(&status);
         if (!count_brokers(&status))
-            cli_complain(cli, "out of memory");
+            cli_error(cli, "out of memory");
         else if (find_minimums(&status))
-            code = tell_status(&status);
+            code = print_cluster_status(&status);
     }
     pst_result_free(status.reassignments);
     pst_result_free(status.quorum);

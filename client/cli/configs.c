@@ -91,15 +91,15 @@ static bool knows_node(const struct configs *configs)
     if (!cli_number(&configs->cli, "-n", configs->node, 0, INT32_MAX, &node))
         return false;
     if (pst_describe_cluster(configs->cli.client, CLI_TIMEOUT_MS, &cluster, &error) != 0) {
-        cli_complain_error(&configs->cli, "describe", &error);
+        cli_report_error(&configs->cli, "describe", &error);
         return false;
     }
     for (size_t i = 0; i < cluster->broker_count; i++)
         found |= cluster->brokers[i].id == node;
     pst_result_free(cluster);
     if (!found)
-        cli_complain(&configs->cli, "there is no broker %s; penstock cluster describe lists the brokers",
-                     configs->node);
+        cli_error(&configs->cli, "there is no broker %s; penstock cluster describe lists the brokers",
+                  configs->node);
     return found;
 }
 
@@ -133,12 +133,12 @@ static int configs_describe(void *arg)
         return code;
     if (pst_describe_configs(configs->cli.client, &resource, 1, false, configs->docs, CLI_TIMEOUT_MS, &found,
                              &error) != 0) {
-        cli_complain_error(&configs->cli, "describe", &error);
+        cli_report_error(&configs->cli, "describe", &error);
         return CLI_FAILED;
     }
     if (found->count == 0 || found->resources[0].code != 0) {
-        cli_complain(&configs->cli, "%s: %s", resource_label(configs),
-                     found->count == 0 ? "no response" : found->resources[0].text);
+        cli_error(&configs->cli, "%s: %s", resource_label(configs),
+                  found->count == 0 ? "no response" : found->resources[0].text);
         code = CLI_FAILED;
     }
     for (size_t i = 0; code == CLI_OK && i < found->resources[0].value_count; i++) {
@@ -151,8 +151,8 @@ static int configs_describe(void *arg)
         }
     }
     if (code == CLI_OK && shown == 0)
-        cli_remark(&configs->cli, configs->cli.argc > 1 ? "there is no such setting; -a shows all"
-                                                        : "all settings have their defaults; -a shows them");
+        cli_hint(&configs->cli, configs->cli.argc > 1 ? "there is no such setting; -a shows all"
+                                                      : "all settings have their defaults; -a shows them");
     pst_result_free(found);
     return code;
 }
@@ -191,15 +191,15 @@ static int alter(struct configs *configs, int op)
     all.change_count = (size_t)configs->cli.argc - 1;
     if (pst_alter_configs(configs->cli.client, &all, 1, configs->validate_only, CLI_TIMEOUT_MS, &error) !=
         0) {
-        cli_complain_error(&configs->cli, "alter", &error);
+        cli_report_error(&configs->cli, "alter", &error);
         return CLI_FAILED;
     }
     if (all.outcome.code != 0) {
-        cli_complain_code(&configs->cli, all.outcome.code, all.outcome.text, "%s", resource_label(configs));
+        cli_report_code(&configs->cli, all.outcome.code, all.outcome.text, "%s", resource_label(configs));
         return CLI_FAILED;
     }
-    cli_tell_done(&configs->cli, configs->validate_only ? "valid for" : "changed",
-                  configs->topic != NULL ? "topic" : "broker", resource_label(configs));
+    cli_print_done(&configs->cli, configs->validate_only ? "valid for" : "changed",
+                   configs->topic != NULL ? "topic" : "broker", resource_label(configs));
     return CLI_OK;
 }
 

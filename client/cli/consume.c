@@ -44,7 +44,7 @@ static bool take_offset(void *arg, const char *value)
     }
     if (when_parse(value + 2, &consume->stop_ms))
         return true;
-    cli_complain(&consume->cli, "-o %s: expected e@" WHEN_FORMS, value);
+    cli_error(&consume->cli, "-o %s: expected e@" WHEN_FORMS, value);
     return false;
 }
 
@@ -81,40 +81,41 @@ static bool assign_consumer(struct consume *consume)
 
     if (pst_consumer_assign(consume->consumer, consume->assigned, consume->assigned_count, &error) == 0)
         return true;
-    cli_complain_error(&consume->cli, "assign", &error);
+    cli_report_error(&consume->cli, "assign", &error);
     return false;
 }
 
 /* ---- reading ---- */
 
-static void end_part(struct consume *consume, struct part *part)
+static void end_part(struct consume *consume, struct consumed_partition *part)
 {
     consume->ended_count += !part->ended;
     part->ended = true;
 }
 
 /* Reports records that were deleted before they were read: otherwise a copy would lack them unnoticed. */
-static void tell_gap(const struct consume *consume, const struct part *part, int64_t offset)
+static void report_offset_gap(const struct consume *consume, const struct consumed_partition *part,
+                              int64_t offset)
 {
     int64_t low;
 
     if (consume->cli.quiet || part->next < 0 || offset == part->next)
         return;
     if (offset < part->next)
-        cli_complain(
+        cli_error(
             &consume->cli,
             "%s %d: the log ends below offset %lld, so it was truncated or recreated; continuing at %lld",
             part->topic, part->partition, (long long)part->next, (long long)offset);
     else if (pst_consumer_bounds(consume->consumer, part->topic, part->partition, &low, NULL, NULL, NULL) ==
                  0 &&
              low > part->next) /* otherwise compaction or a transaction marker caused the gap */
-        cli_complain(
-            &consume->cli, "%s %d: offsets %lld to %lld were skipped, because the log now starts at %lld",
-            part->topic, part->partition, (long long)part->next, (long long)offset - 1, (long long)low);
+        cli_error(&consume->cli,
+                  "%s %d: offsets %lld to %lld were skipped, because the log now starts at %lld", part->topic,
+                  part->partition, (long long)part->next, (long long)offset - 1, (long long)low);
 }
 
 /* An open transaction holds back all later records, so the partition may look shorter than it is. */
-static void tell_open_transaction(const struct consume *consume, struct part *part)
+static void report_open_transaction(const struct consume *consume, struct consumed_partition *part)
 {
     int64_t high, stable;
 
@@ -124,30 +125,29 @@ static void tell_open_transaction(const struct consume *consume, struct part *pa
             0 ||
         stable < 0 || stable >= high || stable >= part->stop)
         return;
-    cli_complain(&consume->cli,
-                 "%s %d: offsets %lld to %lld are not shown, because the transaction at offset %lld is still "
-                 "open; -u shows them",
-                 part->topic, part->partition, (long long)stable, (long long)high - 1, (long long)stable);
+    cli_error(&consume->cli,
+              "%s %d: offsets %lld to %lld are not shown, because the transaction at offset %lld is still "
+              "open; -u shows them",
+              part->topic, part->partition, (long long)stable, (long long)high - 1, (long long)stable);
 }
 
-static void complain_poll(const struct consume *consume, const struct pst_message *about,
-                          const struct pst_error *error)
+static void report_poll_error(const struct consume *consume, const struct pst_message *about,
+                              const struct pst_error *error)
 {
-    cli_complain_error(&consume->cli, "consume", error);
+    cli_report_error(&consume->cli, "consume", error);
     if ((error->code == KAFKA_CORRUPT_MESSAGE || error->code == PST_ERR_CORRUPT) && about->topic != NULL)
-        cli_complain(
-            &consume->cli,
-            "%s %d is damaged at offset %lld; on the broker, penstock dump --verify shows the damage",
-            about->topic, about->partition, (long long)about->offset);
+        cli_error(&consume->cli,
+                  "%s %d is damaged at offset %lld; on the broker, penstock dump --verify shows the damage",
+                  about->topic, about->partition, (long long)about->offset);
 }
 
 /* All records belong to one partition. Returns false if memory runs out. */
 static bool print_consumed(struct consume *consume, const struct pst_message *messages, size_t count)
 {
-    struct part *part = consume_find_part(consume, messages[0].topic, messages[0].partition);
+    struct consumed_partition *part = consume_find_part(consume, messages[0].topic, messages[0].partition);
 
     if (part != NULL) {
-        tell_gap(consume, part, messages[0].offset);
+        report_offset_gap(consume, part, messages[0].offset);
         part->next = messages[count - 1].offset + 1;
     }
     for (size_t i = 0; i < count; i++) {
@@ -157,7 +157,7 @@ static bool print_consumed(struct consume *consume, const struct pst_message *me
         }
         printer_write(&consume->printer, &messages[i]);
         if (consume->group != NULL && part != NULL &&
-            !outlet_note(&consume->outlet, part->id, messages[i].offset))
+            !output_tracker_note(&consume->tracker, part->id, messages[i].offset))
             return false;
         consume->printed++;
         consume->printed_bytes += messages[i].key_bytes + messages[i].value_bytes;
@@ -171,10 +171,10 @@ static bool write_consumed(struct consume *consume, size_t count)
 {
     if (consume->group == NULL)
         return (count == POLL_RECORDS && ferror(stdout) == 0) || output_flush(); /* main reports the error */
-    if (outlet_write(&consume->outlet))
+    if (output_tracker_write(&consume->tracker))
         return true;
     if (errno != EPIPE) /* EPIPE only means that the reader has exited */
-        cli_complain(&consume->cli, "standard output could not be written: %s", strerror(errno));
+        cli_error(&consume->cli, "standard output could not be written: %s", strerror(errno));
     return false;
 }
 
@@ -198,25 +198,26 @@ static int read_all(struct consume *consume)
             room = (size_t)(consume->count - consume->printed);
         code = pst_consumer_poll_batch(consume->consumer, POLL_MS, messages, room, &count, &error);
         if (code == PST_ERR_PARTITION_EOF) {
-            struct part *part = consume_find_part(consume, messages[0].topic, messages[0].partition);
+            struct consumed_partition *part =
+                consume_find_part(consume, messages[0].topic, messages[0].partition);
 
             if (part != NULL) {
-                tell_gap(consume, part, messages[0].offset);
+                report_offset_gap(consume, part, messages[0].offset);
                 part->next = messages[0].offset;
-                tell_open_transaction(consume, part);
+                report_open_transaction(consume, part);
                 end_part(consume, part);
             }
         } else if (code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && consume->group == NULL &&
                    !consume->exit_at_end) {
             consume->topic_gone = true; /* a new topic with this name will be read too */
         } else if (code != 0 && code != PST_ERR_TIMED_OUT) {
-            complain_poll(consume, &messages[0], &error);
+            report_poll_error(consume, &messages[0], &error);
             return CLI_FAILED;
         }
         if (count > 0 && !print_consumed(consume, messages, count)) {
             pst_consumer_seek(consume->consumer, messages[0].topic, messages[0].partition, messages[0].offset,
                               NULL);
-            cli_complain(&consume->cli, "out of memory");
+            cli_error(&consume->cli, "out of memory");
             return CLI_FAILED;
         }
         if (!write_consumed(consume, count) || !consume_watch_topics(consume, count == 0))
@@ -257,7 +258,7 @@ static int prepare_consume(struct consume *consume)
         (consume->group == NULL && !consume_choose(consume)))
         return CLI_FAILED;
     if (pst_consumer_new(consume->cli.client, &consume->consumer, &error) != 0) {
-        cli_complain_error(&consume->cli, "consumer", &error);
+        cli_report_error(&consume->cli, "consumer", &error);
         code = CLI_FAILED;
     }
     return code;
@@ -270,11 +271,11 @@ static int run_consume(struct consume *consume)
     if (code != CLI_OK)
         return code;
     if (consume->group != NULL) {
-        if (!outlet_open(&consume->outlet)) {
-            cli_complain(&consume->cli, "out of memory");
+        if (!output_tracker_open(&consume->tracker)) {
+            cli_error(&consume->cli, "out of memory");
             return CLI_FAILED;
         }
-        consume->printer.out = consume->outlet.out;
+        consume->printer.out = consume->tracker.out;
     }
     if (!(consume->group != NULL ? consume_subscribe(consume) : assign_consumer(consume)))
         return CLI_FAILED;
@@ -285,8 +286,8 @@ static int run_consume(struct consume *consume)
     if (!isatty(STDOUT_FILENO))
         cli_progress_start(&consume->progress, &consume->cli);
     code = read_all(consume);
-    if (consume->group != NULL && !outlet_drain(&consume->outlet))
-        consume_give_back(consume);
+    if (consume->group != NULL && !output_tracker_drain(&consume->tracker))
+        consume_rewind_unread(consume);
     cli_progress_end(&consume->progress);
     return code;
 }
@@ -311,7 +312,7 @@ int cli_consume(int argc, char **argv)
     pst_consumer_free(consume.consumer);
     while (consume.part_count > 0)
         consume_remove_part(&consume, consume.parts);
-    outlet_close(&consume.outlet);
+    output_tracker_close(&consume.tracker);
     free(consume.assigned);
     free(consume.parts);
     cli_end(&consume.cli);

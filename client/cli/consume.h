@@ -7,7 +7,7 @@
 #include "client/cli/core/printer.h"
 
 /* A partition being read. */
-struct part {
+struct consumed_partition {
     uint64_t id; /* unique for each assignment of the partition */
     char *topic;
     int32_t partition;
@@ -31,14 +31,14 @@ struct consume {
     bool exit_at_end;
     const char *const *names; /* topics that are read, or a pattern */
     size_t name_count;
-    bool missing_told; /* a missing topic has been reported */
-    bool topic_gone;   /* without a group: the topic was deleted, and fetching has stopped */
-    int64_t silent_us; /* time of the last record, or of the last check for the topics */
+    bool missing_reported; /* a missing topic has been reported */
+    bool topic_gone;       /* without a group: the topic was deleted, and fetching has stopped */
+    int64_t silent_us;     /* time of the last record, or of the last check for the topics */
     struct pst_consumer *consumer;
     struct pst_assignment *assigned;
     size_t assigned_count;
-    struct outlet outlet; /* the printer's output when consuming in a group */
-    struct part *parts;
+    struct output_tracker tracker; /* the printer's output when consuming in a group */
+    struct consumed_partition *parts;
     size_t part_count;
     size_t ended_count;
     uint64_t part_ids; /* the last ID given to a partition */
@@ -48,10 +48,10 @@ struct consume {
 };
 
 /* Returns NULL if this consumer does not read the partition. */
-struct part *consume_find_part(struct consume *consume, const char *topic, int32_t partition);
+struct consumed_partition *consume_find_part(struct consume *consume, const char *topic, int32_t partition);
 /* Returns false after printing an error. */
 bool consume_add_part(struct consume *consume, const char *topic, int32_t partition);
-void consume_remove_part(struct consume *consume, struct part *part);
+void consume_remove_part(struct consume *consume, struct consumed_partition *part);
 
 /* Configures the client as a group member from the command line. Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
 int consume_configure_group(struct consume *consume);
@@ -59,13 +59,13 @@ int consume_configure_group(struct consume *consume);
 bool consume_subscribe(struct consume *consume);
 /* Reports subscribed topics that do not exist, because the member would wait forever on a misspelt name.
  * Returns false if -e is given and none of the topics exists. */
-bool consume_look_for_topics(struct consume *consume);
+bool consume_check_topics(struct consume *consume);
 /* Call after each poll, with `silent` set if the poll returned no records. After a few silent seconds,
  * checks again whether the topics exist. Returns false if -e is given and all of them were deleted. */
 bool consume_watch_topics(struct consume *consume, bool silent);
 /* Seeks back to the records that were printed but not read from the pipe, so that the group does not
  * commit them. */
-void consume_give_back(struct consume *consume);
+void consume_rewind_unread(struct consume *consume);
 
 /* Parses -o for a consumer without a group. Returns CLI_OK or CLI_USAGE. */
 int consume_read_start(struct consume *consume);

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-static void tell_rebalance(const struct consume *consume, const char *event,
-                           const struct pst_partition_name *partitions, size_t count)
+static void report_rebalance(const struct consume *consume, const char *event,
+                             const struct pst_partition_name *partitions, size_t count)
 {
     if (consume->cli.quiet || !isatty(STDERR_FILENO))
         return;
@@ -22,9 +22,10 @@ static void rebalanced(struct pst_consumer *consumer, enum pst_rebalance event,
     struct consume *consume = arg;
 
     (void)consumer;
-    tell_rebalance(consume, event == PST_REBALANCE_ASSIGNED ? "assigned" : "revoked", partitions, count);
+    report_rebalance(consume, event == PST_REBALANCE_ASSIGNED ? "assigned" : "revoked", partitions, count);
     for (size_t i = 0; i < count; i++) {
-        struct part *part = consume_find_part(consume, partitions[i].topic, partitions[i].partition);
+        struct consumed_partition *part =
+            consume_find_part(consume, partitions[i].topic, partitions[i].partition);
 
         if (event == PST_REBALANCE_ASSIGNED && part == NULL)
             consume_add_part(consume, partitions[i].topic, partitions[i].partition);
@@ -64,26 +65,26 @@ bool consume_subscribe(struct consume *consume)
         topics[count++] = (char *)(uintptr_t)consume->topic;
     for (size_t i = 0; count > 1 && i < count; i++)
         if (topics[i][0] == '^') {
-            cli_complain(&consume->cli,
-                         "%s: a pattern must be the only topic; combine several as in ^(orders|stock.*)$",
-                         topics[i]);
+            cli_error(&consume->cli,
+                      "%s: a pattern must be the only topic; combine several as in ^(orders|stock.*)$",
+                      topics[i]);
             return false;
         }
     consume->names = (const char *const *)topics;
     consume->name_count = count;
-    if (!consume_look_for_topics(consume))
+    if (!consume_check_topics(consume))
         return false;
     code = count == 1 && topics[0][0] == '^'
                ? pst_consumer_subscribe_pattern(consume->consumer, topics[0], rebalanced, consume, &error)
                : pst_consumer_subscribe(consume->consumer, (const char *const *)topics, count, rebalanced,
                                         consume, &error);
     if (code != 0)
-        cli_complain_error(&consume->cli, "subscribe", &error);
+        cli_report_error(&consume->cli, "subscribe", &error);
     return code == 0;
 }
 
 /* Returns NULL if the partition has been revoked since. */
-static struct part *find_id(struct consume *consume, uint64_t id)
+static struct consumed_partition *find_id(struct consume *consume, uint64_t id)
 {
     for (size_t i = 0; i < consume->part_count; i++)
         if (consume->parts[i].id == id)
@@ -91,11 +92,11 @@ static struct part *find_id(struct consume *consume, uint64_t id)
     return NULL;
 }
 
-void consume_give_back(struct consume *consume)
+void consume_rewind_unread(struct consume *consume)
 {
     size_t count;
-    const struct outlet_record *unread = outlet_unread(&consume->outlet, &count);
-    struct part *part = NULL;
+    const struct output_tracker_record *unread = output_tracker_unread(&consume->tracker, &count);
+    struct consumed_partition *part = NULL;
 
     /* Iterate backwards, so that each partition ends up with its first unread offset. */
     for (size_t i = count; i-- > 0;) {

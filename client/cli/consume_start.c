@@ -8,27 +8,27 @@
 
 bool consume_add_part(struct consume *consume, const char *topic, int32_t partition)
 {
-    struct part *parts = realloc(consume->parts, (consume->part_count + 1) * sizeof *parts);
+    struct consumed_partition *parts = realloc(consume->parts, (consume->part_count + 1) * sizeof *parts);
     char *copy = strdup(topic);
 
     if (parts != NULL)
         consume->parts = parts;
     if (parts == NULL || copy == NULL) {
-        cli_complain(&consume->cli, "out of memory");
+        cli_error(&consume->cli, "out of memory");
         free(copy);
         return false;
     }
-    parts[consume->part_count++] = (struct part){.id = ++consume->part_ids,
-                                                 .topic = copy,
-                                                 .partition = partition,
-                                                 .next = -1,
-                                                 .stop = INT64_MAX,
-                                                 .unread = -1};
+    parts[consume->part_count++] = (struct consumed_partition){.id = ++consume->part_ids,
+                                                               .topic = copy,
+                                                               .partition = partition,
+                                                               .next = -1,
+                                                               .stop = INT64_MAX,
+                                                               .unread = -1};
     /* cppcheck-suppress memleak ; the part owns it */
     return true;
 }
 
-struct part *consume_find_part(struct consume *consume, const char *topic, int32_t partition)
+struct consumed_partition *consume_find_part(struct consume *consume, const char *topic, int32_t partition)
 {
     for (size_t i = 0; i < consume->part_count; i++)
         if (consume->parts[i].partition == partition && strcmp(consume->parts[i].topic, topic) == 0)
@@ -36,7 +36,7 @@ struct part *consume_find_part(struct consume *consume, const char *topic, int32
     return NULL;
 }
 
-void consume_remove_part(struct consume *consume, struct part *part)
+void consume_remove_part(struct consume *consume, struct consumed_partition *part)
 {
     consume->ended_count -= part->ended;
     free(part->topic);
@@ -66,7 +66,7 @@ static struct pst_offset_query *find_consume_offsets(struct consume *consume, in
     }
     if (found)
         return queries;
-    cli_complain_error(&consume->cli, "offsets", &error);
+    cli_report_error(&consume->cli, "offsets", &error);
     free(queries);
     return NULL;
 }
@@ -159,13 +159,13 @@ static bool choose_partitions(struct consume *consume)
     if (!cli_partition_count(&consume->cli, consume->topic, &count))
         return false;
     if (consume->partition >= count) {
-        cli_complain(&consume->cli, "%s has %d partitions, numbered from 0", consume->topic, count);
+        cli_error(&consume->cli, "%s has %d partitions, numbered from 0", consume->topic, count);
         return false;
     }
     consume->assigned_count = consume->partition >= 0 ? 1 : (size_t)count;
     consume->assigned = calloc(consume->assigned_count, sizeof *consume->assigned);
     if (consume->assigned == NULL) {
-        cli_complain(&consume->cli, "out of memory");
+        cli_error(&consume->cli, "out of memory");
         return false;
     }
     for (size_t i = 0; i < consume->assigned_count; i++) {

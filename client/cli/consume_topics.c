@@ -6,9 +6,9 @@
 
 #include <string.h>
 
-#define SILENCE_US    5000000 /* time without a record before the topics are checked again */
-#define GONE_US       500000  /* the same after the topic was deleted */
-#define LOOK_AGAIN_MS 1000
+#define SILENCE_US 5000000 /* time without a record before the topics are checked again */
+#define GONE_US    500000  /* the same after the topic was deleted */
+#define RECHECK_MS 1000
 
 /* Returns whether an existing topic has the name or matches the pattern. Returns true for an invalid
  * pattern, which the subscription reports. */
@@ -31,7 +31,7 @@ static bool is_there(const struct pst_topics *found, const char *name)
     return there;
 }
 
-bool consume_look_for_topics(struct consume *consume)
+bool consume_check_topics(struct consume *consume)
 {
     bool by_pattern = consume->names[0][0] == '^';
     const struct pst_topics *found;
@@ -43,15 +43,15 @@ bool consume_look_for_topics(struct consume *consume)
     for (size_t i = 0; i < consume->name_count; i++) {
         if (is_there(found, consume->names[i]))
             continue;
-        if (missing == 0 && !by_pattern && cli_makes_topics(&consume->cli))
+        if (missing == 0 && !by_pattern && cli_auto_creates_topics(&consume->cli))
             break; /* subscribing auto-creates the topics */
         missing++;
         if (!consume->cli.quiet || consume->exit_at_end)
-            cli_complain(&consume->cli, by_pattern ? "no topic matches %s%s" : "there is no topic %s%s",
-                         consume->names[i], consume->exit_at_end ? "" : " yet; waiting for one");
+            cli_error(&consume->cli, by_pattern ? "no topic matches %s%s" : "there is no topic %s%s",
+                      consume->names[i], consume->exit_at_end ? "" : " yet; waiting for one");
     }
     pst_result_free(found);
-    consume->missing_told = missing > 0;
+    consume->missing_reported = missing > 0;
     return missing < consume->name_count || !consume->exit_at_end;
 }
 
@@ -78,19 +78,19 @@ bool consume_watch_topics(struct consume *consume, bool silent)
         consume->names[0][0] == '^')
         return true;
     consume->silent_us = now_us;
-    if (pst_describe_topics(consume->cli.client, consume->names, consume->name_count, LOOK_AGAIN_MS, &found,
+    if (pst_describe_topics(consume->cli.client, consume->names, consume->name_count, RECHECK_MS, &found,
                             NULL) != 0)
         return true;
     for (size_t i = 0; i < consume->name_count; i++) {
         if (is_there(found, consume->names[i]))
             continue;
         missing++;
-        if (!consume->missing_told && (!consume->cli.quiet || consume->exit_at_end))
-            cli_complain(&consume->cli, "the topic %s was deleted%s", consume->names[i],
-                         consume->exit_at_end ? "" : "; waiting for a new one");
+        if (!consume->missing_reported && (!consume->cli.quiet || consume->exit_at_end))
+            cli_error(&consume->cli, "the topic %s was deleted%s", consume->names[i],
+                      consume->exit_at_end ? "" : "; waiting for a new one");
     }
     pst_result_free(found);
-    consume->missing_told = missing > 0;
+    consume->missing_reported = missing > 0;
     if (missing == 0 && consume->topic_gone)
         read_new_topic(consume);
     return missing < consume->name_count || !consume->exit_at_end;

@@ -49,10 +49,10 @@ struct doctor {
 
 /* ---- a line for each step ---- */
 
-static void tell_step(struct doctor *doctor, bool good, const char *step, const char *format, ...)
+static void report_step(struct doctor *doctor, bool good, const char *step, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
-static void tell_step(struct doctor *doctor, bool good, const char *step, const char *format, ...)
+static void report_step(struct doctor *doctor, bool good, const char *step, const char *format, ...)
 {
     char text[1024];
     va_list arguments;
@@ -86,7 +86,7 @@ static bool encrypts(const struct doctor *doctor)
     return strstr(setting(doctor, "security.protocol"), "SSL") != NULL;
 }
 
-static bool wants_login(const struct doctor *doctor)
+static bool client_uses_sasl(const struct doctor *doctor)
 {
     return strncmp(setting(doctor, "security.protocol"), "SASL_", 5) == 0;
 }
@@ -99,7 +99,7 @@ static void address_of(const struct addrinfo *address, char text[INET6_ADDRSTRLE
     getnameinfo(address->ai_addr, address->ai_addrlen, text, INET6_ADDRSTRLEN, NULL, 0, NI_NUMERICHOST);
 }
 
-static bool is_here(const struct addrinfo *address)
+static bool is_loopback_address(const struct addrinfo *address)
 {
     if (address->ai_family == AF_INET6)
         return IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)address->ai_addr)->sin6_addr);
@@ -121,9 +121,9 @@ static bool find_port(struct doctor *doctor, const char *step, const char *host,
     snprintf(service, sizeof service, "%u", port);
     code = getaddrinfo(host, service, &hints, &doctor->found);
     if (code != 0) {
-        tell_step(doctor, false, step == NULL ? "name" : step, "%s: %s: %s", host, gai_strerror(code),
-                  advice != NULL ? advice
-                                 : "check the spelling, or try another name of the host or its IP address");
+        report_step(doctor, false, step == NULL ? "name" : step, "%s: %s: %s", host, gai_strerror(code),
+                    advice != NULL ? advice
+                                   : "check the spelling, or try another name of the host or its IP address");
         return false;
     }
     for (struct addrinfo *at = doctor->found; at != NULL && doctor->open == NULL; at = at->ai_next) {
@@ -138,17 +138,17 @@ static bool find_port(struct doctor *doctor, const char *step, const char *host,
         }
     }
     if (step == NULL)
-        tell_step(doctor, true, "name", "%s is %s", host, address);
+        report_step(doctor, true, "name", "%s is %s", host, address);
     if (doctor->open != NULL) {
         if (step == NULL)
-            tell_step(doctor, true, "port", "%s port %u accepts connections", address, port);
+            report_step(doctor, true, "port", "%s port %u accepts connections", address, port);
         return true;
     }
     if (advice == NULL)
         advice = error == ECONNREFUSED ? "is the broker running, and is this port in its listeners setting?"
                                        : "is it the right address, and does a firewall let it through?";
-    tell_step(doctor, false, step == NULL ? "port" : step, "%s port %u: %s: %s", host, port, strerror(error),
-              advice);
+    report_step(doctor, false, step == NULL ? "port" : step, "%s port %u: %s: %s", host, port,
+                strerror(error), advice);
     return false;
 }
 
@@ -166,52 +166,52 @@ static bool reach_any(struct doctor *doctor)
         free(host);
     }
     if (reached)
-        doctor->is_near = is_here(doctor->open);
+        doctor->is_near = is_loopback_address(doctor->open);
     return reached;
 }
 
 /* ---- security protocol ---- */
 
-static const char *protocol_name(bool encrypted, bool login)
+static const char *protocol_name(bool encrypted, bool sasl)
 {
-    return encrypted ? login ? "SASL_SSL" : "SSL" : login ? "SASL_PLAINTEXT" : "PLAINTEXT";
+    return encrypted ? sasl ? "SASL_SSL" : "SSL" : sasl ? "SASL_PLAINTEXT" : "PLAINTEXT";
 }
 
 static bool check_protocol(struct doctor *doctor)
 {
     const char *ours = setting(doctor, "security.protocol"), *mechanism = setting(doctor, "sasl.mechanism");
-    bool encrypted = encrypts(doctor), login;
-    struct port_manners port;
+    bool encrypted = encrypts(doctor), sasl;
+    struct port_traits port;
     const char *theirs;
 
-    port_ask(doctor->open, encrypted, mechanism, &port);
+    port_probe(doctor->open, encrypted, mechanism, &port);
     if (!port.speaks) {
         encrypted = !encrypted;
-        port_ask(doctor->open, encrypted, mechanism, &port);
+        port_probe(doctor->open, encrypted, mechanism, &port);
     }
     if (!port.speaks) {
-        tell_step(doctor, false, "protocol",
-                  "the port does not respond to Kafka requests, with or without TLS; does it belong to "
-                  "another program?");
+        report_step(doctor, false, "protocol",
+                    "the port does not respond to Kafka requests, with or without TLS; does it belong to "
+                    "another program?");
         return false;
     }
-    login = port.login == PORT_LOGIN_UNKNOWN ? wants_login(doctor) : port.login == PORT_WITH_LOGIN;
-    theirs = protocol_name(encrypted, login);
+    sasl = port.sasl == PORT_SASL_UNKNOWN ? client_uses_sasl(doctor) : port.sasl == PORT_WITH_SASL;
+    theirs = protocol_name(encrypted, sasl);
     if (strcmp(theirs, ours) != 0) {
-        tell_step(doctor, false, "protocol",
-                  "this port is %s, with%s SASL: set security.protocol=%s, not %s%s%s",
-                  encrypted ? "encrypted" : "not encrypted", login ? "" : "out", theirs, ours,
-                  port.mechanisms[0] != '\0' ? ", and sasl.mechanism to one of " : "", port.mechanisms);
+        report_step(doctor, false, "protocol",
+                    "this port is %s, with%s SASL: set security.protocol=%s, not %s%s%s",
+                    encrypted ? "encrypted" : "not encrypted", sasl ? "" : "out", theirs, ours,
+                    port.mechanisms[0] != '\0' ? ", and sasl.mechanism to one of " : "", port.mechanisms);
         return false;
     }
-    if (port.login == PORT_WITH_LOGIN && !port.takes_mechanism) {
-        tell_step(doctor, false, "protocol",
-                  "the broker does not offer sasl.mechanism=%s: set it to one of %s", mechanism,
-                  port.mechanisms);
+    if (port.sasl == PORT_WITH_SASL && !port.takes_mechanism) {
+        report_step(doctor, false, "protocol",
+                    "the broker does not offer sasl.mechanism=%s: set it to one of %s", mechanism,
+                    port.mechanisms);
         return false;
     }
-    tell_step(doctor, true, "protocol", "the port also uses %s%s%s", ours, login ? ", and " : "",
-              login ? mechanism : "");
+    report_step(doctor, true, "protocol", "the port also uses %s%s%s", ours, sasl ? ", and " : "",
+                sasl ? mechanism : "");
     return true;
 }
 
@@ -245,23 +245,23 @@ static bool greet(struct doctor *doctor)
     pst_err_t code = pst_api_versions(doctor->cli.client, -1, CLI_CONNECT_MS, &versions, &error);
 
     if (code == PST_ERR_TLS) {
-        tell_step(doctor, false, "certificate", "%s%s", error.text, certificate_advice(error.text));
+        report_step(doctor, false, "certificate", "%s%s", error.text, certificate_advice(error.text));
         return false;
     }
     if (encrypts(doctor) && (code == 0 || code == PST_ERR_AUTHENTICATION))
-        tell_step(doctor, true, "certificate", "it passes the checks that the ssl.* settings require");
+        report_step(doctor, true, "certificate", "it passes the checks that the ssl.* settings require");
     if (code == PST_ERR_AUTHENTICATION) {
-        tell_step(doctor, false, "login", "%s", error.text);
+        report_step(doctor, false, "login", "%s", error.text);
         return false;
     }
     if (code != 0) {
-        tell_step(doctor, false, "versions", "%s", error.text);
+        report_step(doctor, false, "versions", "%s", error.text);
         return false;
     }
-    if (wants_login(doctor))
-        tell_step(doctor, true, "login", "authenticated as %s", user[0] != '\0' ? user : "this user");
-    tell_step(doctor, true, "versions", "%zu APIs, round trip %.1f ms", versions->count,
-              (double)versions->round_trip_us / 1000);
+    if (client_uses_sasl(doctor))
+        report_step(doctor, true, "login", "authenticated as %s", user[0] != '\0' ? user : "this user");
+    report_step(doctor, true, "versions", "%zu APIs, round trip %.1f ms", versions->count,
+                (double)versions->round_trip_us / 1000);
     pst_result_free(versions);
     return true;
 }
@@ -273,23 +273,23 @@ static void try_advertised(struct doctor *doctor, const struct pst_broker_info *
 
     if (!find_port(doctor, "advertised", broker->host, (unsigned)broker->port, advice))
         return;
-    if (is_here(doctor->open) && !doctor->is_near)
-        tell_step(doctor, false, "advertised",
-                  "broker %d advertises %s, which resolves to the client's own machine: %s", broker->id,
-                  broker->host, advice);
+    if (is_loopback_address(doctor->open) && !doctor->is_near)
+        report_step(doctor, false, "advertised",
+                    "broker %d advertises %s, which resolves to the client's own machine: %s", broker->id,
+                    broker->host, advice);
     else
-        tell_step(doctor, true, "advertised", "broker %d is at %s port %d", broker->id, broker->host,
-                  broker->port);
+        report_step(doctor, true, "advertised", "broker %d is at %s port %d", broker->id, broker->host,
+                    broker->port);
 }
 
-static void tell_disk(void *doctor, const struct pst_log_dir *dir, enum health_check check)
+static void report_disk_step(void *doctor, const struct pst_log_dir *dir, enum health_check check)
 {
     char text[HEALTH_TEXT_BYTES];
 
     if (health_check_level(check) != HEALTH_LEVEL_BAD)
         return;
     health_check_describe(check, 1, text);
-    tell_step(doctor, false, "disk", "broker %d, %s: %s", dir->broker, dir->path, text);
+    report_step(doctor, false, "disk", "broker %d, %s: %s", dir->broker, dir->path, text);
 }
 
 /* Once the brokers are known to be reachable, it also checks their disks, if the user may describe them. */
@@ -299,16 +299,16 @@ static bool check_all_advertised(struct doctor *doctor)
     struct pst_error error;
 
     if (pst_describe_cluster(doctor->cli.client, CLI_CONNECT_MS, &cluster, &error) != 0) {
-        tell_step(doctor, false, "advertised", "%s", error.text);
+        report_step(doctor, false, "advertised", "%s", error.text);
         return false;
     }
     for (size_t i = 0; i < cluster->broker_count; i++)
         try_advertised(doctor, &cluster->brokers[i]);
     if (cluster->broker_count == 0)
-        tell_step(doctor, false, "advertised",
-                  "the broker advertises no address for this listener: add it to advertised.listeners");
+        report_step(doctor, false, "advertised",
+                    "the broker advertises no address for this listener: add it to advertised.listeners");
     if (!doctor->failed)
-        cluster_check_disks(&doctor->cli, cluster, &(struct health_report){0}, tell_disk, doctor);
+        cluster_check_disks(&doctor->cli, cluster, &(struct health_report){0}, report_disk_step, doctor);
     pst_result_free(cluster);
     return !doctor->failed;
 }
@@ -330,19 +330,19 @@ static bool may_see_anything(const struct doctor *doctor)
     return may;
 }
 
-static void tell_topic(struct doctor *doctor, const struct pst_topic_info *topic)
+static void report_topic_step(struct doctor *doctor, const struct pst_topic_info *topic)
 {
     const char *user = setting(doctor, "sasl.username");
 
     if (topic->code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
-        tell_step(
+        report_step(
             doctor, false, "permission",
             "topic %s does not exist, or this user may not see it: penstock acls allow %s read topic %s",
             topic->name, user[0] != '\0' ? user : "USER", topic->name);
     else if (topic->code != 0)
-        tell_step(doctor, false, "permission", "topic %s: %s", topic->name, pst_err_text(topic->code));
+        report_step(doctor, false, "permission", "topic %s: %s", topic->name, pst_err_text(topic->code));
     else
-        tell_step(doctor, true, "permission", "topic %s is visible", topic->name);
+        report_step(doctor, true, "permission", "topic %s is visible", topic->name);
 }
 
 static void check_permissions(struct doctor *doctor)
@@ -354,20 +354,21 @@ static void check_permissions(struct doctor *doctor)
 
     if (pst_describe_topics(doctor->cli.client, names, (size_t)doctor->cli.argc, CLI_CONNECT_MS, &topics,
                             &error) != 0) {
-        tell_step(doctor, false, "permission", "%s", error.text);
+        report_step(doctor, false, "permission", "%s", error.text);
         return;
     }
     for (size_t i = 0; i < topics->count && doctor->cli.argc > 0; i++)
-        tell_topic(doctor, &topics->topics[i]);
+        report_topic_step(doctor, &topics->topics[i]);
     if (doctor->cli.argc == 0 && topics->count > 0)
-        tell_step(doctor, true, "permission", "visible topics: %zu", topics->count);
+        report_step(doctor, true, "permission", "visible topics: %zu", topics->count);
     else if (doctor->cli.argc == 0 && may_see_anything(doctor))
-        tell_step(doctor, true, "permission", "there is no topic yet: penstock topics create NAME");
+        report_step(doctor, true, "permission", "there is no topic yet: penstock topics create NAME");
     else if (doctor->cli.argc == 0)
-        tell_step(doctor, false, "permission",
-                  "this user may not see any topic; a super user can grant access with: penstock acls allow "
-                  "%s read topic NAME",
-                  user[0] != '\0' ? user : "USER");
+        report_step(
+            doctor, false, "permission",
+            "this user may not see any topic; a super user can grant access with: penstock acls allow "
+            "%s read topic NAME",
+            user[0] != '\0' ? user : "USER");
     pst_result_free(topics);
 }
 
@@ -378,10 +379,10 @@ static int examine(struct doctor *doctor)
     struct pst_error error;
 
     if (pst_client_new(doctor->cli.config, &doctor->cli.client, &error) != 0) {
-        tell_step(doctor, false, "settings", "%s", error.text);
+        report_step(doctor, false, "settings", "%s", error.text);
         return CLI_FAILED;
     }
-    tell_step(doctor, true, "settings", "security.protocol=%s", setting(doctor, "security.protocol"));
+    report_step(doctor, true, "settings", "security.protocol=%s", setting(doctor, "security.protocol"));
     if (reach_any(doctor) && check_protocol(doctor) && greet(doctor) && check_all_advertised(doctor))
         check_permissions(doctor);
     return doctor->failed ? CLI_FAILED : CLI_OK;

@@ -30,7 +30,7 @@ static const char examples[] = "  penstock du\n"
 
 #define DIRECTORIES_MAX 64u
 
-struct row {
+struct du_row {
     char *name; /* the topic, or "topic-N" */
     uint64_t bytes;
     uint64_t partitions;
@@ -45,7 +45,7 @@ struct du {
     bool by_directory;
     bool whole_bytes;
     struct hashmap *index; /* name to row */
-    struct row **rows;
+    struct du_row **rows;
     size_t count;
     size_t capacity;
 };
@@ -55,7 +55,7 @@ static bool add_du_directory(void *arg, const char *path)
     struct du *du = arg;
 
     if (du->directory_count == DIRECTORIES_MAX) {
-        cli_complain(&du->cli, "more than %u directories", DIRECTORIES_MAX);
+        cli_error(&du->cli, "more than %u directories", DIRECTORIES_MAX);
         return false;
     }
     du->directories[du->directory_count++] = path;
@@ -81,16 +81,16 @@ static bool du_wants_topic(const struct du *du, struct str topic)
     return du->cli.argc == 0;
 }
 
-static struct row *find_row(struct du *du, const char *name)
+static struct du_row *find_row(struct du *du, const char *name)
 {
-    struct row *row = hashmap_get(du->index, str_of(name));
-    struct row **grown = du->rows;
+    struct du_row *row = hashmap_get(du->index, str_of(name));
+    struct du_row **grown = du->rows;
 
     if (row != NULL)
         return row;
     if (du->count == du->capacity) {
         du->capacity = du->capacity == 0 ? 64 : du->capacity * 2;
-        grown = realloc(du->rows, du->capacity * sizeof(struct row *));
+        grown = realloc(du->rows, du->capacity * sizeof(struct du_row *));
     }
     row = calloc(1, sizeof *row);
     if (grown == NULL || row == NULL || (row->name = strdup(name)) == NULL ||
@@ -106,7 +106,7 @@ static struct row *find_row(struct du *du, const char *name)
 static void count_partition(struct du *du, struct str topic, int32_t partition, uint64_t bytes, bool mapped)
 {
     char name[NAME_MAX + 16];
-    struct row *row;
+    struct du_row *row;
 
     if (!du_wants_topic(du, topic))
         return;
@@ -120,7 +120,7 @@ static void count_partition(struct du *du, struct str topic, int32_t partition, 
     row->mapped += mapped;
 }
 
-static bool ask_brokers(struct du *du)
+static bool query_broker_usage(struct du *du)
 {
     const struct pst_log_dirs *found;
     struct pst_error error;
@@ -129,14 +129,14 @@ static bool ask_brokers(struct du *du)
     if (!cli_connect(&du->cli))
         return false;
     if (pst_describe_log_dirs(du->cli.client, -1, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(&du->cli, "describe log directories", &error);
+        cli_report_error(&du->cli, "describe log directories", &error);
         return false;
     }
     for (size_t i = 0; i < found->count; i++) {
         const struct pst_log_dir *dir = &found->dirs[i];
 
         if (dir->code != 0) {
-            cli_complain(&du->cli, "broker %d, %s: %s", dir->broker, dir->path, pst_err_text(dir->code));
+            cli_error(&du->cli, "broker %d, %s: %s", dir->broker, dir->path, pst_err_text(dir->code));
             whole = false;
         }
         for (size_t k = 0; k < dir->replica_count; k++)
@@ -206,14 +206,14 @@ static bool count_directory(struct du *du, const char *path)
         if (sum_files(dirfd(listing), entry->d_name, &bytes)) {
             count_partition(du, topic, partition, bytes, false);
         } else {
-            cli_complain(&du->cli, "%s/%s: %s", path, entry->d_name, strerror(errno));
+            cli_error(&du->cli, "%s/%s: %s", path, entry->d_name, strerror(errno));
             whole = false;
         }
     }
     if (listing == NULL)
-        cli_complain(&du->cli, "%s: %s", path, strerror(errno));
+        cli_error(&du->cli, "%s: %s", path, strerror(errno));
     else if (partitions == 0)
-        cli_complain(&du->cli, "%s has no partitions; expected a data directory (log.dirs)", path);
+        cli_error(&du->cli, "%s has no partitions; expected a data directory (log.dirs)", path);
     if (listing != NULL)
         closedir(listing);
     return whole && partitions > 0;
@@ -223,8 +223,8 @@ static bool count_directory(struct du *du, const char *path)
 
 static int by_size(const void *left, const void *right)
 {
-    const struct row *a = *(struct row *const *)left;
-    const struct row *b = *(struct row *const *)right;
+    const struct du_row *a = *(struct du_row *const *)left;
+    const struct du_row *b = *(struct du_row *const *)right;
 
     if (a->bytes != b->bytes)
         return a->bytes < b->bytes ? -1 : 1;
@@ -246,7 +246,7 @@ void du_print_size(bool whole_bytes, uint64_t bytes)
     printf("%5.*f %s", unit == 0 || size >= 99.5 ? 0 : 1, size, units[unit]);
 }
 
-static void print_du_row(const struct du *du, const struct row *row)
+static void print_du_row(const struct du *du, const struct du_row *row)
 {
     if (du->cli.json) {
         struct buf *json = json_line_begin();
@@ -270,7 +270,7 @@ static void print_du_row(const struct du *du, const struct row *row)
 
 static int run_du(struct du *du)
 {
-    struct row total = {.name = (char[]){"total"}};
+    struct du_row total = {.name = (char[]){"total"}};
     bool whole = true;
 
     if (du->directory_count > 0 && du->cli.broker_named)
@@ -283,11 +283,11 @@ static int run_du(struct du *du)
     if (du->index == NULL)
         return CLI_FAILED;
     if (du->directory_count == 0)
-        whole = ask_brokers(du);
+        whole = query_broker_usage(du);
     for (unsigned i = 0; i < du->directory_count; i++)
         whole = count_directory(du, du->directories[i]) && whole;
     if (du->count > 0)
-        qsort(du->rows, du->count, sizeof(struct row *), by_size);
+        qsort(du->rows, du->count, sizeof(struct du_row *), by_size);
     for (size_t i = 0; i < du->count; i++) {
         print_du_row(du, du->rows[i]);
         total.bytes += du->rows[i]->bytes;
@@ -296,7 +296,7 @@ static int run_du(struct du *du)
     }
     for (int i = 0; i < du->cli.argc && !du->by_partition; i++)
         if (hashmap_get(du->index, str_of(du->cli.argv[i])) == NULL) {
-            cli_complain(&du->cli, "%s: no such topic", du->cli.argv[i]);
+            cli_error(&du->cli, "%s: no such topic", du->cli.argv[i]);
             whole = false;
         }
     if (!du->cli.json && !du->cli.quiet && du->count > 1)

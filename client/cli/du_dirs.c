@@ -41,7 +41,7 @@ int du_show_dirs(struct cli *cli, bool whole_bytes)
     if (!cli_connect(cli))
         return CLI_FAILED;
     if (pst_describe_log_dirs(cli->client, -1, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(cli, "describe log directories", &error);
+        cli_report_error(cli, "describe log directories", &error);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < found->count; i++) {
@@ -51,7 +51,7 @@ int du_show_dirs(struct cli *cli, bool whole_bytes)
         for (size_t k = 0; k < dir->replica_count; k++)
             bytes += dir->replicas[k].size_bytes;
         if (dir->code != PST_ERR_NONE) {
-            cli_complain(cli, "broker %" PRId32 ", %s: %s", dir->broker, dir->path, pst_err_text(dir->code));
+            cli_error(cli, "broker %" PRId32 ", %s: %s", dir->broker, dir->path, pst_err_text(dir->code));
             code = CLI_FAILED;
         }
         if (cli->json)

@@ -28,8 +28,8 @@ static const char examples[] =
 static bool take_reset(struct groups *groups, enum offset_reset kind)
 {
     if (groups->has_reset) {
-        cli_complain(&groups->cli,
-                     "only one of --to-..., --by-duration, --shift-by and --from-file can be given");
+        cli_error(&groups->cli,
+                  "only one of --to-..., --by-duration, --shift-by and --from-file can be given");
         return false;
     }
     groups->has_reset = true;
@@ -78,7 +78,7 @@ static bool take_to_datetime(void *arg, const char *value)
 
     if (when_parse(value, &groups->reset_value))
         return take_reset(groups, RESET_TIME);
-    cli_complain(&groups->cli, "--to-datetime %s: expected " WHEN_FORMS, value);
+    cli_error(&groups->cli, "--to-datetime %s: expected " WHEN_FORMS, value);
     return false;
 }
 
@@ -88,7 +88,7 @@ static bool take_by_duration(void *arg, const char *value)
     int64_t ms;
 
     if (!when_parse_duration(value, &ms)) {
-        cli_complain(&groups->cli, "--by-duration %s: expected PT2H, P1DT12H, PT90M ...", value);
+        cli_error(&groups->cli, "--by-duration %s: expected PT2H, P1DT12H, PT90M ...", value);
         return false;
     }
     groups->reset_value = (int64_t)time(NULL) * 1000 - ms;
@@ -117,7 +117,7 @@ static bool take_group_topic(void *arg, const char *value)
     struct groups *groups = arg;
 
     if (groups->topic_count == GROUP_TOPICS_MAX) {
-        cli_complain(&groups->cli, "-t can be given at most %d times", GROUP_TOPICS_MAX);
+        cli_error(&groups->cli, "-t can be given at most %d times", GROUP_TOPICS_MAX);
         return false;
     }
     groups->topics[groups->topic_count++] = value;
@@ -186,9 +186,9 @@ struct group_row *group_rows_get(struct group_rows *rows, const char *topic, int
     return &rows->rows[low];
 }
 
-static bool complain_memory(const struct groups *groups)
+static bool report_out_of_memory(const struct groups *groups)
 {
-    cli_complain(&groups->cli, "out of memory");
+    cli_error(&groups->cli, "out of memory");
     return false;
 }
 
@@ -198,7 +198,7 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
     struct pst_error error;
 
     if (pst_group_offsets(groups->cli.client, group, NULL, 0, CLI_TIMEOUT_MS, ret, &error) != 0) {
-        cli_complain_error(&groups->cli, "offsets", &error);
+        cli_report_error(&groups->cli, "offsets", &error);
         return false;
     }
     for (size_t i = 0; i < (*ret)->count; i++) {
@@ -209,7 +209,7 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
         if (row != NULL)
             row->offsets.committed = offset->offset;
         else if (offset->offset >= 0)
-            return complain_memory(groups);
+            return report_out_of_memory(groups);
     }
     return true;
 }
@@ -218,10 +218,10 @@ bool group_rows_measure(struct group_rows *rows, const struct groups *groups)
 {
     struct pst_offset_query *queries = calloc(rows->count * 2 + 1, sizeof *queries);
     struct pst_error error;
-    bool asked;
+    bool fetched;
 
     if (queries == NULL)
-        return complain_memory(groups);
+        return report_out_of_memory(groups);
     for (size_t i = 0; i < rows->count; i++) {
         queries[i] = (struct pst_offset_query){.topic = rows->rows[i].topic,
                                                .partition = rows->rows[i].partition,
@@ -229,10 +229,10 @@ bool group_rows_measure(struct group_rows *rows, const struct groups *groups)
         queries[rows->count + i] = queries[i];
         queries[rows->count + i].timestamp_ms = PST_TIME_LATEST;
     }
-    asked = pst_list_offsets(groups->cli.client, queries, rows->count * 2, CLI_TIMEOUT_MS, &error) == 0;
-    if (!asked)
-        cli_complain_error(&groups->cli, "offsets", &error);
-    for (size_t i = 0; asked && i < rows->count; i++) {
+    fetched = pst_list_offsets(groups->cli.client, queries, rows->count * 2, CLI_TIMEOUT_MS, &error) == 0;
+    if (!fetched)
+        cli_report_error(&groups->cli, "offsets", &error);
+    for (size_t i = 0; fetched && i < rows->count; i++) {
         const struct pst_offset_query *start = &queries[i], *end = &queries[rows->count + i];
         struct group_row *row = &rows->rows[i];
 
@@ -241,7 +241,7 @@ bool group_rows_measure(struct group_rows *rows, const struct groups *groups)
         row->range_error = start->outcome.code != 0 ? start->outcome.code : end->outcome.code;
     }
     free(queries);
-    return asked;
+    return fetched;
 }
 
 /* ---- list ---- */
@@ -255,11 +255,11 @@ static int groups_list(void *arg)
     if (!cli_connect(&groups->cli))
         return CLI_FAILED;
     if (pst_list_groups(groups->cli.client, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(&groups->cli, "list", &error);
+        cli_report_error(&groups->cli, "list", &error);
         return CLI_FAILED;
     }
     if (found->count == 0)
-        cli_remark(&groups->cli, "there are no groups");
+        cli_hint(&groups->cli, "there are no groups");
     for (size_t i = 0; i < found->count; i++) {
         const struct pst_group_listing *group = &found->groups[i];
 
@@ -362,7 +362,7 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
     bool known = group_rows_add_committed(&rows, groups, group->group_id, &offsets);
 
     if (known && !add_members(&rows, group))
-        known = complain_memory(groups);
+        known = report_out_of_memory(groups);
     known = known && group_rows_measure(&rows, groups);
     if (known && !groups->cli.json) {
         cli_printf(stdout, "%s  %s  %s  %zu member%s  coordinator %d\n", group->group_id, group->state,
@@ -431,13 +431,13 @@ static bool list_names(struct groups *groups, const char ***ret_names, const str
     struct pst_error error;
 
     if (pst_list_groups(groups->cli.client, CLI_TIMEOUT_MS, ret, &error) != 0) {
-        cli_complain_error(&groups->cli, "list", &error);
+        cli_report_error(&groups->cli, "list", &error);
         return false;
     }
     *ret_names = calloc((*ret)->count + 1, sizeof(const char *));
     if (*ret_names == NULL) {
         pst_result_free(*ret);
-        return complain_memory(groups);
+        return report_out_of_memory(groups);
     }
     for (size_t i = 0; i < (*ret)->count; i++)
         (*ret_names)[i] = (*ret)->groups[i].group_id;
@@ -458,7 +458,7 @@ static int each_group(struct groups *groups,
     if (pst_describe_groups(
             groups->cli.client, all != NULL ? names : (const char *const *)groups->cli.argv + 1,
             all != NULL ? all->count : (size_t)groups->cli.argc - 1, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(&groups->cli, "describe", &error);
+        cli_report_error(&groups->cli, "describe", &error);
         found = NULL;
         code = CLI_FAILED;
     }
@@ -468,8 +468,8 @@ static int each_group(struct groups *groups,
         return code;
     for (size_t i = 0; i < found->count; i++) {
         if (found->groups[i].code != 0 || strcmp(found->groups[i].state, "Dead") == 0) {
-            cli_complain(&groups->cli, "%s: %s", found->groups[i].group_id,
-                         found->groups[i].code != 0 ? found->groups[i].text : "there is no such group");
+            cli_error(&groups->cli, "%s: %s", found->groups[i].group_id,
+                      found->groups[i].code != 0 ? found->groups[i].text : "there is no such group");
             code = CLI_FAILED;
         } else if (!show(groups, &found->groups[i])) {
             code = CLI_FAILED;
@@ -507,17 +507,17 @@ static int delete_groups(void *arg)
     }
     if (removals == NULL ||
         pst_delete_groups(groups->cli.client, removals, count, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_complain_error(&groups->cli, "delete", &error);
+        cli_report_error(&groups->cli, "delete", &error);
         free(removals);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < count; i++) {
         if (removals[i].outcome.code != 0) {
-            cli_complain_code(&groups->cli, removals[i].outcome.code, removals[i].outcome.text, "%s",
-                              removals[i].group_id);
+            cli_report_code(&groups->cli, removals[i].outcome.code, removals[i].outcome.text, "%s",
+                            removals[i].group_id);
             code = CLI_FAILED;
         } else {
-            cli_tell_done(&groups->cli, "deleted", "group", removals[i].group_id);
+            cli_print_done(&groups->cli, "deleted", "group", removals[i].group_id);
         }
     }
     free(removals);

@@ -43,7 +43,7 @@ static bool add_listed(struct group_rows *rows, const struct groups *groups, con
 
         if (!str_parse_i64(str_of_bytes(list, length), &partition) || partition < 0 ||
             partition > INT32_MAX || group_rows_get(rows, topic, (int32_t)partition) == NULL) {
-            cli_complain(&groups->cli, "-t %s:%s: expected partition numbers", topic, list);
+            cli_error(&groups->cli, "-t %s:%s: expected partition numbers", topic, list);
             return false;
         }
         list += length + (list[length] == ',');
@@ -116,7 +116,7 @@ static bool find_offsets_at_time(struct plan_of_rows *plan, const struct groups 
     found = queries != NULL &&
             pst_list_offsets(groups->cli.client, queries, plan->rows.count, CLI_TIMEOUT_MS, &error) == 0;
     if (!found)
-        cli_complain_error(&groups->cli, "offsets", &error);
+        cli_report_error(&groups->cli, "offsets", &error);
     for (size_t i = 0; found && i < plan->rows.count; i++) {
         plan->rows.rows[i].target = queries[i].offset;
         if (plan->rows.rows[i].range_error == 0)
@@ -141,11 +141,11 @@ static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
             refusal = offset_reset_target(groups->reset, has_own_values ? row->target : groups->reset_value,
                                           row->offsets, &row->target);
         } else if (row->range_error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
-            cli_complain_code(&groups->cli, row->range_error, NULL, "%s %d", row->topic, row->partition);
+            cli_report_code(&groups->cli, row->range_error, NULL, "%s %d", row->topic, row->partition);
             return false;
         }
         if (refusal != NULL) {
-            cli_complain(&groups->cli, "%s %d: %s", row->topic, row->partition, refusal);
+            cli_error(&groups->cli, "%s %d: %s", row->topic, row->partition, refusal);
             return false;
         }
     }
@@ -205,20 +205,20 @@ static bool read_rows(struct plan_of_rows *plan, const struct groups *groups)
 
     plan->lines = arena_new(LINES_BYTES_MAX);
     if (lines.file == NULL)
-        cli_complain(&groups->cli, "%s: %s", groups->reset_file, strerror(errno));
+        cli_error(&groups->cli, "%s: %s", groups->reset_file, strerror(errno));
     while (lines.file != NULL && plan->lines != NULL &&
            (result = lines_next(&lines, &line, &length)) == LINES_MORE) {
         struct str text = str_of_bytes(line, length);
 
         if (trim_csv_field(text).length == 0 || add_line(plan, text))
             continue;
-        cli_complain(&groups->cli, "%s, line %llu: expected TOPIC,PARTITION,OFFSET", groups->reset_file,
-                     (unsigned long long)lines.number);
+        cli_error(&groups->cli, "%s, line %llu: expected TOPIC,PARTITION,OFFSET", groups->reset_file,
+                  (unsigned long long)lines.number);
         result = LINES_FAILED;
         break;
     }
     if (result == LINES_END && plan->rows.count == 0) {
-        cli_complain(&groups->cli, "%s: the file has no offsets", groups->reset_file);
+        cli_error(&groups->cli, "%s: the file has no offsets", groups->reset_file);
         result = LINES_FAILED;
     }
     if (lines.file != NULL && !is_input)
@@ -272,12 +272,12 @@ static bool commit_plan(const struct plan_of_rows *plan, const struct groups *gr
     done = commits != NULL && pst_alter_group_offsets(groups->cli.client, group, commits, plan->rows.count,
                                                       CLI_TIMEOUT_MS, &error) == 0;
     if (!done)
-        cli_complain_error(&groups->cli, group, &error);
+        cli_report_error(&groups->cli, group, &error);
     for (size_t i = 0; done && i < plan->rows.count; i++) {
         if (commits[i].outcome.code == 0)
             continue;
-        cli_complain_code(&groups->cli, commits[i].outcome.code, commits[i].outcome.text, "%s %d",
-                          commits[i].topic, commits[i].partition);
+        cli_report_code(&groups->cli, commits[i].outcome.code, commits[i].outcome.text, "%s %d",
+                        commits[i].topic, commits[i].partition);
         done = false;
     }
     free(commits);
@@ -292,13 +292,13 @@ static bool is_idle(const struct groups *groups, const char *group)
     bool idle;
 
     if (pst_describe_groups(groups->cli.client, &group, 1, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(&groups->cli, group, &error);
+        cli_report_error(&groups->cli, group, &error);
         return false;
     }
     idle = found->groups[0].member_count == 0;
     if (!idle)
-        cli_complain(&groups->cli, "%s has %zu members (%s): stop them first", group,
-                     found->groups[0].member_count, found->groups[0].state);
+        cli_error(&groups->cli, "%s has %zu members (%s): stop them first", group,
+                  found->groups[0].member_count, found->groups[0].state);
     pst_result_free(found);
     return idle;
 }
@@ -349,13 +349,13 @@ int groups_delete_offsets(void *arg)
         done = removals != NULL && pst_delete_group_offsets(groups->cli.client, group, removals,
                                                             plan.rows.count, CLI_TIMEOUT_MS, &error) == 0;
         if (!done)
-            cli_complain_error(&groups->cli, group, &error);
+            cli_report_error(&groups->cli, group, &error);
     }
     for (size_t i = 0; done && i < plan.rows.count; i++) {
         if (removals[i].outcome.code == 0)
             continue;
-        cli_complain_code(&groups->cli, removals[i].outcome.code, removals[i].outcome.text, "%s %d",
-                          removals[i].topic, removals[i].partition);
+        cli_report_code(&groups->cli, removals[i].outcome.code, removals[i].outcome.text, "%s %d",
+                        removals[i].topic, removals[i].partition);
         done = false;
     }
     for (size_t i = 0; done && groups->cli.json && !groups->cli.quiet && i < plan.rows.count; i++) {

@@ -45,7 +45,7 @@ static void print_help(FILE *out)
 }
 
 /* Reports an unknown command, with a suggestion for a typo or one of kcat's modes. */
-static int complain_command(const char *word)
+static int report_unknown_command(const char *word)
 {
     static const char *const modes[][2] = {{"-P", "produce"},
                                            {"-C", "consume"},
@@ -83,7 +83,7 @@ static const struct cli_command *find_command(const char *name)
 static int run_command(int argc, char **argv)
 {
     const struct cli_command *command;
-    bool asks_help;
+    bool wants_help;
 
     if (argc < 2) {
         print_help(stderr);
@@ -93,15 +93,15 @@ static int run_command(int argc, char **argv)
         printf("penstock %s\n", pst_version());
         return CLI_OK;
     }
-    asks_help = strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 || strcmp(argv[1], "help") == 0;
-    if (asks_help && argc == 2) {
+    wants_help = strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 || strcmp(argv[1], "help") == 0;
+    if (wants_help && argc == 2) {
         print_help(stdout);
         return CLI_OK;
     }
-    command = find_command(argv[asks_help ? 2 : 1]);
+    command = find_command(argv[wants_help ? 2 : 1]);
     if (command == NULL)
-        return complain_command(argv[asks_help ? 2 : 1]);
-    if (asks_help)
+        return report_unknown_command(argv[wants_help ? 2 : 1]);
+    if (wants_help)
         return command->run(2, (char *[]){argv[2], (char[]){"--help"}, NULL});
     return command->run(argc - 1, argv + 1);
 }

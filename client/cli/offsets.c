@@ -85,8 +85,8 @@ static bool read_time(const struct offsets *offsets, int64_t *ret)
     else if (strcmp(offsets->time, "max-timestamp") == 0)
         *ret = PST_TIME_MAX_TIMESTAMP;
     else if (!when_parse(offsets->time, ret)) {
-        cli_complain(&offsets->cli, "--time %s: expected earliest, latest, max-timestamp, " WHEN_FORMS,
-                     offsets->time);
+        cli_error(&offsets->cli, "--time %s: expected earliest, latest, max-timestamp, " WHEN_FORMS,
+                  offsets->time);
         return false;
     }
     return true;
@@ -99,13 +99,13 @@ static bool query_offsets(struct offsets *offsets, struct pst_offset_query *quer
     bool found = true;
 
     if (pst_list_offsets(offsets->cli.client, queries, count, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_complain_error(&offsets->cli, offsets->cli.argv[0], &error);
+        cli_report_error(&offsets->cli, offsets->cli.argv[0], &error);
         return false;
     }
     for (size_t i = 0; i < count; i++) {
         if (queries[i].outcome.code != 0) {
-            cli_complain(&offsets->cli, "%s %d: %s", queries[i].topic, queries[i].partition,
-                         queries[i].outcome.text);
+            cli_error(&offsets->cli, "%s %d: %s", queries[i].topic, queries[i].partition,
+                      queries[i].outcome.text);
             found = false;
         }
     }
@@ -122,14 +122,14 @@ static int show_topic(struct offsets *offsets, const char *topic, int64_t timest
     if (!cli_partition_count(&offsets->cli, topic, &count))
         return CLI_FAILED;
     if (first >= count) {
-        cli_complain(&offsets->cli, "%s has %d partitions, numbered from 0", topic, count);
+        cli_error(&offsets->cli, "%s has %d partitions, numbered from 0", topic, count);
         return CLI_FAILED;
     }
     if (offsets->partition >= 0)
         count = 1;
     queries = calloc((size_t)count * 2, sizeof *queries);
     if (queries == NULL) {
-        cli_complain(&offsets->cli, "out of memory");
+        cli_error(&offsets->cli, "out of memory");
         return CLI_FAILED;
     }
     for (int32_t i = 0; i < count; i++) {
@@ -183,12 +183,12 @@ static int delete_records(void *arg)
     if (!cli_connect(&offsets->cli))
         return CLI_FAILED;
     if (pst_delete_records(offsets->cli.client, &deletion, 1, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_complain_error(&offsets->cli, "delete", &error);
+        cli_report_error(&offsets->cli, "delete", &error);
         return CLI_FAILED;
     }
     if (deletion.outcome.code != 0) {
-        cli_complain_code(&offsets->cli, deletion.outcome.code, deletion.outcome.text, "%s %d",
-                          deletion.topic, deletion.partition);
+        cli_report_code(&offsets->cli, deletion.outcome.code, deletion.outcome.text, "%s %d", deletion.topic,
+                        deletion.partition);
         return CLI_FAILED;
     }
     if (offsets->cli.json && !offsets->cli.quiet) {

@@ -47,11 +47,11 @@ struct perf {
     struct cli_progress progress;
     struct histogram latency; /* perf_delivered() or receive_stamps() fills it */
     int64_t started_us;
-    uint64_t mark;            /* distinguishes the records of this latency run from older ones */
+    uint64_t run_id;          /* distinguishes the records of this latency run from older ones */
     _Atomic uint64_t records; /* delivered or received */
     _Atomic uint64_t failed;
     uint64_t bytes;
-    _Atomic bool told;
+    _Atomic bool reported;
     _Atomic bool ended; /* the latency run has sent everything */
 };
 
@@ -155,7 +155,7 @@ static int report(const struct perf *perf, const char *verb)
             print_latency(&perf->latency);
     }
     if (perf->failed > 0)
-        cli_complain(&perf->cli, "%llu records were not delivered", (unsigned long long)perf->failed);
+        cli_error(&perf->cli, "%llu records were not delivered", (unsigned long long)perf->failed);
     return perf->failed == 0 ? CLI_OK : CLI_FAILED;
 }
 
@@ -193,9 +193,9 @@ static void sleep_until(int64_t time_us)
 static void count_failure(struct perf *perf, const struct pst_delivery *delivery)
 {
     perf->failed++;
-    if (!atomic_exchange(&perf->told, true))
-        cli_complain_code(&perf->cli, delivery->code, delivery->text, "%s %d", delivery->topic,
-                          delivery->partition);
+    if (!atomic_exchange(&perf->reported, true))
+        cli_report_code(&perf->cli, delivery->code, delivery->text, "%s %d", delivery->topic,
+                        delivery->partition);
 }
 
 /* Runs on the client's thread, which is the only user of the histogram until the flush returns. */
@@ -224,12 +224,12 @@ static bool send_all(struct perf *perf, char *payload)
         int64_t since_us = perf->rate > 0 ? due_us(perf, i) : cli_now_us();
 
         sleep_until(since_us);
-        if (perf->mark != 0) {
-            memcpy(payload, &perf->mark, sizeof perf->mark);
-            memcpy(payload + sizeof perf->mark, &since_us, sizeof since_us);
+        if (perf->run_id != 0) {
+            memcpy(payload, &perf->run_id, sizeof perf->run_id);
+            memcpy(payload + sizeof perf->run_id, &since_us, sizeof since_us);
         }
         if (pst_produce(perf->producer, &record, (void *)(intptr_t)since_us, &error) != 0) {
-            cli_complain_error(&perf->cli, "record refused", &error);
+            cli_report_error(&perf->cli, "record refused", &error);
             return false;
         }
         perf->bytes += (uint64_t)perf->size_bytes;
@@ -247,13 +247,13 @@ static bool run_producer(struct perf *perf, pst_delivery_fn on_delivery)
     bool sent = false;
 
     if (payload == NULL)
-        cli_complain(&perf->cli, "out of memory");
+        cli_error(&perf->cli, "out of memory");
     else if (pst_producer_new(perf->cli.client, on_delivery, perf, &perf->producer, &error) != 0)
-        cli_complain_error(&perf->cli, "producer", &error);
+        cli_report_error(&perf->cli, "producer", &error);
     else
         sent = send_all(perf, payload);
     if (sent && pst_producer_flush(perf->producer, FLUSH_MS, &error) != 0) {
-        cli_complain_error(&perf->cli, "flush", &error);
+        cli_report_error(&perf->cli, "flush", &error);
         sent = false;
     }
     free(payload);
@@ -291,7 +291,7 @@ static bool assign_perf_consumer(struct perf *perf, int64_t where)
     if (!cli_partition_count(&perf->cli, perf->topic, &count))
         return false;
     if (perf->partition >= count) {
-        cli_complain(&perf->cli, "%s has %d partitions, numbered from 0", perf->topic, count);
+        cli_error(&perf->cli, "%s has %d partitions, numbered from 0", perf->topic, count);
         return false;
     }
     if (perf->partition >= 0)
@@ -301,10 +301,10 @@ static bool assign_perf_consumer(struct perf *perf, int64_t where)
         assignments[i] =
             (struct pst_assignment){perf->topic, perf->partition >= 0 ? (int32_t)perf->partition : i, where};
     if (assignments == NULL)
-        cli_complain(&perf->cli, "out of memory");
+        cli_error(&perf->cli, "out of memory");
     else if (pst_consumer_new(perf->cli.client, &perf->consumer, &error) != 0 ||
              pst_consumer_assign(perf->consumer, assignments, (size_t)count, &error) != 0)
-        cli_complain_error(&perf->cli, "assign", &error);
+        cli_report_error(&perf->cli, "assign", &error);
     else
         assigned = true;
     free(assignments);
@@ -348,7 +348,7 @@ static int perf_consume(void *arg)
         if (outcome == PST_ERR_PARTITION_EOF) {
             left--; /* records that arrive after a partition's end are not waited for */
         } else if (outcome != 0 && outcome != PST_ERR_TIMED_OUT) {
-            cli_complain_error(&perf->cli, "consume", &error);
+            cli_report_error(&perf->cli, "consume", &error);
             return CLI_FAILED;
         }
         count_received(perf, messages, count);
@@ -367,14 +367,14 @@ static void only_failures(const struct pst_delivery *delivery, void *arg)
 
 static void take_stamp(struct perf *perf, const struct pst_message *message)
 {
-    uint64_t mark;
+    uint64_t run_id;
     int64_t since_us;
 
     if (message->value == NULL || message->value_bytes < STAMP_BYTES)
         return;
-    memcpy(&mark, message->value, sizeof mark);
-    memcpy(&since_us, (const char *)message->value + sizeof mark, sizeof since_us);
-    if (mark != perf->mark)
+    memcpy(&run_id, message->value, sizeof run_id);
+    memcpy(&since_us, (const char *)message->value + sizeof run_id, sizeof since_us);
+    if (run_id != perf->run_id)
         return;
     perf->records++;
     histogram_add(&perf->latency, cli_now_us() - since_us);
@@ -387,19 +387,19 @@ static void *receive_stamps(void *arg)
     struct perf *perf = arg;
     struct pst_message message;
     struct pst_error error;
-    int64_t heard_us = cli_now_us();
+    int64_t received_us = cli_now_us();
 
     while (perf->records + perf->failed < (uint64_t)perf->count && !interrupted) {
         pst_err_t code = pst_consumer_poll(perf->consumer, POLL_MS, &message, &error);
 
         if (code == 0) {
             take_stamp(perf, &message);
-            heard_us = cli_now_us();
+            received_us = cli_now_us();
         } else if (code != PST_ERR_TIMED_OUT && code != PST_ERR_PARTITION_EOF) {
-            cli_complain_error(&perf->cli, "consume", &error);
+            cli_report_error(&perf->cli, "consume", &error);
             break;
         }
-        if (perf->ended && cli_now_us() - heard_us > SILENCE_MS * 1000)
+        if (perf->ended && cli_now_us() - received_us > SILENCE_MS * 1000)
             break;
     }
     return NULL;
@@ -414,7 +414,7 @@ static bool settle_end(struct perf *perf)
 
     if (pst_watermarks(perf->cli.client, perf->topic, (int32_t)perf->partition, CLI_TIMEOUT_MS, &low, &high,
                        &error) != 0) {
-        cli_complain_error(&perf->cli, perf->topic, &error);
+        cli_report_error(&perf->cli, perf->topic, &error);
         return false;
     }
     return assign_perf_consumer(perf, high);
@@ -441,9 +441,9 @@ static int perf_latency(void *arg)
     if (!settle_end(perf))
         return CLI_FAILED;
     perf->started_us = cli_now_us();
-    perf->mark = (uint64_t)perf->started_us ^ (uint64_t)time(NULL) << 32;
+    perf->run_id = (uint64_t)perf->started_us ^ (uint64_t)time(NULL) << 32;
     if (pthread_create(&receiver, NULL, receive_stamps, perf) != 0) {
-        cli_complain(&perf->cli, "cannot start the consumer thread");
+        cli_error(&perf->cli, "cannot start the consumer thread");
         return CLI_FAILED;
     }
     sent = run_producer(perf, only_failures);
@@ -455,8 +455,8 @@ static int perf_latency(void *arg)
     if (!sent)
         return CLI_FAILED;
     if (!interrupted && perf->records + perf->failed < (uint64_t)perf->count) {
-        cli_complain(&perf->cli, "%lld records were sent, but only %llu were received",
-                     (long long)perf->count, (unsigned long long)perf->records);
+        cli_error(&perf->cli, "%lld records were sent, but only %llu were received", (long long)perf->count,
+                  (unsigned long long)perf->records);
         return CLI_FAILED;
     }
     return report(perf, "latency");

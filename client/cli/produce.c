@@ -61,7 +61,7 @@ struct produce {
     bool null_empty;
     bool lines;
     struct json_record json;
-    bool keyless_told;
+    bool keyless_reported;
     struct pst_producer *producer;
     struct cli_progress progress;
     uint64_t sent;
@@ -69,7 +69,7 @@ struct produce {
     uint64_t read_bytes;
     uint64_t input_bytes; /* total size of the input; 0 if unknown */
     _Atomic uint64_t failed;
-    _Atomic bool told;
+    _Atomic bool reported;
 };
 
 static bool add_header(void *arg, const char *pair)
@@ -78,7 +78,7 @@ static bool add_header(void *arg, const char *pair)
     const char *equals = strchr(pair, '=');
 
     if (equals == NULL || produce->header_count == HEADERS_MAX) {
-        cli_complain(&produce->cli, "-H %s: expected NAME=VALUE, at most %d", pair, HEADERS_MAX);
+        cli_error(&produce->cli, "-H %s: expected NAME=VALUE, at most %d", pair, HEADERS_MAX);
         return false;
     }
     produce->headers[produce->header_count++] =
@@ -93,7 +93,7 @@ static bool set_delimiter(const struct produce *produce, const char *option, con
     free((char *)(uintptr_t)ret->at);
     *ret = escape_expand(value);
     if (ret->length == 0)
-        cli_complain(&produce->cli, "%s '%s': expected at least one character", option, value);
+        cli_error(&produce->cli, "%s '%s': expected at least one character", option, value);
     return ret->length > 0;
 }
 
@@ -151,10 +151,10 @@ static void produce_delivered(const struct pst_delivery *delivery, void *arg)
     if (delivery->code == 0)
         return;
     produce->failed++;
-    if (atomic_exchange(&produce->told, true)) /* print only the first error; the others are counted */
+    if (atomic_exchange(&produce->reported, true)) /* print only the first error; the others are counted */
         return;
-    cli_complain_code(&produce->cli, delivery->code, delivery->text, "%s %d", delivery->topic,
-                      delivery->partition);
+    cli_report_code(&produce->cli, delivery->code, delivery->text, "%s %d", delivery->topic,
+                    delivery->partition);
     advise_on_permission(delivery->code, delivery->topic);
 }
 
@@ -163,7 +163,7 @@ static bool send_record(struct produce *produce, const struct pst_record *record
     struct pst_error error;
 
     if (pst_produce(produce->producer, record, NULL, &error) != 0) {
-        cli_complain_error(&produce->cli, "record refused", &error);
+        cli_report_error(&produce->cli, "record refused", &error);
         advise_on_permission(error.code, record->topic);
         if (error.code == PST_ERR_UNKNOWN_PARTITION && produce->cli.json && !produce->partition_chosen)
             fputs("With -p any, the record's key chooses an existing partition.\n", stderr);
@@ -204,10 +204,10 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
         return send_parts(produce, str_of_bytes(line.at, (size_t)(found - line.at)),
                           str_of_bytes(found + delimiter.length,
                                        line.length - (size_t)(found - line.at) - delimiter.length));
-    if (!produce->keyless_told && !produce->cli.quiet) /* warn only once, because there may be millions */
-        cli_complain(&produce->cli, "%s, line %llu: no key delimiter; such lines are sent without a key",
-                     lines->name, (unsigned long long)lines->number);
-    produce->keyless_told = true;
+    if (!produce->keyless_reported && !produce->cli.quiet) /* warn only once, because there may be millions */
+        cli_error(&produce->cli, "%s, line %llu: no key delimiter; such lines are sent without a key",
+                  lines->name, (unsigned long long)lines->number);
+    produce->keyless_reported = true;
     return send_parts(produce, str_null(), line);
 }
 
@@ -218,8 +218,8 @@ static bool send_json(struct produce *produce, const struct lines *lines, char *
     if (json_record_is_blank(line, length))
         return true;
     if (!json_record_read(&produce->json, line, length)) {
-        cli_complain(&produce->cli, "%s, line %llu: %s", lines->name, (unsigned long long)lines->number,
-                     produce->json.problem);
+        cli_error(&produce->cli, "%s, line %llu: %s", lines->name, (unsigned long long)lines->number,
+                  produce->json.problem);
         return false;
     }
     if (produce->topic != NULL)
@@ -227,8 +227,8 @@ static bool send_json(struct produce *produce, const struct lines *lines, char *
     if (produce->partition_chosen)
         record->partition = (int32_t)produce->partition;
     if (record->topic == NULL) {
-        cli_complain(&produce->cli, "%s, line %llu: the record has no topic; give -t TOPIC", lines->name,
-                     (unsigned long long)lines->number);
+        cli_error(&produce->cli, "%s, line %llu: the record has no topic; give -t TOPIC", lines->name,
+                  (unsigned long long)lines->number);
         return false;
     }
     return send_record(produce, record);
@@ -265,19 +265,19 @@ static bool send_file(struct produce *produce, const char *name)
     if (is_input)
         return send_lines(produce, stdin, "standard input");
     if (file == NULL || fstat(fileno(file), &info) != 0) {
-        cli_complain(&produce->cli, "%s: %s", name, strerror(errno));
+        cli_error(&produce->cli, "%s: %s", name, strerror(errno));
     } else if (S_ISDIR(info.st_mode)) {
-        cli_complain(&produce->cli, "%s: %s", name, strerror(EISDIR));
+        cli_error(&produce->cli, "%s: %s", name, strerror(EISDIR));
     } else if (produce->lines || produce->cli.json) {
         sent = send_lines(produce, file, name);
     } else if (info.st_size > FILE_RECORD_BYTES_MAX) {
-        cli_complain(&produce->cli, "%s: too large for one record; -l sends its lines", name);
+        cli_error(&produce->cli, "%s: too large for one record; -l sends its lines", name);
     } else if ((content = malloc((size_t)info.st_size + 1)) != NULL &&
                fread(content, 1, (size_t)info.st_size, file) == (size_t)info.st_size) {
         produce->read_bytes += (uint64_t)info.st_size;
         sent = send_parts(produce, str_of(produce->key), str_of_bytes(content, (size_t)info.st_size));
     } else {
-        cli_complain(&produce->cli, "%s: cannot be read", name);
+        cli_error(&produce->cli, "%s: cannot be read", name);
     }
     free(content);
     if (file != NULL)
@@ -320,7 +320,7 @@ static bool begin_transaction(struct produce *produce)
     if (pst_transactions_init(produce->producer, CLI_TIMEOUT_MS, &error) == 0 &&
         pst_transaction_begin(produce->producer, &error) == 0)
         return true;
-    cli_complain_error(&produce->cli, "transaction", &error);
+    cli_report_error(&produce->cli, "transaction", &error);
     return false;
 }
 
@@ -332,9 +332,9 @@ static bool end_produce_transaction(struct produce *produce, bool commit)
     if (commit && pst_transaction_commit(produce->producer, CLI_TIMEOUT_MS, &error) == 0)
         return true;
     if (commit)
-        cli_complain_error(&produce->cli, "commit", &error);
+        cli_report_error(&produce->cli, "commit", &error);
     if (pst_transaction_abort(produce->producer, CLI_TIMEOUT_MS, NULL) == 0)
-        cli_complain(&produce->cli, "the transaction was aborted, so none of its records was committed");
+        cli_error(&produce->cli, "the transaction was aborted, so none of its records was committed");
     return false;
 }
 
@@ -362,9 +362,9 @@ static bool topic_is_there(const struct produce *produce)
         return true; /* the producer will get the same error */
     missing = found->count > 0 && found->topics[0].code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     pst_result_free(found);
-    if (!missing || cli_makes_topics(&produce->cli))
+    if (!missing || cli_auto_creates_topics(&produce->cli))
         return true;
-    cli_complain_code(&produce->cli, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, NULL, "%s", produce->topic);
+    cli_report_code(&produce->cli, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, NULL, "%s", produce->topic);
     return false;
 }
 
@@ -380,7 +380,7 @@ static int run_produce(struct produce *produce)
     if (!cli_connect(&produce->cli) || !topic_is_there(produce))
         return CLI_FAILED;
     if (pst_producer_new(produce->cli.client, produce_delivered, produce, &produce->producer, &error) != 0) {
-        cli_complain_error(&produce->cli, "producer", &error);
+        cli_report_error(&produce->cli, "producer", &error);
         return CLI_FAILED;
     }
     if (in_transaction && !begin_transaction(produce)) {
@@ -401,10 +401,10 @@ static int run_produce(struct produce *produce)
         sent = end_produce_transaction(produce, sent && produce->failed == 0 && !interrupted);
     pst_producer_free(produce->producer);
     if (produce->failed > 0)
-        cli_complain(&produce->cli, "%llu of %llu records were not delivered",
-                     (unsigned long long)produce->failed, (unsigned long long)produce->sent);
+        cli_error(&produce->cli, "%llu of %llu records were not delivered",
+                  (unsigned long long)produce->failed, (unsigned long long)produce->sent);
     if (!sent && !in_transaction && produce->sent > produce->failed)
-        cli_complain(
+        cli_error(
             &produce->cli,
             "records delivered before this error: %llu; sending the same input again would duplicate them",
             (unsigned long long)(produce->sent - produce->failed));

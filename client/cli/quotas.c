@@ -39,7 +39,7 @@ struct quotas {
 static bool take_entity(const struct quotas *quotas, const char *flag, const char *value, const char **ret)
 {
     if (value[0] == '\0') {
-        cli_complain(&quotas->cli, "--%s is empty; '*' means the default for all", flag);
+        cli_error(&quotas->cli, "--%s is empty; '*' means the default for all", flag);
         return false;
     }
     *ret = strcmp(value, "*") == 0 ? PST_QUOTA_DEFAULT : value;
@@ -190,7 +190,7 @@ static bool find_own_quotas(const struct quotas *quotas, struct pst_quota_change
     struct pst_error error;
 
     if (pst_describe_quotas(quotas->cli.client, &quotas->entity, CLI_TIMEOUT_MS, ret, &error) != 0) {
-        cli_complain_error(&quotas->cli, "list", &error);
+        cli_report_error(&quotas->cli, "list", &error);
         return false;
     }
     for (size_t i = 0; i < (*ret)->count; i++) {
@@ -204,7 +204,7 @@ static bool find_own_quotas(const struct quotas *quotas, struct pst_quota_change
             changes[(*count)++] = (struct pst_quota_change){.key = entry->quotas[k].key, .remove = true};
     }
     if (*count == 0)
-        cli_complain(&quotas->cli, "there is no such quota; penstock quotas list shows the existing ones");
+        cli_error(&quotas->cli, "there is no such quota; penstock quotas list shows the existing ones");
     return *count > 0;
 }
 
@@ -229,10 +229,10 @@ static int alter_quotas(struct quotas *quotas, bool remove)
         code = CLI_FAILED;
     all.change_count = count;
     if (code == CLI_OK && pst_alter_quotas(quotas->cli.client, &all, 1, false, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_complain_error(&quotas->cli, quotas->cli.argv[0], &error);
+        cli_report_error(&quotas->cli, quotas->cli.argv[0], &error);
         code = CLI_FAILED;
     } else if (code == CLI_OK && all.outcome.code != 0) {
-        cli_complain_code(&quotas->cli, all.outcome.code, all.outcome.text, "%s", quotas->cli.argv[0]);
+        cli_report_code(&quotas->cli, all.outcome.code, all.outcome.text, "%s", quotas->cli.argv[0]);
         code = CLI_FAILED;
     }
     if (code == CLI_OK && !quotas->cli.quiet && quotas->cli.json) {
@@ -278,13 +278,13 @@ static int list_quotas(void *arg)
     if (!cli_connect(&quotas->cli))
         return CLI_FAILED;
     if (pst_describe_quotas(quotas->cli.client, &quotas->entity, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(&quotas->cli, "list", &error);
+        cli_report_error(&quotas->cli, "list", &error);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < found->count; i++)
         (quotas->cli.json ? print_quotas_json : print_quotas)(&found->entries[i]);
     if (found->count == 0)
-        cli_remark(&quotas->cli, "no quotas found");
+        cli_hint(&quotas->cli, "no quotas found");
     pst_result_free(found);
     return CLI_OK;
 }

@@ -41,7 +41,7 @@ static bool add_setting(void *arg, const char *pair)
     char *equals = copy == NULL ? NULL : strchr(copy, '=');
 
     if (equals == NULL || equals == copy || topics->setting_count == SETTINGS_MAX) {
-        cli_complain(&topics->cli, "-c %s: expected KEY=VALUE, at most %d", pair, SETTINGS_MAX);
+        cli_error(&topics->cli, "-c %s: expected KEY=VALUE, at most %d", pair, SETTINGS_MAX);
         free(copy);
         return false;
     }
@@ -74,11 +74,11 @@ static int topics_list(void *arg)
     if (!cli_connect(&topics->cli))
         return CLI_FAILED;
     if (pst_describe_topics(topics->cli.client, NULL, 0, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(&topics->cli, "list", &error);
+        cli_report_error(&topics->cli, "list", &error);
         return CLI_FAILED;
     }
     if (found->count == 0)
-        cli_remark(&topics->cli, "there are no topics; create one with penstock topics create NAME");
+        cli_hint(&topics->cli, "there are no topics; create one with penstock topics create NAME");
     for (size_t i = 0; i < found->count; i++) {
         const struct pst_topic_info *topic = &found->topics[i];
 
@@ -160,12 +160,12 @@ static int topics_describe(void *arg)
         return CLI_FAILED;
     if (pst_describe_topics(topics->cli.client, (const char *const *)topics->cli.argv + 1,
                             (size_t)topics->cli.argc - 1, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(&topics->cli, "describe", &error);
+        cli_report_error(&topics->cli, "describe", &error);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < found->count; i++) {
         if (found->topics[i].code != 0) {
-            cli_complain_code(&topics->cli, found->topics[i].code, NULL, "%s", found->topics[i].name);
+            cli_report_code(&topics->cli, found->topics[i].code, NULL, "%s", found->topics[i].name);
             code = CLI_FAILED;
         } else if (topics->cli.json) {
             print_topic_json(&found->topics[i]);
@@ -178,16 +178,15 @@ static int topics_describe(void *arg)
 }
 
 /* Reports the outcome for one topic; --if-exists and --if-not-exists excuse a failure. */
-static int tell(const struct topics *topics, const char *done, const char *name,
-                const struct pst_outcome *outcome, bool excused)
+static int report_topic_outcome(const struct topics *topics, const char *done, const char *name,
+                                const struct pst_outcome *outcome, bool excused)
 {
     if (outcome->code != 0 && !excused) {
-        cli_complain_code(&topics->cli, outcome->code,
-                          outcome->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? NULL : outcome->text, "%s",
-                          name);
+        cli_report_code(&topics->cli, outcome->code,
+                        outcome->code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? NULL : outcome->text, "%s", name);
         return CLI_FAILED;
     }
-    cli_tell_done(&topics->cli, outcome->code != 0 ? "unchanged" : done, "topic", name);
+    cli_print_done(&topics->cli, outcome->code != 0 ? "unchanged" : done, "topic", name);
     return CLI_OK;
 }
 
@@ -210,13 +209,14 @@ static int create(void *arg)
                                            .setting_count = topics->setting_count};
     if (wanted == NULL || pst_create_topics(topics->cli.client, wanted, count, topics->validate_only,
                                             CLI_TIMEOUT_MS, &error) != 0) {
-        cli_complain_error(&topics->cli, "create", &error);
+        cli_report_error(&topics->cli, "create", &error);
         free(wanted);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < count; i++)
-        code |= tell(topics, topics->validate_only ? "valid" : "created", wanted[i].name, &wanted[i].outcome,
-                     topics->if_not_exists && wanted[i].outcome.code == KAFKA_TOPIC_ALREADY_EXISTS);
+        code |= report_topic_outcome(
+            topics, topics->validate_only ? "valid" : "created", wanted[i].name, &wanted[i].outcome,
+            topics->if_not_exists && wanted[i].outcome.code == KAFKA_TOPIC_ALREADY_EXISTS);
     free(wanted);
     return code;
 }
@@ -236,13 +236,14 @@ static int delete_topics(void *arg)
         removals[i].name = topics->cli.argv[i + 1];
     if (removals == NULL ||
         pst_delete_topics(topics->cli.client, removals, count, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_complain_error(&topics->cli, "delete", &error);
+        cli_report_error(&topics->cli, "delete", &error);
         free(removals);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < count; i++)
-        code |= tell(topics, "deleted", removals[i].name, &removals[i].outcome,
-                     topics->if_exists && removals[i].outcome.code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+        code |= report_topic_outcome(topics, "deleted", removals[i].name, &removals[i].outcome,
+                                     topics->if_exists &&
+                                         removals[i].outcome.code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     free(removals);
     return code;
 }
@@ -261,10 +262,10 @@ static int partitions(void *arg)
     more.partitions = (int32_t)count;
     if (pst_create_partitions(topics->cli.client, &more, 1, topics->validate_only, CLI_TIMEOUT_MS, &error) !=
         0) {
-        cli_complain_error(&topics->cli, "partitions", &error);
+        cli_report_error(&topics->cli, "partitions", &error);
         return CLI_FAILED;
     }
-    return tell(topics, "changed", more.topic, &more.outcome, false);
+    return report_topic_outcome(topics, "changed", more.topic, &more.outcome, false);
 }
 
 static const struct cli_verb verbs[] = {{"list", "", topics_list},

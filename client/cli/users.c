@@ -46,7 +46,7 @@ static bool take_mechanism(void *arg, const char *name)
     enum scram_mechanism mechanism;
 
     if (!scram_mechanism_find(str_of(name), &mechanism)) {
-        cli_complain(&users->cli, "--mechanism %s: expected SCRAM-SHA-256 or SCRAM-SHA-512", name);
+        cli_error(&users->cli, "--mechanism %s: expected SCRAM-SHA-256 or SCRAM-SHA-512", name);
         return false;
     }
     users->mechanism = (int)mechanism;
@@ -94,9 +94,9 @@ static bool is_meant(const struct users *users, int mechanism)
     return users->mechanism == 0 || users->mechanism == mechanism;
 }
 
-static void complain_missing(const struct users *users, const char *name)
+static void report_missing_user(const struct users *users, const char *name)
 {
-    cli_complain(&users->cli, "%s: there is no such user; penstock users list shows the existing ones", name);
+    cli_error(&users->cli, "%s: there is no such user; penstock users list shows the existing ones", name);
 }
 
 /* ---- through a broker ---- */
@@ -110,7 +110,7 @@ static bool find_credentials(const struct users *users, const char *name, unsign
 
     *ret = 0;
     if (pst_describe_users(users->cli.client, &name, 1, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_complain_error(&users->cli, name, &error);
+        cli_report_error(&users->cli, name, &error);
         return false;
     }
     for (size_t i = 0; i < found->count; i++) {
@@ -119,7 +119,7 @@ static bool find_credentials(const struct users *users, const char *name, unsign
         for (size_t k = 0; k < user->credential_count; k++)
             *ret |= 1u << user->credentials[k].mechanism;
         if (user->code != 0 && user->code != KAFKA_RESOURCE_NOT_FOUND) {
-            cli_complain_code(&users->cli, user->code, user->text, "%s", name);
+            cli_report_code(&users->cli, user->code, user->text, "%s", name);
             done = false;
         }
     }
@@ -141,12 +141,12 @@ static bool alter_user(const struct users *users, const char *name, const char *
                                                             .iterations = (int32_t)users->iterations,
                                                             .password = password};
     if (pst_alter_users(users->cli.client, changes, count, CLI_TIMEOUT_MS, &error) != 0) {
-        cli_complain_error(&users->cli, name, &error);
+        cli_report_error(&users->cli, name, &error);
         return false;
     }
     for (size_t i = 0; i < count; i++)
         if (changes[i].outcome.code != 0) {
-            cli_complain_code(&users->cli, changes[i].outcome.code, changes[i].outcome.text, "%s", name);
+            cli_report_code(&users->cli, changes[i].outcome.code, changes[i].outcome.text, "%s", name);
             return false;
         }
     return true;
@@ -203,8 +203,8 @@ static bool copy_trusted_cas(const struct out_dir *dir, bool *ret_copied)
     }
     if (*ret_copied && (memmem(buf_view(&pem).at, pem.length, marker, strlen(marker)) == NULL ||
                         memmem(pem.at, pem.length, "PRIVATE KEY", strlen("PRIVATE KEY")) != NULL)) {
-        cli_complain(dir->cli, "--client-files needs the CA in a PEM file that holds no key; name one with "
-                               "ssl.truststore.location");
+        cli_error(dir->cli, "--client-files needs the CA in a PEM file that holds no key; name one with "
+                            "ssl.truststore.location");
         done = false;
     } else if (*ret_copied) {
         done = out_dir_write(dir, "ca", ".pem", 0644, NULL, &pem);
@@ -227,8 +227,8 @@ static bool add_in_out_dir(const struct users *users, const char *name, const st
     bool has_ca = false, done;
 
     if (out_dir_has(dir, "ca-key", ".pem")) {
-        cli_complain(&users->cli, "%s holds the CA's key; name a directory that you can hand to %s",
-                     dir->path, name);
+        cli_error(&users->cli, "%s holds the CA's key; name a directory that you can hand to %s", dir->path,
+                  name);
         return false;
     }
     if (files.tls && !copy_trusted_cas(dir, &has_ca))
@@ -237,7 +237,7 @@ static bool add_in_out_dir(const struct users *users, const char *name, const st
     password_generate(password);
     done = alter_user(users, name, password, meant_mechanisms(users));
     if (done && !client_files_write(dir, &files)) {
-        cli_complain(&users->cli, "the new password of %s could not be saved; run the command again", name);
+        cli_error(&users->cli, "the new password of %s could not be saved; run the command again", name);
         done = false;
     }
     explicit_bzero(password, sizeof password);
@@ -275,7 +275,7 @@ static int add_user(void *arg)
     if (users->client_files != NULL) {
         done = add_with_client_files(users, name);
     } else {
-        char *password = password_ask_new(&users->cli, name, users->password_file);
+        char *password = password_read_new(&users->cli, name, users->password_file);
 
         done = password != NULL &&
                (users->data != NULL ? alter_offline(users, name, password)
@@ -283,7 +283,7 @@ static int add_user(void *arg)
         password_free(password);
     }
     if (done)
-        cli_tell_done(&users->cli, before != 0 ? "changed" : "created", "user", name);
+        cli_print_done(&users->cli, before != 0 ? "changed" : "created", "user", name);
     return done ? CLI_OK : CLI_FAILED;
 }
 
@@ -305,16 +305,16 @@ static int delete_users(void *arg)
             done = find_credentials(users, name, &there);
         there &= meant_mechanisms(users);
         if (done && users->data == NULL && there == 0) {
-            complain_missing(users, name);
+            report_missing_user(users, name);
             done = false;
         }
-        if (done && users->data == NULL && cli_logs_in_as(&users->cli, name))
+        if (done && users->data == NULL && cli_authenticates_as(&users->cli, name))
             done =
                 cli_confirm(&users->cli, "You are authenticated as this user. If it is the only super user, "
                                          "only --data on the stopped broker restores access. Delete it?");
         done = done && (users->data != NULL || alter_user(users, name, NULL, there));
         if (done)
-            cli_tell_done(&users->cli, "deleted", "user", name);
+            cli_print_done(&users->cli, "deleted", "user", name);
         else
             code = CLI_FAILED;
     }
@@ -362,7 +362,7 @@ static int list_users(void *arg)
         return CLI_FAILED;
     if (pst_describe_users(users->cli.client, names, (size_t)users->cli.argc - 1, CLI_TIMEOUT_MS, &found,
                            &error) != 0) {
-        cli_complain_error(&users->cli, "list", &error);
+        cli_report_error(&users->cli, "list", &error);
         return CLI_FAILED;
     }
     for (size_t i = 0; i < found->count; i++) {
@@ -371,14 +371,14 @@ static int list_users(void *arg)
             continue;
         }
         if (found->users[i].code == KAFKA_RESOURCE_NOT_FOUND)
-            complain_missing(users, found->users[i].name);
+            report_missing_user(users, found->users[i].name);
         else
-            cli_complain_code(&users->cli, found->users[i].code, found->users[i].text, "%s",
-                              found->users[i].name);
+            cli_report_code(&users->cli, found->users[i].code, found->users[i].text, "%s",
+                            found->users[i].name);
         code = CLI_FAILED;
     }
     if (found->count == 0)
-        cli_remark(&users->cli, "there are no users; create one with penstock users add USER");
+        cli_hint(&users->cli, "there are no users; create one with penstock users add USER");
     pst_result_free(found);
     return code;
 }

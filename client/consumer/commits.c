@@ -8,162 +8,160 @@
 
 /* ---- committing ---- */
 
-struct committing *committing_new(const struct pst_commit *commits, size_t count)
+struct pending_commit *pending_commit_new(const struct pst_commit *commits, size_t count)
 {
-    struct committing *committing = calloc(1, sizeof *committing);
+    struct pending_commit *pending = calloc(1, sizeof *pending);
     size_t bytes = count * sizeof *commits;
     char *text;
 
     for (size_t i = 0; i < count; i++)
         bytes += strlen(commits[i].topic) + 1 +
                  (commits[i].metadata == NULL ? 0 : strlen(commits[i].metadata) + 1);
-    if (committing != NULL)
-        committing->commits = malloc(bytes + 1);
-    if (committing == NULL || committing->commits == NULL) {
-        free(committing);
+    if (pending != NULL)
+        pending->commits = malloc(bytes + 1);
+    if (pending == NULL || pending->commits == NULL) {
+        free(pending);
         return NULL;
     }
-    list_init(&committing->link);
-    committing->count = count;
-    text = (char *)(committing->commits + count);
+    list_init(&pending->link);
+    pending->count = count;
+    text = (char *)(pending->commits + count);
     for (size_t i = 0; i < count; i++) {
-        committing->commits[i] = commits[i];
-        committing->commits[i].topic = text;
+        pending->commits[i] = commits[i];
+        pending->commits[i].topic = text;
         text = stpcpy(text, commits[i].topic) + 1;
         if (commits[i].metadata == NULL)
             continue;
-        committing->commits[i].metadata = text;
+        pending->commits[i].metadata = text;
         text = stpcpy(text, commits[i].metadata) + 1;
     }
-    return committing;
+    return pending;
 }
 
-void committing_free(struct committing *committing)
+void pending_commit_free(struct pending_commit *pending)
 {
-    if (committing != NULL)
-        free(committing->commits);
-    free(committing);
+    if (pending != NULL)
+        free(pending->commits);
+    free(pending);
 }
 
 /* Completes the commit and hands it to the application's thread, or frees it if nothing waits for the
  * result. */
-static void settle_commit(struct enrolment *enrolment, struct committing *committing, pst_err_t code)
+static void settle_commit(struct group_client *group, struct pending_commit *pending, pst_err_t code)
 {
-    struct pst_consumer *consumer = enrolment->consumer;
-    bool forgotten = !committing->waited_for && committing->on_commit == NULL;
+    struct pst_consumer *consumer = group->consumer;
+    bool forgotten = !pending->waited_for && pending->on_commit == NULL;
 
-    list_remove(&committing->link);
-    committing->code = code;
+    list_remove(&pending->link);
+    pending->code = code;
     if (forgotten) {
-        committing_free(committing);
+        pending_commit_free(pending);
         return;
     }
     pthread_mutex_lock(&consumer->lock);
-    if (!committing->waited_for)
-        list_push_back(&consumer->news.commits, &committing->link);
-    committing->settled = true;
-    consumer_tell_news(consumer);
+    if (!pending->waited_for)
+        list_push_back(&consumer->events.commits, &pending->link);
+    pending->settled = true;
+    consumer_signal_events(consumer);
     pthread_mutex_unlock(&consumer->lock);
 }
 
-static void settle_all(struct enrolment *enrolment, struct committing *committing, pst_err_t code,
+static void settle_all(struct group_client *group, struct pending_commit *pending, pst_err_t code,
                        const char *text)
 {
-    for (size_t i = 0; i < committing->count; i++)
-        outcome_set(&committing->commits[i].outcome, code, str_of(text));
-    settle_commit(enrolment, committing, code);
+    for (size_t i = 0; i < pending->count; i++)
+        outcome_set(&pending->commits[i].outcome, code, str_of(text));
+    settle_commit(group, pending, code);
 }
 
-void enrolment_settle_commits(struct enrolment *enrolment)
+void group_client_settle_commits(struct group_client *group)
 {
-    while (!list_is_empty(&enrolment->commits))
-        settle_all(enrolment, CONTAINER_OF(enrolment->commits.next, struct committing, link), PST_ERR_CLOSED,
+    while (!list_is_empty(&group->commits))
+        settle_all(group, CONTAINER_OF(group->commits.next, struct pending_commit, link), PST_ERR_CLOSED,
                    "the consumer was closed");
 }
 
 struct commit_request {
     struct request request;
-    struct enrolment *enrolment;
-    struct committing *committing;
+    struct group_client *group;
+    struct pending_commit *pending;
 };
 
 static bool fill_commit(struct request *base, int16_t version, struct arena *arena, void *message)
 {
     const struct commit_request *request = CONTAINER_OF(base, struct commit_request, request);
-    struct group_identity identity = enrolment_identity(request->enrolment);
+    struct group_identity identity = group_client_identity(request->group);
 
     if (version < 7)
         identity.instance_id = NULL;
-    return offset_commit_fill(message, arena, &identity, request->committing->commits,
-                              request->committing->count);
+    return offset_commit_fill(message, arena, &identity, request->pending->commits, request->pending->count);
 }
 
-static pst_err_t first_failure(const struct committing *committing)
+static pst_err_t first_failure(const struct pending_commit *pending)
 {
-    for (size_t i = 0; i < committing->count; i++)
-        if (committing->commits[i].outcome.code != PST_ERR_NONE)
-            return committing->commits[i].outcome.code;
+    for (size_t i = 0; i < pending->count; i++)
+        if (pending->commits[i].outcome.code != PST_ERR_NONE)
+            return pending->commits[i].outcome.code;
     return PST_ERR_NONE;
 }
 
-static void commit_later(struct enrolment *enrolment, struct committing *committing)
+static void commit_later(struct group_client *group, struct pending_commit *pending)
 {
-    int64_t pause_ms = client_option(enrolment->client, OPTION_RETRY);
+    int64_t pause_ms = client_option(group->client, OPTION_RETRY);
 
-    for (unsigned i = 0;
-         i < committing->failures && pause_ms < client_option(enrolment->client, OPTION_RETRY_MAX); i++)
+    for (unsigned i = 0; i < pending->failures && pause_ms < client_option(group->client, OPTION_RETRY_MAX);
+         i++)
         pause_ms *= 2;
-    committing->failures++;
-    committing->not_before_us = client_now_us(enrolment->client) + pause_ms * 1000;
+    pending->failures++;
+    pending->not_before_us = client_now_us(group->client) + pause_ms * 1000;
 }
 
-static bool may_pass(struct enrolment *enrolment, const struct pst_commit *commit)
+static bool may_pass(struct group_client *group, const struct pst_commit *commit)
 {
     pst_err_t code = commit->outcome.code;
 
     switch (code) {
     case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
-        return !partition_is_missing(&enrolment->client->cluster, commit->topic, commit->partition);
+        return !partition_is_missing(&group->client->cluster, commit->topic, commit->partition);
     case KAFKA_REBALANCE_IN_PROGRESS: /* a rebalance came first; its result decides the commit */
     case KAFKA_ILLEGAL_GENERATION:
     case KAFKA_STALE_MEMBER_EPOCH:
         return true;
     default:
-        return cursor_trouble_passes(code);
+        return cursor_error_is_retriable(code);
     }
 }
 
 /* Returns true if a retry may commit an offset that failed in this attempt. */
-static bool is_worth_trying(struct enrolment *enrolment, const struct committing *committing)
+static bool is_worth_trying(struct group_client *group, const struct pending_commit *pending)
 {
-    for (size_t i = 0; i < committing->count; i++)
-        if (committing->commits[i].outcome.code != PST_ERR_NONE &&
-            may_pass(enrolment, &committing->commits[i]))
+    for (size_t i = 0; i < pending->count; i++)
+        if (pending->commits[i].outcome.code != PST_ERR_NONE && may_pass(group, &pending->commits[i]))
             return true;
     return false;
 }
 
-static void commit_answered(struct request *base, pst_err_t code, const char *text, const void *response)
+static void on_commit_response(struct request *base, pst_err_t code, const char *text, const void *response)
 {
     struct commit_request *request = CONTAINER_OF(base, struct commit_request, request);
-    struct enrolment *enrolment = request->enrolment;
-    struct committing *committing = request->committing;
+    struct group_client *group = request->group;
+    struct pending_commit *pending = request->pending;
 
-    committing->under_way = false;
+    pending->in_flight = false;
     if (response != NULL) {
-        offset_commit_take(response, committing->commits, committing->count);
-        code = first_failure(committing);
+        offset_commit_take(response, pending->commits, pending->count);
+        code = first_failure(pending);
     }
-    if (coordinator_is_to_blame(code))
-        enrolment_lose_coordinator(enrolment);
-    if (code != PST_ERR_NONE && !committing->once &&
-        (response == NULL ? cursor_trouble_passes(code) : is_worth_trying(enrolment, committing)))
-        commit_later(enrolment, committing);
+    if (coordinator_is_lost(code))
+        group_client_lose_coordinator(group);
+    if (code != PST_ERR_NONE && !pending->once &&
+        (response == NULL ? cursor_error_is_retriable(code) : is_worth_trying(group, pending)))
+        commit_later(group, pending);
     else if (response != NULL)
-        settle_commit(enrolment, committing, code);
+        settle_commit(group, pending, code);
     else
-        settle_all(enrolment, committing, code, text);
-    enrolment_pump(enrolment);
+        settle_all(group, pending, code, text);
+    group_client_pump(group);
 }
 
 static void free_commit(struct request *request)
@@ -171,102 +169,103 @@ static void free_commit(struct request *request)
     free(CONTAINER_OF(request, struct commit_request, request));
 }
 
-static void send_commit(struct enrolment *enrolment, struct committing *committing, int64_t now_us)
+static void send_commit(struct group_client *group, struct pending_commit *pending, int64_t now_us)
 {
     struct commit_request *request = calloc(1, sizeof *request);
-    int64_t left_ms = (committing->deadline_us - now_us) / 1000 + 1;
-    int64_t timeout_ms = client_option(enrolment->client, OPTION_REQUEST_TIMEOUT);
+    int64_t left_ms = (pending->deadline_us - now_us) / 1000 + 1;
+    int64_t timeout_ms = client_option(group->client, OPTION_REQUEST_TIMEOUT);
 
     if (request == NULL) {
-        settle_all(enrolment, committing, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY));
+        settle_all(group, pending, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY));
         return;
     }
-    request->enrolment = enrolment;
-    request->committing = committing;
+    request->group = group;
+    request->pending = pending;
     request->request = (struct request){.api_key = API_OFFSET_COMMIT,
                                         .version_min = 2,
                                         .version_max = OFFSET_COMMIT_VERSION_MAX,
                                         .schema = &offset_commit_request_schema,
                                         .response_schema = &offset_commit_response_schema,
                                         .fill = fill_commit,
-                                        .answered = commit_answered,
+                                        .on_response = on_commit_response,
                                         .free_request = free_commit};
-    committing->under_way = true;
-    request_send(enrolment->client, &request->request,
-                 cluster_channel(&enrolment->client->cluster, enrolment->coordinator.node, CHANNEL_CONTROL),
-                 &enrolment->under_way, left_ms < timeout_ms ? left_ms : timeout_ms);
+    pending->in_flight = true;
+    request_send(group->client, &request->request,
+                 cluster_channel(&group->client->cluster, group->coordinator.node, CHANNEL_CONTROL),
+                 &group->in_flight, left_ms < timeout_ms ? left_ms : timeout_ms);
 }
 
-enum standing {
+enum commit_permission {
     MAY_COMMIT,
-    WILL_JOIN,  /* the consumer has not joined yet, so the commit waits */
-    HAS_LOST_IT /* other members may own the partitions and may have committed since */
+    WILL_JOIN,      /* the consumer has not joined yet, so the commit waits */
+    MEMBERSHIP_LOST /* other members may own the partitions and may have committed since */
 };
 
-static enum standing standing_of(const struct enrolment *enrolment, const struct committing *committing)
+static enum commit_permission commit_permission_of(const struct group_client *group,
+                                                   const struct pending_commit *pending)
 {
-    const struct membership *membership = &enrolment->membership;
+    const struct membership *membership = &group->membership;
 
-    if (!enrolment->consumer->is_enrolled)
+    if (!group->consumer->is_member)
         return MAY_COMMIT;
-    if (committing->losses == membership->losses && membership_is_in(membership))
+    if (pending->losses == membership->losses && membership_is_in(membership))
         return MAY_COMMIT;
-    return membership->losses == 0 && membership->wanted ? WILL_JOIN : HAS_LOST_IT;
+    return membership->losses == 0 && membership->wanted ? WILL_JOIN : MEMBERSHIP_LOST;
 }
 
 /* Sends commits in order.  A commit that must be retried blocks later ones, or offsets could move
  * backwards. */
-int64_t enrolment_pump_commits(struct enrolment *enrolment, int64_t now_us)
+int64_t group_client_pump_commits(struct group_client *group, int64_t now_us)
 {
-    LIST_FOR_EACH (link, &enrolment->commits) {
-        struct committing *committing = CONTAINER_OF(link, struct committing, link);
+    LIST_FOR_EACH (link, &group->commits) {
+        struct pending_commit *pending = CONTAINER_OF(link, struct pending_commit, link);
 
-        if (committing->under_way)
+        if (pending->in_flight)
             continue;
-        if (standing_of(enrolment, committing) == HAS_LOST_IT) {
-            settle_all(enrolment, committing, KAFKA_UNKNOWN_MEMBER_ID,
+        if (commit_permission_of(group, pending) == MEMBERSHIP_LOST) {
+            settle_all(group, pending, KAFKA_UNKNOWN_MEMBER_ID,
                        "the consumer is no longer a group member, and other members may own its partitions");
             continue;
         }
-        if (now_us >= committing->deadline_us) {
-            settle_all(enrolment, committing, PST_ERR_TIMED_OUT,
+        if (now_us >= pending->deadline_us) {
+            settle_all(group, pending, PST_ERR_TIMED_OUT,
                        "the commit timed out waiting for the group coordinator");
             continue;
         }
-        if (standing_of(enrolment, committing) == WILL_JOIN)
-            return committing->deadline_us;
-        if (now_us < committing->not_before_us)
-            return committing->not_before_us;
-        if (enrolment->coordinator.node == NULL) {
-            enrolment->needs_coordinator = true;
-            return committing->deadline_us;
+        if (commit_permission_of(group, pending) == WILL_JOIN)
+            return pending->deadline_us;
+        if (now_us < pending->not_before_us)
+            return pending->not_before_us;
+        if (group->coordinator.node == NULL) {
+            group->needs_coordinator = true;
+            return pending->deadline_us;
         }
-        send_commit(enrolment, committing, now_us);
+        send_commit(group, pending, now_us);
     }
     return INT64_MAX;
 }
 
 /* ---- fetching committed offsets ---- */
 
-struct recall {
+struct offset_fetch {
     struct request request;
-    struct enrolment *enrolment;
+    struct group_client *group;
     struct parts parts;
     size_t hint;
 };
 
-static bool fill_recall(struct request *base, int16_t version, struct arena *arena, void *message)
+static bool fill_committed_fetch(struct request *base, int16_t version, struct arena *arena, void *message)
 {
-    const struct recall *recall = CONTAINER_OF(base, struct recall, request);
-    struct group_identity identity = enrolment_identity(recall->enrolment);
-    struct pst_partition_name *names = arena_array(arena, recall->parts.count, sizeof *names);
+    const struct offset_fetch *offset_fetch = CONTAINER_OF(base, struct offset_fetch, request);
+    struct group_identity identity = group_client_identity(offset_fetch->group);
+    struct pst_partition_name *names = arena_array(arena, offset_fetch->parts.count, sizeof *names);
 
     if (names == NULL)
         return false;
-    for (size_t i = 0; i < recall->parts.count; i++)
-        names[i] = (struct pst_partition_name){recall->parts.items[i].cursor->topic->name,
-                                               recall->parts.items[i].cursor->partition};
-    return offset_fetch_fill(message, version, arena, &identity, names, recall->parts.count, true);
+    for (size_t i = 0; i < offset_fetch->parts.count; i++)
+        names[i] = (struct pst_partition_name){offset_fetch->parts.items[i].cursor->topic->name,
+                                               offset_fetch->parts.items[i].cursor->partition};
+    return offset_fetch_fill(message, version, arena, &identity, names, offset_fetch->parts.count, true);
 }
 
 /* The caller holds the consumer's lock. */
@@ -275,13 +274,13 @@ static void begin_at(struct pst_consumer *consumer, struct part *part, pst_err_t
 {
     struct cursor *cursor = part->cursor;
 
-    if (part_is_current(part) && cursor->state == CURSOR_RECALLING) {
-        cursor->state = CURSOR_RECALL;
+    if (part_is_current(part) && cursor->state == CURSOR_AWAITS_COMMITTED) {
+        cursor->state = CURSOR_NEEDS_COMMITTED;
         if (code == PST_ERR_NONE && offset >= 0) {
-            cursor_place(cursor, offset, epoch); /* the log may have been truncated since the commit */
+            cursor_set_offset(cursor, offset, epoch); /* the log may have been truncated since the commit */
         } else if (code == PST_ERR_NONE) {
             cursor_reset(consumer, cursor, PST_ERR_NO_OFFSET);
-        } else if (cursor_trouble_passes(code) || code == KAFKA_UNKNOWN_MEMBER_ID ||
+        } else if (cursor_error_is_retriable(code) || code == KAFKA_UNKNOWN_MEMBER_ID ||
                    code == KAFKA_STALE_MEMBER_EPOCH || code == KAFKA_ILLEGAL_GENERATION) {
             cursor_back_off(consumer, cursor); /* a rebalance will resolve membership errors */
         } else {
@@ -291,111 +290,113 @@ static void begin_at(struct pst_consumer *consumer, struct part *part, pst_err_t
     part_done(part);
 }
 
-static void recalled(void *arg, const struct pst_group_offset *found, struct str topic, struct str metadata)
+static void on_committed_offset(void *arg, const struct pst_group_offset *found, struct str topic,
+                                struct str metadata)
 {
-    struct recall *recall = arg;
-    struct part *part = parts_find(&recall->parts, &recall->hint, topic, NULL, found->partition);
+    struct offset_fetch *offset_fetch = arg;
+    struct part *part = parts_find(&offset_fetch->parts, &offset_fetch->hint, topic, NULL, found->partition);
 
     (void)metadata;
     if (part != NULL)
-        begin_at(recall->enrolment->consumer, part, found->code, found->offset, found->leader_epoch);
+        begin_at(offset_fetch->group->consumer, part, found->code, found->offset, found->leader_epoch);
 }
 
-static void recall_answered(struct request *base, pst_err_t code, const char *text, const void *response)
+static void on_committed_offsets(struct request *base, pst_err_t code, const char *text, const void *response)
 {
-    struct recall *recall = CONTAINER_OF(base, struct recall, request);
-    struct enrolment *enrolment = recall->enrolment;
-    struct pst_consumer *consumer = enrolment->consumer;
+    struct offset_fetch *offset_fetch = CONTAINER_OF(base, struct offset_fetch, request);
+    struct group_client *group = offset_fetch->group;
+    struct pst_consumer *consumer = group->consumer;
 
     (void)text;
-    enrolment->recall = NULL;
+    group->offset_fetch = NULL;
     pthread_mutex_lock(&consumer->lock);
     if (code == PST_ERR_NONE)
-        code = offset_fetch_each(response, base->exchange.version, recalled, recall);
-    for (size_t i = 0; i < recall->parts.count; i++)
-        if (recall->parts.items[i].cursor != NULL)
-            begin_at(consumer, &recall->parts.items[i], code == PST_ERR_NONE ? PST_ERR_BAD_RESPONSE : code,
-                     -1, -1);
+        code = offset_fetch_each(response, base->exchange.version, on_committed_offset, offset_fetch);
+    for (size_t i = 0; i < offset_fetch->parts.count; i++)
+        if (offset_fetch->parts.items[i].cursor != NULL)
+            begin_at(consumer, &offset_fetch->parts.items[i],
+                     code == PST_ERR_NONE ? PST_ERR_BAD_RESPONSE : code, -1, -1);
     consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
-    if (coordinator_is_to_blame(code))
-        enrolment_lose_coordinator(enrolment);
-    enrolment_pump(enrolment);
+    if (coordinator_is_lost(code))
+        group_client_lose_coordinator(group);
+    group_client_pump(group);
     consumer_pump(consumer);
 }
 
-static void free_recall(struct request *request)
+static void free_committed_fetch(struct request *request)
 {
-    struct recall *recall = CONTAINER_OF(request, struct recall, request);
+    struct offset_fetch *offset_fetch = CONTAINER_OF(request, struct offset_fetch, request);
 
-    free(recall->parts.items);
-    free(recall);
+    free(offset_fetch->parts.items);
+    free(offset_fetch);
 }
 
 /* The caller holds the consumer's lock.  Returns NULL if no cursor needs its offset now.  Lowers
  * *ret_next_us to the next retry time. */
-static struct recall *collect_recall(struct enrolment *enrolment, int64_t now_us, int64_t *ret_next_us)
+static struct offset_fetch *collect_committed_fetch(struct group_client *group, int64_t now_us,
+                                                    int64_t *ret_next_us)
 {
-    struct pst_consumer *consumer = enrolment->consumer;
-    struct recall *recall = NULL;
+    struct pst_consumer *consumer = group->consumer;
+    struct offset_fetch *offset_fetch = NULL;
 
     LIST_FOR_EACH (link, &consumer->cursors) {
         struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
 
-        if (cursor->state != CURSOR_RECALL)
+        if (cursor->state != CURSOR_NEEDS_COMMITTED)
             continue;
         if (cursor->retry_at_us > now_us) {
             if (cursor->retry_at_us < *ret_next_us)
                 *ret_next_us = cursor->retry_at_us;
             continue;
         }
-        if (enrolment->coordinator.node == NULL) {
-            enrolment->needs_coordinator = true;
+        if (group->coordinator.node == NULL) {
+            group->needs_coordinator = true;
             break;
         }
-        if (recall == NULL)
-            recall = calloc(1, sizeof *recall);
-        if (recall == NULL || !parts_add(&recall->parts, cursor, -1, -1))
+        if (offset_fetch == NULL)
+            offset_fetch = calloc(1, sizeof *offset_fetch);
+        if (offset_fetch == NULL || !parts_add(&offset_fetch->parts, cursor, -1, -1))
             break;
-        cursor->state = CURSOR_RECALLING;
+        cursor->state = CURSOR_AWAITS_COMMITTED;
     }
-    return recall;
+    return offset_fetch;
 }
 
-void enrolment_forget_recall(struct enrolment *enrolment)
+void group_client_cancel_offset_fetch(struct group_client *group)
 {
-    if (enrolment->recall == NULL)
+    if (group->offset_fetch == NULL)
         return;
-    parts_free(enrolment->consumer, &enrolment->recall->parts);
-    request_withdraw(&enrolment->recall->request);
-    enrolment->recall = NULL;
+    parts_free(group->consumer, &group->offset_fetch->parts);
+    request_withdraw(&group->offset_fetch->request);
+    group->offset_fetch = NULL;
 }
 
-int64_t enrolment_recall(struct enrolment *enrolment, int64_t now_us)
+int64_t group_client_fetch_offsets(struct group_client *group, int64_t now_us)
 {
-    struct pst_consumer *consumer = enrolment->consumer;
+    struct pst_consumer *consumer = group->consumer;
     int64_t next_us = INT64_MAX;
-    struct recall *recall;
+    struct offset_fetch *offset_fetch;
 
-    if (enrolment->recall != NULL)
+    if (group->offset_fetch != NULL)
         return INT64_MAX;
     pthread_mutex_lock(&consumer->lock);
-    recall = collect_recall(enrolment, now_us, &next_us);
+    offset_fetch = collect_committed_fetch(group, now_us, &next_us);
     pthread_mutex_unlock(&consumer->lock);
-    if (recall == NULL)
+    if (offset_fetch == NULL)
         return next_us;
-    enrolment->recall = recall;
-    recall->enrolment = enrolment;
-    recall->request = (struct request){.api_key = API_OFFSET_FETCH,
-                                       .version_min = 1,
-                                       .version_max = OFFSET_FETCH_VERSION_MAX,
-                                       .schema = &offset_fetch_request_schema,
-                                       .response_schema = &offset_fetch_response_schema,
-                                       .fill = fill_recall,
-                                       .answered = recall_answered,
-                                       .free_request = free_recall};
-    request_send(enrolment->client, &recall->request,
-                 cluster_channel(&enrolment->client->cluster, enrolment->coordinator.node, CHANNEL_CONTROL),
-                 &enrolment->under_way, client_option(enrolment->client, OPTION_REQUEST_TIMEOUT));
+    group->offset_fetch = offset_fetch;
+    offset_fetch->group = group;
+    offset_fetch->request = (struct request){.api_key = API_OFFSET_FETCH,
+                                             .version_min = 1,
+                                             .version_max = OFFSET_FETCH_VERSION_MAX,
+                                             .schema = &offset_fetch_request_schema,
+                                             .response_schema = &offset_fetch_response_schema,
+                                             .fill = fill_committed_fetch,
+                                             .on_response = on_committed_offsets,
+                                             .free_request = free_committed_fetch};
+    request_send(group->client, &offset_fetch->request,
+                 cluster_channel(&group->client->cluster, group->coordinator.node, CHANNEL_CONTROL),
+                 &group->in_flight, client_option(group->client, OPTION_REQUEST_TIMEOUT));
     return next_us;
 }

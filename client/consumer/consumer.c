@@ -17,8 +17,8 @@
 
 /* ---- chunks ---- */
 
-void consumer_tell(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code, int64_t offset,
-                   const char *text)
+void consumer_queue_event(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code,
+                          int64_t offset, const char *text)
 {
     struct chunk *chunk = calloc(1, sizeof *chunk);
 
@@ -155,7 +155,7 @@ static pst_err_t open_chunk_batch(struct pst_consumer *consumer, struct chunk *c
             return corrupt(chunk,
                            status == PST_UNSUPPORTED ? "has a format older than version 2" : "is malformed",
                            error);
-        if (client_option(consumer->client, OPTION_CHECK_CRCS) && !record_batch_crc_fits(at, size))
+        if (client_option(consumer->client, OPTION_CHECK_CRCS) && !record_batch_crc_matches(at, size))
             return corrupt(chunk, "fails its CRC", error);
         chunk->at += size;
         if (is_hidden(consumer, chunk))
@@ -252,7 +252,7 @@ static bool has_work(struct pst_consumer *consumer)
         if (chunk_is_stale(chunk) || !chunk->cursor->paused)
             return true;
     }
-    return consumer->has_news || consumer->wakeup_pending;
+    return consumer->has_events || consumer->wakeup_pending;
 }
 
 /* The caller holds the lock.  Makes a system call only when the state changes. */
@@ -329,7 +329,7 @@ static bool take_current(struct pst_consumer *consumer, int64_t deadline_us)
         if (consumer->current == NULL)
             consumer->current = next_chunk(consumer, &stale);
     } while (free_stale(consumer, &stale) ||
-             (consumer->current == NULL && !consumer->has_news && wait_arrival(consumer, deadline_us)));
+             (consumer->current == NULL && !consumer->has_events && wait_arrival(consumer, deadline_us)));
     pthread_mutex_unlock(&consumer->lock);
     return consumer->current != NULL;
 }
@@ -396,7 +396,7 @@ static bool await_chunk(struct pst_consumer *consumer, int64_t deadline_us)
 {
     int64_t until_us = deadline_us < consumer->auto_commit_at_us ? deadline_us : consumer->auto_commit_at_us;
 
-    return take_current(consumer, until_us) || consumer->has_news || consumer->wakeup_pending ||
+    return take_current(consumer, until_us) || consumer->has_events || consumer->wakeup_pending ||
            client_now_us(consumer->client) < deadline_us;
 }
 
@@ -406,7 +406,7 @@ static pst_err_t poll_until(struct pst_consumer *consumer, int64_t deadline_us, 
     for (;;) {
         struct chunk *chunk;
         int64_t next_offset = 0;
-        pst_err_t code = consumer_tend_group(consumer, error);
+        pst_err_t code = consumer_handle_events(consumer, error);
 
         if (code != PST_ERR_NONE)
             return give_nothing(messages, code);
@@ -538,8 +538,8 @@ static void leave_old_topics(struct pst_consumer *consumer)
 static void pump(struct pst_consumer *consumer)
 {
     leave_old_topics(consumer);
-    if (consumer->enrolment != NULL)
-        enrolment_pump(consumer->enrolment);
+    if (consumer->group != NULL)
+        group_client_pump(consumer->group);
     consumer_pump(consumer);
 }
 
@@ -567,11 +567,11 @@ static void consumer_refused(struct cluster_listener *listener, pst_err_t code, 
     struct pst_consumer *consumer = CONTAINER_OF(listener, struct pst_consumer, listener);
 
     pthread_mutex_lock(&consumer->lock);
-    if (consumer->news.failure == PST_ERR_NONE) {
-        consumer->news.failure = code;
-        snprintf(consumer->news.text, sizeof consumer->news.text, "%s", text);
+    if (consumer->events.failure == PST_ERR_NONE) {
+        consumer->events.failure = code;
+        snprintf(consumer->events.text, sizeof consumer->events.text, "%s", text);
     }
-    consumer_tell_news(consumer);
+    consumer_signal_events(consumer);
     pthread_mutex_unlock(&consumer->lock);
 }
 
@@ -590,8 +590,8 @@ static void attach_consumer(void *arg)
 /* Nothing may refer to the consumer any more. */
 static void consumer_destroy(struct pst_consumer *consumer)
 {
-    enrolment_free(consumer->enrolment);
-    consumer_forget_news(consumer);
+    group_client_free(consumer->group);
+    consumer_drop_events(consumer);
     free(consumer->kept);
     if (consumer->ready_fd >= 0)
         close(consumer->ready_fd);
@@ -619,15 +619,15 @@ pst_err_t pst_consumer_new(struct pst_client *client, struct pst_consumer **ret,
     monotonic_cond_init(&consumer->arrived);
     list_init(&consumer->cursors);
     list_init(&consumer->chunks);
-    list_init(&consumer->inquiries);
+    list_init(&consumer->offset_lookups);
     list_init(&consumer->listener.link);
     consumer->listener.changed = consumer_metadata_changed;
     consumer->listener.refused = consumer_refused;
     consumer->wake.deliver = deliver_consumer_wake;
     timer_init(&consumer->timer, on_consumer_timer);
-    list_init(&consumer->news.commits);
+    list_init(&consumer->events.commits);
     consumer->auto_commit_at_us = INT64_MAX;
-    code = enrolment_new(consumer, &consumer->enrolment, error);
+    code = group_client_new(consumer, &consumer->group, error);
     if (code != PST_ERR_NONE) {
         consumer_destroy(consumer);
         return code;
@@ -641,8 +641,8 @@ static void detach(void *arg)
 {
     struct pst_consumer *consumer = arg;
 
-    if (consumer->enrolment != NULL)
-        enrolment_detach(consumer->enrolment);
+    if (consumer->group != NULL)
+        group_client_detach(consumer->group);
     consumer_detach(consumer);
 }
 

@@ -44,10 +44,10 @@ struct fetch_channel {
     bool busy; /* a fetch is in flight */
 };
 
-struct enrolment;
+struct group_client;
 
 /* Events from the reactor for the application's thread.  Guarded by the lock, and taken by the next poll. */
-struct news {
+struct consumer_events {
     bool has_change;
     enum membership_change change;
     uint64_t change_number;
@@ -85,10 +85,10 @@ struct pst_consumer {
     int64_t auto_commit_at_us; /* INT64_MAX for never */
 
     /* the group; see group_client.h */
-    struct enrolment *enrolment; /* NULL without a group.id */
-    struct news news;
-    _Atomic bool has_news;
-    _Atomic bool is_enrolled;  /* subscribed, and no pst_consumer_assign since */
+    struct group_client *group; /* NULL without a group.id */
+    struct consumer_events events;
+    _Atomic bool has_events;
+    _Atomic bool is_member;    /* subscribed, and no pst_consumer_assign since */
     _Atomic bool has_left;     /* the consumer has left the group, and no commit is pending */
     _Atomic bool is_absent;    /* max.poll.interval.ms expired; the next poll must wake the reactor */
     _Atomic int64_t polled_us; /* when the last poll ended; INT64_MAX during a poll */
@@ -98,7 +98,7 @@ struct pst_consumer {
     struct timer timer;
     struct fetch_channel *channels;
     size_t channel_count;
-    struct list inquiries; /* offset requests in flight (struct request) */
+    struct list offset_lookups; /* offset requests in flight (struct request) */
     bool pumping;
     bool pump_again;
     bool closing;
@@ -109,18 +109,18 @@ void consumer_pump(struct pst_consumer *consumer);
 /* Reactor's thread.  Cancels all requests and sends no more. */
 void consumer_detach(void *consumer);
 /* Reactor's thread, in consumer_offsets.c.  Requests the offsets that cursors need before they can fetch. */
-void consumer_ask_offsets(struct pst_consumer *consumer);
-void consumer_forget_inquiries(struct pst_consumer *consumer);
+void consumer_request_offsets(struct pst_consumer *consumer);
+void consumer_cancel_lookups(struct pst_consumer *consumer);
 /* Any thread.  Makes the reactor pump the consumer. */
 void consumer_wake(struct pst_consumer *consumer);
 /* The caller holds `lock`.  Queues an event that a poll returns instead of records.  `text` may be NULL. */
-void consumer_tell(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code, int64_t offset,
-                   const char *text);
+void consumer_queue_event(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code,
+                          int64_t offset, const char *text);
 /* The caller holds `lock`.  Wakes the application's thread, which waits in the library or on the
  * descriptor. */
 void consumer_notify(struct pst_consumer *consumer);
 /* The caller holds `lock`.  Wakes a waiting poll, which handles the group's events first. */
-void consumer_tell_news(struct pst_consumer *consumer);
+void consumer_signal_events(struct pst_consumer *consumer);
 /* Frees what the last poll returned. */
 void consumer_drop_kept(struct pst_consumer *consumer);
 /* The caller holds `lock`. */
@@ -129,11 +129,11 @@ void consumer_unassign_all(struct pst_consumer *consumer);
 /* ---- consumer_group.c; the application's thread ---- */
 
 /* Applies assignment changes, and auto-commits when that is due.  The poll returns any error. */
-pst_err_t consumer_tend_group(struct pst_consumer *consumer, struct pst_error *error);
+pst_err_t consumer_handle_events(struct pst_consumer *consumer, struct pst_error *error);
 /* Schedules the next automatic commit for one interval from now. */
 void consumer_plan_commit(struct pst_consumer *consumer);
 void consumer_enter_poll(struct pst_consumer *consumer);
 void consumer_leave_poll(struct pst_consumer *consumer);
-void consumer_forget_news(struct pst_consumer *consumer);
+void consumer_drop_events(struct pst_consumer *consumer);
 
 #endif

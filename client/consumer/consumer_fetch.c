@@ -8,10 +8,10 @@
 
 #include <stdlib.h>
 
-#define ANSWER_ARENA_BYTES  (256u * 1024u * 1024u)
-#define PARTS_PER_REQUEST   10000u
+#define RESPONSE_ARENA_BYTES (256u * 1024u * 1024u)
+#define PARTS_PER_REQUEST    10000u
 /* A fetch that omits partitions at their prefetch limit must not wait long for the others. */
-#define BESIDE_FULL_WAIT_MS 10
+#define BESIDE_FULL_WAIT_MS  10
 
 struct fetching {
     struct exchange exchange;
@@ -178,17 +178,17 @@ static pst_err_t keep_records(struct pst_consumer *consumer, struct part *part, 
 }
 
 /* The caller holds the lock.  Queues PST_ERR_PARTITION_EOF if the cursor has reached a new end. */
-static void tell_end(struct pst_consumer *consumer, struct cursor *cursor)
+static void report_partition_eof(struct pst_consumer *consumer, struct cursor *cursor)
 {
     int64_t end = client_option(consumer->client, OPTION_ISOLATION) == 1 && cursor->stable >= 0
                       ? cursor->stable
                       : cursor->high;
 
     if (!client_option(consumer->client, OPTION_PARTITION_EOF) || cursor->fetch_offset < end ||
-        cursor->end_told >= end)
+        cursor->reported_end >= end)
         return;
-    cursor->end_told = end;
-    consumer_tell(consumer, cursor, PST_ERR_PARTITION_EOF, cursor->fetch_offset, NULL);
+    cursor->reported_end = end;
+    consumer_queue_event(consumer, cursor, PST_ERR_PARTITION_EOF, cursor->fetch_offset, NULL);
 }
 
 /* The caller holds the lock. */
@@ -205,8 +205,8 @@ static void part_failed(struct pst_consumer *consumer, struct part *part, pst_er
             cursor_back_off(consumer, cursor);
         } else if (code == KAFKA_OFFSET_OUT_OF_RANGE) {
             cursor_reset(consumer, cursor, code);
-        } else if (cursor_trouble_passes(code) || code == PST_ERR_NO_MEMORY) {
-            cursor_ask_again(consumer, cursor, code);
+        } else if (cursor_error_is_retriable(code) || code == PST_ERR_NO_MEMORY) {
+            cursor_retry(consumer, cursor, code);
         } else {
             cursor_stop(consumer, cursor, code, part->offset, NULL);
         }
@@ -242,13 +242,13 @@ static void part_fetched(struct pst_consumer *consumer, struct part *part, struc
         cursor->replica_until_us =
             client_now_us(consumer->client) + client_option(consumer->client, OPTION_METADATA_AGE) * 1000;
     } else {
-        tell_end(consumer, cursor);
+        report_partition_eof(consumer, cursor);
     }
     part_done(part);
 }
 
-static void take_fetch_answer(struct fetching *fetching, const struct fetch_response *response,
-                              int16_t version, struct frame_ref *frame)
+static void take_fetch_response(struct fetching *fetching, const struct fetch_response *response,
+                                int16_t version, struct frame_ref *frame)
 {
     struct pst_consumer *consumer = fetching->consumer;
     struct cluster *cluster = &consumer->client->cluster;
@@ -272,23 +272,23 @@ static void take_fetch_answer(struct fetching *fetching, const struct fetch_resp
     }
 }
 
-static void fetch_done(struct exchange *exchange, const struct answer *answer)
+static void fetch_done(struct exchange *exchange, const struct exchange_result *result)
 {
     struct fetching *fetching = CONTAINER_OF(exchange, struct fetching, exchange);
     struct pst_consumer *consumer = fetching->consumer;
-    struct arena *arena = arena_new(ANSWER_ARENA_BYTES);
-    struct wire_reader reader = answer->reader;
+    struct arena *arena = arena_new(RESPONSE_ARENA_BYTES);
+    struct wire_reader reader = result->reader;
     struct fetch_response response;
-    pst_err_t code = error_is_refusal(answer->code) ? PST_ERR_TRANSPORT : answer->code;
+    pst_err_t code = error_is_refusal(result->code) ? PST_ERR_TRANSPORT : result->code;
 
-    if (code == PST_ERR_NONE && (arena == NULL || message_decode(&fetch_response_schema, answer->version,
+    if (code == PST_ERR_NONE && (arena == NULL || message_decode(&fetch_response_schema, result->version,
                                                                  &reader, arena, &response) != PST_OK))
         code = PST_ERR_BAD_RESPONSE;
     if (code == PST_ERR_NONE)
         code = response.error_code;
     pthread_mutex_lock(&consumer->lock);
     if (code == PST_ERR_NONE)
-        take_fetch_answer(fetching, &response, answer->version, answer->frame);
+        take_fetch_response(fetching, &response, result->version, result->frame);
     for (size_t i = 0; i < fetching->parts.count; i++)
         if (fetching->parts.items[i].cursor != NULL)
             part_failed(consumer, &fetching->parts.items[i], code == PST_ERR_NONE ? PST_ERR_TRANSPORT : code);
@@ -434,8 +434,8 @@ static bool is_missing(struct cursor *cursor)
     if (!topic->known || topic->error != 0 || cursor->partition < topic->partition_count)
         return false;
     if (cursor->missing_since == 0)
-        cursor->missing_since = topic->answers;
-    return topic->answers - cursor->missing_since >= 2;
+        cursor->missing_since = topic->response_count;
+    return topic->response_count - cursor->missing_since >= 2;
 }
 
 /* The caller holds the lock.  After an unclean leader election, the new leader's log may differ from the
@@ -455,14 +455,14 @@ static void check_leaders(struct pst_consumer *consumer)
 
 /* The caller holds the lock.  Returns the error to report for a partition without a leader, or
  * PST_ERR_NONE if there is none (yet). */
-static pst_err_t reason_to_tell(const struct pst_consumer *consumer, struct cursor *cursor)
+static pst_err_t unknown_partition_error(const struct pst_consumer *consumer, struct cursor *cursor)
 {
     const struct topic *topic = cursor->topic;
 
-    if (topic->answers > 0 && topic->error != 0 && topic->error != KAFKA_LEADER_NOT_AVAILABLE)
+    if (topic->response_count > 0 && topic->error != 0 && topic->error != KAFKA_LEADER_NOT_AVAILABLE)
         /* no error for a member: the group revokes a deleted topic */
-        return topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && consumer->enrolment != NULL &&
-                       consumer->enrolment->membership.wanted
+        return topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && consumer->group != NULL &&
+                       consumer->group->membership.wanted
                    ? PST_ERR_NONE
                    : topic->error;
     return is_missing(cursor) ? PST_ERR_UNKNOWN_PARTITION : PST_ERR_NONE;
@@ -470,7 +470,7 @@ static pst_err_t reason_to_tell(const struct pst_consumer *consumer, struct curs
 
 /* The caller holds the lock.  Reports missing partitions and returns the next retry time.  Sets *unsought
  * if a partition has no leader and the metadata cache is not polling for one yet. */
-static int64_t survey(struct pst_consumer *consumer, int64_t now_us, bool *unsought)
+static int64_t check_cursors(struct pst_consumer *consumer, int64_t now_us, bool *unsought)
 {
     struct cluster *cluster = &consumer->client->cluster;
     int64_t next_us = INT64_MAX;
@@ -486,10 +486,10 @@ static int64_t survey(struct pst_consumer *consumer, int64_t now_us, bool *unsou
         if (cluster_leader(cluster, cursor->topic, cursor->partition, NULL) != NULL)
             continue;
         *unsought |= !cluster_seeks_leader(cursor->topic, cursor->partition);
-        reason = reason_to_tell(consumer, cursor);
-        if (reason != PST_ERR_NONE && !cursor->unknown_told) {
-            cursor->unknown_told = true;
-            consumer_tell(consumer, cursor, reason, -1, NULL);
+        reason = unknown_partition_error(consumer, cursor);
+        if (reason != PST_ERR_NONE && !cursor->unknown_reported) {
+            cursor->unknown_reported = true;
+            consumer_queue_event(consumer, cursor, reason, -1, NULL);
         }
     }
     return next_us;
@@ -503,10 +503,10 @@ static void pump_consumer_once(struct pst_consumer *consumer)
     pthread_mutex_lock(&consumer->lock);
     check_leaders(consumer);
     pthread_mutex_unlock(&consumer->lock);
-    consumer_ask_offsets(consumer);
+    consumer_request_offsets(consumer);
     send_fetches(consumer);
     pthread_mutex_lock(&consumer->lock);
-    next_us = survey(consumer, client_now_us(consumer->client), &unsought);
+    next_us = check_cursors(consumer, client_now_us(consumer->client), &unsought);
     consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
     if (unsought)
@@ -538,7 +538,7 @@ void consumer_detach(void *arg)
     consumer->closing = true;
     list_remove(&consumer->listener.link);
     reactor_disarm(&consumer->client->reactor, &consumer->timer);
-    consumer_forget_inquiries(consumer);
+    consumer_cancel_lookups(consumer);
     for (size_t i = 0; i < consumer->channel_count; i++)
         channel_free(consumer->channels[i].channel);
     free(consumer->channels);

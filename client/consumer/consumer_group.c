@@ -12,22 +12,22 @@ static pst_err_t check_group(const struct pst_consumer *consumer, struct pst_err
 {
     if (consumer == NULL)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "consumer must be given");
-    if (consumer->enrolment == NULL)
+    if (consumer->group == NULL)
         return error_set(error, PST_ERR_INVALID_CONFIG, "group.id is not set");
     if (consumer->closed)
         return error_set(error, PST_ERR_CLOSED, "the consumer is closed");
     return client_check(consumer->client, error);
 }
 
-void consumer_tell_news(struct pst_consumer *consumer)
+void consumer_signal_events(struct pst_consumer *consumer)
 {
-    consumer->has_news = true;
+    consumer->has_events = true;
     consumer_notify(consumer);
 }
 
 void consumer_enter_poll(struct pst_consumer *consumer)
 {
-    if (consumer->enrolment == NULL)
+    if (consumer->group == NULL)
         return;
     atomic_store(&consumer->polled_us, INT64_MAX);
     if (atomic_load(&consumer->is_absent))
@@ -36,7 +36,7 @@ void consumer_enter_poll(struct pst_consumer *consumer)
 
 void consumer_leave_poll(struct pst_consumer *consumer)
 {
-    if (consumer->enrolment != NULL)
+    if (consumer->group != NULL)
         atomic_store(&consumer->polled_us, client_now_us(consumer->client));
 }
 
@@ -158,56 +158,56 @@ static struct pst_commit *list_positions(struct pst_consumer *consumer, size_t *
 }
 
 struct commit_start {
-    struct enrolment *enrolment;
-    struct committing *committing;
+    struct group_client *group;
+    struct pending_commit *pending;
 };
 
 static void start_commit(void *arg)
 {
     struct commit_start *start = arg;
 
-    start->committing->losses = start->enrolment->membership.losses;
-    list_push_back(&start->enrolment->commits, &start->committing->link);
-    enrolment_pump(start->enrolment);
+    start->pending->losses = start->group->membership.losses;
+    list_push_back(&start->group->commits, &start->pending->link);
+    group_client_pump(start->group);
 }
 
-static void begin_commit(struct pst_consumer *consumer, struct committing *committing, int64_t deadline_us)
+static void begin_commit(struct pst_consumer *consumer, struct pending_commit *pending, int64_t deadline_us)
 {
-    struct commit_start start = {consumer->enrolment, committing};
+    struct commit_start start = {consumer->group, pending};
 
-    committing->deadline_us = deadline_us;
+    pending->deadline_us = deadline_us;
     reactor_run(&consumer->client->reactor, start_commit, &start);
 }
 
 /* The consumer's own positions have exact epochs, but commits from the application may not. */
-static void check_epochs(struct pst_consumer *consumer, struct committing *committing, size_t count)
+static void check_epochs(struct pst_consumer *consumer, struct pending_commit *pending, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        committing->commits[i].leader_epoch =
-            cluster_commit_epoch(&consumer->client->cluster, &committing->commits[i]);
+        pending->commits[i].leader_epoch =
+            cluster_commit_epoch(&consumer->client->cluster, &pending->commits[i]);
 }
 
 /* The reactor enforces the deadline. */
 static pst_err_t commit_and_wait(struct pst_consumer *consumer, struct pst_commit *commits, size_t count,
                                  bool are_positions, int64_t deadline_us)
 {
-    struct committing *committing = committing_new(commits, count);
+    struct pending_commit *pending = pending_commit_new(commits, count);
     pst_err_t code;
 
-    if (committing == NULL)
+    if (pending == NULL)
         return PST_ERR_NO_MEMORY;
     if (!are_positions)
-        check_epochs(consumer, committing, count);
-    committing->waited_for = true;
-    begin_commit(consumer, committing, deadline_us);
+        check_epochs(consumer, pending, count);
+    pending->waited_for = true;
+    begin_commit(consumer, pending, deadline_us);
     pthread_mutex_lock(&consumer->lock);
-    while (!committing->settled)
+    while (!pending->settled)
         pthread_cond_wait(&consumer->arrived, &consumer->lock);
     pthread_mutex_unlock(&consumer->lock);
     for (size_t i = 0; i < count; i++)
-        commits[i].outcome = committing->commits[i].outcome;
-    code = committing->code;
-    committing_free(committing);
+        commits[i].outcome = pending->commits[i].outcome;
+    code = pending->code;
+    pending_commit_free(pending);
     return code;
 }
 
@@ -252,7 +252,7 @@ pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct 
                                     size_t count, pst_commit_fn on_commit, void *arg, struct pst_error *error)
 {
     struct pst_commit *positions = NULL;
-    struct committing *committing;
+    struct pending_commit *pending;
     pst_err_t code = check_group(consumer, error);
 
     if (code == PST_ERR_NONE && commits != NULL)
@@ -261,18 +261,18 @@ pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct 
         return code;
     if (commits == NULL)
         positions = list_positions(consumer, &count);
-    committing = commits == NULL && positions == NULL
-                     ? NULL
-                     : committing_new(commits != NULL ? commits : positions, count);
+    pending = commits == NULL && positions == NULL
+                  ? NULL
+                  : pending_commit_new(commits != NULL ? commits : positions, count);
     free(positions);
-    if (committing == NULL)
+    if (pending == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
     if (commits != NULL)
-        check_epochs(consumer, committing, count);
-    committing->once = true;
-    committing->on_commit = on_commit;
-    committing->arg = arg;
-    begin_commit(consumer, committing,
+        check_epochs(consumer, pending, count);
+    pending->once = true;
+    pending->on_commit = on_commit;
+    pending->arg = arg;
+    begin_commit(consumer, pending,
                  client_now_us(consumer->client) +
                      client_option(consumer->client, OPTION_REQUEST_TIMEOUT) * 1000);
     return PST_ERR_NONE;
@@ -280,7 +280,7 @@ pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct 
 
 void consumer_plan_commit(struct pst_consumer *consumer)
 {
-    bool commits = consumer->enrolment != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0;
+    bool commits = consumer->group != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0;
 
     consumer->auto_commit_at_us =
         commits ? client_now_us(consumer->client) +
@@ -291,7 +291,7 @@ void consumer_plan_commit(struct pst_consumer *consumer)
 /* Auto-commits before partitions are revoked. */
 static void commit_before_loss(struct pst_consumer *consumer, int64_t timeout_ms)
 {
-    if (consumer->enrolment != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0)
+    if (consumer->group != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0)
         pst_consumer_commit(consumer, NULL, 0, timeout_ms, NULL); /* on failure, records are read twice */
 }
 
@@ -308,7 +308,7 @@ static void call_rebalance(struct pst_consumer *consumer, enum pst_rebalance eve
 }
 
 struct change_end {
-    struct enrolment *enrolment;
+    struct group_client *group;
     uint64_t number;
 };
 
@@ -316,13 +316,13 @@ static void end_change(void *arg)
 {
     struct change_end *end = arg;
 
-    membership_change_done(&end->enrolment->membership, end->number, client_now_us(end->enrolment->client));
-    enrolment_pump(end->enrolment);
+    membership_change_done(&end->group->membership, end->number, client_now_us(end->group->client));
+    group_client_pump(end->group);
 }
 
 /* Changes the application's assignment to `owned`, and runs the rebalance callbacks. */
-static void carry_out(struct pst_consumer *consumer, enum membership_change change,
-                      const struct partition_list *owned)
+static void apply_assignment_change(struct pst_consumer *consumer, enum membership_change change,
+                                    const struct partition_list *owned)
 {
     struct partition_list assigned = {0}, gone = {0}, fresh = {0};
 
@@ -346,71 +346,72 @@ static void carry_out(struct pst_consumer *consumer, enum membership_change chan
 }
 
 /* Runs the callbacks of finished commits. */
-static void tell_commits(struct pst_consumer *consumer, struct list *commits)
+static void run_commit_callbacks(struct pst_consumer *consumer, struct list *commits)
 {
     while (!list_is_empty(commits)) {
-        struct committing *committing = CONTAINER_OF(commits->next, struct committing, link);
+        struct pending_commit *pending = CONTAINER_OF(commits->next, struct pending_commit, link);
 
-        list_remove(&committing->link);
-        committing->on_commit(consumer, committing->code, committing->commits, committing->count,
-                              committing->arg);
-        committing_free(committing);
+        list_remove(&pending->link);
+        pending->on_commit(consumer, pending->code, pending->commits, pending->count, pending->arg);
+        pending_commit_free(pending);
     }
 }
 
 static void take_commits(struct pst_consumer *consumer, struct list *ret)
 {
     list_init(ret);
-    while (!list_is_empty(&consumer->news.commits)) {
-        struct list *link = consumer->news.commits.next;
+    while (!list_is_empty(&consumer->events.commits)) {
+        struct list *link = consumer->events.commits.next;
 
         list_remove(link);
         list_push_back(ret, link);
     }
 }
 
-static pst_err_t take_news(struct pst_consumer *consumer, struct pst_error *error)
+static pst_err_t take_consumer_events(struct pst_consumer *consumer, struct pst_error *error)
 {
-    struct change_end end = {consumer->enrolment, 0};
+    struct change_end end = {consumer->group, 0};
     struct list commits;
-    struct news news;
+    struct consumer_events events;
 
     pthread_mutex_lock(&consumer->lock);
-    news = consumer->news;
+    events = consumer->events;
     take_commits(consumer, &commits);
-    consumer->news.has_change = false;
-    consumer->news.owned = (struct partition_list){0};
-    consumer->news.failure = PST_ERR_NONE;
-    consumer->has_news = false;
+    consumer->events.has_change = false;
+    consumer->events.owned = (struct partition_list){0};
+    consumer->events.failure = PST_ERR_NONE;
+    consumer->has_events = false;
     pthread_mutex_unlock(&consumer->lock);
-    tell_commits(consumer, &commits);
-    if (news.has_change) {
-        carry_out(consumer, news.change, &news.owned);
-        partition_list_free(&news.owned);
-        end.number = news.change_number;
+    run_commit_callbacks(consumer, &commits);
+    if (events.has_change) {
+        apply_assignment_change(consumer, events.change, &events.owned);
+        partition_list_free(&events.owned);
+        end.number = events.change_number;
         reactor_run(&consumer->client->reactor, end_change, &end);
         consumer_wake(consumer);
     }
-    return news.failure == PST_ERR_NONE ? PST_ERR_NONE : error_set(error, news.failure, "%s", news.text);
+    return events.failure == PST_ERR_NONE ? PST_ERR_NONE
+                                          : error_set(error, events.failure, "%s", events.text);
 }
 
-void consumer_forget_news(struct pst_consumer *consumer)
+void consumer_drop_events(struct pst_consumer *consumer)
 {
-    while (!list_is_empty(&consumer->news.commits)) {
-        struct committing *committing = CONTAINER_OF(consumer->news.commits.next, struct committing, link);
+    while (!list_is_empty(&consumer->events.commits)) {
+        struct pending_commit *pending =
+            CONTAINER_OF(consumer->events.commits.next, struct pending_commit, link);
 
-        list_remove(&committing->link);
-        committing_free(committing);
+        list_remove(&pending->link);
+        pending_commit_free(pending);
     }
-    partition_list_free(&consumer->news.owned);
+    partition_list_free(&consumer->events.owned);
 }
 
-pst_err_t consumer_tend_group(struct pst_consumer *consumer, struct pst_error *error)
+pst_err_t consumer_handle_events(struct pst_consumer *consumer, struct pst_error *error)
 {
     pst_err_t code = PST_ERR_NONE;
 
-    if (consumer->has_news) /* before the auto-commit, so that lost partitions are not committed */
-        code = take_news(consumer, error);
+    if (consumer->has_events) /* before the auto-commit, so that lost partitions are not committed */
+        code = take_consumer_events(consumer, error);
     if (client_now_us(consumer->client) >= consumer->auto_commit_at_us) {
         pst_consumer_commit_async(consumer, NULL, 0, NULL, NULL, NULL);
         consumer_plan_commit(consumer);
@@ -435,29 +436,29 @@ static void give_up_all(struct pst_consumer *consumer, int64_t timeout_ms)
     partition_list_free(&all);
 }
 
-static pst_err_t subscribe(struct pst_consumer *consumer, struct subscribing *subscribing,
+static pst_err_t subscribe(struct pst_consumer *consumer, struct subscribe_args *args,
                            pst_rebalance_fn on_rebalance, void *arg, struct pst_error *error)
 {
     if (consumer->in_callback || (!consumer->subscribed && !list_is_empty(&consumer->cursors)))
         return error_set(error, PST_ERR_INVALID_ARGUMENT,
                          "cannot subscribe after pst_consumer_assign or from a rebalance callback");
     consumer_leave_poll(consumer); /* max.poll.interval.ms also limits the time to the first poll */
-    subscribing->enrolment = consumer->enrolment;
-    reactor_run(&consumer->client->reactor, enrolment_subscribe, subscribing);
-    if (subscribing->code != PST_ERR_NONE)
-        return error_set(error, subscribing->code, "%s",
-                         subscribing->text[0] != '\0' ? subscribing->text : pst_err_text(subscribing->code));
+    args->group = consumer->group;
+    reactor_run(&consumer->client->reactor, group_client_subscribe, args);
+    if (args->code != PST_ERR_NONE)
+        return error_set(error, args->code, "%s",
+                         args->text[0] != '\0' ? args->text : pst_err_text(args->code));
     consumer->on_rebalance = on_rebalance;
     consumer->on_rebalance_arg = arg;
     consumer->subscribed = true;
-    consumer->is_enrolled = true;
+    consumer->is_member = true;
     return PST_ERR_NONE;
 }
 
 pst_err_t pst_consumer_subscribe(struct pst_consumer *consumer, const char *const *topics, size_t count,
                                  pst_rebalance_fn on_rebalance, void *arg, struct pst_error *error)
 {
-    struct subscribing subscribing = {.topics = topics, .count = count};
+    struct subscribe_args args = {.topics = topics, .count = count};
     pst_err_t code = check_group(consumer, error);
 
     if (code != PST_ERR_NONE)
@@ -466,11 +467,11 @@ pst_err_t pst_consumer_subscribe(struct pst_consumer *consumer, const char *cons
         if (topics == NULL || topics[i] == NULL || topics[i][0] == '\0')
             return error_set(error, PST_ERR_INVALID_ARGUMENT, "topic %zu has no name", i);
     if (count > 0)
-        return subscribe(consumer, &subscribing, on_rebalance, arg, error);
+        return subscribe(consumer, &args, on_rebalance, arg, error);
     if (!consumer->subscribed)
         return PST_ERR_NONE;
     give_up_all(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT));
-    reactor_run(&consumer->client->reactor, enrolment_unsubscribe, consumer->enrolment);
+    reactor_run(&consumer->client->reactor, group_client_unsubscribe, consumer->group);
     consumer->subscribed = false;
     return PST_ERR_NONE;
 }
@@ -478,14 +479,14 @@ pst_err_t pst_consumer_subscribe(struct pst_consumer *consumer, const char *cons
 pst_err_t pst_consumer_subscribe_pattern(struct pst_consumer *consumer, const char *pattern,
                                          pst_rebalance_fn on_rebalance, void *arg, struct pst_error *error)
 {
-    struct subscribing subscribing = {.pattern = pattern};
+    struct subscribe_args args = {.pattern = pattern};
     pst_err_t code = check_group(consumer, error);
 
     if (code != PST_ERR_NONE)
         return code;
     if (pattern == NULL || pattern[0] == '\0')
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "the pattern is empty");
-    return subscribe(consumer, &subscribing, on_rebalance, arg, error);
+    return subscribe(consumer, &args, on_rebalance, arg, error);
 }
 
 /* Returns false if the deadline passes first. */
@@ -516,13 +517,13 @@ pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, 
     deadline_us = call_deadline_us(consumer->client, timeout_ms);
     consumer_drop_kept(consumer);
     give_up_all(consumer, timeout_ms);
-    if (consumer->enrolment != NULL) {
-        reactor_run(&consumer->client->reactor, enrolment_unsubscribe, consumer->enrolment);
+    if (consumer->group != NULL) {
+        reactor_run(&consumer->client->reactor, group_client_unsubscribe, consumer->group);
         left = await_leave(consumer, deadline_us);
         pthread_mutex_lock(&consumer->lock);
         take_commits(consumer, &commits);
         pthread_mutex_unlock(&consumer->lock);
-        tell_commits(consumer, &commits);
+        run_commit_callbacks(consumer, &commits);
     }
     consumer->subscribed = false;
     consumer->closed = true;
@@ -551,44 +552,44 @@ pst_err_t pst_consumer_committed(struct pst_consumer *consumer, const struct pst
         partitions = assigned.items;
         count = assigned.count;
     }
-    code = pst_group_offsets(consumer->client, consumer->enrolment->group_id,
+    code = pst_group_offsets(consumer->client, consumer->group->group_id,
                              partitions != NULL ? partitions : &(struct pst_partition_name){0}, count,
                              timeout_ms, ret, error);
     partition_list_free(&assigned);
     return code;
 }
 
-struct asking_identity {
-    const struct enrolment *enrolment;
+struct identity_query {
+    const struct group_client *group;
     struct arena *arena;
     struct pst_membership *result;
 };
 
-static void ask_identity(void *arg)
+static void copy_group_identity(void *arg)
 {
-    struct asking_identity *asking = arg;
-    struct group_identity identity = enrolment_identity(asking->enrolment);
+    struct identity_query *query = arg;
+    struct group_identity identity = group_client_identity(query->group);
 
-    *asking->result = (struct pst_membership){
-        .group_id = arena_str_dup(asking->arena, str_of(identity.group_id)),
-        .member_id = arena_str_dup(asking->arena, str_of(identity.member_id)),
-        .instance_id = arena_str_dup(asking->arena, str_of(asking->enrolment->instance_id)),
-        .generation = identity.generation};
+    *query->result =
+        (struct pst_membership){.group_id = arena_str_dup(query->arena, str_of(identity.group_id)),
+                                .member_id = arena_str_dup(query->arena, str_of(identity.member_id)),
+                                .instance_id = arena_str_dup(query->arena, str_of(query->group->instance_id)),
+                                .generation = identity.generation};
 }
 
 pst_err_t pst_consumer_membership(struct pst_consumer *consumer, const struct pst_membership **ret,
                                   struct pst_error *error)
 {
-    struct asking_identity asking;
+    struct identity_query query;
     pst_err_t code = check_group(consumer, error);
 
     if (code != PST_ERR_NONE)
         return code;
-    asking.enrolment = consumer->enrolment;
-    asking.result = result_new(sizeof *asking.result, &asking.arena);
-    if (asking.result == NULL)
+    query.group = consumer->group;
+    query.result = result_new(sizeof *query.result, &query.arena);
+    if (query.result == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
-    reactor_run(&consumer->client->reactor, ask_identity, &asking);
-    *ret = asking.result;
+    reactor_run(&consumer->client->reactor, copy_group_identity, &query);
+    *ret = query.result;
     return PST_ERR_NONE;
 }

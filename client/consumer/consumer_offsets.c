@@ -13,44 +13,44 @@
 
 #define PARTS_PER_REQUEST 10000u
 
-struct inquiry {
+struct offset_lookup {
     struct request request;
     struct pst_consumer *consumer;
     struct parts parts; /* each `offset` holds the requested timestamp or epoch */
 };
 
-static struct inquiry *inquiry_of(struct request *request)
+static struct offset_lookup *offset_lookup_of(struct request *request)
 {
-    return CONTAINER_OF(request, struct inquiry, request);
+    return CONTAINER_OF(request, struct offset_lookup, request);
 }
 
-static void free_inquiry(struct request *request)
+static void free_offset_lookup(struct request *request)
 {
-    free(inquiry_of(request)->parts.items);
-    free(inquiry_of(request));
+    free(offset_lookup_of(request)->parts.items);
+    free(offset_lookup_of(request));
 }
 
 /* ---- ListOffsets ---- */
 
 static bool fill_timestamps(struct request *request, int16_t version, struct arena *arena, void *message)
 {
-    const struct inquiry *inquiry = inquiry_of(request);
-    size_t count = inquiry->parts.count;
+    const struct offset_lookup *lookup = offset_lookup_of(request);
+    size_t count = lookup->parts.count;
     struct list_offsets_request_partition *partitions = arena_array(arena, count, sizeof *partitions);
     struct list_offsets_request *it = message;
 
     it->replica_id = -1;
     if (version >= 2)
-        it->isolation_level = (int8_t)client_option(inquiry->consumer->client, OPTION_ISOLATION);
+        it->isolation_level = (int8_t)client_option(lookup->consumer->client, OPTION_ISOLATION);
     if (version >= 10)
-        it->timeout_ms = (int32_t)client_option(inquiry->consumer->client, OPTION_REQUEST_TIMEOUT);
+        it->timeout_ms = (int32_t)client_option(lookup->consumer->client, OPTION_REQUEST_TIMEOUT);
     it->topics = arena_array(arena, count, sizeof *it->topics);
     if (partitions == NULL || it->topics == NULL)
         return false;
     for (size_t i = 0; i < count; i++) {
-        const struct part *part = &inquiry->parts.items[i];
+        const struct part *part = &lookup->parts.items[i];
 
-        if (parts_is_new_topic(&inquiry->parts, i)) {
+        if (parts_is_new_topic(&lookup->parts, i)) {
             message_init(&list_offsets_request_topic_schema, &it->topics[it->topics_count]);
             it->topics[it->topics_count].name = str_of(part->cursor->topic->name);
             it->topics[it->topics_count++].partitions = &partitions[i];
@@ -77,19 +77,19 @@ static void offset_found(struct pst_consumer *consumer, struct part *part, pst_e
     }
     cursor->state = CURSOR_RESOLVE;
     if (code == PST_ERR_NONE && offset >= 0) {
-        cursor_place(cursor, offset, epoch);
+        cursor_set_offset(cursor, offset, epoch);
         cursor->checked_epoch = part->epoch;
     } else if (code == PST_ERR_NONE && cursor->target != PST_TIME_LATEST) {
         cursor->target = PST_TIME_LATEST; /* no record is that recent */
-    } else if (code == PST_ERR_NONE || cursor_trouble_passes(code)) {
-        cursor_ask_again(consumer, cursor, code);
+    } else if (code == PST_ERR_NONE || cursor_error_is_retriable(code)) {
+        cursor_retry(consumer, cursor, code);
     } else {
         cursor_stop(consumer, cursor, code, -1, NULL);
     }
     part_done(part);
 }
 
-static void take_found_offsets(struct inquiry *inquiry, const struct list_offsets_response *response)
+static void take_found_offsets(struct offset_lookup *lookup, const struct list_offsets_response *response)
 {
     size_t hint = 0;
 
@@ -97,10 +97,10 @@ static void take_found_offsets(struct inquiry *inquiry, const struct list_offset
         for (int32_t p = 0; p < response->topics[t].partitions_count; p++) {
             const struct list_offsets_response_partition_response *from = &response->topics[t].partitions[p];
             struct part *part =
-                parts_find(&inquiry->parts, &hint, response->topics[t].name, NULL, from->partition_index);
+                parts_find(&lookup->parts, &hint, response->topics[t].name, NULL, from->partition_index);
 
             if (part != NULL)
-                offset_found(inquiry->consumer, part, from->error_code, from->offset, from->leader_epoch);
+                offset_found(lookup->consumer, part, from->error_code, from->offset, from->leader_epoch);
         }
 }
 
@@ -108,8 +108,8 @@ static void take_found_offsets(struct inquiry *inquiry, const struct list_offset
 
 static bool fill_epochs(struct request *request, int16_t version, struct arena *arena, void *message)
 {
-    const struct inquiry *inquiry = inquiry_of(request);
-    size_t count = inquiry->parts.count;
+    const struct offset_lookup *lookup = offset_lookup_of(request);
+    size_t count = lookup->parts.count;
     struct offset_for_leader_epoch_request_offset_for_leader_partition *partitions =
         arena_array(arena, count, sizeof *partitions);
     struct offset_for_leader_epoch_request *it = message;
@@ -120,9 +120,9 @@ static bool fill_epochs(struct request *request, int16_t version, struct arena *
     if (partitions == NULL || it->topics == NULL)
         return false;
     for (size_t i = 0; i < count; i++) {
-        const struct part *part = &inquiry->parts.items[i];
+        const struct part *part = &lookup->parts.items[i];
 
-        if (parts_is_new_topic(&inquiry->parts, i)) {
+        if (parts_is_new_topic(&lookup->parts, i)) {
             message_init(&offset_for_leader_epoch_request_offset_for_leader_topic_schema,
                          &it->topics[it->topics_count]);
             it->topics[it->topics_count].topic = str_of(part->cursor->topic->name);
@@ -155,15 +155,15 @@ static void epoch_ended(struct pst_consumer *consumer, struct part *part, pst_er
     } else if (code == PST_ERR_NONE) {
         cursor->checked_epoch = part->epoch;
         cursor_truncate(consumer, cursor, epoch < 0 ? -1 : end, epoch);
-    } else if (cursor_trouble_passes(code)) {
-        cursor_ask_again(consumer, cursor, code);
+    } else if (cursor_error_is_retriable(code)) {
+        cursor_retry(consumer, cursor, code);
     } else {
         cursor_stop(consumer, cursor, code, -1, NULL);
     }
     part_done(part);
 }
 
-static void take_epochs(struct inquiry *inquiry, const struct offset_for_leader_epoch_response *response)
+static void take_epochs(struct offset_lookup *lookup, const struct offset_for_leader_epoch_response *response)
 {
     size_t hint = 0;
 
@@ -172,33 +172,34 @@ static void take_epochs(struct inquiry *inquiry, const struct offset_for_leader_
             const struct offset_for_leader_epoch_response_epoch_end_offset *from =
                 &response->topics[t].partitions[p];
             struct part *part =
-                parts_find(&inquiry->parts, &hint, response->topics[t].topic, NULL, from->partition);
+                parts_find(&lookup->parts, &hint, response->topics[t].topic, NULL, from->partition);
 
             if (part != NULL)
-                epoch_ended(inquiry->consumer, part, from->error_code, from->end_offset, from->leader_epoch);
+                epoch_ended(lookup->consumer, part, from->error_code, from->end_offset, from->leader_epoch);
         }
 }
 
 /* ---- both requests ---- */
 
-static void inquiry_answered(struct request *request, pst_err_t code, const char *text, const void *response)
+static void on_offset_lookup_response(struct request *request, pst_err_t code, const char *text,
+                                      const void *response)
 {
-    struct inquiry *inquiry = inquiry_of(request);
-    struct pst_consumer *consumer = inquiry->consumer;
-    bool places = request->api_key == API_LIST_OFFSETS;
+    struct offset_lookup *lookup = offset_lookup_of(request);
+    struct pst_consumer *consumer = lookup->consumer;
+    bool list_offsets = request->api_key == API_LIST_OFFSETS;
 
     (void)text;
     pthread_mutex_lock(&consumer->lock);
-    if (code == PST_ERR_NONE && places)
-        take_found_offsets(inquiry, response);
+    if (code == PST_ERR_NONE && list_offsets)
+        take_found_offsets(lookup, response);
     else if (code == PST_ERR_NONE)
-        take_epochs(inquiry, response);
-    for (size_t i = 0; i < inquiry->parts.count; i++) {
-        struct part *part = &inquiry->parts.items[i];
+        take_epochs(lookup, response);
+    for (size_t i = 0; i < lookup->parts.count; i++) {
+        struct part *part = &lookup->parts.items[i];
 
         if (part->cursor == NULL)
             continue;
-        if (places)
+        if (list_offsets)
             offset_found(consumer, part, code == 0 ? PST_ERR_BAD_RESPONSE : code, -1, -1);
         else
             epoch_ended(consumer, part, code == 0 ? PST_ERR_BAD_RESPONSE : code, -1, -1);
@@ -210,11 +211,11 @@ static void inquiry_answered(struct request *request, pst_err_t code, const char
 
 /* The caller holds the lock.  Builds one request for one leader from the cursors in `state`.  Returns NULL
  * if there is nothing to request. */
-static struct inquiry *collect_inquiry(struct pst_consumer *consumer, enum cursor_state state, int64_t now_us,
-                                       struct channel **ret_channel)
+static struct offset_lookup *collect_offset_lookup(struct pst_consumer *consumer, enum cursor_state state,
+                                                   int64_t now_us, struct channel **ret_channel)
 {
     struct cluster *cluster = &consumer->client->cluster;
-    struct inquiry *inquiry = NULL;
+    struct offset_lookup *lookup = NULL;
     struct node *chosen = NULL;
 
     LIST_FOR_EACH (link, &consumer->cursors) {
@@ -227,51 +228,52 @@ static struct inquiry *collect_inquiry(struct pst_consumer *consumer, enum curso
         node = cluster_leader(cluster, cursor->topic, cursor->partition, &epoch);
         if (node == NULL || (chosen != NULL && node != chosen))
             continue;
-        if (inquiry == NULL) {
-            inquiry = calloc(1, sizeof *inquiry);
-            if (inquiry == NULL)
+        if (lookup == NULL) {
+            lookup = calloc(1, sizeof *lookup);
+            if (lookup == NULL)
                 return NULL;
-            inquiry->consumer = consumer;
+            lookup->consumer = consumer;
             *ret_channel = cluster_channel(cluster, node, CHANNEL_CONTROL);
             chosen = node;
         }
-        if (inquiry->parts.count == PARTS_PER_REQUEST ||
-            !parts_add(&inquiry->parts, cursor,
-                       state == CURSOR_RESOLVE ? cursor->target : cursor->fetch_epoch, epoch))
+        if (lookup->parts.count == PARTS_PER_REQUEST ||
+            !parts_add(&lookup->parts, cursor, state == CURSOR_RESOLVE ? cursor->target : cursor->fetch_epoch,
+                       epoch))
             break;
         cursor->state = state == CURSOR_RESOLVE ? CURSOR_RESOLVING : CURSOR_CHECKING;
     }
-    return inquiry;
+    return lookup;
 }
 
-static void send_inquiries(struct pst_consumer *consumer, enum cursor_state state, const struct request *spec)
+static void send_offset_lookups(struct pst_consumer *consumer, enum cursor_state state,
+                                const struct request *spec)
 {
     for (;;) {
         struct channel *channel = NULL;
-        struct inquiry *inquiry;
+        struct offset_lookup *lookup;
 
         pthread_mutex_lock(&consumer->lock);
-        inquiry = collect_inquiry(consumer, state, client_now_us(consumer->client), &channel);
+        lookup = collect_offset_lookup(consumer, state, client_now_us(consumer->client), &channel);
         pthread_mutex_unlock(&consumer->lock);
-        if (inquiry == NULL)
+        if (lookup == NULL)
             return;
-        parts_sort(&inquiry->parts);
-        inquiry->request = *spec;
-        inquiry->request.answered = inquiry_answered;
-        inquiry->request.free_request = free_inquiry;
-        request_send(consumer->client, &inquiry->request, channel, &consumer->inquiries,
+        parts_sort(&lookup->parts);
+        lookup->request = *spec;
+        lookup->request.on_response = on_offset_lookup_response;
+        lookup->request.free_request = free_offset_lookup;
+        request_send(consumer->client, &lookup->request, channel, &consumer->offset_lookups,
                      client_option(consumer->client, OPTION_REQUEST_TIMEOUT));
     }
 }
 
-void consumer_ask_offsets(struct pst_consumer *consumer)
+void consumer_request_offsets(struct pst_consumer *consumer)
 {
-    static const struct request places = {.api_key = API_LIST_OFFSETS,
-                                          .version_min = 1,
-                                          .version_max = 10,
-                                          .schema = &list_offsets_request_schema,
-                                          .response_schema = &list_offsets_response_schema,
-                                          .fill = fill_timestamps};
+    static const struct request list_offsets = {.api_key = API_LIST_OFFSETS,
+                                                .version_min = 1,
+                                                .version_max = 10,
+                                                .schema = &list_offsets_request_schema,
+                                                .response_schema = &list_offsets_response_schema,
+                                                .fill = fill_timestamps};
     static const struct request epochs = {.api_key = API_OFFSET_FOR_LEADER_EPOCH,
                                           .version_min = 3, /* older versions are only for brokers */
                                           .version_max = 4,
@@ -279,13 +281,13 @@ void consumer_ask_offsets(struct pst_consumer *consumer)
                                           .response_schema = &offset_for_leader_epoch_response_schema,
                                           .fill = fill_epochs};
 
-    send_inquiries(consumer, CURSOR_RESOLVE, &places);
-    send_inquiries(consumer, CURSOR_CHECK, &epochs);
+    send_offset_lookups(consumer, CURSOR_RESOLVE, &list_offsets);
+    send_offset_lookups(consumer, CURSOR_CHECK, &epochs);
 }
 
-void consumer_forget_inquiries(struct pst_consumer *consumer)
+void consumer_cancel_lookups(struct pst_consumer *consumer)
 {
-    LIST_FOR_EACH (link, &consumer->inquiries)
-        parts_free(consumer, &inquiry_of(CONTAINER_OF(link, struct request, link))->parts);
-    request_withdraw_all(&consumer->inquiries);
+    LIST_FOR_EACH (link, &consumer->offset_lookups)
+        parts_free(consumer, &offset_lookup_of(CONTAINER_OF(link, struct request, link))->parts);
+    request_withdraw_all(&consumer->offset_lookups);
 }

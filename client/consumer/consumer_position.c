@@ -6,7 +6,7 @@
 static bool offset_is_sane(const struct pst_consumer *consumer, int64_t offset)
 {
     return offset >= 0 || offset == PST_OFFSET_END || offset == PST_OFFSET_BEGINNING ||
-           offset == PST_OFFSET_RESET || (offset == PST_OFFSET_STORED && consumer->enrolment != NULL);
+           offset == PST_OFFSET_RESET || (offset == PST_OFFSET_STORED && consumer->group != NULL);
 }
 
 void consumer_unassign_all(struct pst_consumer *consumer)
@@ -41,7 +41,7 @@ pst_err_t pst_consumer_assign(struct pst_consumer *consumer, const struct pst_as
                              "assignment %zu has an invalid topic, partition or offset", i);
     consumer_drop_kept(consumer);
     if (count > 0)
-        consumer->is_enrolled = false;
+        consumer->is_member = false;
     list_init(&fresh);
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) {
         struct cursor *cursor = cursor_new(consumer, assignments[i].topic, assignments[i].partition);

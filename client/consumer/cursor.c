@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FAILURES_UNTOLD 10 /* consecutive failures before an error is reported: a few seconds */
+#define FAILURES_BEFORE_REPORT 10 /* consecutive failures before an error is reported: a few seconds */
 
 /* auto.offset.reset, in the order of its choices */
 enum { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NONE };
@@ -54,7 +54,7 @@ void cursor_reset(struct pst_consumer *consumer, struct cursor *cursor, pst_err_
     cursor->state = CURSOR_RESOLVE;
 }
 
-void cursor_place(struct cursor *cursor, int64_t offset, int32_t epoch)
+void cursor_set_offset(struct cursor *cursor, int64_t offset, int32_t epoch)
 {
     cursor->state = CURSOR_FETCH;
     cursor->fetch_offset = cursor->position = offset;
@@ -69,9 +69,9 @@ void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64
     char text[PST_ERROR_TEXT_BYTES];
 
     cursor->generation++; /* discards the prefetched records */
-    cursor->end_told = -1;
+    cursor->reported_end = -1;
     if (cursor->fetch_offset != cursor->position) { /* the consumed records may match: validate them */
-        cursor_place(cursor, cursor->position, cursor->position_epoch);
+        cursor_set_offset(cursor, cursor->position, cursor->position_epoch);
     } else if (client_option(consumer->client, OPTION_OFFSET_RESET) == RESET_NONE) {
         snprintf(text, sizeof text, "offset %lld was read, but the new leader's log differs %s%lld",
                  (long long)cursor->position, end < 0 ? "somewhere below " : "from ",
@@ -80,7 +80,7 @@ void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64
     } else if (end < 0) {
         cursor_reset(consumer, cursor, PST_ERR_LOG_TRUNCATED);
     } else {
-        cursor_place(cursor, end, epoch);
+        cursor_set_offset(cursor, end, epoch);
         cursor->checked_epoch = checked_epoch;
     }
 }
@@ -88,16 +88,16 @@ void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64
 void cursor_move(struct pst_consumer *consumer, struct cursor *cursor, int64_t offset)
 {
     cursor->generation++;
-    cursor->end_told = -1;
+    cursor->reported_end = -1;
     cursor->failures = 0;
     cursor->retry_at_us = 0;
     cursor->position = NO_OFFSET;
     cursor->position_epoch = -1;
     cursor->state = CURSOR_RESOLVE;
     if (offset >= 0) {
-        cursor_place(cursor, offset, -1);
+        cursor_set_offset(cursor, offset, -1);
     } else if (offset == PST_OFFSET_STORED) {
-        cursor->state = CURSOR_RECALL;
+        cursor->state = CURSOR_NEEDS_COMMITTED;
     } else if (offset == PST_OFFSET_RESET) {
         cursor->fetch_offset = -1;
         cursor_reset(consumer, cursor, PST_ERR_NO_OFFSET);
@@ -128,12 +128,12 @@ void cursor_back_off(struct pst_consumer *consumer, struct cursor *cursor)
     cursor->retry_at_us = client_now_us(consumer->client) + pause_ms * 1000;
 }
 
-void cursor_ask_again(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code)
+void cursor_retry(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code)
 {
     cursor_back_off(consumer, cursor);
-    if (cursor->failures == FAILURES_UNTOLD && code != PST_ERR_NONE && code != PST_ERR_CLOSED &&
+    if (cursor->failures == FAILURES_BEFORE_REPORT && code != PST_ERR_NONE && code != PST_ERR_CLOSED &&
         (!pst_err_is_retriable(code) || code == KAFKA_CORRUPT_MESSAGE))
-        consumer_tell(consumer, cursor, code, cursor->fetch_offset, NULL);
+        consumer_queue_event(consumer, cursor, code, cursor->fetch_offset, NULL);
     cluster_refresh(&consumer->client->cluster);
 }
 
@@ -141,12 +141,12 @@ void cursor_stop(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t
                  const char *text)
 {
     cursor->state = CURSOR_STOPPED;
-    consumer_tell(consumer, cursor, code, offset, text);
+    consumer_queue_event(consumer, cursor, code, offset, text);
 }
 
-bool cursor_trouble_passes(pst_err_t code)
+bool cursor_error_is_retriable(pst_err_t code)
 {
-    return error_may_pass(code) || code == PST_ERR_CLOSED || code == PST_ERR_BAD_RESPONSE;
+    return error_is_transient(code) || code == PST_ERR_CLOSED || code == PST_ERR_BAD_RESPONSE;
 }
 
 /* ---- partitions in requests ---- */

@@ -12,13 +12,13 @@
 struct pst_consumer;
 
 enum cursor_state {
-    CURSOR_RECALL,    /* needs the group's committed offset */
-    CURSOR_RECALLING, /* OffsetFetch is in flight */
-    CURSOR_RESOLVE,   /* needs the offset for `target` */
-    CURSOR_RESOLVING, /* ListOffsets is in flight */
-    CURSOR_CHECK,     /* the leader has changed, so fetch_offset needs validation */
-    CURSOR_CHECKING,  /* OffsetForLeaderEpoch is in flight */
-    CURSOR_FETCH,     /* ready to fetch from fetch_offset */
+    CURSOR_NEEDS_COMMITTED,  /* needs the group's committed offset */
+    CURSOR_AWAITS_COMMITTED, /* OffsetFetch is in flight */
+    CURSOR_RESOLVE,          /* needs the offset for `target` */
+    CURSOR_RESOLVING,        /* ListOffsets is in flight */
+    CURSOR_CHECK,            /* the leader has changed, so fetch_offset needs validation */
+    CURSOR_CHECKING,         /* OffsetForLeaderEpoch is in flight */
+    CURSOR_FETCH,            /* ready to fetch from fetch_offset */
     CURSOR_FETCHING,
     CURSOR_STOPPED, /* an error was reported; a seek restarts the cursor */
 };
@@ -33,7 +33,7 @@ struct cursor {
     enum cursor_state state;
     bool assigned;
     bool paused;
-    bool unknown_told;      /* the missing topic or partition has been reported */
+    bool unknown_reported;  /* the missing topic or partition has been reported */
     unsigned missing_since; /* the topic's response count when it first lacked the partition, or 0 */
     int64_t target;         /* for CURSOR_RESOLVE: a timestamp, PST_TIME_LATEST or PST_TIME_EARLIEST */
     int64_t fetch_offset;
@@ -42,7 +42,7 @@ struct cursor {
     int64_t position;          /* the next offset to return; NO_OFFSET if unknown */
     int32_t position_epoch;    /* of the batch before `position`; -1 if unknown */
     int64_t low, high, stable; /* log start, high watermark and last stable offset, or NO_OFFSET */
-    int64_t end_told;          /* the offset at which PST_ERR_PARTITION_EOF was reported */
+    int64_t reported_end;      /* the offset at which PST_ERR_PARTITION_EOF was reported */
     size_t queued_bytes;
     int64_t retry_at_us;
     unsigned failures;
@@ -56,7 +56,7 @@ void cursor_drop(struct cursor *cursor);
 /* Seeks to an offset or to PST_OFFSET_*. */
 void cursor_move(struct pst_consumer *consumer, struct cursor *cursor, int64_t offset);
 /* Sets a known offset, and the leader epoch of the record before it (-1 if unknown). */
-void cursor_place(struct cursor *cursor, int64_t offset, int32_t epoch);
+void cursor_set_offset(struct cursor *cursor, int64_t offset, int32_t epoch);
 /* Handles truncation: the leader's log diverges from the fetched records at `end` (-1 if unknown). */
 void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64_t end, int32_t epoch);
 /* Applies auto.offset.reset.  If that is "none", stops the cursor and reports `code`. */
@@ -66,16 +66,16 @@ void cursor_back_off(struct pst_consumer *consumer, struct cursor *cursor);
 /* Backs off and refreshes the metadata, because the leader may have changed.  A persistent error is
  * reported once if Kafka does not call it retriable.  So is CORRUPT_MESSAGE, which only a repair of the
  * log can end. */
-void cursor_ask_again(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code);
+void cursor_retry(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code);
 /* Stops the cursor until the next seek, and reports the error.  `offset` and `text` are as for
- * consumer_tell. */
+ * consumer_queue_event. */
 void cursor_stop(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code, int64_t offset,
                  const char *text);
 /* Returns NULL if the partition is not assigned. */
 struct cursor *cursor_find(struct pst_consumer *consumer, const char *topic, int32_t partition);
 
 /* Returns true if the consumer retries this error without the application's help. */
-bool cursor_trouble_passes(pst_err_t code);
+bool cursor_error_is_retriable(pst_err_t code);
 
 /* A partition in a request, with the cursor's state when the request was built. */
 struct part {

@@ -8,7 +8,7 @@
  *   group_client_848.c      ConsumerGroupHeartbeat (KIP-848)
  *   commits.c               committing and fetching offsets
  *
- * Thread: the reactor's, except for enrolment_new and enrolment_free. */
+ * Thread: the reactor's, except for group_client_new and group_client_free. */
 #ifndef PENSTOCK_CLIENT_CONSUMER_GROUP_CLIENT_H
 #define PENSTOCK_CLIENT_CONSUMER_GROUP_CLIENT_H
 
@@ -32,7 +32,7 @@ struct watched_topic { /* the group leader watches for new partitions and rack c
     uint64_t racks;
 };
 
-struct enrolment {
+struct group_client {
     struct pst_consumer *consumer;
     struct pst_client *client;
     const char *group_id;
@@ -48,7 +48,7 @@ struct enrolment {
     struct channel *channel; /* a separate connection, because JoinGroup can block it for minutes */
     struct node *channel_node;
     struct request *current; /* the membership request in flight */
-    struct list under_way;   /* all requests in flight */
+    struct list in_flight;   /* all requests in flight */
     struct timer timer;
 
     /* the subscription */
@@ -74,83 +74,84 @@ struct enrolment {
     size_t wanted_count;
     bool wanted_unknown; /* the names of some of its topics are not known yet */
 
-    struct list commits;   /* struct committing */
-    struct recall *recall; /* the OffsetFetch request in flight */
+    struct list commits;               /* struct pending_commit */
+    struct offset_fetch *offset_fetch; /* the OffsetFetch request in flight */
 };
 
 /* Sets *ret to NULL if group.id is not set.  Can fail with PST_ERR_INVALID_CONFIG or PST_ERR_NO_MEMORY. */
-pst_err_t enrolment_new(struct pst_consumer *consumer, struct enrolment **ret, struct pst_error *error);
-/* Call enrolment_detach first. */
-void enrolment_free(struct enrolment *enrolment);
+pst_err_t group_client_new(struct pst_consumer *consumer, struct group_client **ret, struct pst_error *error);
+/* Call group_client_detach first. */
+void group_client_free(struct group_client *group);
 /* Cancels all requests.  Pending commits fail with PST_ERR_CLOSED. */
-void enrolment_detach(struct enrolment *enrolment);
+void group_client_detach(struct group_client *group);
 
 /* Does all work that is due.  Cheap if there is none. */
-void enrolment_pump(struct enrolment *enrolment);
+void group_client_pump(struct group_client *group);
 /* Forgets the coordinator after it has moved or become unreachable. */
-void enrolment_lose_coordinator(struct enrolment *enrolment);
+void group_client_lose_coordinator(struct group_client *group);
 /* Returns the member id and generation to send with commits.  A former member still sends its old ones, so
  * that the coordinator rejects the commit.  Without them it could commit partitions that other members now
  * own. */
-struct group_identity enrolment_identity(const struct enrolment *enrolment);
+struct group_identity group_client_identity(const struct group_client *group);
 
 /* ---- group_client_topics.c ---- */
 
 /* A subscription to either topic names (which are copied) or a pattern.  The other field is NULL. */
-struct subscribing {
-    struct enrolment *enrolment;
+struct subscribe_args {
+    struct group_client *group;
     const char *const *topics;
     size_t count;
     const char *pattern;
     pst_err_t code; /* the result */
     char text[PST_ERROR_TEXT_BYTES];
 };
-void enrolment_subscribe(void *subscribing);
-void enrolment_unsubscribe(void *enrolment);
-void enrolment_forget_pattern(struct enrolment *enrolment);
+void group_client_subscribe(void *args);
+void group_client_unsubscribe(void *group);
+void group_client_forget_pattern(struct group_client *group);
 /* Reacts to changes of the subscribed topics.  Returns the time of the next check. */
-int64_t enrolment_watch_topics(struct enrolment *enrolment, int64_t now_us);
+int64_t group_client_watch_topics(struct group_client *group, int64_t now_us);
 /* Translates the target assignment to topic names, as far as they are known.  Returns false if memory runs
  * out. */
-bool enrolment_resolve(struct enrolment *enrolment, struct partition_list *ret);
+bool group_client_resolve(struct group_client *group, struct partition_list *ret);
 
 /* ---- group_client_classic.c, group_client_848.c ---- */
 
-void enrolment_join(struct enrolment *enrolment);
+void group_client_join(struct group_client *group);
 /* Returns false if the group leader is still waiting for the partition counts of the group's topics. */
-bool enrolment_sync(struct enrolment *enrolment);
-void enrolment_heartbeat(struct enrolment *enrolment);
-void enrolment_leave(struct enrolment *enrolment);
+bool group_client_sync(struct group_client *group);
+void group_client_heartbeat(struct group_client *group);
+void group_client_leave(struct group_client *group);
 /* Gets the metadata of the plan's topics.  Returns false if some of it has not arrived yet. */
-bool enrolment_complete_plan(struct enrolment *enrolment);
+bool group_client_complete_plan(struct group_client *group);
 /* Sends any step of the consumer protocol. */
-void enrolment_heartbeat_848(struct enrolment *enrolment, enum membership_step step);
+void group_client_heartbeat_848(struct group_client *group, enum membership_step step);
 
 /* A membership request.  At most one is in flight. */
 struct member_request {
     struct request request;
-    struct enrolment *enrolment;
+    struct group_client *group;
     enum membership_step step;
     bool whole; /* consumer protocol: send all fields, not only the changed ones */
     void (*take)(struct member_request *request, const void *response);
 };
 /* Sends the step's request.  `spec` gives the versions, the schemas and `fill`.  `take` gets the response;
  * connection errors are handled here. */
-void enrolment_send(struct enrolment *enrolment, enum membership_step step, const struct request *spec,
-                    void (*take)(struct member_request *request, const void *response), int64_t timeout_ms);
+void group_client_send(struct group_client *group, enum membership_step step, const struct request *spec,
+                       void (*take)(struct member_request *request, const void *response),
+                       int64_t timeout_ms);
 /* Handles an error response.  Pass the broker's message, or a null string. */
-void enrolment_refused(struct enrolment *enrolment, enum membership_step step, pst_err_t code,
-                       struct str words);
+void group_client_refused(struct group_client *group, enum membership_step step, pst_err_t code,
+                          struct str broker_message);
 
 /* ---- commits.c ---- */
 
-struct committing {
+struct pending_commit {
     struct list link;
     struct pst_commit *commits; /* one allocation that includes their strings */
     size_t count;
     bool once;       /* is not retried */
     bool waited_for; /* the application waits for the commit and frees it */
-    bool under_way;
+    bool in_flight;
     _Atomic bool settled;
     int64_t deadline_us;
     int64_t not_before_us;
@@ -162,13 +163,13 @@ struct committing {
 };
 
 /* Copies the commits and their strings.  Returns NULL if memory runs out. */
-struct committing *committing_new(const struct pst_commit *commits, size_t count);
-void committing_free(struct committing *committing);
+struct pending_commit *pending_commit_new(const struct pst_commit *commits, size_t count);
+void pending_commit_free(struct pending_commit *pending);
 /* Sends the commits that are due.  Returns the time of the next check. */
-int64_t enrolment_pump_commits(struct enrolment *enrolment, int64_t now_us);
-void enrolment_settle_commits(struct enrolment *enrolment);
+int64_t group_client_pump_commits(struct group_client *group, int64_t now_us);
+void group_client_settle_commits(struct group_client *group);
 /* Fetches the committed offsets of the partitions that start there.  Returns the time of the next check. */
-int64_t enrolment_recall(struct enrolment *enrolment, int64_t now_us);
-void enrolment_forget_recall(struct enrolment *enrolment);
+int64_t group_client_fetch_offsets(struct group_client *group, int64_t now_us);
+void group_client_cancel_offset_fetch(struct group_client *group);
 
 #endif

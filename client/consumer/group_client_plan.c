@@ -54,10 +54,10 @@ static const struct strategy_racks *racks_of(struct cluster *cluster, const stru
 }
 
 /* If memory runs out, the partitions are assigned without regard to racks. */
-static void find_racks(struct enrolment *enrolment)
+static void find_racks(struct group_client *group)
 {
-    struct cluster *cluster = &enrolment->client->cluster;
-    struct plan *plan = enrolment->plan;
+    struct cluster *cluster = &group->client->cluster;
+    struct plan *plan = group->plan;
     struct hashmap *numbers = plan->racks == NULL ? NULL : number_racks(cluster);
 
     if (numbers == NULL)
@@ -69,35 +69,34 @@ static void find_racks(struct enrolment *enrolment)
                                               ? plan->group.rack_count
                                               : rack_number(numbers, plan->racks[m]);
     for (size_t t = 0; t < plan->group.topic_count; t++)
-        if (enrolment->watched[t].partition_count > 0)
-            plan->topics[t].racks =
-                racks_of(cluster, enrolment->watched[t].topic, numbers, plan->group.arena);
+        if (group->watched[t].partition_count > 0)
+            plan->topics[t].racks = racks_of(cluster, group->watched[t].topic, numbers, plan->group.arena);
     hashmap_free(numbers);
 }
 
-bool enrolment_complete_plan(struct enrolment *enrolment)
+bool group_client_complete_plan(struct group_client *group)
 {
-    struct plan *plan = enrolment->plan;
+    struct plan *plan = group->plan;
     size_t count = plan->group.topic_count;
-    struct watched_topic *watched = realloc(enrolment->watched, (count + 1) * sizeof *watched);
+    struct watched_topic *watched = realloc(group->watched, (count + 1) * sizeof *watched);
     bool complete = true;
 
     if (watched == NULL)
         return false;
-    enrolment->watched = watched;
-    enrolment->watched_count = 0;
+    group->watched = watched;
+    group->watched_count = 0;
     for (size_t i = 0; i < count; i++) {
-        struct topic *topic = cluster_topic(&enrolment->client->cluster, plan->topics[i].name, false);
+        struct topic *topic = cluster_topic(&group->client->cluster, plan->topics[i].name, false);
 
         if (topic == NULL)
             return false;
-        complete &= topic->known || (topic->answers > 0 && topic->error != 0);
+        complete &= topic->known || (topic->response_count > 0 && topic->error != 0);
         plan->topics[i].partition_count = topic->known ? topic->partition_count : 0;
         watched[i] = (struct watched_topic){topic, plan->topics[i].partition_count, topic->racks};
     }
-    if (!complete && client_now_us(enrolment->client) < enrolment->plan_until_us)
+    if (!complete && client_now_us(group->client) < group->plan_until_us)
         return false;
-    enrolment->watched_count = count;
-    find_racks(enrolment);
+    group->watched_count = count;
+    find_racks(group);
     return true;
 }

@@ -15,7 +15,7 @@ static int compare_topic_names(const void *a, const void *b)
 }
 
 /* Takes ownership of the array.  Returns true if the list has changed. */
-static bool replace_topics(struct enrolment *enrolment, const char **topics, size_t count)
+static bool replace_topics(struct group_client *group, const char **topics, size_t count)
 {
     size_t kept = 0;
     bool same;
@@ -25,15 +25,15 @@ static bool replace_topics(struct enrolment *enrolment, const char **topics, siz
     for (size_t i = 0; i < count; i++)
         if (kept == 0 || topics[kept - 1] != topics[i])
             topics[kept++] = topics[i];
-    same = kept == enrolment->topic_count &&
-           (kept == 0 || memcmp(topics, enrolment->topics, kept * sizeof(const char *)) == 0);
+    same = kept == group->topic_count &&
+           (kept == 0 || memcmp(topics, group->topics, kept * sizeof(const char *)) == 0);
     if (same) {
         free(topics);
         return false;
     }
-    free(enrolment->topics);
-    enrolment->topics = topics;
-    enrolment->topic_count = kept;
+    free(group->topics);
+    group->topics = topics;
+    group->topic_count = kept;
     return true;
 }
 
@@ -50,36 +50,36 @@ static bool intern_names(struct cluster *cluster, const char *const *names, size
     return true;
 }
 
-static pst_err_t subscribe_names(struct subscribing *it)
+static pst_err_t subscribe_names(struct subscribe_args *it)
 {
     const char **topics = calloc(it->count + 1, sizeof(const char *));
 
-    if (topics == NULL || !intern_names(&it->enrolment->client->cluster, it->topics, it->count, topics)) {
+    if (topics == NULL || !intern_names(&it->group->client->cluster, it->topics, it->count, topics)) {
         free(topics);
         return PST_ERR_NO_MEMORY;
     }
-    enrolment_forget_pattern(it->enrolment);
-    replace_topics(it->enrolment, topics, it->count);
+    group_client_forget_pattern(it->group);
+    replace_topics(it->group, topics, it->count);
     return PST_ERR_NONE;
 }
 
-void enrolment_forget_pattern(struct enrolment *enrolment)
+void group_client_forget_pattern(struct group_client *group)
 {
-    regex_free(enrolment->regex);
-    enrolment->regex = NULL;
-    free(enrolment->pattern);
-    enrolment->pattern = NULL;
+    regex_free(group->regex);
+    group->regex = NULL;
+    free(group->pattern);
+    group->pattern = NULL;
 }
 
-static pst_err_t subscribe_pattern(struct subscribing *it)
+static pst_err_t subscribe_pattern(struct subscribe_args *it)
 {
-    struct enrolment *enrolment = it->enrolment;
+    struct group_client *group = it->group;
     struct regex *regex = NULL;
     char why[REGEX_ERROR_BYTES];
     enum pst_status status = PST_OK;
     char *pattern;
 
-    if (enrolment->membership.config.classic) /* otherwise the coordinator validates the pattern */
+    if (group->membership.config.classic) /* otherwise the coordinator validates the pattern */
         status = regex_new(str_of(it->pattern), &regex, why);
     if (status == PST_INVALID) {
         snprintf(it->text, sizeof it->text, "%s", why);
@@ -90,46 +90,46 @@ static pst_err_t subscribe_pattern(struct subscribing *it)
         regex_free(regex);
         return PST_ERR_NO_MEMORY;
     }
-    enrolment_forget_pattern(enrolment);
-    enrolment->regex = regex;
-    enrolment->pattern = pattern;
-    enrolment->pattern_is_new = true;
-    enrolment->list_at_us = 0;
+    group_client_forget_pattern(group);
+    group->regex = regex;
+    group->pattern = pattern;
+    group->pattern_is_new = true;
+    group->list_at_us = 0;
     return PST_ERR_NONE;
 }
 
-void enrolment_subscribe(void *arg)
+void group_client_subscribe(void *arg)
 {
-    struct subscribing *it = arg;
-    struct enrolment *enrolment = it->enrolment;
+    struct subscribe_args *it = arg;
+    struct group_client *group = it->group;
 
     it->code = it->pattern != NULL ? subscribe_pattern(it) : subscribe_names(it);
     if (it->code != PST_ERR_NONE)
         return;
-    if (enrolment->pattern == NULL)
-        membership_subscribe(&enrolment->membership, enrolment->topics, enrolment->topic_count);
-    else if (!enrolment->membership.config.classic) /* the coordinator matches the topics */
-        membership_subscribe(&enrolment->membership, NULL, 0);
-    enrolment_pump(enrolment);
+    if (group->pattern == NULL)
+        membership_subscribe(&group->membership, group->topics, group->topic_count);
+    else if (!group->membership.config.classic) /* the coordinator matches the topics */
+        membership_subscribe(&group->membership, NULL, 0);
+    group_client_pump(group);
 }
 
-void enrolment_unsubscribe(void *arg)
+void group_client_unsubscribe(void *arg)
 {
-    struct enrolment *enrolment = arg;
+    struct group_client *group = arg;
 
-    enrolment_forget_pattern(enrolment);
-    enrolment->watched_count = 0;
-    enrolment->wanted_count = 0;
-    enrolment->wanted_unknown = false;
-    membership_leave(&enrolment->membership);
-    enrolment_pump(enrolment);
+    group_client_forget_pattern(group);
+    group->watched_count = 0;
+    group->wanted_count = 0;
+    group->wanted_unknown = false;
+    membership_leave(&group->membership);
+    group_client_pump(group);
 }
 
 /* ---- listing all topics for a pattern ---- */
 
-struct listing {
+struct topic_list_request {
     struct request request;
-    struct enrolment *enrolment;
+    struct group_client *group;
 };
 
 static bool fill_listing(struct request *request, int16_t version, struct arena *arena, void *message)
@@ -144,21 +144,21 @@ static bool fill_listing(struct request *request, int16_t version, struct arena 
     return true;
 }
 
-static bool is_wanted_topic(const struct enrolment *enrolment, const struct metadata_response_topic *topic)
+static bool is_wanted_topic(const struct group_client *group, const struct metadata_response_topic *topic)
 {
     if (topic->error_code != 0 || str_is_null(topic->name))
         return false;
-    if (enrolment->regex != NULL)
-        return !topic->is_internal && regex_match(enrolment->regex, topic->name) == PST_OK;
-    for (size_t i = 0; i < enrolment->wanted_count; i++)
-        if (uuid_equal(&enrolment->wanted[i].topic, &topic->topic_id))
+    if (group->regex != NULL)
+        return !topic->is_internal && regex_match(group->regex, topic->name) == PST_OK;
+    for (size_t i = 0; i < group->wanted_count; i++)
+        if (uuid_equal(&group->wanted[i].topic, &topic->topic_id))
             return true;
     return false;
 }
 
-static void take_listing(struct enrolment *enrolment, const struct metadata_response *response)
+static void take_listing(struct group_client *group, const struct metadata_response *response)
 {
-    struct cluster *cluster = &enrolment->client->cluster;
+    struct cluster *cluster = &group->client->cluster;
     size_t total = response->topics_count < 0 ? 0 : (size_t)response->topics_count, count = 0;
     const char **topics = calloc(total + 1, sizeof(const char *));
 
@@ -166,7 +166,7 @@ static void take_listing(struct enrolment *enrolment, const struct metadata_resp
         struct topic *topic;
         char *name;
 
-        if (!is_wanted_topic(enrolment, &response->topics[i]))
+        if (!is_wanted_topic(group, &response->topics[i]))
             continue;
         name = str_dup(response->topics[i].name);
         topic = name == NULL ? NULL : cluster_topic(cluster, name, false);
@@ -174,61 +174,62 @@ static void take_listing(struct enrolment *enrolment, const struct metadata_resp
         if (topic != NULL)
             topics[count++] = topic->name;
     }
-    if (topics == NULL || !enrolment->membership.config.classic)
+    if (topics == NULL || !group->membership.config.classic)
         free(topics); /* the coordinator does the matching */
-    else if (replace_topics(enrolment, topics, count) || enrolment->pattern_is_new)
-        membership_subscribe(&enrolment->membership, enrolment->topics, enrolment->topic_count);
-    enrolment->pattern_is_new = false;
+    else if (replace_topics(group, topics, count) || group->pattern_is_new)
+        membership_subscribe(&group->membership, group->topics, group->topic_count);
+    group->pattern_is_new = false;
 }
 
-static void listing_answered(struct request *request, pst_err_t code, const char *text, const void *response)
+static void on_topic_list_response(struct request *request, pst_err_t code, const char *text,
+                                   const void *response)
 {
-    struct enrolment *enrolment = CONTAINER_OF(request, struct listing, request)->enrolment;
-    bool is_regular = code == PST_ERR_NONE && enrolment->membership.config.classic;
-    int64_t pause_ms = client_option(enrolment->client, is_regular ? OPTION_METADATA_AGE : OPTION_RETRY);
+    struct group_client *group = CONTAINER_OF(request, struct topic_list_request, request)->group;
+    bool is_regular = code == PST_ERR_NONE && group->membership.config.classic;
+    int64_t pause_ms = client_option(group->client, is_regular ? OPTION_METADATA_AGE : OPTION_RETRY);
 
     (void)text;
-    enrolment->listing = false;
-    enrolment->list_at_us = client_now_us(enrolment->client) + pause_ms * 1000;
-    if (code == PST_ERR_NONE && enrolment->pattern != NULL)
-        take_listing(enrolment, response);
-    enrolment_pump(enrolment);
+    group->listing = false;
+    group->list_at_us = client_now_us(group->client) + pause_ms * 1000;
+    if (code == PST_ERR_NONE && group->pattern != NULL)
+        take_listing(group, response);
+    group_client_pump(group);
 }
 
 static void free_listing(struct request *request)
 {
-    free(CONTAINER_OF(request, struct listing, request));
+    free(CONTAINER_OF(request, struct topic_list_request, request));
 }
 
-static void list_wanted_topics(struct enrolment *enrolment)
+static void list_wanted_topics(struct group_client *group)
 {
-    struct cluster *cluster = &enrolment->client->cluster;
-    struct listing *listing = calloc(1, sizeof *listing);
+    struct cluster *cluster = &group->client->cluster;
+    struct topic_list_request *listing = calloc(1, sizeof *listing);
 
     if (listing == NULL)
         return;
-    listing->enrolment = enrolment;
+    listing->group = group;
     listing->request = (struct request){.api_key = API_METADATA,
                                         .version_min = 1,
                                         .version_max = 12,
                                         .schema = &metadata_request_schema,
                                         .response_schema = &metadata_response_schema,
                                         .fill = fill_listing,
-                                        .answered = listing_answered,
+                                        .on_response = on_topic_list_response,
                                         .free_request = free_listing};
-    enrolment->listing = true;
-    request_send(enrolment->client, &listing->request,
-                 cluster_channel(cluster, cluster_any_node(cluster), CHANNEL_CONTROL), &enrolment->under_way,
-                 client_option(enrolment->client, OPTION_REQUEST_TIMEOUT));
+    group->listing = true;
+    request_send(group->client, &listing->request,
+                 cluster_channel(cluster, cluster_any_node(cluster), CHANNEL_CONTROL), &group->in_flight,
+                 client_option(group->client, OPTION_REQUEST_TIMEOUT));
 }
 
 /* ---- changes ---- */
 
 /* Returns true if a topic's partition count or racks have changed since this leader assigned it. */
-static bool has_changed(const struct enrolment *enrolment)
+static bool has_changed(const struct group_client *group)
 {
-    for (size_t i = 0; i < enrolment->watched_count; i++) {
-        const struct watched_topic *watched = &enrolment->watched[i];
+    for (size_t i = 0; i < group->watched_count; i++) {
+        const struct watched_topic *watched = &group->watched[i];
 
         if (watched->topic->partition_count != watched->partition_count ||
             watched->topic->racks != watched->racks)
@@ -237,39 +238,39 @@ static bool has_changed(const struct enrolment *enrolment)
     return false;
 }
 
-int64_t enrolment_watch_topics(struct enrolment *enrolment, int64_t now_us)
+int64_t group_client_watch_topics(struct group_client *group, int64_t now_us)
 {
     struct partition_list target = {0};
 
-    if (has_changed(enrolment)) {
-        enrolment->watched_count = 0; /* the next group leader starts to watch again */
-        membership_ask_rebalance(&enrolment->membership);
+    if (has_changed(group)) {
+        group->watched_count = 0; /* the next group leader starts to watch again */
+        membership_request_rebalance(&group->membership);
     }
-    if (enrolment->wanted_unknown && enrolment_resolve(enrolment, &target))
-        membership_retarget(&enrolment->membership, &target);
-    if (enrolment->pattern == NULL || (!enrolment->membership.config.classic && !enrolment->wanted_unknown))
+    if (group->wanted_unknown && group_client_resolve(group, &target))
+        membership_retarget(&group->membership, &target);
+    if (group->pattern == NULL || (!group->membership.config.classic && !group->wanted_unknown))
         return INT64_MAX;
-    if (!enrolment->listing && now_us >= enrolment->list_at_us)
-        list_wanted_topics(enrolment);
-    return enrolment->listing ? INT64_MAX : enrolment->list_at_us;
+    if (!group->listing && now_us >= group->list_at_us)
+        list_wanted_topics(group);
+    return group->listing ? INT64_MAX : group->list_at_us;
 }
 
-bool enrolment_resolve(struct enrolment *enrolment, struct partition_list *ret)
+bool group_client_resolve(struct group_client *group, struct partition_list *ret)
 {
-    struct cluster *cluster = &enrolment->client->cluster;
+    struct cluster *cluster = &group->client->cluster;
     const struct uuid *last = NULL;
     const struct topic *topic = NULL;
 
-    enrolment->wanted_unknown = false;
-    for (size_t i = 0; i < enrolment->wanted_count; i++) {
-        const struct wanted_partition *wanted = &enrolment->wanted[i];
+    group->wanted_unknown = false;
+    for (size_t i = 0; i < group->wanted_count; i++) {
+        const struct wanted_partition *wanted = &group->wanted[i];
 
         if (last == NULL || !uuid_equal(last, &wanted->topic))
             topic = cluster_topic_by_id(cluster, &wanted->topic);
         last = &wanted->topic;
         if (topic == NULL) {
-            enrolment->wanted_unknown = true;
-        } else if (topic->internal && enrolment->pattern != NULL) {
+            group->wanted_unknown = true;
+        } else if (topic->internal && group->pattern != NULL) {
             continue; /* the coordinator's pattern also matches internal topics; do not read them */
         } else if (!partition_list_add(ret, topic->name, wanted->partition)) {
             partition_list_free(ret);
@@ -277,7 +278,7 @@ bool enrolment_resolve(struct enrolment *enrolment, struct partition_list *ret)
         }
     }
     partition_list_sort(ret);
-    if (enrolment->wanted_unknown && enrolment->pattern == NULL)
+    if (group->wanted_unknown && group->pattern == NULL)
         cluster_refresh(cluster);
     return true;
 }

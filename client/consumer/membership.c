@@ -104,7 +104,7 @@ void membership_subscribe(struct membership *membership, const char *const *topi
     membership->leaving = false;
 }
 
-void membership_ask_rebalance(struct membership *membership)
+void membership_request_rebalance(struct membership *membership)
 {
     membership->rejoin = true;
 }
@@ -142,14 +142,14 @@ void membership_leave(struct membership *membership)
 }
 
 /* Returns true if the coordinator knows this member, or soon will. */
-static bool has_traces(const struct membership *membership)
+static bool is_known_to_coordinator(const struct membership *membership)
 {
     return membership_is_in(membership) || (membership->config.classic && membership->id[0] != '\0');
 }
 
 bool membership_is_out(const struct membership *membership)
 {
-    return !has_traces(membership);
+    return !is_known_to_coordinator(membership);
 }
 
 /* ---- the next step ---- */
@@ -217,12 +217,12 @@ static enum membership_step rest(int64_t until_us, int64_t *ret_wake_us)
 enum membership_step membership_next(struct membership *membership, int64_t now_us, int64_t *ret_wake_us)
 {
     if ((membership->leaving || membership->absent) && !membership->left) {
-        if (!has_traces(membership))
+        if (!is_known_to_coordinator(membership))
             return rest(INT64_MAX, ret_wake_us);
         return now_us >= membership->not_before_us ? MEMBERSHIP_LEAVE
                                                    : rest(membership->not_before_us, ret_wake_us);
     }
-    if (membership->asking || !membership->wanted || membership->absent)
+    if (membership->in_flight || !membership->wanted || membership->absent)
         return rest(INT64_MAX, ret_wake_us);
     if (now_us < membership->not_before_us)
         return rest(membership->not_before_us, ret_wake_us);
@@ -244,7 +244,7 @@ enum membership_step membership_next(struct membership *membership, int64_t now_
 
 void membership_sent(struct membership *membership, enum membership_step step, int64_t now_us)
 {
-    membership->asking = true;
+    membership->in_flight = true;
     membership->changed = false;
     membership->left = step == MEMBERSHIP_LEAVE;
     if (step == MEMBERSHIP_JOIN)
@@ -256,7 +256,7 @@ void membership_sent(struct membership *membership, enum membership_step step, i
 
 static void succeeded(struct membership *membership)
 {
-    membership->asking = false;
+    membership->in_flight = false;
     membership->failures = 0;
     membership->not_before_us = 0;
 }
@@ -294,8 +294,8 @@ void membership_alive(struct membership *membership)
     succeeded(membership);
 }
 
-void membership_told(struct membership *membership, struct str id, int32_t epoch, int64_t interval_us,
-                     struct partition_list *target, int64_t now_us)
+void membership_heartbeat_done(struct membership *membership, struct str id, int32_t epoch,
+                               int64_t interval_us, struct partition_list *target, int64_t now_us)
 {
     succeeded(membership);
     if (id.length > 0)
@@ -334,13 +334,13 @@ static enum membership_verdict try_step_later(struct membership *membership, int
     membership->failures++;
     membership->not_before_us = now_us + pause_us;
     membership->heartbeat_at_us = membership->not_before_us;
-    return MEMBERSHIP_GOES_ON;
+    return MEMBERSHIP_CONTINUES;
 }
 
 enum membership_verdict membership_refused(struct membership *membership, enum membership_step step,
                                            pst_err_t code, int64_t now_us)
 {
-    membership->asking = false;
+    membership->in_flight = false;
     membership->left = false;
     if (step == MEMBERSHIP_JOIN)
         membership->rejoin = true;
@@ -350,16 +350,16 @@ enum membership_verdict membership_refused(struct membership *membership, enum m
     case KAFKA_REBALANCE_IN_PROGRESS:
         membership->joined = false;
         membership->rejoin = true;
-        return MEMBERSHIP_GOES_ON;
+        return MEMBERSHIP_CONTINUES;
     case KAFKA_UNKNOWN_MEMBER_ID:
         if (membership->config.classic)
             membership->id[0] = '\0';
         lose_all(membership);
-        return MEMBERSHIP_GOES_ON;
+        return MEMBERSHIP_CONTINUES;
     case KAFKA_ILLEGAL_GENERATION:
     case KAFKA_FENCED_MEMBER_EPOCH:
         lose_all(membership);
-        return MEMBERSHIP_GOES_ON;
+        return MEMBERSHIP_CONTINUES;
     case KAFKA_NOT_COORDINATOR:
     case KAFKA_COORDINATOR_NOT_AVAILABLE:
     case PST_ERR_TRANSPORT:
@@ -372,7 +372,7 @@ enum membership_verdict membership_refused(struct membership *membership, enum m
             return try_step_later(membership, now_us);
         if (step == MEMBERSHIP_LEAVE) { /* the session timeout will remove the member */
             membership_left(membership);
-            return MEMBERSHIP_GOES_ON;
+            return MEMBERSHIP_CONTINUES;
         }
         membership->wanted = false;
         lose_all(membership);

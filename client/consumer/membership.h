@@ -28,7 +28,7 @@ enum membership_step {
 };
 
 enum membership_verdict {
-    MEMBERSHIP_GOES_ON,
+    MEMBERSHIP_CONTINUES,
     MEMBERSHIP_SEEKS_COORDINATOR, /* the coordinator has moved or is unreachable */
     MEMBERSHIP_FAILED,            /* report the error, and stay idle until the next subscribe */
 };
@@ -53,7 +53,7 @@ struct membership {
     bool wanted;              /* there is a subscription */
     bool leaving;             /* the application has revoked everything and is leaving */
     bool absent;              /* the application stopped polling; stay out until it polls */
-    bool asking;              /* a request is in flight */
+    bool in_flight;           /* a request is in flight */
     bool rejoin;              /* classic: a rebalance is due */
     bool joined;              /* classic: JoinGroup has succeeded, and SyncGroup has not yet */
     bool changed;             /* consumer protocol: the next heartbeat sends all fields */
@@ -86,7 +86,7 @@ void membership_free(struct membership *membership);
 /* Sets or replaces the subscription.  `topics` must be sorted and stay valid until the next call. */
 void membership_subscribe(struct membership *membership, const char *const *topics, size_t count);
 /* Requests a rebalance, for example because the group leader has seen new partitions. */
-void membership_ask_rebalance(struct membership *membership);
+void membership_request_rebalance(struct membership *membership);
 
 /* Returns the next step, and may start an assignment change.  With MEMBERSHIP_REST, *ret_wake_us is the
  * latest time at which to call again. */
@@ -102,8 +102,8 @@ void membership_synced(struct membership *membership, struct partition_list *ass
 void membership_alive(struct membership *membership);
 /* Handles a ConsumerGroupHeartbeat response.  `target` is NULL if unchanged.  Otherwise it must be sorted,
  * and this takes ownership of its memory. */
-void membership_told(struct membership *membership, struct str id, int32_t epoch, int64_t interval_us,
-                     struct partition_list *target, int64_t now_us);
+void membership_heartbeat_done(struct membership *membership, struct str id, int32_t epoch,
+                               int64_t interval_us, struct partition_list *target, int64_t now_us);
 /* Updates the target after more of its topic names became known.  `target` must be sorted.  Takes
  * ownership of its memory. */
 void membership_retarget(struct membership *membership, struct partition_list *target);

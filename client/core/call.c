@@ -62,16 +62,16 @@ static enum pst_status encode_sync(struct exchange *exchange, int16_t version, s
     return message_encode(call->request_schema, version, call->request, out);
 }
 
-static void sync_done(struct exchange *exchange, const struct answer *answer)
+static void sync_done(struct exchange *exchange, const struct exchange_result *result)
 {
     struct sync_call *sync = CONTAINER_OF(exchange, struct sync_call, exchange);
 
-    if (answer->code == PST_ERR_NONE) {
-        sync->frame = frame_ref_share(answer->frame);
-        sync->body_at = (size_t)(answer->reader.at - answer->frame->bytes);
-        sync->version = answer->version;
+    if (result->code == PST_ERR_NONE) {
+        sync->frame = frame_ref_share(result->frame);
+        sync->body_at = (size_t)(result->reader.at - result->frame->bytes);
+        sync->version = result->version;
     }
-    settle_sync(sync, answer->code, answer->text);
+    settle_sync(sync, result->code, result->text);
 }
 
 static void sync_release(struct exchange *exchange)
@@ -88,7 +88,7 @@ static struct node *target_node(struct cluster *cluster, const struct call *call
 
         if (node != NULL)
             return node;
-        if (cluster->answers == 0)
+        if (cluster->response_count == 0)
             return NULL; /* wait for metadata instead of sending to the wrong broker */
     }
     return cluster_any_node(cluster);
@@ -205,14 +205,14 @@ pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadli
     const struct pst_config *config = client->config;
     struct cluster *cluster = &client->cluster;
     int64_t now_us = client_now_us(client), pause_ms = config->number[OPTION_RETRY];
-    char trouble[PST_ERROR_TEXT_BYTES];
+    char last_error[PST_ERROR_TEXT_BYTES];
     int64_t until_us;
     pst_err_t code;
 
     for (unsigned i = 0; i < attempt && pause_ms < config->number[OPTION_RETRY_MAX]; i++)
         pause_ms *= 2;
     pthread_mutex_lock(&cluster->lock);
-    memcpy(trouble, cluster->trouble, sizeof trouble);
+    memcpy(last_error, cluster->last_error, sizeof last_error);
     if (now_us < deadline_us) {
         until_us = now_us + pause_ms * 1000;
         monotonic_cond_wait(&cluster->changed, &cluster->lock,
@@ -222,11 +222,11 @@ pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadli
     code = cluster_refusal(cluster, error);
     if (code != PST_ERR_NONE || now_us < deadline_us)
         return code;
-    if (trouble[0] == '\0')
+    if (last_error[0] == '\0')
         return error_set(error, PST_ERR_TIMED_OUT, "timed out: %s", what);
-    if (strncmp(trouble, what, strlen(what)) == 0)
-        return error_set(error, PST_ERR_TIMED_OUT, "timed out: %s", trouble);
-    return error_set(error, PST_ERR_TIMED_OUT, "timed out: %.80s; last error: %s", what, trouble);
+    if (strncmp(last_error, what, strlen(what)) == 0)
+        return error_set(error, PST_ERR_TIMED_OUT, "timed out: %s", last_error);
+    return error_set(error, PST_ERR_TIMED_OUT, "timed out: %.80s; last error: %s", what, last_error);
 }
 
 pst_err_t call_send(struct pst_client *client, const struct call *call, struct reply *ret,

@@ -29,7 +29,7 @@ static void watch_forks(void)
 
 pst_err_t client_check(const struct pst_client *client, struct pst_error *error)
 {
-    if (client->born_after == forks)
+    if (client->fork_count == forks)
         return PST_ERR_NONE;
     return error_set(
         error, PST_ERR_CLOSED,
@@ -67,7 +67,7 @@ pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **re
     client->reactor.thread_name = "pst-client";
     client->reactor.epoll_fd = -1;
     pthread_once(&watched, watch_forks);
-    client->born_after = forks;
+    client->fork_count = forks;
     code = config_settle(config, &client->config, error);
     if (code != PST_ERR_NONE)
         goto fail;
@@ -102,7 +102,7 @@ pst_err_t pst_client_trouble(struct pst_client *client, struct pst_error *error)
 {
     pst_err_t code = client_check(client, error);
 
-    return code != PST_ERR_NONE ? code : cluster_trouble(&client->cluster, error);
+    return code != PST_ERR_NONE ? code : cluster_last_error(&client->cluster, error);
 }
 
 void pst_client_free(struct pst_client *client)

@@ -8,7 +8,7 @@ struct pst_client {
     struct reactor reactor;
     struct cluster cluster;
     struct pst_config *config; /* immutable, so any thread may read it */
-    unsigned born_after;       /* the fork count when it was created; see client_check */
+    unsigned fork_count;       /* the fork count when it was created; see client_check */
 };
 
 static inline int64_t client_option(const struct pst_client *client, enum option_id id)

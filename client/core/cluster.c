@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATIENCE_US          1000000 /* slack for a busy machine */
+#define SLACK_US             1000000 /* slack for a busy machine */
 #define METADATA_ARENA_BYTES (256u * 1024u * 1024u)
 #define NODES_MAX            100000 /* a hostile response must not use up all memory */
-#define LOOK_PAUSE_MS_MAX    10000  /* longest interval between polls for a missing topic or leader */
+#define POLL_INTERVAL_MS_MAX 10000  /* longest interval between polls for a missing topic or leader */
 
-static void ask_now(struct cluster *cluster);
+static void send_metadata_request(struct cluster *cluster);
 
 /* ---- nodes ---- */
 
@@ -144,10 +144,10 @@ void cluster_refresh(struct cluster *cluster)
         cluster->again = true;
         return;
     }
-    soonest_us = cluster->last_asked_us + cluster->config->number[OPTION_RETRY] * 1000;
-    if (atomic_load(&cluster->urgent) || cluster->last_asked_us == 0 ||
+    soonest_us = cluster->last_request_us + cluster->config->number[OPTION_RETRY] * 1000;
+    if (atomic_load(&cluster->urgent) || cluster->last_request_us == 0 ||
         reactor_now_us(cluster->env.reactor) >= soonest_us)
-        ask_now(cluster);
+        send_metadata_request(cluster);
     else if (!timer_is_armed(&cluster->refresh) || cluster->refresh.node.key > soonest_us)
         reactor_arm(cluster->env.reactor, &cluster->refresh, soonest_us);
 }
@@ -260,7 +260,7 @@ void cluster_learn_leader(struct cluster *cluster, struct topic *topic, int32_t 
 
 /* ---- Metadata requests ---- */
 
-struct inquiry {
+struct metadata_refresh {
     struct exchange exchange;
     struct cluster *cluster;
     bool creating; /* requests only the topics that may be auto-created */
@@ -289,10 +289,10 @@ static bool choose_creating(struct cluster *cluster)
     return creating;
 }
 
-static enum pst_status encode_inquiry(struct exchange *exchange, int16_t version, struct buf *out)
+static enum pst_status encode_metadata_refresh(struct exchange *exchange, int16_t version, struct buf *out)
 {
-    struct inquiry *inquiry = CONTAINER_OF(exchange, struct inquiry, exchange);
-    struct cluster *cluster = inquiry->cluster;
+    struct metadata_refresh *refresh = CONTAINER_OF(exchange, struct metadata_refresh, exchange);
+    struct cluster *cluster = refresh->cluster;
     struct metadata_request_topic *topics;
     struct metadata_request request;
     enum pst_status status;
@@ -307,7 +307,7 @@ static enum pst_status encode_inquiry(struct exchange *exchange, int16_t version
     while (topics != NULL && hashmap_next(cluster->topics, &cursor, &name, &value)) {
         const struct topic *topic = value;
 
-        if (inquiry->creating && !may_create(topic))
+        if (refresh->creating && !may_create(topic))
             continue;
         message_init(&metadata_request_topic_schema, &topics[request.topics_count]);
         topics[request.topics_count++].name = str_of(topic->name);
@@ -316,7 +316,7 @@ static enum pst_status encode_inquiry(struct exchange *exchange, int16_t version
     if (topics == NULL)
         return PST_NOMEM;
     request.topics = topics;
-    request.allow_auto_topic_creation = version < 4 || inquiry->creating;
+    request.allow_auto_topic_creation = version < 4 || refresh->creating;
     status = message_encode(&metadata_request_schema, version, &request, out);
     free(topics);
     return status;
@@ -404,7 +404,7 @@ static void apply_topic_metadata(struct cluster *cluster, const struct metadata_
     if (topic == NULL)
         return;
     was_missing = topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    topic->answers++;
+    topic->response_count++;
     topic->error = from->error_code;
     if (from->error_code != 0) {
         /* requires two responses in a row, because one broker may not know the topic yet */
@@ -442,10 +442,10 @@ static bool is_at(const char *host, uint16_t port, const char *address)
 }
 
 /* The caller holds `lock`. */
-static void forget_trouble(struct cluster *cluster)
+static void clear_last_error(struct cluster *cluster)
 {
-    cluster->trouble[0] = '\0';
-    cluster->trouble_code = PST_ERR_NONE;
+    cluster->last_error[0] = '\0';
+    cluster->last_error_code = PST_ERR_NONE;
     free(cluster->unreachable);
     cluster->unreachable = NULL;
 }
@@ -470,7 +470,7 @@ static bool names_unreachable(const struct cluster *cluster, const struct metada
     return false;
 }
 
-static void apply_answer(struct cluster *cluster, const struct metadata_response *response)
+static void apply_metadata_response(struct cluster *cluster, const struct metadata_response *response)
 {
     pthread_mutex_lock(&cluster->lock);
     for (int32_t i = 0; i < response->brokers_count; i++)
@@ -480,9 +480,9 @@ static void apply_answer(struct cluster *cluster, const struct metadata_response
     cluster->controller_id = response->controller_id;
     if (response->cluster_id.at != NULL && cluster->cluster_id == NULL)
         cluster->cluster_id = str_dup(response->cluster_id);
-    cluster->answers++;
+    cluster->response_count++;
     if (!names_unreachable(cluster, response))
-        forget_trouble(cluster);
+        clear_last_error(cluster);
     pthread_cond_broadcast(&cluster->changed);
     pthread_mutex_unlock(&cluster->lock);
 }
@@ -490,7 +490,7 @@ static void apply_answer(struct cluster *cluster, const struct metadata_response
 /* Returns true if the topic, a needed partition or a leader is missing and may still appear. */
 static bool is_lacking(const struct topic *topic)
 {
-    if (topic->answers == 0 || (topic->error != 0 && error_may_pass(topic->error)))
+    if (topic->response_count == 0 || (topic->error != 0 && error_is_transient(topic->error)))
         return true;
     if (topic->known && topic->partition_count < topic->sought_count)
         return true;
@@ -503,7 +503,7 @@ static bool is_lacking(const struct topic *topic)
 /* Returns the time until the next poll for a missing topic or leader: an eighth of the time for which it
  * has been missing.  A new leader is then found quickly, and a topic that never returns costs almost
  * nothing.  Returns INT64_MAX if nothing is missing. */
-static int64_t look_pause_us(struct cluster *cluster)
+static int64_t missing_poll_interval_us(struct cluster *cluster)
 {
     int64_t now_us = reactor_now_us(cluster->env.reactor), newest_us = 0, pause_us;
     int64_t shortest_us = cluster->config->number[OPTION_RETRY] * 1000;
@@ -526,8 +526,8 @@ static int64_t look_pause_us(struct cluster *cluster)
     if (newest_us == 0)
         return INT64_MAX;
     pause_us = (now_us - newest_us) / 8;
-    if (pause_us > LOOK_PAUSE_MS_MAX * 1000)
-        pause_us = LOOK_PAUSE_MS_MAX * 1000;
+    if (pause_us > POLL_INTERVAL_MS_MAX * 1000)
+        pause_us = POLL_INTERVAL_MS_MAX * 1000;
     return pause_us > shortest_us ? pause_us : shortest_us;
 }
 
@@ -535,7 +535,7 @@ static void schedule_next(struct cluster *cluster, bool failed)
 {
     const int64_t *options = cluster->config->number;
     int64_t pause_us = options[OPTION_METADATA_AGE] * 1000,
-            look_us = failed ? INT64_MAX : look_pause_us(cluster);
+            poll_us = failed ? INT64_MAX : missing_poll_interval_us(cluster);
 
     if (!failed && !cluster->again) {
         cluster->failures = 0;
@@ -545,30 +545,30 @@ static void schedule_next(struct cluster *cluster, bool failed)
             pause_us *= 2;
         cluster->failures++;
     }
-    if (look_us < pause_us)
-        pause_us = look_us;
+    if (poll_us < pause_us)
+        pause_us = poll_us;
     if (!failed && atomic_load(&cluster->urgent))
         pause_us = 0;
     cluster->again = false;
     reactor_arm(cluster->env.reactor, &cluster->refresh, reactor_now_us(cluster->env.reactor) + pause_us);
 }
 
-static void inquiry_done(struct exchange *exchange, const struct answer *answer)
+static void metadata_refresh_done(struct exchange *exchange, const struct exchange_result *result)
 {
-    struct cluster *cluster = CONTAINER_OF(exchange, struct inquiry, exchange)->cluster;
+    struct cluster *cluster = CONTAINER_OF(exchange, struct metadata_refresh, exchange)->cluster;
     struct arena *arena = arena_new(METADATA_ARENA_BYTES);
-    struct wire_reader reader = answer->reader;
+    struct wire_reader reader = result->reader;
     struct metadata_response response;
     bool failed = true;
 
     cluster->refreshing = false;
-    if (answer->code == PST_ERR_NONE && arena != NULL &&
-        message_decode(&metadata_response_schema, answer->version, &reader, arena, &response) == PST_OK) {
-        apply_answer(cluster, &response);
+    if (result->code == PST_ERR_NONE && arena != NULL &&
+        message_decode(&metadata_response_schema, result->version, &reader, arena, &response) == PST_OK) {
+        apply_metadata_response(cluster, &response);
         failed = false;
     }
     arena_free(arena);
-    if (answer->code == PST_ERR_CLOSED && cluster->env.reactor->stop)
+    if (result->code == PST_ERR_CLOSED && cluster->env.reactor->stop)
         return;
     schedule_next(cluster, failed);
     if (!failed)
@@ -579,38 +579,38 @@ static void inquiry_done(struct exchange *exchange, const struct answer *answer)
         }
 }
 
-static void inquiry_release(struct exchange *exchange)
+static void metadata_refresh_release(struct exchange *exchange)
 {
-    free(CONTAINER_OF(exchange, struct inquiry, exchange));
+    free(CONTAINER_OF(exchange, struct metadata_refresh, exchange));
 }
 
-static void ask_now(struct cluster *cluster)
+static void send_metadata_request(struct cluster *cluster)
 {
     int64_t now_us = reactor_now_us(cluster->env.reactor);
-    struct inquiry *inquiry = calloc(1, sizeof *inquiry);
+    struct metadata_refresh *refresh = calloc(1, sizeof *refresh);
     struct node *node = cluster_any_node(cluster);
     struct channel *channel = cluster_channel(cluster, node, CHANNEL_CONTROL);
 
-    cluster->last_asked_us = now_us;
-    if (inquiry == NULL || channel == NULL) {
-        free(inquiry);
+    cluster->last_request_us = now_us;
+    if (refresh == NULL || channel == NULL) {
+        free(refresh);
         schedule_next(cluster, true);
         return;
     }
     reactor_disarm(cluster->env.reactor, &cluster->refresh);
-    inquiry->cluster = cluster;
-    inquiry->creating = choose_creating(cluster);
-    cluster->last_was_creating = inquiry->creating;
-    inquiry->exchange =
+    refresh->cluster = cluster;
+    refresh->creating = choose_creating(cluster);
+    cluster->last_was_creating = refresh->creating;
+    refresh->exchange =
         (struct exchange){.api_key = API_METADATA,
                           .version_min = 1,
                           .version_max = 12,
                           .deadline_us = now_us + cluster->config->number[OPTION_REQUEST_TIMEOUT] * 1000,
-                          .encode = encode_inquiry,
-                          .done = inquiry_done,
-                          .release = inquiry_release};
+                          .encode = encode_metadata_refresh,
+                          .done = metadata_refresh_done,
+                          .release = metadata_refresh_release};
     cluster->refreshing = true;
-    channel_submit(channel, &inquiry->exchange);
+    channel_submit(channel, &refresh->exchange);
 }
 
 static void refresh_due(struct timer *timer)
@@ -618,7 +618,7 @@ static void refresh_due(struct timer *timer)
     struct cluster *cluster = CONTAINER_OF(timer, struct cluster, refresh);
 
     if (!cluster->refreshing)
-        ask_now(cluster);
+        send_metadata_request(cluster);
 }
 
 /* ---- lifecycle ---- */
@@ -632,8 +632,8 @@ static bool is_advertised(const struct cluster *cluster, const char *address)
     return true;
 }
 
-static void note_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
-                         pst_err_t code, const char *text)
+static void on_connection_error(struct channel_env *env, const char *address, int64_t failing_until_us,
+                                pst_err_t code, const char *text)
 {
     struct cluster *cluster = CONTAINER_OF(env, struct cluster, env);
     bool advertised = failing_until_us > 0 && is_advertised(cluster, address);
@@ -642,15 +642,15 @@ static void note_trouble(struct channel_env *env, const char *address, int64_t f
 
     pthread_mutex_lock(&cluster->lock);
     if (advertised || !cluster_lacks_broker(cluster)) { /* otherwise keep the persistent error */
-        forget_trouble(cluster);
+        clear_last_error(cluster);
         if (advertised)
-            snprintf(cluster->trouble, sizeof cluster->trouble,
+            snprintf(cluster->last_error, sizeof cluster->last_error,
                      "%.180s (the brokers' advertised.listeners name this address)", text);
         else
-            snprintf(cluster->trouble, sizeof cluster->trouble, "%s", text);
-        cluster->trouble_code = error_is_refusal(code) ? code : PST_ERR_TRANSPORT;
+            snprintf(cluster->last_error, sizeof cluster->last_error, "%s", text);
+        cluster->last_error_code = error_is_refusal(code) ? code : PST_ERR_TRANSPORT;
         cluster->unreachable = advertised ? strdup(address) : NULL;
-        cluster->unreachable_until_us = failing_until_us + pauses_us + PATIENCE_US;
+        cluster->unreachable_until_us = failing_until_us + pauses_us + SLACK_US;
     }
     pthread_cond_broadcast(&cluster->changed);
     pthread_mutex_unlock(&cluster->lock);
@@ -670,19 +670,19 @@ static void note_up(struct channel_env *env, const char *address)
     if (cluster->unreachable == NULL || strcmp(cluster->unreachable, address) != 0)
         return;
     pthread_mutex_lock(&cluster->lock);
-    forget_trouble(cluster);
+    clear_last_error(cluster);
     pthread_mutex_unlock(&cluster->lock);
 }
 
-pst_err_t cluster_trouble(struct cluster *cluster, struct pst_error *error)
+pst_err_t cluster_last_error(struct cluster *cluster, struct pst_error *error)
 {
     pst_err_t code = PST_ERR_NONE;
 
     pthread_mutex_lock(&cluster->lock);
     if (cluster->unreachable == NULL || cluster_lacks_broker(cluster))
-        code = cluster->trouble_code;
+        code = cluster->last_error_code;
     if (code != PST_ERR_NONE)
-        error_set(error, code, "%s", cluster->trouble);
+        error_set(error, code, "%s", cluster->last_error);
     pthread_mutex_unlock(&cluster->lock);
     return code;
 }
@@ -692,8 +692,8 @@ pst_err_t cluster_refusal(struct cluster *cluster, struct pst_error *error)
     pst_err_t code = PST_ERR_NONE;
 
     pthread_mutex_lock(&cluster->lock);
-    if (cluster->unreachable == NULL && error_is_refusal(cluster->trouble_code))
-        code = error_set(error, cluster->trouble_code, "%s", cluster->trouble);
+    if (cluster->unreachable == NULL && error_is_refusal(cluster->last_error_code))
+        code = error_set(error, cluster->last_error_code, "%s", cluster->last_error);
     pthread_mutex_unlock(&cluster->lock);
     return code;
 }
@@ -706,7 +706,7 @@ pst_err_t cluster_cache_open(struct cluster *cluster, struct pst_error *error)
     timer_init(&cluster->refresh, refresh_due);
     cluster->wake.deliver = deliver_cluster_wake;
     cluster->controller_id = -1;
-    cluster->env.on_trouble = note_trouble;
+    cluster->env.on_error = on_connection_error;
     cluster->env.on_up = note_up;
     cluster->topics = hashmap_new();
     if (cluster->topics == NULL)

@@ -38,9 +38,9 @@ struct leader {
 
 struct topic {
     char *name;
-    struct uuid id;   /* zero if not reported */
-    pst_err_t error;  /* the topic-level error of the last response */
-    unsigned answers; /* Metadata responses that included this topic */
+    struct uuid id;          /* zero if not reported */
+    pst_err_t error;         /* the topic-level error of the last response */
+    unsigned response_count; /* Metadata responses that included this topic */
     int32_t partition_count;
     struct leader *leaders;
     struct replicas replicas;
@@ -74,9 +74,9 @@ struct cluster {
     size_t next_node;       /* the next node to try */
     int32_t controller_id;
     char *cluster_id;
-    uint64_t answers;                   /* Metadata responses so far */
-    char trouble[PST_ERROR_TEXT_BYTES]; /* the last connection error; "" after a success */
-    pst_err_t trouble_code;             /* its code */
+    uint64_t response_count;               /* Metadata responses so far */
+    char last_error[PST_ERROR_TEXT_BYTES]; /* the last connection error; "" after a success */
+    pst_err_t last_error_code;             /* its code */
     /* The address of the last error if it is an advertised address that cannot be reached, and otherwise
      * NULL.  Metadata responses do not clear such an error before unreachable_until_us. */
     char *unreachable;
@@ -88,7 +88,7 @@ struct cluster {
     bool last_was_creating;
     bool again;          /* another refresh was requested meanwhile */
     _Atomic bool urgent; /* a new topic has not been requested yet, so skip the backoff */
-    int64_t last_asked_us;
+    int64_t last_request_us;
     unsigned failures; /* consecutive */
     struct mail wake;
     _Atomic bool wake_posted;
@@ -111,7 +111,7 @@ int32_t cluster_commit_epoch(struct cluster *cluster, const struct pst_commit *c
 void cluster_refresh(struct cluster *cluster);
 
 /* Any thread.  Returns the current connection error, or PST_ERR_NONE. */
-pst_err_t cluster_trouble(struct cluster *cluster, struct pst_error *error);
+pst_err_t cluster_last_error(struct cluster *cluster, struct pst_error *error);
 /* Any thread.  Returns the current connection error only if retrying is pointless: a TLS or authentication
  * failure that is not limited to one advertised address. */
 pst_err_t cluster_refusal(struct cluster *cluster, struct pst_error *error);

@@ -47,20 +47,21 @@ static bool fill_find_coordinator(struct request *request, int16_t version, stru
     return true;
 }
 
-static void find_coordinator_answered(struct request *request, pst_err_t code, const char *text,
-                                      const void *message)
+static void on_find_coordinator_response(struct request *request, pst_err_t code, const char *text,
+                                         const void *message)
 {
     struct coordinator *coordinator = sought_coordinator(request);
-    const struct find_coordinator_response *answer = message;
+    const struct find_coordinator_response *response = message;
     int32_t id = -1;
 
     coordinator->seeking = false;
     if (code == PST_ERR_NONE && request->exchange.version < 4) {
-        code = answer->error_code;
-        id = answer->node_id;
+        code = response->error_code;
+        id = response->node_id;
     } else if (code == PST_ERR_NONE) {
-        code = answer->coordinators_count == 1 ? answer->coordinators[0].error_code : PST_ERR_BAD_RESPONSE;
-        id = code == PST_ERR_NONE ? answer->coordinators[0].node_id : -1;
+        code =
+            response->coordinators_count == 1 ? response->coordinators[0].error_code : PST_ERR_BAD_RESPONSE;
+        id = code == PST_ERR_NONE ? response->coordinators[0].node_id : -1;
     }
     if (code == PST_ERR_NONE) {
         coordinator->node = cluster_node(&coordinator->client->cluster, id);
@@ -70,9 +71,9 @@ static void find_coordinator_answered(struct request *request, pst_err_t code, c
     }
     if (coordinator->node == NULL)
         seek_later(coordinator);
-    if (error_may_pass(code) || code == PST_ERR_CLOSED)
+    if (error_is_transient(code) || code == PST_ERR_CLOSED)
         code = PST_ERR_NONE;
-    coordinator->answered(coordinator, code, message == NULL ? text : pst_err_text(code));
+    coordinator->on_response(coordinator, code, message == NULL ? text : pst_err_text(code));
 }
 
 static void free_seek(struct request *request)
@@ -100,15 +101,15 @@ void coordinator_seek(struct coordinator *coordinator)
                                      .schema = &find_coordinator_request_schema,
                                      .response_schema = &find_coordinator_response_schema,
                                      .fill = fill_find_coordinator,
-                                     .answered = find_coordinator_answered,
+                                     .on_response = on_find_coordinator_response,
                                      .free_request = free_seek};
     coordinator->seeking = true;
     request_send(coordinator->client, &seek->request,
-                 cluster_channel(cluster, cluster_any_node(cluster), CHANNEL_CONTROL), coordinator->under_way,
+                 cluster_channel(cluster, cluster_any_node(cluster), CHANNEL_CONTROL), coordinator->in_flight,
                  client_option(coordinator->client, OPTION_REQUEST_TIMEOUT));
 }
 
-bool coordinator_is_to_blame(pst_err_t code)
+bool coordinator_is_lost(pst_err_t code)
 {
     return code == KAFKA_NOT_COORDINATOR || code == KAFKA_COORDINATOR_NOT_AVAILABLE ||
            code == PST_ERR_TRANSPORT || code == PST_ERR_TIMED_OUT;

@@ -12,9 +12,9 @@ struct coordinator {
     struct pst_client *client;
     enum coordinator_kind kind;
     const char *key;
-    struct list *under_way; /* the owner's list of requests in flight */
+    struct list *in_flight; /* the owner's list of requests in flight */
     /* Called after every response.  `code` is PST_ERR_NONE or an error that is not retriable. */
-    void (*answered)(struct coordinator *coordinator, pst_err_t code, const char *text);
+    void (*on_response)(struct coordinator *coordinator, pst_err_t code, const char *text);
 
     struct node *node; /* NULL if unknown or lost */
     bool seeking;
@@ -26,6 +26,6 @@ struct coordinator {
  * come. */
 void coordinator_seek(struct coordinator *coordinator);
 /* Returns true if the error means that the coordinator must be looked up again. */
-bool coordinator_is_to_blame(pst_err_t code);
+bool coordinator_is_lost(pst_err_t code);
 
 #endif

@@ -6,68 +6,69 @@
 
 static const char *const kinds[] = {"group", "transactional.id"};
 
-struct finding {
-    struct find_coordinator_request request; /* must be first: shape_finding casts it to this struct */
+struct coordinator_lookup {
+    struct find_coordinator_request
+        request; /* must be first: shape_coordinator_lookup casts it to this struct */
     struct str key;
     enum coordinator_kind kind;
 };
 
-static void shape_finding(void *request, int16_t version)
+static void shape_coordinator_lookup(void *request, int16_t version)
 {
-    struct finding *finding = request;
+    struct coordinator_lookup *lookup = request;
 
-    finding->request.key_type = version < 1 ? 0 : (int8_t)finding->kind;
-    finding->request.key = version < 4 ? finding->key : STR_LITERAL("");
-    finding->request.coordinator_keys = &finding->key;
-    finding->request.coordinator_keys_count = version < 4 ? 0 : 1;
+    lookup->request.key_type = version < 1 ? 0 : (int8_t)lookup->kind;
+    lookup->request.key = version < 4 ? lookup->key : STR_LITERAL("");
+    lookup->request.coordinator_keys = &lookup->key;
+    lookup->request.coordinator_keys_count = version < 4 ? 0 : 1;
 }
 
 /* Sends one FindCoordinator request. */
-static pst_err_t ask_coordinator(struct pst_client *client, const struct coordinator_call *it,
-                                 int64_t deadline_us, int32_t *ret_broker, struct pst_error *error)
+static pst_err_t lookup_coordinator(struct pst_client *client, const struct coordinator_call *it,
+                                    int64_t deadline_us, int32_t *ret_broker, struct pst_error *error)
 {
-    struct finding finding = {.key = str_of(it->key), .kind = it->kind};
+    struct coordinator_lookup lookup = {.key = str_of(it->key), .kind = it->kind};
     struct call call = {.target = CALL_ANY,
                         .api_key = API_FIND_COORDINATOR,
                         .version_min = it->kind == COORDINATES_GROUP ? 0 : 1,
                         .version_max = 6,
                         .request_schema = &find_coordinator_request_schema,
-                        .request = &finding,
-                        .shape = shape_finding,
+                        .request = &lookup,
+                        .shape = shape_coordinator_lookup,
                         .response_schema = &find_coordinator_response_schema,
                         .deadline_us = deadline_us};
-    const struct find_coordinator_response *answer;
-    struct str words = str_null();
+    const struct find_coordinator_response *response;
+    struct str broker_message = str_null();
     struct reply reply;
     pst_err_t code;
 
-    message_init(&find_coordinator_request_schema, &finding.request);
+    message_init(&find_coordinator_request_schema, &lookup.request);
     code = call_send(client, &call, &reply, error);
     if (code != PST_ERR_NONE)
         return code;
-    answer = reply.message;
+    response = reply.message;
     if (reply.version < 4) {
-        code = answer->error_code;
-        words = answer->error_message;
-        *ret_broker = answer->node_id;
-    } else if (answer->coordinators_count != 1) {
+        code = response->error_code;
+        broker_message = response->error_message;
+        *ret_broker = response->node_id;
+    } else if (response->coordinators_count != 1) {
         code = PST_ERR_BAD_RESPONSE;
     } else {
-        code = answer->coordinators[0].error_code;
-        words = answer->coordinators[0].error_message;
-        *ret_broker = answer->coordinators[0].node_id;
+        code = response->coordinators[0].error_code;
+        broker_message = response->coordinators[0].error_message;
+        *ret_broker = response->coordinators[0].node_id;
     }
     if (code != PST_ERR_NONE)
         error_set(error, code, "%s %.100s: %.*s", kinds[it->kind], it->key,
-                  words.length > 0 ? (int)words.length : 1000,
-                  words.length > 0 ? words.at : pst_err_text(code));
+                  broker_message.length > 0 ? (int)broker_message.length : 1000,
+                  broker_message.length > 0 ? broker_message.at : pst_err_text(code));
     reply_free(&reply);
     return code;
 }
 
-static bool coordinator_trouble_passes(pst_err_t code)
+static bool coordinator_error_is_retriable(pst_err_t code)
 {
-    return coordinator_is_to_blame(code) || code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
+    return coordinator_is_lost(code) || code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
            code == KAFKA_CONCURRENT_TRANSACTIONS;
 }
 
@@ -79,13 +80,13 @@ static pst_err_t try_coordinator(struct pst_client *client, struct coordinator_c
 
     it->call.broker = it->remembered != NULL ? *it->remembered : -1;
     if (it->call.broker < 0)
-        code = ask_coordinator(client, it, it->call.deadline_us, &it->call.broker, error);
+        code = lookup_coordinator(client, it, it->call.deadline_us, &it->call.broker, error);
     if (code == PST_ERR_NONE)
         code = call_send(client, &it->call, ret, error);
     if (code != PST_ERR_NONE)
         return code;
     code = it->error_of(ret->message, ret->version);
-    if (!coordinator_trouble_passes(code))
+    if (!coordinator_error_is_retriable(code))
         return PST_ERR_NONE;
     reply_free(ret);
     return error_set(error, code, "%s %.100s: %s", kinds[it->kind], it->key, pst_err_text(code));
@@ -98,22 +99,22 @@ pst_err_t coordinator_call_send(struct pst_client *client, struct coordinator_ca
 
     it->call.target = CALL_BROKER;
     for (unsigned attempt = 0;; attempt++) {
-        int64_t patience_ms = client_option(client, OPTION_REQUEST_TIMEOUT);
+        int64_t attempt_ms = client_option(client, OPTION_REQUEST_TIMEOUT);
         pst_err_t code;
 
         /* limit each attempt: a coordinator that does not respond may have moved */
-        it->call.deadline_us = call_deadline_us(client, patience_ms);
+        it->call.deadline_us = call_deadline_us(client, attempt_ms);
         if (it->call.deadline_us > deadline_us)
             it->call.deadline_us = deadline_us;
         code = try_coordinator(client, it, ret, &why);
         if (it->remembered != NULL)
-            *it->remembered = coordinator_is_to_blame(code) ? -1 : it->call.broker;
+            *it->remembered = coordinator_is_lost(code) ? -1 : it->call.broker;
         if (code == PST_ERR_NONE) {
             if (ret_coordinator != NULL)
                 *ret_coordinator = it->call.broker;
             return code;
         }
-        if (!coordinator_trouble_passes(code) ||
+        if (!coordinator_error_is_retriable(code) ||
             (code == PST_ERR_TIMED_OUT && it->call.deadline_us == deadline_us))
             return error_set(error, code, "%s", why.text);
         code = call_pause(client, attempt, deadline_us, why.text, error);

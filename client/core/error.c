@@ -97,7 +97,7 @@ bool error_is_refusal(pst_err_t code)
     return code == PST_ERR_TLS || code == PST_ERR_AUTHENTICATION;
 }
 
-bool error_may_pass(pst_err_t code)
+bool error_is_transient(pst_err_t code)
 {
     return pst_err_is_retriable(code) || code == PST_ERR_BROKER_UNKNOWN ||
            strcmp(pst_err_name(code), "UNKNOWN") == 0;
@@ -126,18 +126,19 @@ pst_err_t error_set_code(struct pst_error *error, pst_err_t code)
     return error_set(error, code, "%s", pst_err_text(code));
 }
 
-pst_err_t error_set_words(struct pst_error *error, pst_err_t code, struct str words)
+pst_err_t error_set_message(struct pst_error *error, pst_err_t code, struct str broker_message)
 {
-    return error_set(error, code, "%.*s", STR_FORMAT(words.length > 0 ? words : str_of(pst_err_text(code))));
+    return error_set(error, code, "%.*s",
+                     STR_FORMAT(broker_message.length > 0 ? broker_message : str_of(pst_err_text(code))));
 }
 
-void outcome_set(struct pst_outcome *outcome, pst_err_t code, struct str words)
+void outcome_set(struct pst_outcome *outcome, pst_err_t code, struct str broker_message)
 {
     outcome->code = code;
     if (code == PST_ERR_NONE)
         outcome->text[0] = '\0';
-    else if (words.at != NULL && words.length > 0)
-        snprintf(outcome->text, sizeof outcome->text, "%.*s", STR_FORMAT(words));
+    else if (broker_message.at != NULL && broker_message.length > 0)
+        snprintf(outcome->text, sizeof outcome->text, "%.*s", STR_FORMAT(broker_message));
     else
         snprintf(outcome->text, sizeof outcome->text, "%s", pst_err_text(code));
 }

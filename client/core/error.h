@@ -11,16 +11,16 @@ pst_err_t error_set(struct pst_error *error, pst_err_t code, const char *format,
 /* Like error_set, with the code's standard message. */
 pst_err_t error_set_code(struct pst_error *error, pst_err_t code);
 /* Like error_set, with the broker's message if it sent one. */
-pst_err_t error_set_words(struct pst_error *error, pst_err_t code, struct str words);
+pst_err_t error_set_message(struct pst_error *error, pst_err_t code, struct str broker_message);
 /* Returns true for PST_ERR_TLS and PST_ERR_AUTHENTICATION, which persist until the client's or the
  * broker's settings change.  The application gets such an error at once, while background work retries as
  * after a broken connection. */
 bool error_is_refusal(pst_err_t code);
 /* Returns true if a retry is worthwhile: for Kafka's retriable errors, for UNKNOWN_SERVER_ERROR, and for
  * codes that this library does not know. */
-bool error_may_pass(pst_err_t code);
+bool error_is_transient(pst_err_t code);
 /* Sets an item's outcome.  The text is the broker's message, or else the code's standard message; "" on
  * success. */
-void outcome_set(struct pst_outcome *outcome, pst_err_t code, struct str words);
+void outcome_set(struct pst_outcome *outcome, pst_err_t code, struct str broker_message);
 
 #endif

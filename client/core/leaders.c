@@ -17,7 +17,7 @@ size_t leader_find(const struct leader_item *items, const size_t *chosen, size_t
 
 /* Finds the current leader.  PST_ERR_NONE with NO_NODE means "retry later".  Errors are final for this
  * item. */
-static pst_err_t find_leader(struct cluster *cluster, struct leader_item *item, unsigned asked_before,
+static pst_err_t find_leader(struct cluster *cluster, struct leader_item *item, unsigned pass,
                              int32_t *ret_node)
 {
     struct topic *topic = cluster_topic(cluster, item->topic, false);
@@ -27,11 +27,10 @@ static pst_err_t find_leader(struct cluster *cluster, struct leader_item *item, 
     if (topic == NULL)
         return PST_ERR_NO_MEMORY;
     pthread_mutex_lock(&cluster->lock);
-    if (topic->answers > 0 && topic->error != 0 &&
-        (topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? asked_before > 0 : !error_may_pass(topic->error)))
+    if (topic->response_count > 0 && topic->error != 0 &&
+        (topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? pass > 0 : !error_is_transient(topic->error)))
         code = topic->error;
-    else if (topic->known && topic->error == 0 && item->partition >= topic->partition_count &&
-             asked_before > 0)
+    else if (topic->known && topic->error == 0 && item->partition >= topic->partition_count && pass > 0)
         code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     else if (topic->known && item->partition < topic->partition_count) {
         *ret_node = topic->leaders[item->partition].node_id;
@@ -116,14 +115,14 @@ static pst_err_t do_pass(struct pst_client *client, struct leader_work *work, st
 /* Handles the timeout.  An item that got at least one response keeps that outcome. */
 static pst_err_t give_up_items(struct leader_item *items, size_t count, pst_err_t code)
 {
-    bool answered = false;
+    bool has_response = false;
 
     for (size_t i = 0; i < count; i++)
-        answered |= !items[i].open || items[i].outcome->code != PST_ERR_NONE;
-    for (size_t i = 0; answered && i < count; i++)
+        has_response |= !items[i].open || items[i].outcome->code != PST_ERR_NONE;
+    for (size_t i = 0; has_response && i < count; i++)
         if (items[i].open && items[i].outcome->code == PST_ERR_NONE)
             outcome_set(items[i].outcome, PST_ERR_TIMED_OUT, str_null());
-    return answered ? PST_ERR_NONE : code;
+    return has_response ? PST_ERR_NONE : code;
 }
 
 pst_err_t leaders_do(struct pst_client *client, struct leader_work *work, struct leader_item *items,

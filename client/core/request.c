@@ -23,27 +23,27 @@ static enum pst_status encode(struct exchange *exchange, int16_t version, struct
     return status;
 }
 
-static void request_done(struct exchange *exchange, const struct answer *answer)
+static void request_done(struct exchange *exchange, const struct exchange_result *result)
 {
     struct request *request = request_of_exchange(exchange);
-    struct wire_reader reader = answer->reader;
+    struct wire_reader reader = result->reader;
     struct arena *arena;
     void *response;
 
     list_remove(&request->link);
-    if (answer->code != PST_ERR_NONE) {
-        request->answered(request, error_is_refusal(answer->code) ? PST_ERR_TRANSPORT : answer->code,
-                          answer->text, NULL);
+    if (result->code != PST_ERR_NONE) {
+        request->on_response(request, error_is_refusal(result->code) ? PST_ERR_TRANSPORT : result->code,
+                             result->text, NULL);
         return;
     }
     arena = arena_new(REQUEST_ARENA_BYTES);
     response = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(request->response_schema));
     if (response == NULL)
-        request->answered(request, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY), NULL);
-    else if (message_decode(request->response_schema, answer->version, &reader, arena, response) != PST_OK)
-        request->answered(request, PST_ERR_BAD_RESPONSE, pst_err_text(PST_ERR_BAD_RESPONSE), NULL);
+        request->on_response(request, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY), NULL);
+    else if (message_decode(request->response_schema, result->version, &reader, arena, response) != PST_OK)
+        request->on_response(request, PST_ERR_BAD_RESPONSE, pst_err_text(PST_ERR_BAD_RESPONSE), NULL);
     else
-        request->answered(request, PST_ERR_NONE, "", response);
+        request->on_response(request, PST_ERR_NONE, "", response);
     arena_free(arena);
 }
 
@@ -55,7 +55,7 @@ static void release_request(struct exchange *exchange)
 }
 
 void request_send(struct pst_client *client, struct request *request, struct channel *channel,
-                  struct list *under_way, int64_t timeout_ms)
+                  struct list *in_flight, int64_t timeout_ms)
 {
     list_init(&request->link);
     request->channel = channel;
@@ -68,11 +68,11 @@ void request_send(struct pst_client *client, struct request *request, struct cha
                                           .release = release_request};
     list_init(&request->exchange.link);
     if (channel == NULL) {
-        request->answered(request, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY), NULL);
+        request->on_response(request, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY), NULL);
         request->free_request(request);
         return;
     }
-    list_push_back(under_way, &request->link);
+    list_push_back(in_flight, &request->link);
     channel_submit(channel, &request->exchange);
 }
 
@@ -82,8 +82,8 @@ void request_withdraw(struct request *request)
     channel_withdraw(request->channel, &request->exchange);
 }
 
-void request_withdraw_all(struct list *under_way)
+void request_withdraw_all(struct list *in_flight)
 {
-    while (!list_is_empty(under_way))
-        request_withdraw(CONTAINER_OF(under_way->next, struct request, link));
+    while (!list_is_empty(in_flight))
+        request_withdraw(CONTAINER_OF(in_flight->next, struct request, link));
 }

@@ -24,15 +24,15 @@ struct request {
     bool (*fill)(struct request *request, int16_t version, struct arena *arena, void *message);
     /* If `code` is 0, `response` is a struct of response_schema that is valid during the call.  Otherwise
      * `text` describes the error. */
-    void (*answered)(struct request *request, pst_err_t code, const char *text, const void *response);
+    void (*on_response)(struct request *request, pst_err_t code, const char *text, const void *response);
     void (*free_request)(struct request *request);
 };
 
 /* Takes ownership of the request.  If `channel` is NULL, the request fails at once with PST_ERR_NO_MEMORY. */
 void request_send(struct pst_client *client, struct request *request, struct channel *channel,
-                  struct list *under_way, int64_t timeout_ms);
+                  struct list *in_flight, int64_t timeout_ms);
 /* Cancels one request or all of them.  Their responses are discarded. */
 void request_withdraw(struct request *request);
-void request_withdraw_all(struct list *under_way);
+void request_withdraw_all(struct list *in_flight);
 
 #endif

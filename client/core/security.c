@@ -24,7 +24,7 @@ static bool is_encrypted(const struct pst_config *config)
     return (config->number[OPTION_SECURITY_PROTOCOL] & 1) != 0; /* SSL, SASL_SSL */
 }
 
-static bool logs_in(const struct pst_config *config)
+static bool is_sasl_protocol(const struct pst_config *config)
 {
     return config->number[OPTION_SECURITY_PROTOCOL] >= 2; /* SASL_PLAINTEXT, SASL_SSL */
 }
@@ -261,7 +261,7 @@ static pst_err_t find_user(const struct pst_config *config, struct arena *arena,
     return code;
 }
 
-static pst_err_t check_login_settings(const struct pst_config *config, struct pst_error *error)
+static pst_err_t check_sasl_settings(const struct pst_config *config, struct pst_error *error)
 {
     const char *callback_class = config->text[OPTION_CALLBACK_CLASS];
     const char *name = strrchr(callback_class, '.');
@@ -280,10 +280,11 @@ static pst_err_t check_login_settings(const struct pst_config *config, struct ps
     return PST_ERR_NONE;
 }
 
-static pst_err_t open_account(const struct pst_config *config, struct account **ret, struct pst_error *error)
+static pst_err_t open_credentials(const struct pst_config *config, struct sasl_credentials **ret,
+                                  struct pst_error *error)
 {
-    struct account_settings settings = {.mechanism = config->text[OPTION_MECHANISM]};
-    pst_err_t code = check_login_settings(config, error);
+    struct sasl_credentials_settings settings = {.mechanism = config->text[OPTION_MECHANISM]};
+    pst_err_t code = check_sasl_settings(config, error);
     struct user user = {0};
     struct arena *arena;
 
@@ -297,7 +298,7 @@ static pst_err_t open_account(const struct pst_config *config, struct account **
                : find_user(config, arena, &user, error);
     settings.user = user.name;
     settings.password = user.password;
-    if (code == PST_ERR_NONE && account_new(&settings, ret) != PST_OK)
+    if (code == PST_ERR_NONE && sasl_credentials_new(&settings, ret) != PST_OK)
         code = error_set_code(error, PST_ERR_NO_MEMORY);
     arena_free(arena);
     return code;
@@ -361,12 +362,12 @@ pst_err_t security_open(const struct pst_config *config, struct link_settings *l
     if (code == PST_ERR_NONE)
         code = check_protocol_given(config, error);
     /* A program may exit without freeing its client, while the client's threads are inside OpenSSL. */
-    if (code == PST_ERR_NONE && (is_encrypted(config) || logs_in(config)))
+    if (code == PST_ERR_NONE && (is_encrypted(config) || is_sasl_protocol(config)))
         OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
     if (code == PST_ERR_NONE && is_encrypted(config))
         code = open_tls(config, &link->tls, error);
-    if (code == PST_ERR_NONE && logs_in(config))
-        code = open_account(config, &link->account, error);
+    if (code == PST_ERR_NONE && is_sasl_protocol(config))
+        code = open_credentials(config, &link->credentials, error);
     if (code != PST_ERR_NONE)
         security_close(link);
     return code;
@@ -375,7 +376,7 @@ pst_err_t security_open(const struct pst_config *config, struct link_settings *l
 void security_close(struct link_settings *link)
 {
     tls_context_unref(link->tls);
-    account_unref(link->account);
+    sasl_credentials_unref(link->credentials);
     link->tls = NULL;
-    link->account = NULL;
+    link->credentials = NULL;
 }

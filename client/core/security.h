@@ -24,6 +24,6 @@ pst_err_t security_read_jaas(const struct pst_config *config, struct arena *aren
                              struct pst_error *error);
 /* Sets the token source and the extensions for OAUTHBEARER.  The extensions are allocated in the arena. */
 pst_err_t security_find_tokens(const struct pst_config *config, struct arena *arena,
-                               struct account_settings *ret, struct pst_error *error);
+                               struct sasl_credentials_settings *ret, struct pst_error *error);
 
 #endif

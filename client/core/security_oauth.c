@@ -98,11 +98,11 @@ static pst_err_t open_https(const struct pst_config *config, struct tls_context 
         settings.trust.location = config->text[trust];
     buf_init(&reason, REASON_BYTES_MAX);
     if (tls_context_new(&settings, ret, &reason) != PST_OK) {
-        const char *words = memchr(reason.at, ':', reason.length);
+        const char *detail = memchr(reason.at, ':', reason.length);
 
         code = error_set(
             error, PST_ERR_INVALID_CONFIG, "%s%.*s", trust == OPTION_NONE ? "https" : config_key(trust),
-            words == NULL ? 0 : (int)(reason.length - (size_t)(words - (const char *)reason.at)), words);
+            detail == NULL ? 0 : (int)(reason.length - (size_t)(detail - (const char *)reason.at)), detail);
     }
     buf_free(&reason);
     return code;
@@ -181,7 +181,7 @@ static bool claims_something(const struct jaas_module *module)
 }
 
 pst_err_t security_find_tokens(const struct pst_config *config, struct arena *arena,
-                               struct account_settings *ret, struct pst_error *error)
+                               struct sasl_credentials_settings *ret, struct pst_error *error)
 {
     static const enum option_id ids[] = {OPTION_OAUTH_TOKEN, OPTION_OAUTH_URL};
     struct jaas_module module;

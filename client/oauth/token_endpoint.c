@@ -19,7 +19,7 @@ struct endpoint {
     struct buf body;
     int64_t timeout_ms;
     struct buf token; /* the cached token */
-    int64_t good_until_us;
+    int64_t reuse_until_us;
 };
 
 /* ---- the request ---- */
@@ -69,7 +69,7 @@ static enum pst_status write_request(struct endpoint *endpoint,
 /* ---- the response ---- */
 
 /* Skips any JSON value, because providers add fields of their own. */
-static bool skip_token_member(struct json_reader *reader, unsigned depth)
+static bool skip_token_field(struct json_reader *reader, unsigned depth)
 {
     struct str name;
     char open;
@@ -82,7 +82,7 @@ static bool skip_token_member(struct json_reader *reader, unsigned depth)
     if (depth == 0 || !json_enter(reader, open))
         return false;
     while (json_more(reader, open == '{' ? '}' : ']'))
-        if ((open == '{' && !json_name(reader, &name)) || !skip_token_member(reader, depth - 1))
+        if ((open == '{' && !json_name(reader, &name)) || !skip_token_field(reader, depth - 1))
             return false;
     return reader->problem == NULL;
 }
@@ -99,7 +99,7 @@ static bool read_seconds(struct json_reader *reader, int64_t *ret)
     return json_text(reader, &text) && str_parse_i64(text, ret);
 }
 
-static bool read_token_member(struct json_reader *reader, struct token_answer *ret)
+static bool read_token_field(struct json_reader *reader, struct token_response *ret)
 {
     struct str name;
 
@@ -113,46 +113,47 @@ static bool read_token_member(struct json_reader *reader, struct token_answer *r
         return json_text(reader, &ret->error);
     if (str_equal_text(name, "error_description"))
         return json_text(reader, &ret->error_description);
-    return skip_token_member(reader, NESTING_MAX);
+    return skip_token_field(reader, NESTING_MAX);
 }
 
-bool token_answer_read(char *text, size_t length, struct token_answer *ret)
+bool token_response_read(char *text, size_t length, struct token_response *ret)
 {
     struct json_reader reader = json_reader_of(text, length);
 
-    *ret = (struct token_answer){0};
+    *ret = (struct token_response){0};
     if (!json_enter(&reader, '{'))
         return false;
     while (json_more(&reader, '}'))
-        if (!read_token_member(&reader, ret))
+        if (!read_token_field(&reader, ret))
             return false;
     return json_end(&reader);
 }
 
 /* ---- the token source ---- */
 
-static void keep_token(struct endpoint *endpoint, const struct token_answer *answer)
+static void keep_token(struct endpoint *endpoint, const struct token_response *parsed)
 {
-    int64_t lifetime_s = answer->lifetime_s < 0 || answer->lifetime_s > INT32_MAX ? 0 : answer->lifetime_s;
+    int64_t lifetime_s = parsed->lifetime_s < 0 || parsed->lifetime_s > INT32_MAX ? 0 : parsed->lifetime_s;
 
-    buf_append_str(&endpoint->token, answer->token);
-    endpoint->good_until_us = clock_monotonic_us(&real_clock) + lifetime_s * 800000;
+    buf_append_str(&endpoint->token, parsed->token);
+    endpoint->reuse_until_us = clock_monotonic_us(&real_clock) + lifetime_s * 800000;
 }
 
-static enum pst_status judge_answer(struct endpoint *endpoint, int code, struct buf *body, struct buf *reason)
+static enum pst_status handle_token_response(struct endpoint *endpoint, int code, struct buf *body,
+                                             struct buf *reason)
 {
-    struct token_answer answer;
-    bool readable = token_answer_read((char *)body->at, body->length, &answer);
+    struct token_response parsed;
+    bool readable = token_response_read((char *)body->at, body->length, &parsed);
 
-    if (readable && code / 100 == 2 && answer.token.length > 0) {
-        keep_token(endpoint, &answer);
+    if (readable && code / 100 == 2 && parsed.token.length > 0) {
+        keep_token(endpoint, &parsed);
         return endpoint->token.status;
     }
     buf_printf(reason, "%s returned HTTP %d", endpoint->url.authority, code);
-    if (readable && answer.error.length > 0)
-        buf_printf(reason, ": %.*s", STR_FORMAT(answer.error));
-    if (readable && answer.error_description.length > 0)
-        buf_printf(reason, ": %.*s", STR_FORMAT(answer.error_description));
+    if (readable && parsed.error.length > 0)
+        buf_printf(reason, ": %.*s", STR_FORMAT(parsed.error));
+    if (readable && parsed.error_description.length > 0)
+        buf_printf(reason, ": %.*s", STR_FORMAT(parsed.error_description));
     if (code / 100 == 2)
         buf_append_text(reason, " without an access_token");
     return code / 100 == 5 || code == 408 || code == 429 ? PST_IO : PST_DENIED;
@@ -165,7 +166,7 @@ static void forget_token(struct endpoint *endpoint)
     buf_reset(&endpoint->token);
 }
 
-static enum pst_status ask_endpoint(struct endpoint *endpoint, struct buf *reason)
+static enum pst_status request_token(struct endpoint *endpoint, struct buf *reason)
 {
     struct http_client_request post = {.url = &endpoint->url,
                                        .tls = endpoint->tls,
@@ -180,7 +181,7 @@ static enum pst_status ask_endpoint(struct endpoint *endpoint, struct buf *reaso
     buf_init(&why, HEADERS_BYTES_MAX);
     status = http_client_send(&post, &response, &body, &why);
     if (status == PST_OK)
-        status = judge_answer(endpoint, response.code, &body, reason);
+        status = handle_token_response(endpoint, response.code, &body, reason);
     else
         buf_printf(reason, "%s: %.*s", endpoint->url.authority, STR_FORMAT(buf_view(&why)));
     if (body.at != NULL)
@@ -196,9 +197,9 @@ static enum pst_status get_from_endpoint(struct token_source *source, bool refus
     struct endpoint *endpoint = CONTAINER_OF(source, struct endpoint, source);
     enum pst_status status = PST_OK;
 
-    if (refused || clock_monotonic_us(&real_clock) >= endpoint->good_until_us) {
+    if (refused || clock_monotonic_us(&real_clock) >= endpoint->reuse_until_us) {
         forget_token(endpoint);
-        status = ask_endpoint(endpoint, reason);
+        status = request_token(endpoint, reason);
     }
     buf_append_str(token, buf_view(&endpoint->token));
     return status == PST_OK ? token->status : status;

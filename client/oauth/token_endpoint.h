@@ -19,7 +19,7 @@ struct token_endpoint_settings { /* copied */
 MUST_CHECK enum pst_status token_endpoint(const struct token_endpoint_settings *settings,
                                           struct token_source **ret);
 
-struct token_answer {
+struct token_response {
     struct str token;
     int64_t lifetime_s; /* 0 if not reported */
     struct str error;
@@ -27,6 +27,6 @@ struct token_answer {
 };
 
 /* Decodes the JSON in place.  Returns false if it is not a token response. */
-MUST_CHECK bool token_answer_read(char *text, size_t length, struct token_answer *ret);
+MUST_CHECK bool token_response_read(char *text, size_t length, struct token_response *ret);
 
 #endif

@@ -5,15 +5,16 @@
 
 #define BATCH_OF(l) CONTAINER_OF(l, struct batch, link)
 
-void lane_init(struct lane *lane, bool idempotent, bool serial)
+void batch_queue_init(struct batch_queue *queue, bool idempotent, bool serial)
 {
-    *lane = (struct lane){.idempotent = idempotent, .serial = serial, .identity = {NO_PRODUCER_ID, -1}};
-    list_init(&lane->link);
-    list_init(&lane->queue);
-    list_init(&lane->flight);
+    *queue =
+        (struct batch_queue){.idempotent = idempotent, .serial = serial, .identity = {NO_PRODUCER_ID, -1}};
+    list_init(&queue->link);
+    list_init(&queue->waiting);
+    list_init(&queue->in_flight);
 }
 
-int32_t lane_sequence_after(int32_t sequence, int32_t count)
+int32_t batch_queue_sequence_after(int32_t sequence, int32_t count)
 {
     return (int32_t)(((uint32_t)sequence + (uint32_t)count) & INT32_MAX);
 }
@@ -28,10 +29,10 @@ static struct batch *first_of(const struct list *list)
     return list_is_empty(list) ? NULL : BATCH_OF(list->next);
 }
 
-void lane_push(struct lane *lane, struct batch *batch)
+void batch_queue_push(struct batch_queue *queue, struct batch *batch)
 {
-    batch->lane = lane;
-    list_push_back(&lane->queue, &batch->link);
+    batch->queue = queue;
+    list_push_back(&queue->waiting, &batch->link);
 }
 
 static void insert_by_number(struct list *list, struct batch *batch)
@@ -43,157 +44,159 @@ static void insert_by_number(struct list *list, struct batch *batch)
     list_insert_after(at, &batch->link);
 }
 
-void lane_requeue(struct lane *lane, struct batch *batch)
+void batch_queue_requeue(struct batch_queue *queue, struct batch *batch)
 {
-    insert_by_number(&lane->queue, batch);
+    insert_by_number(&queue->waiting, batch);
 }
 
-static void take_identity(struct lane *lane, const struct identity *identity)
+static void take_identity(struct batch_queue *queue, const struct identity *identity)
 {
-    lane->identity = *identity;
-    lane->accepted = false;
-    lane->next_sequence = 0;
+    queue->identity = *identity;
+    queue->accepted = false;
+    queue->next_sequence = 0;
 }
 
 /* Renumbers all numbered batches in the new epoch, in order. */
-static void number_again(struct lane *lane, const struct identity *identity)
+static void number_again(struct batch_queue *queue, const struct identity *identity)
 {
-    take_identity(lane, identity);
-    LIST_FOR_EACH (link, &lane->queue) {
+    take_identity(queue, identity);
+    LIST_FOR_EACH (link, &queue->waiting) {
         struct batch *batch = BATCH_OF(link);
 
         if (!batch->numbered)
             continue;
         batch->identity = *identity;
-        batch->base_sequence = lane->next_sequence;
-        lane->next_sequence = lane_sequence_after(lane->next_sequence, batch->count);
+        batch->base_sequence = queue->next_sequence;
+        queue->next_sequence = batch_queue_sequence_after(queue->next_sequence, batch->count);
     }
 }
 
-static struct batch *next_idempotent(struct lane *lane, struct batch *first, const struct identity *identity)
+static struct batch *next_idempotent(struct batch_queue *queue, struct batch *first,
+                                     const struct identity *identity)
 {
-    struct batch *flying = first_of(&lane->flight);
+    struct batch *flying = first_of(&queue->in_flight);
 
-    if (identity->producer_id == NO_PRODUCER_ID || lane->flight_count >= LANE_FLIGHT_MAX)
+    if (identity->producer_id == NO_PRODUCER_ID || queue->flight_count >= BATCH_QUEUE_FLIGHT_MAX)
         return NULL;
-    if (lane->restart) {
-        if (flying != NULL || same_identity(&lane->identity, identity))
+    if (queue->restart) {
+        if (flying != NULL || same_identity(&queue->identity, identity))
             return NULL;
-        number_again(lane, identity);
-        lane->restart = false;
-        lane->unresolved = false;
+        number_again(queue, identity);
+        queue->restart = false;
+        queue->unresolved = false;
     }
     if (first->numbered)
         return flying == NULL || first->number < flying->number ? first : NULL;
-    if (lane->unresolved) {
+    if (queue->unresolved) {
         if (flying != NULL)
             return NULL;
-        if (same_identity(&lane->identity, identity)) {
-            lane->wants_epoch = true;
+        if (same_identity(&queue->identity, identity)) {
+            queue->wants_epoch = true;
             return NULL;
         }
-        lane->unresolved = false;
+        queue->unresolved = false;
     }
-    if (!same_identity(&lane->identity, identity)) {
+    if (!same_identity(&queue->identity, identity)) {
         if (flying != NULL)
             return NULL;
-        take_identity(lane, identity);
+        take_identity(queue, identity);
     }
-    return flying == NULL || (lane->accepted && flying->attempts == 1) ? first : NULL;
+    return flying == NULL || (queue->accepted && flying->attempts == 1) ? first : NULL;
 }
 
-struct batch *lane_next(struct lane *lane, const struct identity *identity, int64_t now_us)
+struct batch *batch_queue_next(struct batch_queue *queue, const struct identity *identity, int64_t now_us)
 {
-    struct batch *first = first_of(&lane->queue);
+    struct batch *first = first_of(&queue->waiting);
 
     if (first == NULL || first->retry_at_us > now_us)
         return NULL;
-    if (lane->serial && lane->flight_count > 0)
+    if (queue->serial && queue->flight_count > 0)
         return NULL;
-    return lane->idempotent ? next_idempotent(lane, first, identity) : first;
+    return queue->idempotent ? next_idempotent(queue, first, identity) : first;
 }
 
-void lane_sent(struct lane *lane, struct batch *batch)
+void batch_queue_sent(struct batch_queue *queue, struct batch *batch)
 {
     BUG_ON(batch->in_flight);
-    if (lane->idempotent && !batch->numbered) {
+    if (queue->idempotent && !batch->numbered) {
         batch->numbered = true;
-        batch->identity = lane->identity;
-        batch->base_sequence = lane->next_sequence;
-        lane->next_sequence = lane_sequence_after(lane->next_sequence, batch->count);
+        batch->identity = queue->identity;
+        batch->base_sequence = queue->next_sequence;
+        queue->next_sequence = batch_queue_sequence_after(queue->next_sequence, batch->count);
     }
     list_remove(&batch->link);
-    insert_by_number(&lane->flight, batch);
+    insert_by_number(&queue->in_flight, batch);
     batch->in_flight = true;
     batch->closed = true;
     batch->attempts++;
-    lane->flight_count++;
+    queue->flight_count++;
 }
 
 /* Returns true if an earlier batch is in flight or waits for a retry.  The broker then does not expect
  * this batch's sequence number yet. */
-static bool has_earlier(const struct lane *lane, const struct batch *batch)
+static bool has_earlier(const struct batch_queue *queue, const struct batch *batch)
 {
-    const struct batch *flying = first_of(&lane->flight);
-    const struct batch *queued = first_of(&lane->queue);
+    const struct batch *flying = first_of(&queue->in_flight);
+    const struct batch *queued = first_of(&queue->waiting);
 
     return (flying != NULL && flying->number < batch->number) ||
            (queued != NULL && queued->numbered && queued->number < batch->number);
 }
 
-static void ask_restart(struct lane *lane, struct batch *batch, bool new_id)
+static void request_queue_restart(struct batch_queue *queue, struct batch *batch, bool new_id)
 {
     /* A response for an earlier epoch says nothing about the current one. */
-    if (!same_identity(&batch->identity, &lane->identity))
+    if (!same_identity(&batch->identity, &queue->identity))
         return;
-    lane->restart = true;
-    lane->wants_epoch = true;
-    lane->wants_new_id |= new_id;
+    queue->restart = true;
+    queue->wants_epoch = true;
+    queue->wants_new_id |= new_id;
 }
 
-static bool sequence_trouble(struct lane *lane, struct batch *batch, pst_err_t code)
+static bool handle_sequence_error(struct batch_queue *queue, struct batch *batch, pst_err_t code)
 {
     switch (code) {
     case KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER:
-        if (!has_earlier(lane, batch))
-            ask_restart(lane, batch, false);
+        if (!has_earlier(queue, batch))
+            request_queue_restart(queue, batch, false);
         return true;
     case KAFKA_UNKNOWN_PRODUCER_ID:
-        ask_restart(lane, batch, false);
+        request_queue_restart(queue, batch, false);
         return true;
     case KAFKA_INVALID_PRODUCER_EPOCH:
-        ask_restart(lane, batch, true);
+        request_queue_restart(queue, batch, true);
         return true;
     default:
         return false;
     }
 }
 
-enum lane_verdict lane_answer(struct lane *lane, struct batch *batch, pst_err_t code, bool may_retry)
+enum batch_queue_verdict batch_queue_handle_response(struct batch_queue *queue, struct batch *batch,
+                                                     pst_err_t code, bool may_retry)
 {
     BUG_ON(!batch->in_flight);
     list_remove(&batch->link);
     batch->in_flight = false;
-    lane->flight_count--;
+    queue->flight_count--;
     if (code == PST_ERR_NONE || code == KAFKA_DUPLICATE_SEQUENCE_NUMBER) {
-        lane->accepted |= same_identity(&batch->identity, &lane->identity);
-        return LANE_DONE;
+        queue->accepted |= same_identity(&batch->identity, &queue->identity);
+        return BATCH_QUEUE_DONE;
     }
     if (code == KAFKA_MESSAGE_TOO_LARGE && batch->count > 1)
-        return LANE_SPLIT;
+        return BATCH_QUEUE_SPLIT;
     if (may_retry &&
-        ((batch->numbered && sequence_trouble(lane, batch, code)) || pst_err_is_retriable(code))) {
-        lane_requeue(lane, batch);
-        return LANE_RETRY;
+        ((batch->numbered && handle_sequence_error(queue, batch, code)) || pst_err_is_retriable(code))) {
+        batch_queue_requeue(queue, batch);
+        return BATCH_QUEUE_RETRY;
     }
-    lane->unresolved |= batch->numbered;
-    return LANE_FAIL;
+    queue->unresolved |= batch->numbered;
+    return BATCH_QUEUE_FAIL;
 }
 
-void lane_drop(struct lane *lane, struct batch *batch)
+void batch_queue_drop(struct batch_queue *queue, struct batch *batch)
 {
     list_remove(&batch->link);
-    lane->flight_count -= batch->in_flight;
+    queue->flight_count -= batch->in_flight;
     batch->in_flight = false;
-    lane->unresolved |= batch->numbered;
+    queue->unresolved |= batch->numbered;
 }

@@ -24,7 +24,7 @@
 #include "common/list.h"
 #include "protocol/record_batch.h"
 
-#define LANE_FLIGHT_MAX 5u /* a broker remembers this many batches per producer */
+#define BATCH_QUEUE_FLIGHT_MAX 5u /* a broker remembers this many batches per producer */
 
 struct identity {
     int64_t producer_id; /* NO_PRODUCER_ID until one is assigned */
@@ -41,7 +41,7 @@ struct batch_waiter; /* defined in producer.h */
 struct batch {
     struct list link;  /* in its queue's waiting or in-flight list */
     struct list order; /* in the producer's list of all unfinished batches */
-    struct lane *lane;
+    struct batch_queue *queue;
     uint64_t number; /* rises in creation order, which is record order within a partition */
     struct record_batch_builder *builder;
     struct str bytes;       /* null until the builder is finished */
@@ -63,10 +63,10 @@ struct batch {
     int32_t base_sequence;
 };
 
-struct lane {
+struct batch_queue {
     struct list link; /* in the producer's list of queues with waiting batches */
-    struct list queue;
-    struct list flight;
+    struct list waiting;
+    struct list in_flight;
     unsigned flight_count;
     bool idempotent;
     bool serial; /* one batch at a time */
@@ -79,31 +79,32 @@ struct lane {
     int32_t next_sequence;
 };
 
-enum lane_verdict {
-    LANE_DONE,
-    LANE_RETRY, /* the batch is waiting again */
-    LANE_SPLIT, /* too large and removed: pass its halves to lane_requeue */
-    LANE_FAIL,  /* the batch was removed */
+enum batch_queue_verdict {
+    BATCH_QUEUE_DONE,
+    BATCH_QUEUE_RETRY, /* the batch is waiting again */
+    BATCH_QUEUE_SPLIT, /* too large and removed: pass its halves to batch_queue_requeue */
+    BATCH_QUEUE_FAIL,  /* the batch was removed */
 };
 
-void lane_init(struct lane *lane, bool idempotent, bool serial);
+void batch_queue_init(struct batch_queue *queue, bool idempotent, bool serial);
 
 /* Appends a new batch. */
-void lane_push(struct lane *lane, struct batch *batch);
+void batch_queue_push(struct batch_queue *queue, struct batch *batch);
 /* Returns the batch to send next, or NULL if none may be sent now.  Respects retry_at_us; the caller
  * handles linger.ms. */
-struct batch *lane_next(struct lane *lane, const struct identity *identity, int64_t now_us);
+struct batch *batch_queue_next(struct batch_queue *queue, const struct identity *identity, int64_t now_us);
 /* Marks the batch as in flight, and assigns its sequence number if it has none. */
-void lane_sent(struct lane *lane, struct batch *batch);
+void batch_queue_sent(struct batch_queue *queue, struct batch *batch);
 /* Handles the response for a batch in flight.  `code` is the broker's, or the library's for a lost
  * connection.  may_retry is false if no retries are left. */
-enum lane_verdict lane_answer(struct lane *lane, struct batch *batch, pst_err_t code, bool may_retry);
+enum batch_queue_verdict batch_queue_handle_response(struct batch_queue *queue, struct batch *batch,
+                                                     pst_err_t code, bool may_retry);
 /* Puts the batch back among the waiting ones, in its original order. */
-void lane_requeue(struct lane *lane, struct batch *batch);
+void batch_queue_requeue(struct batch_queue *queue, struct batch *batch);
 /* Removes a waiting or in-flight batch that has timed out or failed. */
-void lane_drop(struct lane *lane, struct batch *batch);
+void batch_queue_drop(struct batch_queue *queue, struct batch *batch);
 
 /* Returns sequence + count, wrapping from INT32_MAX to 0. */
-int32_t lane_sequence_after(int32_t sequence, int32_t count);
+int32_t batch_queue_sequence_after(int32_t sequence, int32_t count);
 
 #endif

@@ -64,37 +64,37 @@ bool producer_wait_progress(struct pst_producer *producer, int64_t deadline_us)
 
 /* The caller holds the producer's and the cluster's locks.  If memory runs out, all partitions are
  * eligible. */
-static void refresh_choices(struct outlet *outlet)
+static void refresh_choices(struct producer_topic *topic_state)
 {
-    const struct leader *leaders = outlet->topic->leaders;
-    int32_t total = outlet->partition_count, led = 0;
+    const struct leader *leaders = topic_state->topic->leaders;
+    int32_t total = topic_state->partition_count, led = 0;
 
-    free(outlet->choices.partitions);
-    outlet->choices = (struct choices){NULL, total};
+    free(topic_state->choices.partitions);
+    topic_state->choices = (struct choices){NULL, total};
     for (int32_t p = 0; p < total; p++)
         led += leaders[p].node_id >= 0;
     if (led > 0 && led < total)
-        outlet->choices.partitions = calloc((size_t)led, sizeof(int32_t));
-    if (outlet->choices.partitions != NULL) {
-        outlet->choices.count = 0;
+        topic_state->choices.partitions = calloc((size_t)led, sizeof(int32_t));
+    if (topic_state->choices.partitions != NULL) {
+        topic_state->choices.count = 0;
         for (int32_t p = 0; p < total; p++)
             if (leaders[p].node_id >= 0)
-                outlet->choices.partitions[outlet->choices.count++] = p;
+                topic_state->choices.partitions[topic_state->choices.count++] = p;
     }
-    if (!partitioner_offers(&outlet->choices, outlet->sticky))
-        outlet->sticky = -1;
+    if (!partitioner_offers(&topic_state->choices, topic_state->sticky))
+        topic_state->sticky = -1;
 }
 
 /* The caller holds the lock.  Copies the topic's current metadata. */
-static void refresh_outlet(struct pst_producer *producer, struct outlet *outlet)
+static void refresh_producer_topic(struct pst_producer *producer, struct producer_topic *topic_state)
 {
     struct cluster *cluster = &producer->client->cluster;
 
     pthread_mutex_lock(&cluster->lock);
-    outlet->partition_count = outlet->topic->known ? outlet->topic->partition_count : 0;
-    outlet->error = outlet->topic->error;
-    outlet->answers = outlet->topic->answers;
-    refresh_choices(outlet);
+    topic_state->partition_count = topic_state->topic->known ? topic_state->topic->partition_count : 0;
+    topic_state->error = topic_state->topic->error;
+    topic_state->response_count = topic_state->topic->response_count;
+    refresh_choices(topic_state);
     pthread_mutex_unlock(&cluster->lock);
 }
 
@@ -106,8 +106,8 @@ static void producer_metadata_changed(struct cluster_listener *listener)
     void *value;
 
     pthread_mutex_lock(&producer->lock);
-    while (hashmap_next(producer->outlets, &cursor, &name, &value))
-        refresh_outlet(producer, value);
+    while (hashmap_next(producer->topic_states, &cursor, &name, &value))
+        refresh_producer_topic(producer, value);
     pthread_cond_broadcast(&producer->progress);
     pthread_mutex_unlock(&producer->lock);
     producer_pump(producer);
@@ -124,140 +124,142 @@ static void producer_refused(struct cluster_listener *listener, pst_err_t code, 
     pthread_mutex_unlock(&producer->lock);
 }
 
-static void outlet_free(struct outlet *outlet)
+static void producer_topic_free(struct producer_topic *topic_state)
 {
-    for (int32_t i = 0; i < outlet->lane_count; i++)
-        free(outlet->lanes[i]);
-    free(outlet->lanes);
-    free(outlet->choices.partitions);
-    free(outlet->name);
-    free(outlet);
+    for (int32_t i = 0; i < topic_state->queue_count; i++)
+        free(topic_state->queues[i]);
+    free(topic_state->queues);
+    free(topic_state->choices.partitions);
+    free(topic_state->name);
+    free(topic_state);
 }
 
-static struct outlet *find_outlet(struct pst_producer *producer, const char *name)
+static struct producer_topic *find_producer_topic(struct pst_producer *producer, const char *name)
 {
-    struct outlet *outlet = producer->last_outlet;
+    struct producer_topic *topic_state = producer->last_topic_state;
 
-    if (outlet != NULL && strcmp(outlet->name, name) == 0)
-        return outlet;
-    outlet = hashmap_get(producer->outlets, str_of(name));
-    if (outlet == NULL) {
-        outlet = calloc(1, sizeof *outlet);
-        if (outlet == NULL)
+    if (topic_state != NULL && strcmp(topic_state->name, name) == 0)
+        return topic_state;
+    topic_state = hashmap_get(producer->topic_states, str_of(name));
+    if (topic_state == NULL) {
+        topic_state = calloc(1, sizeof *topic_state);
+        if (topic_state == NULL)
             return NULL;
-        outlet->name = strdup(name);
-        outlet->topic = cluster_topic(&producer->client->cluster, name, true);
-        outlet->sticky = -1;
-        if (outlet->name == NULL || outlet->topic == NULL ||
-            hashmap_put(producer->outlets, str_of(name), outlet) != PST_OK) {
-            outlet_free(outlet);
+        topic_state->name = strdup(name);
+        topic_state->topic = cluster_topic(&producer->client->cluster, name, true);
+        topic_state->sticky = -1;
+        if (topic_state->name == NULL || topic_state->topic == NULL ||
+            hashmap_put(producer->topic_states, str_of(name), topic_state) != PST_OK) {
+            producer_topic_free(topic_state);
             return NULL;
         }
-        refresh_outlet(producer, outlet);
+        refresh_producer_topic(producer, topic_state);
     }
-    producer->last_outlet = outlet;
-    return outlet;
+    producer->last_topic_state = topic_state;
+    return topic_state;
 }
 
 /* The caller holds the lock.  Waits until the partition count is known. */
-static pst_err_t await_partitions(struct pst_producer *producer, struct outlet *outlet, int64_t deadline_us,
-                                  struct pst_error *error)
+static pst_err_t await_partitions(struct pst_producer *producer, struct producer_topic *topic_state,
+                                  int64_t deadline_us, struct pst_error *error)
 {
     struct cluster *cluster = &producer->client->cluster;
-    char trouble[PST_ERROR_TEXT_BYTES];
+    char last_error[PST_ERROR_TEXT_BYTES];
     pst_err_t code;
 
-    if (outlet->partition_count == 0) /* if it was deleted, a new record may auto-create it again */
-        cluster_topic(cluster, outlet->name, true);
-    while (outlet->partition_count == 0) {
+    if (topic_state->partition_count == 0) /* if it was deleted, a new record may auto-create it again */
+        cluster_topic(cluster, topic_state->name, true);
+    while (topic_state->partition_count == 0) {
         if (producer->fatal != PST_ERR_NONE)
             return error_set_code(error, producer->fatal);
-        if (outlet->answers > 0 && outlet->error != 0 && !error_may_pass(outlet->error))
-            return error_set(error, outlet->error, "topic %.100s: %s", outlet->name,
-                             pst_err_text(outlet->error));
+        if (topic_state->response_count > 0 && topic_state->error != 0 &&
+            !error_is_transient(topic_state->error))
+            return error_set(error, topic_state->error, "topic %.100s: %s", topic_state->name,
+                             pst_err_text(topic_state->error));
         code = cluster_refusal(cluster, error);
         if (code != PST_ERR_NONE)
             return code;
         if (producer_wait_progress(producer, deadline_us))
             continue;
-        if (outlet->error != 0)
-            return error_set(error, outlet->error, "topic %.100s: %s", outlet->name,
-                             pst_err_text(outlet->error));
+        if (topic_state->error != 0)
+            return error_set(error, topic_state->error, "topic %.100s: %s", topic_state->name,
+                             pst_err_text(topic_state->error));
         pthread_mutex_lock(&cluster->lock);
-        memcpy(trouble, cluster->trouble, sizeof trouble);
+        memcpy(last_error, cluster->last_error, sizeof last_error);
         pthread_mutex_unlock(&cluster->lock);
         return error_set(error, PST_ERR_TIMED_OUT, "no metadata for topic %.100s within max.block.ms%s%.100s",
-                         outlet->name, trouble[0] != '\0' ? "; last error: " : "", trouble);
+                         topic_state->name, last_error[0] != '\0' ? "; last error: " : "", last_error);
     }
     return PST_ERR_NONE;
 }
 
-static struct outlet_lane *find_lane(struct pst_producer *producer, struct outlet *outlet, int32_t partition)
+static struct partition_queue *find_partition_queue(struct pst_producer *producer,
+                                                    struct producer_topic *topic_state, int32_t partition)
 {
-    struct outlet_lane *lane;
+    struct partition_queue *queue;
 
-    if (partition >= outlet->lane_count) {
-        struct outlet_lane **lanes =
-            realloc(outlet->lanes, (size_t)outlet->partition_count * sizeof(struct outlet_lane *));
+    if (partition >= topic_state->queue_count) {
+        struct partition_queue **queues = realloc(topic_state->queues, (size_t)topic_state->partition_count *
+                                                                           sizeof(struct partition_queue *));
 
-        if (lanes == NULL)
+        if (queues == NULL)
             return NULL;
-        for (int32_t i = outlet->lane_count; i < outlet->partition_count; i++)
-            lanes[i] = NULL;
-        outlet->lanes = lanes;
-        outlet->lane_count = outlet->partition_count;
+        for (int32_t i = topic_state->queue_count; i < topic_state->partition_count; i++)
+            queues[i] = NULL;
+        topic_state->queues = queues;
+        topic_state->queue_count = topic_state->partition_count;
     }
-    lane = outlet->lanes[partition];
-    if (lane == NULL) {
-        lane = calloc(1, sizeof *lane);
-        if (lane == NULL)
+    queue = topic_state->queues[partition];
+    if (queue == NULL) {
+        queue = calloc(1, sizeof *queue);
+        if (queue == NULL)
             return NULL;
-        lane_init(&lane->lane, client_option(producer->client, OPTION_IDEMPOTENCE) != 0,
-                  client_option(producer->client, OPTION_MAX_IN_FLIGHT) == 1);
-        lane->outlet = outlet;
-        lane->partition = partition;
-        outlet->lanes[partition] = lane;
+        batch_queue_init(&queue->queue, client_option(producer->client, OPTION_IDEMPOTENCE) != 0,
+                         client_option(producer->client, OPTION_MAX_IN_FLIGHT) == 1);
+        queue->topic_state = topic_state;
+        queue->partition = partition;
+        topic_state->queues[partition] = queue;
     }
-    return lane;
+    return queue;
 }
 
-static int32_t choose_partition(struct pst_producer *producer, struct outlet *outlet, struct str key,
-                                size_t record_bytes)
+static int32_t choose_partition(struct pst_producer *producer, struct producer_topic *topic_state,
+                                struct str key, size_t record_bytes)
 {
     enum partitioner kind = (enum partitioner)client_option(producer->client, OPTION_PARTITIONER);
-    int32_t partition = partitioner_choose(kind, key, outlet->partition_count);
+    int32_t partition = partitioner_choose(kind, key, topic_state->partition_count);
 
     if (partition == PARTITION_ANY)
-        return partitioner_any(&outlet->choices, random_next(&producer->random) >> 11);
+        return partitioner_any(&topic_state->choices, random_next(&producer->random) >> 11);
     if (partition != PARTITION_STICKY)
         return partition;
-    if (outlet->sticky < 0 ||
-        outlet->sticky_bytes >= (size_t)client_option(producer->client, OPTION_BATCH_SIZE)) {
-        outlet->sticky =
-            partitioner_next_sticky(&outlet->choices, outlet->sticky, random_next(&producer->random) >> 11);
-        outlet->sticky_bytes = 0;
+    if (topic_state->sticky < 0 ||
+        topic_state->sticky_bytes >= (size_t)client_option(producer->client, OPTION_BATCH_SIZE)) {
+        topic_state->sticky = partitioner_next_sticky(&topic_state->choices, topic_state->sticky,
+                                                      random_next(&producer->random) >> 11);
+        topic_state->sticky_bytes = 0;
     }
-    outlet->sticky_bytes += record_bytes;
-    return outlet->sticky;
+    topic_state->sticky_bytes += record_bytes;
+    return topic_state->sticky;
 }
 
 /* The caller holds the lock.  The topic may have gained partitions since the last refresh.  Waits for two
  * Metadata responses, because the first may have been in flight before the change. */
-static pst_err_t await_growth(struct pst_producer *producer, struct outlet *outlet, int32_t partition,
-                              int64_t deadline_us, struct pst_error *error)
+static pst_err_t await_growth(struct pst_producer *producer, struct producer_topic *topic_state,
+                              int32_t partition, int64_t deadline_us, struct pst_error *error)
 {
-    for (int round = 0; round < 2 && partition >= outlet->partition_count; round++) {
-        unsigned answers = outlet->answers;
+    for (int round = 0; round < 2 && partition >= topic_state->partition_count; round++) {
+        unsigned response_count = topic_state->response_count;
 
         cluster_refresh(&producer->client->cluster);
-        while (outlet->answers == answers && producer_wait_progress(producer, deadline_us))
+        while (topic_state->response_count == response_count && producer_wait_progress(producer, deadline_us))
             continue;
     }
-    if (partition < outlet->partition_count)
+    if (partition < topic_state->partition_count)
         return PST_ERR_NONE;
     return error_set(error, PST_ERR_UNKNOWN_PARTITION, "topic %.100s has %d partition%s, not partition %d",
-                     outlet->name, outlet->partition_count, outlet->partition_count == 1 ? "" : "s",
-                     partition);
+                     topic_state->name, topic_state->partition_count,
+                     topic_state->partition_count == 1 ? "" : "s", partition);
 }
 
 /* ---- accepting a record ---- */
@@ -351,17 +353,17 @@ static enum pst_status add_batch_record(struct pst_producer *producer, struct ba
     return status;
 }
 
-static struct batch *open_batch_of(struct lane *lane)
+static struct batch *open_batch_of(struct batch_queue *queue)
 {
     struct batch *last =
-        list_is_empty(&lane->queue) ? NULL : CONTAINER_OF(lane->queue.previous, struct batch, link);
+        list_is_empty(&queue->waiting) ? NULL : CONTAINER_OF(queue->waiting.previous, struct batch, link);
 
     return last == NULL || last->closed ? NULL : last;
 }
 
-static struct batch *start_batch(struct pst_producer *producer, struct lane *lane)
+static struct batch *start_batch(struct pst_producer *producer, struct batch_queue *queue)
 {
-    struct batch *batch = producer_batch_new(producer, lane);
+    struct batch *batch = producer_batch_new(producer, queue);
 
     if (batch == NULL)
         return NULL;
@@ -371,7 +373,7 @@ static struct batch *start_batch(struct pst_producer *producer, struct lane *lan
 }
 
 /* The caller holds the lock, and has chosen the partition and waited for buffer space. */
-static pst_err_t append_record(struct pst_producer *producer, struct lane *lane,
+static pst_err_t append_record(struct pst_producer *producer, struct batch_queue *queue,
                                const struct pst_record *record, size_t bytes, void *tag,
                                struct batch_waiter *waiter, struct pst_error *error)
 {
@@ -379,7 +381,7 @@ static pst_err_t append_record(struct pst_producer *producer, struct lane *lane,
     int64_t timestamp_ms = record->timestamp_ms == PST_TIMESTAMP_EPOCH ? 0
                            : record->timestamp_ms <= 0 ? clock_wall_ms(producer->client->reactor.clock)
                                                        : record->timestamp_ms;
-    struct batch *batch = open_batch_of(lane);
+    struct batch *batch = open_batch_of(queue);
     enum pst_status status =
         batch == NULL ? PST_FULL : add_batch_record(producer, batch, record, timestamp_ms, tag);
     bool fresh = status == PST_FULL, ready = false;
@@ -390,7 +392,7 @@ static pst_err_t append_record(struct pst_producer *producer, struct lane *lane,
             batch->closed = true;
             ready = true;
         }
-        batch = start_batch(producer, lane);
+        batch = start_batch(producer, queue);
         status = batch == NULL ? PST_NOMEM : add_batch_record(producer, batch, record, timestamp_ms, tag);
     }
     if (status != PST_OK) {
@@ -399,10 +401,10 @@ static pst_err_t append_record(struct pst_producer *producer, struct lane *lane,
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
     if (fresh) {
-        lane_push(lane, batch);
+        batch_queue_push(queue, batch);
         list_push_back(&producer->all, &batch->order);
-        if (list_is_empty(&lane->link))
-            list_push_back(&producer->active, &lane->link);
+        if (list_is_empty(&queue->link))
+            list_push_back(&producer->active, &queue->link);
     }
     if (waiter != NULL) {
         waiter->index = batch->count;
@@ -429,8 +431,8 @@ static pst_err_t take_record(struct pst_producer *producer, const struct pst_rec
     int64_t deadline_us =
         call_deadline_us(producer->client, client_option(producer->client, OPTION_MAX_BLOCK));
     struct str key = str_of_bytes(record->key, record->key == NULL ? 0 : record->key_bytes);
-    struct outlet_lane *lane;
-    struct outlet *outlet;
+    struct partition_queue *queue;
+    struct producer_topic *topic_state;
     int32_t partition;
     size_t bytes = 0;
     pst_err_t code;
@@ -441,23 +443,23 @@ static pst_err_t take_record(struct pst_producer *producer, const struct pst_rec
     if (code != PST_ERR_NONE)
         return code;
     pthread_mutex_lock(&producer->lock);
-    outlet = find_outlet(producer, record->topic);
-    code = outlet == NULL ? error_set_code(error, PST_ERR_NO_MEMORY)
-                          : await_partitions(producer, outlet, deadline_us, error);
+    topic_state = find_producer_topic(producer, record->topic);
+    code = topic_state == NULL ? error_set_code(error, PST_ERR_NO_MEMORY)
+                               : await_partitions(producer, topic_state, deadline_us, error);
     if (code == PST_ERR_NONE)
         code = await_room(producer, bytes, deadline_us, error);
-    if (code == PST_ERR_NONE && record->partition >= outlet->partition_count)
-        code = await_growth(producer, outlet, record->partition, deadline_us, error);
+    if (code == PST_ERR_NONE && record->partition >= topic_state->partition_count)
+        code = await_growth(producer, topic_state, record->partition, deadline_us, error);
     if (code == PST_ERR_NONE && producer->fatal != PST_ERR_NONE)
         code = error_set_code(error, producer->fatal);
     if (code == PST_ERR_NONE) /* last, so that no wait separates this check from the append */
         code = transaction_check(producer, error);
     if (code == PST_ERR_NONE) {
         partition =
-            record->partition >= 0 ? record->partition : choose_partition(producer, outlet, key, bytes);
-        lane = find_lane(producer, outlet, partition);
-        code = lane == NULL ? error_set_code(error, PST_ERR_NO_MEMORY)
-                            : append_record(producer, &lane->lane, record, bytes, tag, waiter, error);
+            record->partition >= 0 ? record->partition : choose_partition(producer, topic_state, key, bytes);
+        queue = find_partition_queue(producer, topic_state, partition);
+        code = queue == NULL ? error_set_code(error, PST_ERR_NO_MEMORY)
+                             : append_record(producer, &queue->queue, record, bytes, tag, waiter, error);
     }
     pthread_mutex_unlock(&producer->lock);
     return code;
@@ -568,10 +570,10 @@ static void destroy(struct pst_producer *producer)
     struct str name;
     void *value;
 
-    if (producer->outlets != NULL)
-        while (hashmap_next(producer->outlets, &cursor, &name, &value))
-            outlet_free(value);
-    hashmap_free(producer->outlets);
+    if (producer->topic_states != NULL)
+        while (hashmap_next(producer->topic_states, &cursor, &name, &value))
+            producer_topic_free(value);
+    hashmap_free(producer->topic_states);
     for (size_t i = 0; i < producer->spare_count; i++)
         record_batch_builder_free(producer->spares[i]);
     pthread_cond_destroy(&producer->progress);
@@ -601,7 +603,7 @@ pst_err_t pst_producer_new(struct pst_client *client, pst_delivery_fn on_deliver
     list_init(&producer->active);
     list_init(&producer->all);
     list_init(&producer->sendings);
-    list_init(&producer->questions);
+    list_init(&producer->requests);
     list_init(&producer->listener.link);
     producer->listener.changed = producer_metadata_changed;
     producer->listener.refused = producer_refused;
@@ -611,8 +613,8 @@ pst_err_t pst_producer_new(struct pst_client *client, pst_delivery_fn on_deliver
     producer->next_due_us = INT64_MAX;
     transaction_init(producer);
     producer->random = (uint64_t)client_now_us(client) * 2 + 1;
-    producer->outlets = hashmap_new();
-    if (producer->outlets == NULL) {
+    producer->topic_states = hashmap_new();
+    if (producer->topic_states == NULL) {
         destroy(producer);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }

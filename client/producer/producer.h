@@ -25,22 +25,22 @@ struct batch_waiter {
     int64_t offset;
 };
 
-struct outlet { /* the producer's state for one topic */
+struct producer_topic { /* the producer's state for one topic */
     char *name;
     struct topic *topic;
     int32_t partition_count; /* copied from the metadata when it changes; 0 if unknown */
     struct choices choices;  /* the partitions that have a leader, or all if none has one */
     pst_err_t error;
-    unsigned answers;
-    struct outlet_lane **lanes; /* lane_count entries, each NULL until it is used */
-    int32_t lane_count;
+    unsigned response_count;
+    struct partition_queue **queues; /* queue_count entries, each NULL until it is used */
+    int32_t queue_count;
     int32_t sticky; /* one of the choices; -1 at first */
     size_t sticky_bytes;
 };
 
-struct outlet_lane {
-    struct lane lane;
-    struct outlet *outlet;
+struct partition_queue {
+    struct batch_queue queue;
+    struct producer_topic *topic_state;
     int32_t partition;
     uint64_t joined; /* number of the last transaction that the partition was added to */
 };
@@ -53,9 +53,9 @@ struct batch_result {
     int64_t append_time_ms; /* -1 if the records keep their own timestamps */
 };
 
-static inline struct outlet_lane *outlet_lane_of(struct lane *lane)
+static inline struct partition_queue *partition_queue_of(struct batch_queue *queue)
 {
-    return CONTAINER_OF(lane, struct outlet_lane, lane);
+    return CONTAINER_OF(queue, struct partition_queue, queue);
 }
 
 struct pst_producer {
@@ -65,8 +65,8 @@ struct pst_producer {
 
     pthread_mutex_t lock;
     pthread_cond_t progress; /* CLOCK_MONOTONIC; signals buffer space, metadata and finished batches */
-    struct hashmap *outlets;
-    struct outlet *last_outlet;
+    struct hashmap *topic_states;
+    struct producer_topic *last_topic_state;
     struct list active; /* the batch queues that have waiting batches */
     struct list all;    /* all unfinished batches, sorted by number */
     uint64_t next_number;
@@ -89,9 +89,9 @@ struct pst_producer {
     struct cluster_listener listener;
     struct timer timer;
     struct list sendings;
-    struct list questions; /* InitProducerId and transaction requests in flight (struct request) */
-    bool asking_identity;
-    int64_t ask_identity_at_us;
+    struct list requests; /* InitProducerId and transaction requests in flight (struct request) */
+    bool identity_in_flight;
+    int64_t identity_retry_at_us;
     unsigned identity_failures;
     bool pumping;
     bool pump_again;
@@ -119,12 +119,12 @@ void producer_end(struct pst_producer *producer, pst_err_t code, const char *tex
 /* Reactor's thread.  Fails the batches that are not in flight. */
 void producer_fail_queued(struct pst_producer *producer, const struct batch_result *result);
 /* Reactor's thread.  Sends InitProducerId, unless one is in flight or the backoff has not passed. */
-void producer_ask_identity(struct pst_producer *producer);
+void producer_request_identity(struct pst_producer *producer);
 
 /* ---- producer_batch.c ---- */
 
 /* The caller holds `lock`.  Returns NULL if memory runs out. */
-struct batch *producer_batch_new(struct pst_producer *producer, struct lane *lane);
+struct batch *producer_batch_new(struct pst_producer *producer, struct batch_queue *queue);
 void producer_batch_free(struct pst_producer *producer, struct batch *batch);
 /* The caller holds `lock`.  Replaces a batch that the broker found too large with two halves.  Returns
  * false if memory runs out. */

@@ -32,7 +32,7 @@ static void reset_builder(struct pst_producer *producer, struct record_batch_bui
     record_batch_builder_reset(builder, &settings);
 }
 
-struct batch *producer_batch_new(struct pst_producer *producer, struct lane *lane)
+struct batch *producer_batch_new(struct pst_producer *producer, struct batch_queue *queue)
 {
     struct batch *batch = calloc(1, sizeof *batch);
 
@@ -47,7 +47,7 @@ struct batch *producer_batch_new(struct pst_producer *producer, struct lane *lan
     reset_builder(producer, batch->builder);
     list_init(&batch->link);
     list_init(&batch->order);
-    batch->lane = lane;
+    batch->queue = queue;
     batch->created_us = client_now_us(producer->client);
     return batch;
 }
@@ -73,7 +73,7 @@ void producer_batch_free(struct pst_producer *producer, struct batch *batch)
 static struct batch *part_of(struct pst_producer *producer, struct batch *whole, int32_t from, int32_t to)
 {
     struct record_walker *walker = NULL;
-    struct batch *part = producer_batch_new(producer, whole->lane);
+    struct batch *part = producer_batch_new(producer, whole->queue);
     struct record record;
     bool complete = part != NULL &&
                     record_walker_open(whole->bytes.at, whole->bytes.length, SIZE_MAX / 2, &walker) == PST_OK;
@@ -117,7 +117,7 @@ static struct batch *part_of(struct pst_producer *producer, struct batch *whole,
     part->urgent = true;
     part->numbered = whole->numbered;
     part->identity = whole->identity;
-    part->base_sequence = lane_sequence_after(whole->base_sequence, from);
+    part->base_sequence = batch_queue_sequence_after(whole->base_sequence, from);
     return part;
 }
 
@@ -151,8 +151,8 @@ bool producer_batch_split(struct pst_producer *producer, struct batch *whole)
     share_waiters(whole, first, second);
     list_insert_after(&whole->order, &second->order);
     list_insert_after(&whole->order, &first->order);
-    lane_requeue(whole->lane, first);
-    lane_requeue(whole->lane, second);
+    batch_queue_requeue(whole->queue, first);
+    batch_queue_requeue(whole->queue, second);
     producer_batch_free(producer, whole);
     return true;
 }
@@ -201,11 +201,11 @@ static struct batch_waiter *find_waiter(const struct batch *batch, int32_t index
 static void call_back(struct pst_producer *producer, const struct batch *batch,
                       const struct batch_result *result)
 {
-    const struct outlet_lane *lane = outlet_lane_of(batch->lane);
+    const struct partition_queue *queue = partition_queue_of(batch->queue);
     struct pst_delivery delivery = {.code = result->code,
                                     .text = result->text,
-                                    .topic = lane->outlet->name,
-                                    .partition = lane->partition};
+                                    .topic = queue->topic_state->name,
+                                    .partition = queue->partition};
 
     for (int32_t i = 0; i < batch->count; i++) {
         if (batch->waiters != NULL && find_waiter(batch, i) != NULL)
@@ -226,7 +226,7 @@ static void settle_waiters(struct batch *batch, const struct batch_result *resul
         batch->waiters = waiter->next;
         waiter->code = result->code;
         snprintf(waiter->text, sizeof waiter->text, "%s", result->text);
-        waiter->partition = outlet_lane_of(batch->lane)->partition;
+        waiter->partition = partition_queue_of(batch->queue)->partition;
         waiter->offset = result->base_offset < 0 ? -1 : result->base_offset + waiter->index;
         waiter->settled = true; /* the waiter may vanish as soon as the lock is released */
     }

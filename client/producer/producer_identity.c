@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-struct question {
+struct identity_request {
     struct request request;
     struct pst_producer *producer;
 };
@@ -30,7 +30,7 @@ static void failed(struct pst_producer *producer, pst_err_t code, const char *te
 {
     int64_t pause_ms = client_option(producer->client, OPTION_RETRY);
 
-    if (!error_may_pass(code) && code != PST_ERR_CLOSED && code != PST_ERR_BAD_RESPONSE &&
+    if (!error_is_transient(code) && code != PST_ERR_CLOSED && code != PST_ERR_BAD_RESPONSE &&
         code != PST_ERR_NO_MEMORY) {
         producer_end(producer, code, text);
         return;
@@ -39,17 +39,18 @@ static void failed(struct pst_producer *producer, pst_err_t code, const char *te
          i < producer->identity_failures && pause_ms < client_option(producer->client, OPTION_RETRY_MAX); i++)
         pause_ms *= 2;
     producer->identity_failures++;
-    producer->ask_identity_at_us = client_now_us(producer->client) + pause_ms * 1000;
+    producer->identity_retry_at_us = client_now_us(producer->client) + pause_ms * 1000;
 }
 
-static void identity_answered(struct request *request, pst_err_t code, const char *text, const void *message)
+static void on_identity_response(struct request *request, pst_err_t code, const char *text,
+                                 const void *message)
 {
-    struct pst_producer *producer = CONTAINER_OF(request, struct question, request)->producer;
-    const struct init_producer_id_response *answer = message;
+    struct pst_producer *producer = CONTAINER_OF(request, struct identity_request, request)->producer;
+    const struct init_producer_id_response *response = message;
 
-    producer->asking_identity = false;
-    if (code == PST_ERR_NONE && answer->error_code != 0) {
-        code = answer->error_code;
+    producer->identity_in_flight = false;
+    if (code == PST_ERR_NONE && response->error_code != 0) {
+        code = response->error_code;
         /* A producer id requires WRITE on any one topic.  Without that, brokers report the older cluster
          * permission. */
         text = code == KAFKA_CLUSTER_AUTHORIZATION_FAILED
@@ -61,39 +62,39 @@ static void identity_answered(struct request *request, pst_err_t code, const cha
     } else {
         producer->identity_failures = 0;
         pthread_mutex_lock(&producer->lock);
-        producer->identity = (struct identity){answer->producer_id, answer->producer_epoch};
+        producer->identity = (struct identity){response->producer_id, response->producer_epoch};
         pthread_mutex_unlock(&producer->lock);
     }
     producer_pump(producer);
 }
 
-static void free_question(struct request *request)
+static void free_identity_request(struct request *request)
 {
-    free(CONTAINER_OF(request, struct question, request));
+    free(CONTAINER_OF(request, struct identity_request, request));
 }
 
-void producer_ask_identity(struct pst_producer *producer)
+void producer_request_identity(struct pst_producer *producer)
 {
     struct cluster *cluster = &producer->client->cluster;
-    struct question *question;
+    struct identity_request *init_request;
 
-    if (producer->asking_identity || client_now_us(producer->client) < producer->ask_identity_at_us)
+    if (producer->identity_in_flight || client_now_us(producer->client) < producer->identity_retry_at_us)
         return;
-    question = calloc(1, sizeof *question);
-    if (question == NULL) {
+    init_request = calloc(1, sizeof *init_request);
+    if (init_request == NULL) {
         failed(producer, PST_ERR_TIMED_OUT, "out of memory"); /* a retriable code */
         return;
     }
-    question->producer = producer;
-    question->request = (struct request){.api_key = API_INIT_PRODUCER_ID,
-                                         .version_max = 5,
-                                         .schema = &init_producer_id_request_schema,
-                                         .response_schema = &init_producer_id_response_schema,
-                                         .fill = fill_identity,
-                                         .answered = identity_answered,
-                                         .free_request = free_question};
-    producer->asking_identity = true;
-    request_send(producer->client, &question->request,
-                 cluster_channel(cluster, cluster_any_node(cluster), CHANNEL_CONTROL), &producer->questions,
+    init_request->producer = producer;
+    init_request->request = (struct request){.api_key = API_INIT_PRODUCER_ID,
+                                             .version_max = 5,
+                                             .schema = &init_producer_id_request_schema,
+                                             .response_schema = &init_producer_id_response_schema,
+                                             .fill = fill_identity,
+                                             .on_response = on_identity_response,
+                                             .free_request = free_identity_request};
+    producer->identity_in_flight = true;
+    request_send(producer->client, &init_request->request,
+                 cluster_channel(cluster, cluster_any_node(cluster), CHANNEL_CONTROL), &producer->requests,
                  client_option(producer->client, OPTION_REQUEST_TIMEOUT));
 }

@@ -11,7 +11,7 @@
 
 #define REQUEST_OVERHEAD_BYTES 512u /* rough size of a Produce request without its batches */
 #define BATCHES_PER_REQUEST    2000u
-#define ANSWER_ARENA_BYTES     (64u * 1024u * 1024u)
+#define RESPONSE_ARENA_BYTES   (64u * 1024u * 1024u)
 
 /* A Produce request in flight. */
 struct sending {
@@ -26,16 +26,16 @@ struct sending {
     size_t next_slice;
 };
 
-static void lane_settle_list(struct lane *lane)
+static void batch_queue_settle_list(struct batch_queue *queue)
 {
-    if (list_is_empty(&lane->queue))
-        list_remove(&lane->link);
+    if (list_is_empty(&queue->waiting))
+        list_remove(&queue->link);
 }
 
-static void lane_activate(struct pst_producer *producer, struct lane *lane)
+static void batch_queue_activate(struct pst_producer *producer, struct batch_queue *queue)
 {
-    if (!list_is_empty(&lane->queue) && list_is_empty(&lane->link))
-        list_push_back(&producer->active, &lane->link);
+    if (!list_is_empty(&queue->waiting) && list_is_empty(&queue->link))
+        list_push_back(&producer->active, &queue->link);
 }
 
 void producer_fail_queued(struct pst_producer *producer, const struct batch_result *result)
@@ -45,12 +45,12 @@ void producer_fail_queued(struct pst_producer *producer, const struct batch_resu
 
         pthread_mutex_lock(&producer->lock);
         if (!list_is_empty(&producer->active)) {
-            struct lane *lane = CONTAINER_OF(producer->active.next, struct lane, link);
+            struct batch_queue *queue = CONTAINER_OF(producer->active.next, struct batch_queue, link);
 
-            batch = CONTAINER_OF(lane->queue.next, struct batch, link);
+            batch = CONTAINER_OF(queue->waiting.next, struct batch, link);
             batch->closed = true;
-            lane_drop(lane, batch);
-            lane_settle_list(lane);
+            batch_queue_drop(queue, batch);
+            batch_queue_settle_list(queue);
         }
         pthread_mutex_unlock(&producer->lock);
         if (batch == NULL)
@@ -71,44 +71,45 @@ void producer_end(struct pst_producer *producer, pst_err_t code, const char *tex
 }
 
 /* The caller holds the lock.  Handles a batch queue's request for a new epoch or producer id. */
-static void serve_wishes(struct pst_producer *producer, struct lane *lane)
+static void serve_epoch_request(struct pst_producer *producer, struct batch_queue *queue)
 {
-    if (!lane->wants_epoch)
+    if (!queue->wants_epoch)
         return;
     if (producer_is_transactional(producer)) { /* only the coordinator can bump the epoch */
         producer->transaction.has_lost = true;
         transaction_fail(producer, KAFKA_UNKNOWN_PRODUCER_ID,
                          "the broker has lost the producer's sequence numbers");
-    } else if (lane->identity.producer_id != producer->identity.producer_id ||
-               lane->identity.epoch != producer->identity.epoch) {
+    } else if (queue->identity.producer_id != producer->identity.producer_id ||
+               queue->identity.epoch != producer->identity.epoch) {
         /* the producer already has a new id or epoch */
-    } else if (lane->wants_new_id || producer->identity.epoch == INT16_MAX) {
+    } else if (queue->wants_new_id || producer->identity.epoch == INT16_MAX) {
         producer->identity = (struct identity){NO_PRODUCER_ID, -1};
     } else {
         producer->identity.epoch++;
     }
-    lane->wants_epoch = false;
-    lane->wants_new_id = false;
+    queue->wants_epoch = false;
+    queue->wants_new_id = false;
 }
 
 /* ---- building a request ---- */
 
 static struct produce_request_topic_produce_data *topic_entry(struct produce_request *request,
-                                                              const struct outlet *outlet, int16_t version,
-                                                              const struct outlet **owners)
+                                                              const struct producer_topic *topic_state,
+                                                              int16_t version,
+                                                              const struct producer_topic **owners)
 {
     struct produce_request_topic_produce_data *entry;
 
     for (int32_t i = request->topic_data_count - 1; i >= 0; i--)
-        if (owners[i] == outlet)
+        if (owners[i] == topic_state)
             return &request->topic_data[i];
-    owners[request->topic_data_count] = outlet;
+    owners[request->topic_data_count] = topic_state;
     entry = &request->topic_data[request->topic_data_count++];
     message_init(&produce_request_topic_produce_data_schema, entry);
     if (version >= 13)
-        entry->topic_id = outlet->topic->id;
+        entry->topic_id = topic_state->topic->id;
     else
-        entry->name = str_of(outlet->name);
+        entry->name = str_of(topic_state->name);
     return entry;
 }
 
@@ -116,26 +117,26 @@ static bool fill_request(struct sending *sending, struct arena *arena, struct pr
                          int16_t version)
 {
     size_t count = sending->count;
-    const struct outlet **owners = arena_array(arena, count, sizeof *owners);
+    const struct producer_topic **owners = arena_array(arena, count, sizeof *owners);
 
     request->topic_data = arena_array(arena, count, sizeof *request->topic_data);
     if (owners == NULL || request->topic_data == NULL)
         return false;
     for (size_t i = 0; i < count; i++) { /* topic_entry groups the batches by topic */
-        struct outlet_lane *lane = outlet_lane_of(sending->batches[i]->lane);
+        struct partition_queue *queue = partition_queue_of(sending->batches[i]->queue);
         struct produce_request_topic_produce_data *entry;
         struct produce_request_partition_produce_data *data;
 
         if (sending->batches[i]->abandoned) /* it expired while the channel was connecting */
             continue;
-        entry = topic_entry(request, lane->outlet, version, owners);
+        entry = topic_entry(request, queue->topic_state, version, owners);
         if (entry->partition_data == NULL)
             entry->partition_data = arena_array(arena, count, sizeof *entry->partition_data);
         if (entry->partition_data == NULL)
             return false;
         data = &entry->partition_data[entry->partition_data_count++];
         message_init(&produce_request_partition_produce_data_schema, data);
-        data->index = lane->partition;
+        data->index = queue->partition;
         data->records.length = sending->batches[i]->bytes.length;
         data->records.external = sending->batches[i];
     }
@@ -155,7 +156,7 @@ static enum pst_status encode_produce(struct exchange *exchange, int16_t version
 {
     struct sending *sending = CONTAINER_OF(exchange, struct sending, exchange);
     struct pst_producer *producer = sending->producer;
-    struct arena *arena = arena_new(ANSWER_ARENA_BYTES);
+    struct arena *arena = arena_new(RESPONSE_ARENA_BYTES);
     struct produce_request request;
     enum pst_status status = PST_NOMEM;
 
@@ -198,10 +199,10 @@ static void set_retry_time(const struct pst_producer *producer, struct batch *ba
 static void learn(struct pst_producer *producer, struct batch *batch, pst_err_t code,
                   const struct produce_response_partition_produce_response *part)
 {
-    struct outlet_lane *lane = outlet_lane_of(batch->lane);
+    struct partition_queue *queue = partition_queue_of(batch->queue);
 
     if (part != NULL && part->current_leader.leader_id >= 0)
-        cluster_learn_leader(&producer->client->cluster, lane->outlet->topic, lane->partition,
+        cluster_learn_leader(&producer->client->cluster, queue->topic_state->topic, queue->partition,
                              part->current_leader.leader_id, part->current_leader.leader_epoch);
     if (code == KAFKA_NOT_LEADER_OR_FOLLOWER || code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
         code == KAFKA_LEADER_NOT_AVAILABLE || code == KAFKA_FENCED_LEADER_EPOCH ||
@@ -210,40 +211,41 @@ static void learn(struct pst_producer *producer, struct batch *batch, pst_err_t 
         cluster_refresh(&producer->client->cluster);
 }
 
-static void batch_answered(struct pst_producer *producer, struct batch *batch,
-                           const struct batch_result *result,
-                           const struct produce_response_partition_produce_response *part)
+static void handle_batch_response(struct pst_producer *producer, struct batch *batch,
+                                  const struct batch_result *result,
+                                  const struct produce_response_partition_produce_response *part)
 {
-    struct lane *lane = batch->lane;
-    enum lane_verdict verdict;
+    struct batch_queue *queue = batch->queue;
+    enum batch_queue_verdict verdict;
 
     learn(producer, batch, result->code, part);
     pthread_mutex_lock(&producer->lock);
-    verdict = lane_answer(lane, batch, result->code, may_retry(producer, batch, result->code));
-    if (verdict == LANE_RETRY) {
+    verdict =
+        batch_queue_handle_response(queue, batch, result->code, may_retry(producer, batch, result->code));
+    if (verdict == BATCH_QUEUE_RETRY) {
         set_retry_time(producer, batch);
         batch->refusal = result->code;
         producer->stats.batches_retried++;
     }
-    if (verdict == LANE_SPLIT && producer_batch_split(producer, batch)) {
+    if (verdict == BATCH_QUEUE_SPLIT && producer_batch_split(producer, batch)) {
         producer->stats.batches_retried++;
-        verdict = LANE_RETRY;
+        verdict = BATCH_QUEUE_RETRY;
     }
-    serve_wishes(producer, lane);
-    lane_activate(producer, lane);
+    serve_epoch_request(producer, queue);
+    batch_queue_activate(producer, queue);
     pthread_mutex_unlock(&producer->lock);
-    if (verdict == LANE_DONE) {
+    if (verdict == BATCH_QUEUE_DONE) {
         struct batch_result success = *result;
 
         success.code = PST_ERR_NONE;
         success.text = "";
         producer_batch_finish(producer, batch, &success);
-    } else if (verdict != LANE_RETRY) {
+    } else if (verdict != BATCH_QUEUE_RETRY) {
         producer_batch_finish(producer, batch, result);
     }
 }
 
-static void all_answered(struct sending *sending, pst_err_t code, const char *text)
+static void complete_all_batches(struct sending *sending, pst_err_t code, const char *text)
 {
     struct batch_result result = {code, text, -1, -1};
 
@@ -253,7 +255,7 @@ static void all_answered(struct sending *sending, pst_err_t code, const char *te
         if (batch == NULL || batch->abandoned)
             continue;
         sending->batches[i] = NULL;
-        batch_answered(sending->producer, batch, &result, NULL);
+        handle_batch_response(sending->producer, batch, &result, NULL);
     }
 }
 
@@ -265,12 +267,13 @@ static struct batch *take_batch(struct sending *sending, size_t *hint, struct st
     for (size_t tried = 0; tried < sending->count; tried++) {
         size_t at = (*hint + tried) % sending->count;
         struct batch *batch = sending->batches[at];
-        const struct outlet_lane *lane =
-            batch == NULL || batch->abandoned ? NULL : outlet_lane_of(batch->lane);
+        const struct partition_queue *queue =
+            batch == NULL || batch->abandoned ? NULL : partition_queue_of(batch->queue);
 
-        if (lane == NULL || lane->partition != partition)
+        if (queue == NULL || queue->partition != partition)
             continue;
-        if (by_id ? !uuid_equal(&lane->outlet->topic->id, id) : !str_equal_text(name, lane->outlet->name))
+        if (by_id ? !uuid_equal(&queue->topic_state->topic->id, id)
+                  : !str_equal_text(name, queue->topic_state->name))
             continue;
         *hint = at + 1;
         sending->batches[at] = NULL;
@@ -279,8 +282,8 @@ static struct batch *take_batch(struct sending *sending, size_t *hint, struct st
     return NULL;
 }
 
-static void take_produce_answer(struct sending *sending, const struct produce_response *response,
-                                int16_t version)
+static void take_produce_response(struct sending *sending, const struct produce_response *response,
+                                  int16_t version)
 {
     size_t hint = 0;
 
@@ -302,33 +305,33 @@ static void take_produce_answer(struct sending *sending, const struct produce_re
             else
                 snprintf(text, sizeof text, "%s",
                          transaction_error_text(sending->producer, part->error_code));
-            batch_answered(sending->producer, batch, &result, part);
+            handle_batch_response(sending->producer, batch, &result, part);
         }
     }
-    all_answered(sending, PST_ERR_TRANSPORT, "the response does not include the partition");
+    complete_all_batches(sending, PST_ERR_TRANSPORT, "the response does not include the partition");
 }
 
-static void produce_done(struct exchange *exchange, const struct answer *answer)
+static void produce_done(struct exchange *exchange, const struct exchange_result *result)
 {
     struct sending *sending = CONTAINER_OF(exchange, struct sending, exchange);
-    struct wire_reader reader = answer->reader;
+    struct wire_reader reader = result->reader;
     struct produce_response response;
     struct arena *arena;
 
     if (sending->producer->closing)
         return; /* producer_detach fails the batches */
-    if (answer->code != PST_ERR_NONE || exchange->one_way) {
+    if (result->code != PST_ERR_NONE || exchange->one_way) {
         /* A connection that was closed because of a malformed response counts as broken. */
-        all_answered(sending, answer->code == PST_ERR_BAD_RESPONSE ? PST_ERR_TRANSPORT : answer->code,
-                     answer->text);
+        complete_all_batches(sending, result->code == PST_ERR_BAD_RESPONSE ? PST_ERR_TRANSPORT : result->code,
+                             result->text);
         return;
     }
-    arena = arena_new(ANSWER_ARENA_BYTES);
+    arena = arena_new(RESPONSE_ARENA_BYTES);
     if (arena != NULL &&
-        message_decode(&produce_response_schema, answer->version, &reader, arena, &response) == PST_OK)
-        take_produce_answer(sending, &response, answer->version);
+        message_decode(&produce_response_schema, result->version, &reader, arena, &response) == PST_OK)
+        take_produce_response(sending, &response, result->version);
     else
-        all_answered(sending, PST_ERR_TRANSPORT, "the broker's response cannot be decoded");
+        complete_all_batches(sending, PST_ERR_TRANSPORT, "the broker's response cannot be decoded");
     arena_free(arena);
 }
 
@@ -363,11 +366,11 @@ static void produce_release(struct exchange *exchange)
 
 /* ---- choosing what to send ---- */
 
-static bool ready(const struct pst_producer *producer, const struct lane *lane, const struct batch *batch,
-                  int64_t now_us)
+static bool ready(const struct pst_producer *producer, const struct batch_queue *queue,
+                  const struct batch *batch, int64_t now_us)
 {
     return batch->closed || batch->urgent || batch->attempts > 0 || batch->number < producer->flush_below ||
-           producer->room_waiters > 0 || lane->queue.previous != &batch->link ||
+           producer->room_waiters > 0 || queue->waiting.previous != &batch->link ||
            now_us >= batch->created_us + client_option(producer->client, OPTION_LINGER) * 1000;
 }
 
@@ -384,30 +387,30 @@ struct obstacles {
 };
 
 /* The caller holds the lock.  Returns the leader to which the queue's next batch can be sent now, or NULL. */
-static struct node *candidate(struct pst_producer *producer, struct lane *lane, int64_t now_us,
+static struct node *candidate(struct pst_producer *producer, struct batch_queue *queue, int64_t now_us,
                               int64_t *next_us, struct batch **ret_batch, struct obstacles *obstacles)
 {
-    struct outlet_lane *home = outlet_lane_of(lane);
+    struct partition_queue *home = partition_queue_of(queue);
     struct cluster *cluster = &producer->client->cluster;
-    struct batch *first = CONTAINER_OF(lane->queue.next, struct batch, link);
-    struct batch *batch = lane_next(lane, &producer->identity, now_us);
+    struct batch *first = CONTAINER_OF(queue->waiting.next, struct batch, link);
+    struct batch *batch = batch_queue_next(queue, &producer->identity, now_us);
     struct node *node;
 
     if (first->retry_at_us > now_us)
         due(next_us, first->retry_at_us);
-    if (lane->wants_epoch) {
-        serve_wishes(producer, lane);
-        batch = lane_next(lane, &producer->identity, now_us);
+    if (queue->wants_epoch) {
+        serve_epoch_request(producer, queue);
+        batch = batch_queue_next(queue, &producer->identity, now_us);
     }
     if (batch == NULL)
         return NULL;
-    if (!ready(producer, lane, batch, now_us)) {
+    if (!ready(producer, queue, batch, now_us)) {
         due(next_us, batch->created_us + client_option(producer->client, OPTION_LINGER) * 1000);
         return NULL;
     }
-    node = cluster_leader(cluster, home->outlet->topic, home->partition, NULL);
+    node = cluster_leader(cluster, home->topic_state->topic, home->partition, NULL);
     if (node == NULL) {
-        obstacles->unsought |= !cluster_seeks_leader(home->outlet->topic, home->partition);
+        obstacles->unsought |= !cluster_seeks_leader(home->topic_state->topic, home->partition);
         return NULL;
     }
     if (producer_is_transactional(producer) && home->joined != producer->transaction.number) {
@@ -433,9 +436,9 @@ static struct sending *collect_batches(struct pst_producer *producer, int64_t *n
 
     list_init(&taken);
     LIST_FOR_EACH (link, &producer->active) {
-        struct lane *lane = CONTAINER_OF(link, struct lane, link);
+        struct batch_queue *queue = CONTAINER_OF(link, struct batch_queue, link);
         struct batch *batch = NULL;
-        struct node *node = candidate(producer, lane, now_us, next_us, &batch, obstacles);
+        struct node *node = candidate(producer, queue, now_us, next_us, &batch, obstacles);
         size_t bytes = node == NULL ? 0 : record_batch_builder_size(batch->builder);
 
         if (node == NULL || (sending != NULL && (sending->node != node || used + bytes > room ||
@@ -458,12 +461,12 @@ static struct sending *collect_batches(struct pst_producer *producer, int64_t *n
             sending->batches = batches;
             capacity = more;
         }
-        lane_sent(lane, batch);
+        batch_queue_sent(queue, batch);
         sending->batches[sending->count++] = batch;
         used += bytes;
-        list_remove(&lane->link); /* move to the end, so that other partitions go next */
-        if (!list_is_empty(&lane->queue))
-            list_push_back(&taken, &lane->link);
+        list_remove(&queue->link); /* move to the end, so that other partitions go next */
+        if (!list_is_empty(&queue->waiting))
+            list_push_back(&taken, &queue->link);
     }
     while (!list_is_empty(&taken)) {
         struct list *link = taken.next;
@@ -477,7 +480,7 @@ static struct sending *collect_batches(struct pst_producer *producer, int64_t *n
 static bool all_batches_have_ids(const struct sending *sending)
 {
     for (size_t i = 0; i < sending->count; i++)
-        if (uuid_is_zero(&outlet_lane_of(sending->batches[i]->lane)->outlet->topic->id))
+        if (uuid_is_zero(&partition_queue_of(sending->batches[i]->queue)->topic_state->topic->id))
             return false;
     return true;
 }
@@ -497,7 +500,7 @@ static void submit_batches(struct pst_producer *producer, struct sending *sendin
         bytes += sending->batches[i]->bytes.length;
     }
     if (status != PST_OK || sending->channel == NULL || sending->slices == NULL) {
-        all_answered(sending, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY));
+        complete_all_batches(sending, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY));
         sending_free(sending);
         return;
     }
@@ -541,8 +544,8 @@ static struct batch *take_late(struct pst_producer *producer)
         batch = CONTAINER_OF(producer->all.next, struct batch, order);
         batch->closed = true;
         batch->abandoned = batch->in_flight;
-        lane_drop(batch->lane, batch);
-        lane_settle_list(batch->lane);
+        batch_queue_drop(batch->queue, batch);
+        batch_queue_settle_list(batch->queue);
     }
     pthread_mutex_unlock(&producer->lock);
     return batch;
@@ -551,13 +554,13 @@ static struct batch *take_late(struct pst_producer *producer)
 /* Returns why the batch could not be delivered, or "" if that is unknown. */
 static const char *obstacle_of(const struct pst_producer *producer, const struct batch *batch)
 {
-    const struct topic *topic = outlet_lane_of(batch->lane)->outlet->topic;
+    const struct topic *topic = partition_queue_of(batch->queue)->topic_state->topic;
 
     if (batch->refusal > 0)
         return pst_err_text(batch->refusal);
     if (topic->error != 0)
         return pst_err_text(topic->error);
-    return producer->client->cluster.trouble;
+    return producer->client->cluster.last_error;
 }
 
 /* Fails expired batches, including the ones in flight. */
@@ -605,9 +608,9 @@ static void pump_producer_once(struct pst_producer *producer)
             submit_batches(producer, sending);
     } while (sending != NULL);
     if (lacks_identity(producer) && waits && producer->fatal == PST_ERR_NONE) {
-        producer_ask_identity(producer);
-        if (!producer->asking_identity)
-            due(&next_us, producer->ask_identity_at_us);
+        producer_request_identity(producer);
+        if (!producer->identity_in_flight)
+            due(&next_us, producer->identity_retry_at_us);
     }
     if (obstacles.unjoined)
         due(&next_us, transaction_join(producer));
@@ -656,7 +659,7 @@ void producer_detach(void *arg)
     producer->closing = true;
     list_remove(&producer->listener.link);
     reactor_disarm(&producer->client->reactor, &producer->timer);
-    request_withdraw_all(&producer->questions);
+    request_withdraw_all(&producer->requests);
     abandon_sendings(producer);
     pthread_mutex_lock(&producer->lock);
     producer->fatal = PST_ERR_CLOSED;

@@ -82,7 +82,7 @@ bool transaction_is_known(struct pst_producer *producer)
     return known;
 }
 
-static pst_err_t tell_to_abort(const struct pst_producer *producer, struct pst_error *error)
+static pst_err_t abort_required_error(const struct pst_producer *producer, struct pst_error *error)
 {
     return error_set(error, producer->transaction.failure, "the transaction must be aborted: %.200s",
                      producer->transaction.text);
@@ -104,7 +104,7 @@ static pst_err_t refuse_txn_call(const struct pst_producer *producer, struct pst
     if (producer->fatal != PST_ERR_NONE)
         return error_set(error, producer->fatal, "%s", transaction_error_text(producer, producer->fatal));
     if (producer->transaction.state == TRANSACTION_FAILED)
-        return tell_to_abort(producer, error);
+        return abort_required_error(producer, error);
     return error_set(error, KAFKA_INVALID_TXN_STATE, "%s", texts[producer->transaction.state]);
 }
 
@@ -116,7 +116,7 @@ pst_err_t transaction_check(const struct pst_producer *producer, struct pst_erro
                                                                    : refuse_txn_call(producer, error);
 }
 
-static void txn_coordinator_answered(struct coordinator *coordinator, pst_err_t code, const char *text)
+static void on_txn_coordinator_found(struct coordinator *coordinator, pst_err_t code, const char *text)
 {
     struct pst_producer *producer = CONTAINER_OF(coordinator, struct pst_producer, transaction.coordinator);
 
@@ -136,8 +136,8 @@ void transaction_init(struct pst_producer *producer)
     transaction->coordinator = (struct coordinator){.client = producer->client,
                                                     .kind = COORDINATES_TRANSACTIONS,
                                                     .key = transactional_id_of(producer),
-                                                    .under_way = &producer->questions,
-                                                    .answered = txn_coordinator_answered};
+                                                    .in_flight = &producer->requests,
+                                                    .on_response = on_txn_coordinator_found};
 }
 
 /* ---- blocking requests to the coordinator ---- */
@@ -190,8 +190,8 @@ static void end_producer(void *arg)
 }
 
 /* Handles a coordinator's error code.  A fatal error stops the producer. */
-static pst_err_t judge_producer(struct pst_producer *producer, pst_err_t code, const char *what,
-                                struct pst_error *error)
+static pst_err_t check_txn_error(struct pst_producer *producer, pst_err_t code, const char *what,
+                                 struct pst_error *error)
 {
     const char *text = transaction_error_text(producer, code);
     struct ending ending = {producer, code, text};
@@ -209,9 +209,9 @@ static pst_err_t error_of_init(const void *response, int16_t version)
     return ((const struct init_producer_id_response *)response)->error_code;
 }
 
-static pst_err_t ask_txn_coordinator(struct pst_producer *producer, struct coordinator_call *call,
-                                     int64_t deadline_us, struct reply *ret, const char *what,
-                                     struct pst_error *error)
+static pst_err_t call_txn_coordinator(struct pst_producer *producer, struct coordinator_call *call,
+                                      int64_t deadline_us, struct reply *ret, const char *what,
+                                      struct pst_error *error)
 {
     pst_err_t code;
 
@@ -221,10 +221,10 @@ static pst_err_t ask_txn_coordinator(struct pst_producer *producer, struct coord
     code = coordinator_call_send(producer->client, call, deadline_us, ret, NULL, error);
     if (code != PST_ERR_NONE) {
         if (transaction_error_is_fatal(code))
-            judge_producer(producer, code, what, NULL);
+            check_txn_error(producer, code, what, NULL);
         return code;
     }
-    code = judge_producer(producer, call->error_of(ret->message, ret->version), what, error);
+    code = check_txn_error(producer, call->error_of(ret->message, ret->version), what, error);
     if (code != PST_ERR_NONE)
         reply_free(ret);
     return code;
@@ -232,7 +232,8 @@ static pst_err_t ask_txn_coordinator(struct pst_producer *producer, struct coord
 
 /* Gets a new epoch, in which sequence numbers start at 0.  This fences any earlier producer with the
  * transactional.id and aborts its open transaction. */
-static pst_err_t renew_identity(struct pst_producer *producer, int64_t deadline_us, struct pst_error *error)
+static pst_err_t bump_producer_epoch(struct pst_producer *producer, int64_t deadline_us,
+                                     struct pst_error *error)
 {
     struct init_producer_id_request request;
     struct coordinator_call call = {.call = {.api_key = API_INIT_PRODUCER_ID,
@@ -241,7 +242,7 @@ static pst_err_t renew_identity(struct pst_producer *producer, int64_t deadline_
                                              .request = &request,
                                              .response_schema = &init_producer_id_response_schema},
                                     .error_of = error_of_init};
-    const struct init_producer_id_response *answer;
+    const struct init_producer_id_response *response;
     struct reply reply;
     pst_err_t code;
 
@@ -253,12 +254,12 @@ static pst_err_t renew_identity(struct pst_producer *producer, int64_t deadline_
         request.producer_id = producer->identity.producer_id;
         request.producer_epoch = producer->identity.epoch;
     }
-    code = ask_txn_coordinator(producer, &call, deadline_us, &reply, "getting a producer id", error);
+    code = call_txn_coordinator(producer, &call, deadline_us, &reply, "getting a producer id", error);
     if (code != PST_ERR_NONE)
         return code;
-    answer = reply.message;
+    response = reply.message;
     pthread_mutex_lock(&producer->lock);
-    producer->identity = (struct identity){answer->producer_id, answer->producer_epoch};
+    producer->identity = (struct identity){response->producer_id, response->producer_epoch};
     producer->transaction.has_lost = false;
     producer->transaction.is_known = false;
     pthread_mutex_unlock(&producer->lock);
@@ -292,7 +293,7 @@ static pst_err_t send_end_txn(struct pst_producer *producer, bool commit, int64_
     request.producer_id = producer->identity.producer_id;
     request.producer_epoch = producer->identity.epoch;
     request.committed = commit;
-    code = ask_txn_coordinator(producer, &call, deadline_us, &reply, commit ? "commit" : "abort", error);
+    code = call_txn_coordinator(producer, &call, deadline_us, &reply, commit ? "commit" : "abort", error);
     if (code != PST_ERR_NONE)
         return code;
     reply_free(&reply);
@@ -311,7 +312,7 @@ pst_err_t pst_transactions_init(struct pst_producer *producer, int64_t timeout_m
 
     if (code != PST_ERR_NONE)
         return code;
-    code = renew_identity(producer, call_deadline_us(producer->client, timeout_ms), error);
+    code = bump_producer_epoch(producer, call_deadline_us(producer->client, timeout_ms), error);
     if (code == PST_ERR_NONE)
         leave_txn_call(producer, TRANSACTION_READY);
     return code;
@@ -350,7 +351,7 @@ static pst_err_t flush_records(struct pst_producer *producer, int64_t deadline_u
             code = error_set(error, PST_ERR_TIMED_OUT, "%zu bytes are still waiting for delivery",
                              producer->buffered_bytes);
     if (code == PST_ERR_NONE && producer->transaction.state == TRANSACTION_FAILED)
-        code = tell_to_abort(producer, error);
+        code = abort_required_error(producer, error);
     pthread_mutex_unlock(&producer->lock);
     return code;
 }
@@ -407,7 +408,7 @@ pst_err_t pst_transaction_abort(struct pst_producer *producer, int64_t timeout_m
     if (code == PST_ERR_NONE)
         code = send_end_txn(producer, false, deadline_us, error);
     if (code == PST_ERR_NONE && producer->transaction.has_lost)
-        code = renew_identity(producer, deadline_us, error);
+        code = bump_producer_epoch(producer, deadline_us, error);
     if (code == PST_ERR_NONE)
         leave_txn_call(producer, TRANSACTION_READY);
     return code;
@@ -442,7 +443,7 @@ static pst_err_t announce_group(struct pst_producer *producer, const char *group
     pthread_mutex_lock(&producer->lock);
     producer->transaction.is_known = true;
     pthread_mutex_unlock(&producer->lock);
-    code = ask_txn_coordinator(producer, &call, deadline_us, &reply, "offsets", error);
+    code = call_txn_coordinator(producer, &call, deadline_us, &reply, "offsets", error);
     if (code == PST_ERR_NONE)
         reply_free(&reply);
     return code;
@@ -451,13 +452,13 @@ static pst_err_t announce_group(struct pst_producer *producer, const char *group
 /* Returns the first error of any partition. */
 static pst_err_t error_of_offsets(const void *message, int16_t version)
 {
-    const struct txn_offset_commit_response *answer = message;
+    const struct txn_offset_commit_response *response = message;
 
     (void)version;
-    for (int32_t t = 0; t < answer->topics_count; t++)
-        for (int32_t p = 0; p < answer->topics[t].partitions_count; p++)
-            if (answer->topics[t].partitions[p].error_code != 0)
-                return answer->topics[t].partitions[p].error_code;
+    for (int32_t t = 0; t < response->topics_count; t++)
+        for (int32_t p = 0; p < response->topics[t].partitions_count; p++)
+            if (response->topics[t].partitions[p].error_code != 0)
+                return response->topics[t].partitions[p].error_code;
     return PST_ERR_NONE;
 }
 
@@ -518,7 +519,7 @@ static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct ps
     arena_free(arena);
     if (code != PST_ERR_NONE)
         return code;
-    code = judge_producer(producer, error_of_offsets(reply.message, reply.version), group->group_id, error);
+    code = check_txn_error(producer, error_of_offsets(reply.message, reply.version), group->group_id, error);
     reply_free(&reply);
     return code;
 }

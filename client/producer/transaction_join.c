@@ -12,7 +12,7 @@ struct joining {
     struct request request;
     struct pst_producer *producer;
     uint64_t transaction;
-    struct outlet_lane **lanes; /* grouped by topic */
+    struct partition_queue **queues; /* grouped by topic */
     size_t count;
 };
 
@@ -23,7 +23,7 @@ static struct joining *joining_of(struct request *request)
 
 static void free_joining(struct request *request)
 {
-    free(joining_of(request)->lanes);
+    free(joining_of(request)->queues);
     free(joining_of(request));
 }
 
@@ -42,30 +42,30 @@ static bool fill_joining(struct request *request, int16_t version, struct arena 
     if (partitions == NULL || it->v3_and_below_topics == NULL)
         return false;
     for (size_t i = 0; i < joining->count; i++) {
-        const struct outlet *outlet = joining->lanes[i]->outlet;
+        const struct producer_topic *topic_state = joining->queues[i]->topic_state;
         struct add_partitions_to_txn_request_topic *topic;
 
-        if (i == 0 || outlet != joining->lanes[i - 1]->outlet) {
+        if (i == 0 || topic_state != joining->queues[i - 1]->topic_state) {
             topic = &it->v3_and_below_topics[it->v3_and_below_topics_count++];
             message_init(&add_partitions_to_txn_request_topic_schema, topic);
-            topic->name = str_of(outlet->name);
+            topic->name = str_of(topic_state->name);
             topic->partitions = &partitions[i];
         }
         topic = &it->v3_and_below_topics[it->v3_and_below_topics_count - 1];
-        partitions[i] = joining->lanes[i]->partition;
+        partitions[i] = joining->queues[i]->partition;
         topic->partitions_count++;
     }
     return true;
 }
 
 /* Returns the most severe error of all partitions.  Any error means that no partition was added. */
-static pst_err_t error_of(const struct add_partitions_to_txn_response *answer)
+static pst_err_t error_of(const struct add_partitions_to_txn_response *response)
 {
     pst_err_t worst = PST_ERR_NONE;
 
-    for (int32_t t = 0; t < answer->results_by_topic_v3_and_below_count; t++) {
+    for (int32_t t = 0; t < response->results_by_topic_v3_and_below_count; t++) {
         const struct add_partitions_to_txn_response_topic_result *topic =
-            &answer->results_by_topic_v3_and_below[t];
+            &response->results_by_topic_v3_and_below[t];
 
         for (int32_t p = 0; p < topic->results_by_partition_count; p++) {
             pst_err_t code = topic->results_by_partition[p].partition_error_code;
@@ -78,7 +78,8 @@ static pst_err_t error_of(const struct add_partitions_to_txn_response *answer)
     return worst;
 }
 
-static void joining_answered(struct request *request, pst_err_t code, const char *text, const void *response)
+static void on_partitions_added(struct request *request, pst_err_t code, const char *text,
+                                const void *response)
 {
     struct joining *joining = joining_of(request);
     struct pst_producer *producer = joining->producer;
@@ -89,7 +90,7 @@ static void joining_answered(struct request *request, pst_err_t code, const char
         code = error_of(response);
         text = transaction_error_text(producer, code);
     }
-    if (coordinator_is_to_blame(code))
+    if (coordinator_is_lost(code))
         transaction->coordinator.node = NULL;
     if (code == KAFKA_CONCURRENT_TRANSACTIONS && pause_us > MARKERS_PAUSE_US)
         pause_us = MARKERS_PAUSE_US;
@@ -100,7 +101,7 @@ static void joining_answered(struct request *request, pst_err_t code, const char
     transaction->has_lost |= response == NULL; /* the request may arrive late and must have no effect then */
     pthread_cond_broadcast(&producer->progress);
     for (size_t i = 0; code == PST_ERR_NONE && i < joining->count; i++)
-        joining->lanes[i]->joined = joining->transaction;
+        joining->queues[i]->joined = joining->transaction;
     if (code != PST_ERR_NONE && !pst_err_is_retriable(code) && code != PST_ERR_CLOSED)
         transaction_fail(producer, code, text);
     pthread_mutex_unlock(&producer->lock);
@@ -109,13 +110,13 @@ static void joining_answered(struct request *request, pst_err_t code, const char
     producer_pump(producer);
 }
 
-static int compare_lanes(const void *a, const void *b)
+static int compare_partition_queues(const void *a, const void *b)
 {
-    const struct outlet_lane *left = *(struct outlet_lane *const *)a,
-                             *right = *(struct outlet_lane *const *)b;
+    const struct partition_queue *left = *(struct partition_queue *const *)a,
+                                 *right = *(struct partition_queue *const *)b;
 
-    return ((uintptr_t)left->outlet > (uintptr_t)right->outlet) -
-           ((uintptr_t)left->outlet < (uintptr_t)right->outlet);
+    return ((uintptr_t)left->topic_state > (uintptr_t)right->topic_state) -
+           ((uintptr_t)left->topic_state < (uintptr_t)right->topic_state);
 }
 
 /* The caller holds the lock.  Returns NULL if there are no partitions to add, or if memory runs out. */
@@ -125,23 +126,23 @@ static struct joining *collect_joining(struct pst_producer *producer)
     size_t count = 0;
 
     LIST_FOR_EACH (link, &producer->active)
-        count +=
-            outlet_lane_of(CONTAINER_OF(link, struct lane, link))->joined != producer->transaction.number;
+        count += partition_queue_of(CONTAINER_OF(link, struct batch_queue, link))->joined !=
+                 producer->transaction.number;
     if (joining != NULL)
-        joining->lanes = calloc(count + 1, sizeof(struct outlet_lane *));
-    if (count == 0 || joining == NULL || joining->lanes == NULL) {
+        joining->queues = calloc(count + 1, sizeof(struct partition_queue *));
+    if (count == 0 || joining == NULL || joining->queues == NULL) {
         if (joining != NULL)
-            free(joining->lanes);
+            free(joining->queues);
         free(joining);
         return NULL;
     }
     LIST_FOR_EACH (link, &producer->active) {
-        struct outlet_lane *lane = outlet_lane_of(CONTAINER_OF(link, struct lane, link));
+        struct partition_queue *queue = partition_queue_of(CONTAINER_OF(link, struct batch_queue, link));
 
-        if (lane->joined != producer->transaction.number)
-            joining->lanes[joining->count++] = lane;
+        if (queue->joined != producer->transaction.number)
+            joining->queues[joining->count++] = queue;
     }
-    qsort(joining->lanes, joining->count, sizeof(struct outlet_lane *), compare_lanes);
+    qsort(joining->queues, joining->count, sizeof(struct partition_queue *), compare_partition_queues);
     joining->producer = producer;
     joining->transaction = producer->transaction.number;
     producer->transaction.is_known = true;
@@ -172,10 +173,10 @@ int64_t transaction_join(struct pst_producer *producer)
                                         .schema = &add_partitions_to_txn_request_schema,
                                         .response_schema = &add_partitions_to_txn_response_schema,
                                         .fill = fill_joining,
-                                        .answered = joining_answered,
+                                        .on_response = on_partitions_added,
                                         .free_request = free_joining};
     request_send(producer->client, &joining->request,
                  cluster_channel(&producer->client->cluster, transaction->coordinator.node, CHANNEL_CONTROL),
-                 &producer->questions, client_option(producer->client, OPTION_REQUEST_TIMEOUT));
+                 &producer->requests, client_option(producer->client, OPTION_REQUEST_TIMEOUT));
     return INT64_MAX;
 }

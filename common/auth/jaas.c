@@ -40,31 +40,31 @@ static char peek_character(const struct jaas_reader *reader, size_t ahead)
     return ahead < reader->left.length ? reader->left.at[ahead] : '\0';
 }
 
-static void pass(struct jaas_reader *reader, size_t count)
+static void advance(struct jaas_reader *reader, size_t count)
 {
     reader->left = str_of_bytes(reader->left.at + count, reader->left.length - count);
 }
 
-static void pass_line(struct jaas_reader *reader)
+static void skip_jaas_line(struct jaas_reader *reader)
 {
     while (reader->left.length > 0 && *reader->left.at != '\n' && *reader->left.at != '\r')
-        pass(reader, 1);
+        advance(reader, 1);
 }
 
 /* Skips whitespace and comments. A single slash also begins a comment. */
-static void pass_blanks(struct jaas_reader *reader)
+static void skip_jaas_whitespace(struct jaas_reader *reader)
 {
     while (reader->left.length > 0) {
         if ((unsigned char)*reader->left.at <= ' ') {
-            pass(reader, 1);
+            advance(reader, 1);
         } else if (*reader->left.at != '/') {
             return;
         } else if (peek_character(reader, 1) != '*') {
-            pass_line(reader);
+            skip_jaas_line(reader);
         } else {
             const char *end = memmem(reader->left.at + 2, reader->left.length - 2, "*/", 2);
 
-            pass(reader, end == NULL ? reader->left.length : (size_t)(end + 2 - reader->left.at));
+            advance(reader, end == NULL ? reader->left.length : (size_t)(end + 2 - reader->left.at));
         }
     }
 }
@@ -78,7 +78,7 @@ static unsigned read_octal(struct jaas_reader *reader)
     for (unsigned i = 0;
          i < digits_max && peek_character(reader, 0) >= '0' && peek_character(reader, 0) <= '7'; i++) {
         value = value * 8 + (unsigned)(*reader->left.at - '0');
-        pass(reader, 1);
+        advance(reader, 1);
     }
     return value;
 }
@@ -97,26 +97,26 @@ static void read_escape_sequence(struct jaas_reader *reader)
         *reader->to++ = (char)(value >= 0x80 ? 0x80 | (value & 63) : value);
     } else if (reader->left.length > 0) {
         *reader->to++ = found == NULL ? c : bytes[found - names];
-        pass(reader, 1);
+        advance(reader, 1);
     }
 }
 
 /* A string ends at the end of its line at the latest. */
 static void read_quoted(struct jaas_reader *reader, char quote)
 {
-    pass(reader, 1);
+    advance(reader, 1);
     while (reader->left.length > 0 && *reader->left.at != quote && *reader->left.at != '\n' &&
            *reader->left.at != '\r') {
         char c = *reader->left.at;
 
-        pass(reader, 1);
+        advance(reader, 1);
         if (c == '\\')
             read_escape_sequence(reader);
         else
             *reader->to++ = c;
     }
     if (peek_character(reader, 0) == quote)
-        pass(reader, 1);
+        advance(reader, 1);
 }
 
 static bool starts_number(const struct jaas_reader *reader)
@@ -132,7 +132,7 @@ static void read_token(struct jaas_reader *reader)
     char *start = reader->to;
     char c;
 
-    pass_blanks(reader);
+    skip_jaas_whitespace(reader);
     reader->at = reader->left.at;
     reader->kind = TOKEN_END;
     if (reader->left.length == 0)
@@ -144,19 +144,19 @@ static void read_token(struct jaas_reader *reader)
     } else if (starts_number(reader)) {
         reader->kind = TOKEN_NUMBER;
         do {
-            pass(reader, 1);
+            advance(reader, 1);
         } while (is_number_digit(peek_character(reader, 0)) || peek_character(reader, 0) == '.');
     } else if (is_word_letter(c)) {
         reader->kind = TOKEN_TEXT;
         do {
             *reader->to++ = c;
-            pass(reader, 1);
+            advance(reader, 1);
             c = peek_character(reader, 0);
         } while (is_word_letter(c) || is_number_digit(c) || c == '.' || c == '-');
     } else {
         reader->kind = TOKEN_CHARACTER;
         reader->character = c;
-        pass(reader, 1);
+        advance(reader, 1);
     }
     reader->text = str_of_bytes(start, (size_t)(reader->to - start));
 }
@@ -335,7 +335,7 @@ enum pst_status jaas_parse_file(struct str text, struct arena *arena, struct jaa
     if (reader.to == NULL || options == NULL || file.entries == NULL)
         return PST_NOMEM;
     if (text.length >= 3 && memcmp(text.at, "\xef\xbb\xbf", 3) == 0)
-        pass(&reader, 3);
+        advance(&reader, 3);
     for (read_token(&reader); reader.kind != TOKEN_END; read_token(&reader)) {
         if (read_section(&reader, &file, &options, reason) != PST_OK)
             return PST_INVALID;

@@ -164,8 +164,8 @@ enum pst_status jks_next(struct jks *jks, struct jks_item *ret)
 
 /* ---- JKS keys: salt | key, XORed with a stream of hashes | hash of the key ---- */
 
-static enum pst_status uncover(const struct password *password, const uint8_t *from, size_t length,
-                               uint8_t *to)
+static enum pst_status decrypt_jks_key(const struct password *password, const uint8_t *from, size_t length,
+                                       uint8_t *to)
 {
     const uint8_t *salt = from, *covered = from + SHA1_BYTES, *check = covered + length;
     uint8_t hash[SHA1_BYTES];
@@ -278,7 +278,7 @@ enum pst_status jks_open_key(struct str key, const char *text, uint8_t **ret, si
         status = opened == NULL || !password_new(text, &password) ? PST_NOMEM : PST_OK;
     }
     if (status == PST_OK)
-        status = uncover(&password, ASN1_STRING_get0_data(bytes), length, opened);
+        status = decrypt_jks_key(&password, ASN1_STRING_get0_data(bytes), length, opened);
     password_free(&password);
     X509_SIG_free(wrapped);
     if (status != PST_OK) {

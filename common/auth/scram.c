@@ -55,14 +55,14 @@ static bool hash_key(enum scram_mechanism mechanism, const uint8_t *key, uint8_t
            1;
 }
 
-static void fill_with_chance(uint8_t *to, size_t count)
+static void fill_with_random_bytes(uint8_t *to, size_t count)
 {
     BUG_ON(getrandom(to, count, 0) != (ssize_t)count); /* never short for up to 256 bytes (getrandom(2)) */
 }
 
 void scram_make_salt(uint8_t salt[SCRAM_SALT_BYTES])
 {
-    fill_with_chance(salt, SCRAM_SALT_BYTES);
+    fill_with_random_bytes(salt, SCRAM_SALT_BYTES);
 }
 
 bool scram_salt_password(enum scram_mechanism mechanism, struct str password, struct str salt,
@@ -179,14 +179,14 @@ static enum pst_status decode_key(enum scram_mechanism mechanism, struct str tex
 
 static void append_nonce(struct buf *to, struct str nonce)
 {
-    uint8_t chance[NONCE_BYTES];
+    uint8_t random_bytes[NONCE_BYTES];
 
     if (!str_is_null(nonce)) {
         buf_append_str(to, nonce);
         return;
     }
-    fill_with_chance(chance, sizeof chance);
-    append_base64(to, chance, sizeof chance);
+    fill_with_random_bytes(random_bytes, sizeof random_bytes);
+    append_base64(to, random_bytes, sizeof random_bytes);
 }
 
 /* Completes the string that both sides sign with the client-final message, up to its proof. */
@@ -268,24 +268,24 @@ enum pst_status scram_server_begin(struct scram_server *server, enum scram_mecha
 
 enum pst_status scram_server_challenge(struct scram_server *server, const struct scram_keys *keys,
                                        struct str salt, int32_t iterations, struct str nonce,
-                                       struct buf *answer)
+                                       struct buf *response)
 {
-    size_t start = answer->length;
+    size_t start = response->length;
     size_t before = server->transcript.length;
 
     server->keys = *keys;
-    buf_append_text(answer, "r=");
-    buf_append(answer, server->transcript.at + server->nonce_at, server->nonce_length);
-    append_nonce(answer, nonce);
+    buf_append_text(response, "r=");
+    buf_append(response, server->transcript.at + server->nonce_at, server->nonce_length);
+    append_nonce(response, nonce);
     server->nonce_at = before + sizeof ",r=" - 1;
-    server->nonce_length = answer->length - start - (sizeof "r=" - 1);
-    buf_append_text(answer, ",s=");
-    append_base64(answer, salt.at, salt.length);
-    buf_printf(answer, ",i=%d", iterations);
-    if (answer->status != PST_OK)
-        return answer->status;
+    server->nonce_length = response->length - start - (sizeof "r=" - 1);
+    buf_append_text(response, ",s=");
+    append_base64(response, salt.at, salt.length);
+    buf_printf(response, ",i=%d", iterations);
+    if (response->status != PST_OK)
+        return response->status;
     buf_append_text(&server->transcript, ",");
-    buf_append(&server->transcript, answer->at + start, answer->length - start);
+    buf_append(&server->transcript, response->at + start, response->length - start);
     return server->transcript.status;
 }
 
@@ -337,7 +337,8 @@ static enum pst_status read_client_final(struct scram_server *server, struct str
     return status;
 }
 
-enum pst_status scram_server_verify(struct scram_server *server, struct str client_final, struct buf *answer)
+enum pst_status scram_server_verify(struct scram_server *server, struct str client_final,
+                                    struct buf *response)
 {
     uint8_t key[SCRAM_KEY_BYTES_MAX];
     struct str without_proof, proof;
@@ -353,9 +354,9 @@ enum pst_status scram_server_verify(struct scram_server *server, struct str clie
         return status;
     if (!sign(server->mechanism, server->keys.server, buf_view(&server->transcript), key))
         return PST_NOMEM;
-    buf_append_text(answer, "v=");
-    append_base64(answer, key, mechanisms[server->mechanism].key_bytes);
-    return answer->status;
+    buf_append_text(response, "v=");
+    append_base64(response, key, mechanisms[server->mechanism].key_bytes);
+    return response->status;
 }
 
 void scram_server_end(struct scram_server *server)

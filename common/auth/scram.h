@@ -76,11 +76,11 @@ MUST_CHECK enum pst_status scram_server_begin(struct scram_server *server, enum 
  * without commas. */
 MUST_CHECK enum pst_status scram_server_challenge(struct scram_server *server, const struct scram_keys *keys,
                                                   struct str salt, int32_t iterations, struct str nonce,
-                                                  struct buf *answer);
+                                                  struct buf *response);
 /* Parses the client-final message and appends the server-final message. Returns PST_DENIED for a wrong
  * password, PST_INVALID for a malformed message, or PST_NOMEM. */
 MUST_CHECK enum pst_status scram_server_verify(struct scram_server *server, struct str client_final,
-                                               struct buf *answer);
+                                               struct buf *response);
 void scram_server_end(struct scram_server *server); /* wipes the keys; accepts a zeroed struct */
 
 /* ---- the client's side ---- */

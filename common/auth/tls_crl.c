@@ -8,14 +8,14 @@
 
 #define CRL_BYTES_MAX (64u << 20)
 
-int tls_excuse_crl(int fine, X509_STORE_CTX *check)
+int tls_allow_missing_ca_crl(int ok, X509_STORE_CTX *check)
 {
     int depth = X509_STORE_CTX_get_error_depth(check);
     int error = X509_STORE_CTX_get_error(check);
     bool is_anchor = depth == sk_X509_num(X509_STORE_CTX_get0_chain(check)) - 1;
 
-    if (fine)
-        return fine;
+    if (ok)
+        return ok;
     /* the issuer of a trust anchor is unknown, so its CRL cannot be validated */
     if (!(error == X509_V_ERR_UNABLE_TO_GET_CRL && (depth > 0 || is_anchor)) &&
         !(error == X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER && is_anchor))
@@ -75,6 +75,6 @@ enum pst_status tls_use_crls(struct tls_context *context, const char *path, stru
     if (status == PST_INVALID)
         buf_printf(reason, "ssl.crl.location: %s holds no CRL in PEM or DER, or a damaged one", path);
     X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
-    X509_STORE_set_verify_cb(store, tls_excuse_crl);
+    X509_STORE_set_verify_cb(store, tls_allow_missing_ca_crl);
     return status;
 }

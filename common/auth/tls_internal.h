@@ -31,14 +31,14 @@ int tls_choose_key(SSL *ssl, void *keys);
 MUST_CHECK enum pst_status tls_use_crls(struct tls_context *context, const char *path, struct buf *reason);
 /* A verify callback. The peer's certificate needs a CRL from its issuer; a CA certificate is checked only
  * if there is a CRL for it. */
-int tls_excuse_crl(int fine, X509_STORE_CTX *check);
+int tls_allow_missing_ca_crl(int ok, X509_STORE_CTX *check);
 
 /* ---- tls_transport.c ---- */
 
 /* Returns NULL if out of memory. */
 BIO_METHOD *tls_socket_method(void);
 /* For SSL_CTX_set_verify: records why a certificate is refused. */
-int tls_on_verify(int fine, X509_STORE_CTX *store);
+int tls_on_verify(int ok, X509_STORE_CTX *store);
 /* For SSL_CTX_set_msg_callback: counts key updates, with which a peer could keep the thread busy. */
 void tls_on_message(int sent, int version, int type, const void *bytes, size_t length, SSL *ssl, void *arg);
 /* For SSL_CTX_set_client_cert_cb: records that the server requested a certificate and the client has none. */
@@ -56,7 +56,7 @@ struct tls_side {
 /* Appends why the peer's certificate is refused. Call it in a verify callback. */
 void tls_explain_refusal(const struct tls_side *side, X509_STORE_CTX *store, struct buf *to);
 /* Whether OpenSSL's last error means that the peer does not use TLS at all. */
-bool tls_error_is_foreign(void);
+bool tls_error_is_not_tls(void);
 /* Appends an explanation of OpenSSL's last error, and clears the error queue. */
 void tls_explain_error(const struct tls_side *side, struct buf *to);
 

@@ -18,10 +18,10 @@ struct pem_password {
 };
 
 /* Sets *ret to the part of *text before the delimiter, and advances *text past the delimiter. */
-static bool cut_before(struct str *text, const char *mark, struct str *ret)
+static bool take_until_delimiter(struct str *text, const char *delimiter, struct str *ret)
 {
-    size_t length = strlen(mark);
-    const char *found = memmem(text->at, text->length, mark, length);
+    size_t length = strlen(delimiter);
+    const char *found = memmem(text->at, text->length, delimiter, length);
 
     if (found == NULL)
         return false;
@@ -36,10 +36,11 @@ static enum pst_status next_block(struct str *text, struct pem_block *ret)
 {
     struct str skipped, end;
 
-    if (!cut_before(text, "-----BEGIN ", &skipped))
+    if (!take_until_delimiter(text, "-----BEGIN ", &skipped))
         return PST_NOT_FOUND;
-    if (!cut_before(text, "-----", &ret->label) || !cut_before(text, "-----END ", &ret->body) ||
-        !cut_before(text, "-----", &end) || !str_equal(end, ret->label))
+    if (!take_until_delimiter(text, "-----", &ret->label) ||
+        !take_until_delimiter(text, "-----END ", &ret->body) || !take_until_delimiter(text, "-----", &end) ||
+        !str_equal(end, ret->label))
         return PST_TRUNCATED;
     return PST_OK;
 }

@@ -193,7 +193,7 @@ static void explain_alert(const struct tls_side *side, int alert, struct buf *to
 
 /* ---- errors that OpenSSL detects locally ---- */
 
-bool tls_error_is_foreign(void)
+bool tls_error_is_not_tls(void)
 {
     unsigned long error = ERR_peek_last_error();
 
@@ -221,7 +221,7 @@ void tls_explain_error(const struct tls_side *side, struct buf *to)
         ERR_clear_error();
         return;
     }
-    if (tls_error_is_foreign()) {
+    if (tls_error_is_not_tls()) {
         if (reason == SSL_R_HTTP_REQUEST)
             buf_append_text(to, "the client speaks HTTP, this port speaks TLS and Kafka's protocol");
         else

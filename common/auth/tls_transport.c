@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define RECORD_BYTES      SSL3_RT_MAX_PLAIN_LENGTH
-#define TROUBLE_TEXT_MAX  1000u
+#define ERROR_TEXT_MAX    1000u
 #define KEY_UPDATES_MAX   32u /* without application data between them */
 #define PEER_NAME_MAX     65536u
 #define LEFT_OVER_MAX     (256u * 1024) /* the most bytes to discard before closing a socket */
@@ -71,34 +71,34 @@ BIO_METHOD *tls_socket_method(void)
 /* ---- failures ---- */
 
 /* Keeps only the first error, which is the cause of the later ones. Frees `text`. */
-static void keep_trouble(struct tls_stream *stream, struct buf *text)
+static void keep_error_text(struct tls_stream *stream, struct buf *text)
 {
     if (stream->error_text == NULL)
         stream->error_text = str_dup(buf_view(text));
     buf_free(text);
 }
 
-static void keep_openssl_trouble(struct tls_stream *stream)
+static void keep_openssl_error(struct tls_stream *stream)
 {
     struct buf text;
 
-    buf_init(&text, TROUBLE_TEXT_MAX);
+    buf_init(&text, ERROR_TEXT_MAX);
     tls_explain_error(&stream->side, &text);
-    keep_trouble(stream, &text);
+    keep_error_text(stream, &text);
 }
 
-int tls_on_verify(int fine, X509_STORE_CTX *store)
+int tls_on_verify(int ok, X509_STORE_CTX *store)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_stream *stream = SSL_get_app_data(ssl);
     struct buf text;
 
-    fine = tls_excuse_crl(fine, store);
-    if (fine || stream == NULL)
-        return fine;
-    buf_init(&text, TROUBLE_TEXT_MAX);
+    ok = tls_allow_missing_ca_crl(ok, store);
+    if (ok || stream == NULL)
+        return ok;
+    buf_init(&text, ERROR_TEXT_MAX);
     tls_explain_refusal(&stream->side, store, &text);
-    keep_trouble(stream, &text);
+    keep_error_text(stream, &text);
     return 0;
 }
 
@@ -132,7 +132,7 @@ static void stream_fail(struct tls_stream *stream, int error)
 
 /* Sends an alert to a plaintext client, as Java servers do and OpenSSL does not. Clients recognise these
  * bytes and report that the port uses TLS. */
-static void answer_plain_text(const struct tls_stream *stream)
+static void send_alert_to_plaintext_peer(const struct tls_stream *stream)
 {
     static const uint8_t unexpected_message[] = {0x15, 3, 3, 0, 2, 2, 10};
 
@@ -156,16 +156,16 @@ static int after_failure(struct tls_stream *stream, int result, enum transport_w
         return 0;
     }
     if (kind == SSL_ERROR_SSL) {
-        if (!stream->established && stream->side.server && tls_error_is_foreign())
-            answer_plain_text(stream);
-        keep_openssl_trouble(stream);
+        if (!stream->established && stream->side.server && tls_error_is_not_tls())
+            send_alert_to_plaintext_peer(stream);
+        keep_openssl_error(stream);
         error = EPROTO;
     }
     stream_fail(stream, error == 0 ? ECONNRESET : error);
     return -1;
 }
 
-static const char *tls_trouble(const struct transport *transport)
+static const char *tls_error_text(const struct transport *transport)
 {
     const struct tls_stream *stream = transport->state;
 
@@ -193,11 +193,11 @@ static void note_silent_peer(struct tls_stream *stream)
 {
     struct buf text;
 
-    buf_init(&text, TROUBLE_TEXT_MAX);
+    buf_init(&text, ERROR_TEXT_MAX);
     buf_append_text(&text, stream->side.server ? "the client has closed the connection during the handshake"
                                                : "the broker has closed the connection during the handshake: "
                                                  "is this port encrypted (security.protocol)?");
-    keep_trouble(stream, &text);
+    keep_error_text(stream, &text);
 }
 
 static int tls_handshake(struct transport *transport, enum transport_wait *ret_wait, struct buf *reason)
@@ -229,7 +229,7 @@ static int tls_handshake(struct transport *transport, enum transport_wait *ret_w
     if (errno != EAGAIN) {
         int error = errno;
 
-        buf_append_text(reason, transport_trouble(transport));
+        buf_append_text(reason, transport_error_text(transport));
         errno = error;
     }
     return -1;
@@ -244,7 +244,7 @@ static const char *tls_peer_name(const struct transport *transport)
 
 /* ---- receiving ---- */
 
-static bool can_go_on(const struct tls_stream *stream)
+static bool is_stream_usable(const struct tls_stream *stream)
 {
     if (stream != NULL && stream->error == 0)
         return true;
@@ -259,7 +259,7 @@ static ssize_t tls_receive(struct transport *transport, void *to, size_t room)
     enum transport_wait ignored;
     size_t done = 0;
 
-    if (!can_go_on(stream))
+    if (!is_stream_usable(stream))
         return -1;
     stream->drained = false;
     while (done < room && !stream->ended) {
@@ -300,13 +300,13 @@ static size_t tls_buffered(const struct transport *transport)
 
 /* ---- sending ---- */
 
-struct parts {
+struct send_cursor {
     const struct iovec *at;
     int count;
     size_t used; /* bytes consumed of the first part */
 };
 
-static void parts_skip(struct parts *parts, size_t length)
+static void parts_skip(struct send_cursor *parts, size_t length)
 {
     parts->used += length;
     while (parts->count > 0 && parts->used == parts->at->iov_len) {
@@ -318,7 +318,7 @@ static void parts_skip(struct parts *parts, size_t length)
 
 /* Returns the content of the next record. Long parts are used without copying; short ones are gathered
  * first, because each record costs both sides as much as about a kilobyte of data. */
-static size_t next_record(struct parts *parts, uint8_t gathered[RECORD_BYTES], const uint8_t **ret)
+static size_t next_record(struct send_cursor *parts, uint8_t gathered[RECORD_BYTES], const uint8_t **ret)
 {
     size_t length = parts->at->iov_len - parts->used;
     size_t have = 0;
@@ -343,26 +343,26 @@ static size_t next_record(struct parts *parts, uint8_t gathered[RECORD_BYTES], c
 /* After the peer has closed the connection, the socket may still hold an alert with the reason. */
 static void look_for_alert(struct tls_stream *stream)
 {
-    uint8_t answer[4096];
+    uint8_t discarded[4096];
     size_t got;
 
     ERR_clear_error();
     for (size_t seen = 0; seen < LEFT_OVER_MAX; seen += got)
-        if (SSL_read_ex(stream->ssl, answer, sizeof answer, &got) != 1)
+        if (SSL_read_ex(stream->ssl, discarded, sizeof discarded, &got) != 1)
             break;
     if (ERR_peek_last_error() != 0)
-        keep_openssl_trouble(stream);
+        keep_openssl_error(stream);
 }
 
 static ssize_t tls_send(struct transport *transport, const struct iovec *parts, int count, bool more)
 {
     struct tls_stream *stream = transport->state;
-    struct parts left = {.at = parts, .count = count};
+    struct send_cursor left = {.at = parts, .count = count};
     uint8_t gathered[RECORD_BYTES];
     enum transport_wait ignored;
     size_t done = 0;
 
-    if (!can_go_on(stream))
+    if (!is_stream_usable(stream))
         return -1;
     parts_skip(&left, 0);
     while (left.count > 0) {
@@ -396,7 +396,7 @@ static ssize_t tls_send_file(struct transport *transport, int file, off_t positi
     enum transport_wait ignored;
     ssize_t sent;
 
-    if (!can_go_on(stream))
+    if (!is_stream_usable(stream))
         return -1;
     if (!BIO_get_ktls_send(SSL_get_wbio(stream->ssl))) {
         errno = ENOSYS;
@@ -413,7 +413,7 @@ static ssize_t tls_send_file(struct transport *transport, int file, off_t positi
 /* ---- lifecycle ---- */
 
 /* Closing a socket with unread bytes resets the connection, and the peer may then lose the alert. */
-static void let_alert_pass(int fd)
+static void drain_before_close(int fd)
 {
     uint8_t bytes[4096];
     ssize_t got;
@@ -443,7 +443,7 @@ static void tls_close(struct transport *transport)
     if (stream != NULL) {
         ERR_clear_error();
         if (stream->error != 0)
-            let_alert_pass(transport->fd);
+            drain_before_close(transport->fd);
         else if (stream->established)
             SSL_shutdown(stream->ssl);
         ERR_clear_error();
@@ -455,7 +455,7 @@ static void tls_close(struct transport *transport)
 static const struct transport_kind encrypted = {
     .handshake = tls_handshake,
     .peer_name = tls_peer_name,
-    .trouble = tls_trouble,
+    .error_text = tls_error_text,
     .receive = tls_receive,
     .send = tls_send,
     .send_file = tls_send_file,

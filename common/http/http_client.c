@@ -87,7 +87,7 @@ void http_url_free(struct http_url *url)
 
 /* ---- waiting for the socket ---- */
 
-struct talk {
+struct http_client_connection {
     struct transport transport;
     int64_t until_us;
     int cancel_fd; /* -1 if there is none */
@@ -95,13 +95,13 @@ struct talk {
 };
 
 /* Returns PST_TIMEOUT if the time is up or the request was cancelled. */
-static enum pst_status await_socket(const struct talk *talk, int fd, short events)
+static enum pst_status await_socket(const struct http_client_connection *connection, int fd, short events)
 {
-    int64_t left_us = talk->until_us - clock_monotonic_us(&real_clock);
-    struct pollfd fds[] = {{.fd = fd, .events = events}, {.fd = talk->cancel_fd, .events = POLLIN}};
+    int64_t left_us = connection->until_us - clock_monotonic_us(&real_clock);
+    struct pollfd fds[] = {{.fd = fd, .events = events}, {.fd = connection->cancel_fd, .events = POLLIN}};
 
     if (left_us <= 0 || poll(fds, 2, (int)(left_us / 1000) + 1) == 0 || fds[1].revents != 0) {
-        buf_append_text(talk->reason, "the server did not respond in time");
+        buf_append_text(connection->reason, "the server did not respond in time");
         return PST_TIMEOUT;
     }
     return PST_OK;
@@ -110,7 +110,8 @@ static enum pst_status await_socket(const struct talk *talk, int fd, short event
 /* ---- connecting ---- */
 
 /* Returns false with errno set. */
-static bool connect_to(const struct talk *talk, const struct addrinfo *address, int *ret_fd)
+static bool connect_to(const struct http_client_connection *connection, const struct addrinfo *address,
+                       int *ret_fd)
 {
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     socklen_t size = sizeof(int);
@@ -120,7 +121,7 @@ static bool connect_to(const struct talk *talk, const struct addrinfo *address, 
         return false;
     if (connect(fd, address->ai_addr, address->ai_addrlen) != 0) {
         error = errno;
-        if (error == EINPROGRESS && await_socket(talk, fd, POLLOUT) != PST_OK)
+        if (error == EINPROGRESS && await_socket(connection, fd, POLLOUT) != PST_OK)
             error = ETIMEDOUT;
         else if (error == EINPROGRESS && getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)
             error = errno;
@@ -134,65 +135,67 @@ static bool connect_to(const struct talk *talk, const struct addrinfo *address, 
     return false;
 }
 
-static enum pst_status connect_to_any(struct talk *talk, const struct http_url *url, int *ret_fd)
+static enum pst_status connect_to_any(struct http_client_connection *connection, const struct http_url *url,
+                                      int *ret_fd)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV}, *addresses;
     int error = getaddrinfo(url->host, url->port, &hints, &addresses);
     enum pst_status status = PST_IO;
 
     if (error != 0) {
-        buf_append_text(talk->reason, gai_strerror(error));
+        buf_append_text(connection->reason, gai_strerror(error));
         return status;
     }
     for (const struct addrinfo *at = addresses; at != NULL && status != PST_OK; at = at->ai_next) {
-        buf_reset(talk->reason);
-        if (connect_to(talk, at, ret_fd))
+        buf_reset(connection->reason);
+        if (connect_to(connection, at, ret_fd))
             status = PST_OK;
-        else if (talk->reason->length == 0)
-            buf_printf(talk->reason, "cannot connect: %s", strerror(errno));
+        else if (connection->reason->length == 0)
+            buf_printf(connection->reason, "cannot connect: %s", strerror(errno));
     }
     freeaddrinfo(addresses);
     return status;
 }
 
-static enum pst_status agree(struct talk *talk)
+static enum pst_status finish_tls_handshake(struct http_client_connection *connection)
 {
     enum transport_wait wait = TRANSPORT_WAITS_TO_SEND;
     enum pst_status status = PST_OK;
 
-    while (status == PST_OK && transport_handshake(&talk->transport, &wait, talk->reason) != 0) {
+    while (status == PST_OK && transport_handshake(&connection->transport, &wait, connection->reason) != 0) {
         if (errno != EAGAIN && errno != EINTR)
             return errno == EPROTO ? PST_DENIED : PST_IO;
-        status = await_socket(talk, talk->transport.fd, wait == TRANSPORT_WAITS_TO_SEND ? POLLOUT : POLLIN);
+        status = await_socket(connection, connection->transport.fd,
+                              wait == TRANSPORT_WAITS_TO_SEND ? POLLOUT : POLLIN);
     }
     return status;
 }
 
 /* ---- request and response ---- */
 
-static enum pst_status send_text(struct talk *talk, struct str text)
+static enum pst_status send_text(struct http_client_connection *connection, struct str text)
 {
     while (text.length > 0) {
         struct iovec part = {(void *)(uintptr_t)text.at, text.length};
-        ssize_t sent = transport_send(&talk->transport, &part, 1, false);
+        ssize_t sent = transport_send(&connection->transport, &part, 1, false);
         enum pst_status status = PST_OK;
 
         if (sent >= 0)
             text = str_of_bytes(text.at + sent, text.length - (size_t)sent);
         else if (errno == EAGAIN || errno == EINTR)
-            status = await_socket(talk, talk->transport.fd, POLLOUT);
+            status = await_socket(connection, connection->transport.fd, POLLOUT);
         else
             status = PST_IO;
         if (status == PST_IO)
-            buf_append_text(talk->reason, transport_trouble(&talk->transport));
+            buf_append_text(connection->reason, transport_error_text(&connection->transport));
         if (status != PST_OK)
             return status;
     }
     return PST_OK;
 }
 
-static enum pst_status receive_answer(struct talk *talk, struct http_client_response *response,
-                                      struct buf *ret)
+static enum pst_status receive_http_response(struct http_client_connection *connection,
+                                             struct http_client_response *response, struct buf *ret)
 {
     enum pst_status status = PST_AGAIN;
     struct buf bytes;
@@ -200,22 +203,22 @@ static enum pst_status receive_answer(struct talk *talk, struct http_client_resp
     buf_init(&bytes, HTTP_RESPONSE_BYTES_MAX);
     while (status == PST_AGAIN) {
         uint8_t *to = buf_reserve(&bytes, READ_BYTES);
-        ssize_t count = to == NULL ? -1 : transport_receive(&talk->transport, to, READ_BYTES);
+        ssize_t count = to == NULL ? -1 : transport_receive(&connection->transport, to, READ_BYTES);
 
         if (to == NULL) {
             status = bytes.status;
-            buf_append_text(talk->reason, "the response is too long");
+            buf_append_text(connection->reason, "the response is too long");
         } else if (count >= 0) {
             bytes.length += (size_t)count;
             status = http_response_read(buf_view(&bytes), count == 0, response, ret);
             if (status != PST_OK && status != PST_AGAIN)
-                buf_append_text(talk->reason, "the response is not HTTP, or is truncated");
+                buf_append_text(connection->reason, "the response is not HTTP, or is truncated");
         } else if (errno == EAGAIN || errno == EINTR) {
-            status = await_socket(talk, talk->transport.fd, POLLIN);
+            status = await_socket(connection, connection->transport.fd, POLLIN);
             if (status == PST_OK)
                 status = PST_AGAIN;
         } else {
-            buf_append_text(talk->reason, transport_trouble(&talk->transport));
+            buf_append_text(connection->reason, transport_error_text(&connection->transport));
             status = PST_IO;
         }
     }
@@ -223,10 +226,11 @@ static enum pst_status receive_answer(struct talk *talk, struct http_client_resp
     return status;
 }
 
-static enum pst_status converse(struct talk *talk, const struct http_client_request *request,
-                                struct http_client_response *response, struct buf *ret)
+static enum pst_status exchange_http_request(struct http_client_connection *connection,
+                                             const struct http_client_request *request,
+                                             struct http_client_response *response, struct buf *ret)
 {
-    enum pst_status status = agree(talk);
+    enum pst_status status = finish_tls_handshake(connection);
     struct buf text;
 
     if (status != PST_OK)
@@ -240,28 +244,29 @@ static enum pst_status converse(struct talk *talk, const struct http_client_requ
                str_is_null(request->body) ? "" : request->body.at);
     status = text.status;
     if (status == PST_OK)
-        status = send_text(talk, buf_view(&text));
+        status = send_text(connection, buf_view(&text));
     OPENSSL_cleanse(text.at, text.length);
     buf_free(&text);
-    return status == PST_OK ? receive_answer(talk, response, ret) : status;
+    return status == PST_OK ? receive_http_response(connection, response, ret) : status;
 }
 
 enum pst_status http_client_send(const struct http_client_request *request,
                                  struct http_client_response *response, struct buf *ret, struct buf *reason)
 {
-    struct talk talk = {.until_us = clock_monotonic_us(&real_clock) + request->timeout_ms * 1000,
-                        .cancel_fd = request->cancel_fd == NULL ? -1 : *request->cancel_fd,
-                        .reason = reason};
+    struct http_client_connection connection = {
+        .until_us = clock_monotonic_us(&real_clock) + request->timeout_ms * 1000,
+        .cancel_fd = request->cancel_fd == NULL ? -1 : *request->cancel_fd,
+        .reason = reason};
     enum pst_status status;
     int fd;
 
-    status = connect_to_any(&talk, request->url, &fd);
+    status = connect_to_any(&connection, request->url, &fd);
     if (status != PST_OK)
         return status;
-    talk.transport = request->url->encrypted
-                         ? transport_tls(tls_context_ref(request->tls), fd, request->url->host)
-                         : transport_plain(fd);
-    status = converse(&talk, request, response, ret);
-    transport_close(&talk.transport);
+    connection.transport = request->url->encrypted
+                               ? transport_tls(tls_context_ref(request->tls), fd, request->url->host)
+                               : transport_plain(fd);
+    status = exchange_http_request(&connection, request, response, ret);
+    transport_close(&connection.transport);
     return status;
 }

@@ -34,7 +34,7 @@ void rate_add(struct rate *rate, const struct rate_window *window, double amount
 
 int32_t rate_excess_ms(struct rate *rate, const struct rate_window *window, double limit, int64_t now_ms)
 {
-    int64_t begun_ms = now_ms;
+    int64_t oldest_start_ms = now_ms;
     int64_t elapsed_ms;
     int64_t full;
     double sum = 0;
@@ -46,11 +46,11 @@ int32_t rate_excess_ms(struct rate *rate, const struct rate_window *window, doub
 
         if (now_ms - sample->last_ms >= window->samples * window->sample_ms)
             begin_sample(sample, now_ms);
-        if (sample->start_ms < begun_ms)
-            begun_ms = sample->start_ms;
+        if (sample->start_ms < oldest_start_ms)
+            oldest_start_ms = sample->start_ms;
         sum += sample->sum;
     }
-    elapsed_ms = now_ms - begun_ms;
+    elapsed_ms = now_ms - oldest_start_ms;
     full = elapsed_ms / window->sample_ms;
     if (full < window->samples - 1) /* Measure a new client as if it had been idle before. */
         elapsed_ms += (window->samples - 1 - full) * window->sample_ms;

@@ -16,7 +16,7 @@ static _Atomic int logger_fd = 2;
 static _Atomic bool logger_json;
 
 static const char *const level_names[] = {"error", "warn", "info", "debug"};
-static const char *const level_marks[] = {"ERROR", "WARN ", "INFO ", "DEBUG"};
+static const char *const level_labels[] = {"ERROR", "WARN ", "INFO ", "DEBUG"};
 
 static struct {
     const char *name;
@@ -256,7 +256,7 @@ void logger_event(struct logger_site *site, enum logger_level level, const char 
                     now.tv_nsec / 1000000, level_names[level], event);
         add_json_pairs(&line, text, format);
     } else {
-        add_to_line(&line, "%s.%03ldZ %s %s ", second, now.tv_nsec / 1000000, level_marks[level], event);
+        add_to_line(&line, "%s.%03ldZ %s %s ", second, now.tv_nsec / 1000000, level_labels[level], event);
         add_safe(&line, text);
     }
     if (suppressed > 0)

@@ -45,12 +45,13 @@ struct transport transport_plain(int fd)
     return (struct transport){.kind = &plain, .fd = fd};
 }
 
-const char *transport_trouble(const struct transport *transport)
+const char *transport_error_text(const struct transport *transport)
 {
     int error = errno;
-    const char *trouble = transport->kind->trouble == NULL ? NULL : transport->kind->trouble(transport);
+    const char *error_text =
+        transport->kind->error_text == NULL ? NULL : transport->kind->error_text(transport);
 
-    return trouble == NULL ? strerror(error) : trouble;
+    return error_text == NULL ? strerror(error) : error_text;
 }
 
 /* Returns how many bytes of `scratch` to skip so that the buffer has the same offset within its page as

@@ -28,7 +28,7 @@ struct transport_kind {
     /* NULL if peers have no certificates. */
     const char *(*peer_name)(const struct transport *transport);
     /* NULL if errno fully describes every error. */
-    const char *(*trouble)(const struct transport *transport);
+    const char *(*error_text)(const struct transport *transport);
     ssize_t (*receive)(struct transport *transport, void *to, size_t room);
     ssize_t (*send)(struct transport *transport, const struct iovec *parts, int count, bool more);
     /* NULL if sendfile cannot be used. */
@@ -68,7 +68,7 @@ static inline const char *transport_peer_name(const struct transport *transport)
 
 /* Describes why the last call failed: the TLS error if there is one, otherwise errno's message. Call it
  * right after the failure. The string lives as long as the transport. */
-const char *transport_trouble(const struct transport *transport);
+const char *transport_error_text(const struct transport *transport);
 
 /* Returns 0 at the end of the stream. */
 static inline ssize_t transport_receive(struct transport *transport, void *to, size_t room)

@@ -12,8 +12,8 @@ struct workers {
     pthread_cond_t work;
     pthread_cond_t idle; /* signalled when the backlog reaches 0 */
     struct list queue;
-    uint64_t lanes_busy[WORKERS_MAX]; /* per thread: the running job's ordering key, or 0 */
-    unsigned thread_count;            /* threads from this index on take no jobs */
+    uint64_t running_keys[WORKERS_MAX]; /* per thread: the running job's ordering key, or 0 */
+    unsigned thread_count;              /* threads from this index on take no jobs */
     unsigned started;
     _Atomic unsigned backlog;
     bool stopping;
@@ -26,10 +26,10 @@ struct worker_start {
     unsigned index;
 };
 
-static bool lane_is_busy(const struct workers *workers, uint64_t lane)
+static bool ordering_key_is_busy(const struct workers *workers, uint64_t ordering_key)
 {
-    for (unsigned i = 0; lane != 0 && i < workers->started; i++) {
-        if (workers->lanes_busy[i] == lane)
+    for (unsigned i = 0; ordering_key != 0 && i < workers->started; i++) {
+        if (workers->running_keys[i] == ordering_key)
             return true;
     }
     return false;
@@ -42,7 +42,7 @@ static struct worker_job *next_job(struct workers *workers)
     LIST_FOR_EACH (link, &workers->queue) {
         struct worker_job *job = CONTAINER_OF(link, struct worker_job, link);
 
-        if (!lane_is_busy(workers, job->lane))
+        if (!ordering_key_is_busy(workers, job->ordering_key))
             return job;
     }
     return NULL;
@@ -60,7 +60,7 @@ static void *worker_main(void *arg)
 {
     struct worker_start start = *(struct worker_start *)arg;
     struct workers *workers = start.workers;
-    bool has_freed_lane = false;
+    bool has_freed_key = false;
 
     free(arg);
     pthread_mutex_lock(&workers->lock);
@@ -69,12 +69,12 @@ static void *worker_main(void *arg)
 
         if (job != NULL) {
             list_remove(&job->link);
-            workers->lanes_busy[start.index] = job->lane;
+            workers->running_keys[start.index] = job->ordering_key;
         }
         /* Usually this thread has just taken the job that waited for the freed key. */
-        if (has_freed_lane && next_job(workers) != NULL)
+        if (has_freed_key && next_job(workers) != NULL)
             wake_one(workers);
-        has_freed_lane = false;
+        has_freed_key = false;
         if (job == NULL) {
             if (workers->stopping && (list_is_empty(&workers->queue) || start.index >= workers->thread_count))
                 break;
@@ -86,8 +86,8 @@ static void *worker_main(void *arg)
         pthread_mutex_lock(&workers->lock);
         if (--workers->backlog == 0)
             pthread_cond_broadcast(&workers->idle);
-        has_freed_lane = workers->lanes_busy[start.index] != 0;
-        workers->lanes_busy[start.index] = 0;
+        has_freed_key = workers->running_keys[start.index] != 0;
+        workers->running_keys[start.index] = 0;
     }
     pthread_cond_broadcast(&workers->work);
     pthread_mutex_unlock(&workers->lock);

@@ -15,7 +15,7 @@ struct workers;
 
 struct worker_job {
     void (*run)(struct worker_job *job); /* runs on a worker; may free the job as its last step */
-    uint64_t lane;                       /* 0: any order */
+    uint64_t ordering_key;               /* 0: any order */
     struct list link;                    /* used by the pool while the job is queued */
 };
 

@@ -433,10 +433,10 @@ static int check_search_time(pcre2_callout_block *block, void *arg)
 /* With the leading wildcard the automaton tries all starting points in one pass. */
 enum pst_status regex_new_search(struct str pattern, struct regex **ret, char error[REGEX_ERROR_BYTES])
 {
-    struct regex *alone = NULL;
-    enum pst_status status = regex_new(pattern, &alone, error); /* "a)(b" is valid only inside a group */
+    struct regex *ungrouped = NULL;
+    enum pst_status status = regex_new(pattern, &ungrouped, error); /* "a)(b" is valid only inside a group */
 
-    regex_free(alone);
+    regex_free(ungrouped);
     if (status == PST_OK)
         status = new_regex_between("(?s:.*)(?C)(?:", pattern, ")", ret, error);
     if (status == PST_OK) {

@@ -9,147 +9,147 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-struct asides {
+struct blocking_tasks {
     pthread_mutex_t lock;
     pthread_cond_t ended; /* signalled when a task ends */
-    struct mailbox *box;  /* NULL after asides_close */
+    struct mailbox *box;  /* NULL after blocking_tasks_close */
     unsigned holders;     /* the reactor, and each thread */
     unsigned brief;       /* brief tasks that are still running */
 };
 
-struct asides *asides_new(struct mailbox *box)
+struct blocking_tasks *blocking_tasks_new(struct mailbox *box)
 {
-    struct asides *asides = calloc(1, sizeof *asides);
+    struct blocking_tasks *tasks = calloc(1, sizeof *tasks);
 
-    if (asides == NULL)
+    if (tasks == NULL)
         return NULL;
-    pthread_mutex_init(&asides->lock, NULL);
-    pthread_cond_init(&asides->ended, NULL);
-    asides->box = box;
-    asides->holders = 1;
-    return asides;
+    pthread_mutex_init(&tasks->lock, NULL);
+    pthread_cond_init(&tasks->ended, NULL);
+    tasks->box = box;
+    tasks->holders = 1;
+    return tasks;
 }
 
 /* The caller holds the lock, which this releases. */
-static void release_locked(struct asides *asides)
+static void release_locked(struct blocking_tasks *tasks)
 {
-    bool last = --asides->holders == 0;
+    bool last = --tasks->holders == 0;
 
-    pthread_mutex_unlock(&asides->lock);
+    pthread_mutex_unlock(&tasks->lock);
     if (!last)
         return;
-    pthread_cond_destroy(&asides->ended);
-    pthread_mutex_destroy(&asides->lock);
-    free(asides);
+    pthread_cond_destroy(&tasks->ended);
+    pthread_mutex_destroy(&tasks->lock);
+    free(tasks);
 }
 
-void asides_close(struct asides *asides)
+void blocking_tasks_close(struct blocking_tasks *tasks)
 {
-    if (asides == NULL)
+    if (tasks == NULL)
         return;
-    pthread_mutex_lock(&asides->lock);
-    asides->box = NULL;
-    pthread_mutex_unlock(&asides->lock);
+    pthread_mutex_lock(&tasks->lock);
+    tasks->box = NULL;
+    pthread_mutex_unlock(&tasks->lock);
 }
 
-void asides_free(struct asides *asides)
+void blocking_tasks_free(struct blocking_tasks *tasks)
 {
-    if (asides == NULL)
+    if (tasks == NULL)
         return;
-    pthread_mutex_lock(&asides->lock);
-    while (asides->brief > 0)
-        pthread_cond_wait(&asides->ended, &asides->lock);
-    release_locked(asides);
+    pthread_mutex_lock(&tasks->lock);
+    while (tasks->brief > 0)
+        pthread_cond_wait(&tasks->ended, &tasks->lock);
+    release_locked(tasks);
 }
 
-static void drop_aside(struct aside *aside)
+static void drop_blocking_task(struct blocking_task *task)
 {
-    if (atomic_fetch_sub(&aside->holders, 1) == 1)
-        aside->release(aside);
+    if (atomic_fetch_sub(&task->holders, 1) == 1)
+        task->release(task);
 }
 
-void aside_forget(struct aside *aside)
+void blocking_task_cancel(struct blocking_task *task)
 {
-    aside->wanted = false;
-    drop_aside(aside);
+    task->wanted = false;
+    drop_blocking_task(task);
 }
 
-static void deliver_aside(struct mail *mail)
+static void deliver_blocking_task(struct mail *mail)
 {
-    struct aside *aside = CONTAINER_OF(mail, struct aside, mail);
+    struct blocking_task *task = CONTAINER_OF(mail, struct blocking_task, mail);
 
-    if (aside->wanted) {
-        aside->done(aside);
-        aside_forget(aside);
+    if (task->wanted) {
+        task->done(task);
+        blocking_task_cancel(task);
     }
-    drop_aside(aside);
+    drop_blocking_task(task);
 }
 
-static void *run_aside(void *arg)
+static void *run_blocking_task(void *arg)
 {
-    struct aside *aside = arg;
-    struct asides *asides = aside->asides;
-    bool brief = aside->brief;
+    struct blocking_task *task = arg;
+    struct blocking_tasks *tasks = task->tasks;
+    bool brief = task->brief;
     bool closed;
 
-    pthread_setname_np(pthread_self(), aside->thread_name);
-    aside->work(aside);
-    pthread_mutex_lock(&asides->lock);
-    closed = asides->box == NULL;
+    pthread_setname_np(pthread_self(), task->thread_name);
+    task->work(task);
+    pthread_mutex_lock(&tasks->lock);
+    closed = tasks->box == NULL;
     if (!closed)
-        mailbox_post(asides->box, &aside->mail);
-    pthread_mutex_unlock(&asides->lock);
+        mailbox_post(tasks->box, &task->mail);
+    pthread_mutex_unlock(&tasks->lock);
     if (closed)
-        drop_aside(aside);
+        drop_blocking_task(task);
     OPENSSL_thread_stop(); /* otherwise OpenSSL cleans up at thread exit, which is not waited for */
-    pthread_mutex_lock(&asides->lock);
-    asides->brief -= brief;
-    pthread_cond_signal(&asides->ended);
-    release_locked(asides);
+    pthread_mutex_lock(&tasks->lock);
+    tasks->brief -= brief;
+    pthread_cond_signal(&tasks->ended);
+    release_locked(tasks);
     return NULL;
 }
 
 /* Starts a detached thread that handles none of the application's signals. */
-static bool start_aside_thread(struct aside *aside)
+static bool start_blocking_task_thread(struct blocking_task *task)
 {
     pthread_t thread;
-    bool started = thread_start_without_signals(&thread, run_aside, aside);
+    bool started = thread_start_without_signals(&thread, run_blocking_task, task);
 
     if (started)
         pthread_detach(thread);
     return started;
 }
 
-static enum pst_status aside_try(struct asides *asides, struct aside *aside)
+static enum pst_status blocking_task_try(struct blocking_tasks *tasks, struct blocking_task *task)
 {
     enum pst_status status = PST_OK;
 
-    if (asides == NULL)
+    if (tasks == NULL)
         return PST_CLOSED;
-    pthread_mutex_lock(&asides->lock);
-    if (asides->box == NULL)
+    pthread_mutex_lock(&tasks->lock);
+    if (tasks->box == NULL)
         status = PST_CLOSED;
-    asides->holders++;
-    asides->brief += aside->brief;
-    pthread_mutex_unlock(&asides->lock);
-    if (status == PST_OK && start_aside_thread(aside))
+    tasks->holders++;
+    tasks->brief += task->brief;
+    pthread_mutex_unlock(&tasks->lock);
+    if (status == PST_OK && start_blocking_task_thread(task))
         return PST_OK;
-    pthread_mutex_lock(&asides->lock);
-    asides->brief -= aside->brief;
-    release_locked(asides);
+    pthread_mutex_lock(&tasks->lock);
+    tasks->brief -= task->brief;
+    release_locked(tasks);
     return status == PST_OK ? PST_NOMEM : status;
 }
 
-enum pst_status aside_start(struct asides *asides, struct aside *aside)
+enum pst_status blocking_task_start(struct blocking_tasks *tasks, struct blocking_task *task)
 {
     enum pst_status status;
 
-    aside->mail.deliver = deliver_aside;
-    aside->asides = asides;
-    aside->wanted = true;
-    atomic_init(&aside->holders, 2);
-    status = aside_try(asides, aside);
+    task->mail.deliver = deliver_blocking_task;
+    task->tasks = tasks;
+    task->wanted = true;
+    atomic_init(&task->holders, 2);
+    status = blocking_task_try(tasks, task);
     if (status != PST_OK)
-        aside->release(aside);
+        task->release(task);
     return status;
 }

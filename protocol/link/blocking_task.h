@@ -5,35 +5,35 @@
 
 #include "common/os/mailbox.h"
 
-struct asides;
+struct blocking_tasks;
 
 /* Embed it in a struct that holds the task's data. */
-struct aside {
-    const char *thread_name;              /* at most 15 bytes */
-    void (*work)(struct aside *aside);    /* runs on the task's thread */
-    void (*done)(struct aside *aside);    /* runs on the reactor's thread when the result is ready */
-    void (*release)(struct aside *aside); /* frees the task after its last use, on any thread */
-    bool brief;                           /* the work ends soon after the task is cancelled */
+struct blocking_task {
+    const char *thread_name;                     /* at most 15 bytes */
+    void (*work)(struct blocking_task *task);    /* runs on the task's thread */
+    void (*done)(struct blocking_task *task);    /* runs on the reactor's thread when the result is ready */
+    void (*release)(struct blocking_task *task); /* frees the task after its last use, on any thread */
+    bool brief;                                  /* the work ends soon after the task is cancelled */
 
     struct mail mail;
-    struct asides *asides;
+    struct blocking_tasks *tasks;
     _Atomic unsigned holders; /* the caller that started it, and its thread */
     bool wanted;              /* used only by the reactor */
 };
 
 /* `done` is delivered through this mailbox.  Returns NULL if memory runs out. */
-struct asides *asides_new(struct mailbox *box);
+struct blocking_tasks *blocking_tasks_new(struct mailbox *box);
 /* Stops posting to the mailbox.  Does not wait for running tasks.  Accepts NULL. */
-void asides_close(struct asides *asides);
-/* Call this after asides_close, when all tasks are cancelled.  Waits for the brief tasks, because OpenSSL
- * is torn down at process exit and no thread may be inside it then.  Accepts NULL. */
-void asides_free(struct asides *asides);
+void blocking_tasks_close(struct blocking_tasks *tasks);
+/* Call this after blocking_tasks_close, when all tasks are cancelled.  Waits for the brief tasks, because
+ * OpenSSL is torn down at process exit and no thread may be inside it then.  Accepts NULL. */
+void blocking_tasks_free(struct blocking_tasks *tasks);
 
 /* Reactor's thread.  After PST_OK, the task stays valid until `done` has been called once or the caller
  * cancels it.  Returns PST_NOMEM if there is no memory or no thread, and PST_CLOSED if the reactor has
  * stopped or the first argument is NULL.  After an error, `release` has been called. */
-MUST_CHECK enum pst_status aside_start(struct asides *asides, struct aside *aside);
+MUST_CHECK enum pst_status blocking_task_start(struct blocking_tasks *tasks, struct blocking_task *task);
 /* Reactor's thread.  Cancels the task: its work continues, but `done` is not called. */
-void aside_forget(struct aside *aside);
+void blocking_task_cancel(struct blocking_task *task);
 
 #endif

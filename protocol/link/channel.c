@@ -18,10 +18,10 @@ static void on_channel_timer(struct timer *timer);
 static void on_ready(struct watch *watch, uint32_t events);
 
 /* Drops the resolved addresses, and cancels a lookup in progress. */
-static void forget_lookup(struct channel *channel)
+static void cancel_lookup(struct channel *channel)
 {
     channel_drop_addresses(channel);
-    resolution_forget(channel->resolution);
+    resolution_cancel(channel->resolution);
     channel->resolution = NULL;
 }
 
@@ -35,7 +35,7 @@ void channel_move(struct channel *channel, const char *host, uint16_t port)
         return;
     }
     if (channel->state == CHANNEL_DOWN && channel->address != NULL && strcmp(channel->address, address) != 0)
-        forget_lookup(channel);
+        cancel_lookup(channel);
     free(channel->host);
     free(channel->address);
     channel->host = name;
@@ -52,7 +52,7 @@ struct channel *channel_new(struct channel_env *env, const char *host, uint16_t 
     channel->env = env;
     channel->watch.fd = -1;
     channel->watch.ready = on_ready;
-    channel->signin_again_us = INT64_MAX;
+    channel->reauthenticate_at_us = INT64_MAX;
     timer_init(&channel->timer, on_channel_timer);
     list_init(&channel->waiting);
     list_init(&channel->sending);
@@ -94,12 +94,12 @@ void channel_close_socket(struct channel *channel)
     if (channel->watch.fd >= 0)
         transport_close(&channel->transport);
     channel->watch.fd = -1;
-    handshake_forget(channel->handshake);
+    tls_handshake_cancel(channel->handshake);
     channel->handshake = NULL;
-    signin_forget(channel->signin);
-    channel->signin = NULL;
-    channel->signin_talks = false;
-    channel->signin_again_us = INT64_MAX;
+    sasl_client_cancel(channel->sasl);
+    channel->sasl = NULL;
+    channel->sasl_in_progress = false;
+    channel->reauthenticate_at_us = INT64_MAX;
     channel->staged = 0;
     frame_ref_drop(channel->frame);
     channel->frame = NULL;
@@ -130,7 +130,7 @@ static int64_t next_failure_us(const struct channel *channel)
 void channel_down(struct channel *channel, link_err_t code, const char *why)
 {
     bool was_up = channel->state == CHANNEL_UP;
-    char text[TROUBLE_TEXT_BYTES];
+    char text[LINK_ERROR_TEXT_BYTES];
 
     if (channel->state == CHANNEL_DOWN)
         return;
@@ -142,8 +142,8 @@ void channel_down(struct channel *channel, link_err_t code, const char *why)
         channel->failures = 0;
     set_backoff(channel);
     if (code != LINK_ERR_CLOSED)
-        channel->env->on_trouble(channel->env, channel->address, was_up ? 0 : next_failure_us(channel), code,
-                                 text);
+        channel->env->on_error(channel->env, channel->address, was_up ? 0 : next_failure_us(channel), code,
+                               text);
     exchanges_move(&channel->sending, &channel->awaiting);
     exchanges_fail(&channel->awaiting, code, text);
     if (!was_up || code == LINK_ERR_CLOSED)
@@ -157,11 +157,11 @@ static const char *hint(const struct channel *channel)
 {
     bool encrypted = settings_of(channel)->tls != NULL;
 
-    if (settings_of(channel)->account != NULL || settings_of(channel)->no_hints)
+    if (settings_of(channel)->credentials != NULL || settings_of(channel)->no_hints)
         return "";
     if (channel->state == CHANNEL_NEGOTIATING && !encrypted)
         return " at once: if this port uses TLS, set security.protocol=SSL, or SASL_SSL to authenticate";
-    if (channel->state == CHANNEL_UP && !channel->heard)
+    if (channel->state == CHANNEL_UP && !channel->has_responded)
         return encrypted ? " without a response: if it requires SASL, set security.protocol=SASL_SSL"
                          : " without a response: if it requires SASL, set security.protocol=SASL_PLAINTEXT";
     return "";
@@ -170,14 +170,15 @@ static const char *hint(const struct channel *channel)
 /* `error` is an errno value, or 0 for end of file. */
 static void connection_broke(struct channel *channel, int error)
 {
-    char text[TROUBLE_TEXT_BYTES];
+    char text[LINK_ERROR_TEXT_BYTES];
 
     if (error == 0 || error == ECONNRESET || error == EPIPE)
         snprintf(text, sizeof text, "the broker closed the connection%s", hint(channel));
     else
-        snprintf(text, sizeof text, "%s", transport_trouble(&channel->transport));
+        snprintf(text, sizeof text, "%s", transport_error_text(&channel->transport));
     /* With TLS 1.3, the broker rejects a client certificate after the handshake. */
-    channel_down(channel, error == EPROTO && !channel->heard ? LINK_ERR_TLS : LINK_ERR_TRANSPORT, text);
+    channel_down(channel, error == EPROTO && !channel->has_responded ? LINK_ERR_TLS : LINK_ERR_TRANSPORT,
+                 text);
 }
 
 void channel_break(struct channel *channel, link_err_t code, const char *why)
@@ -191,7 +192,7 @@ void channel_free(struct channel *channel)
         return;
     channel_down(channel, LINK_ERR_CLOSED, "closed");
     exchanges_fail(&channel->waiting, LINK_ERR_CLOSED, "closed");
-    forget_lookup(channel);
+    cancel_lookup(channel);
     reactor_disarm(channel->env->reactor, &channel->timer);
     free(channel->staging);
     free(channel->address);
@@ -199,7 +200,7 @@ void channel_free(struct channel *channel)
     free(channel);
 }
 
-void channel_aim(struct channel *channel, const char *host, uint16_t port)
+void channel_redirect(struct channel *channel, const char *host, uint16_t port)
 {
     if (channel->port == port && strcmp(channel->host, host) == 0)
         return;
@@ -216,7 +217,7 @@ void channel_aim(struct channel *channel, const char *host, uint16_t port)
 /* Re-authentication does not count as use, so the connection can still become idle. */
 static void note_use(struct channel *channel)
 {
-    if (!channel->signin_talks)
+    if (!channel->sasl_in_progress)
         channel->last_used_us = reactor_now_us(channel->env->reactor);
 }
 
@@ -236,15 +237,15 @@ void channel_set_timer(struct channel *channel)
     if (channel->state == CHANNEL_UP && idle && settings_of(channel)->idle_us >= 0 &&
         channel->last_used_us + settings_of(channel)->idle_us < due_us)
         due_us = channel->last_used_us + settings_of(channel)->idle_us;
-    if (channel->state == CHANNEL_UP && channel->signin_again_us < due_us)
-        due_us = channel->signin_again_us;
+    if (channel->state == CHANNEL_UP && channel->reauthenticate_at_us < due_us)
+        due_us = channel->reauthenticate_at_us;
     if (due_us == INT64_MAX)
         reactor_disarm(channel->env->reactor, &channel->timer);
     else
         reactor_arm(channel->env->reactor, &channel->timer, due_us);
 }
 
-void channel_look_at(struct channel *channel, int64_t due_us)
+void channel_wake_at(struct channel *channel, int64_t due_us)
 {
     if (!timer_is_armed(&channel->timer) || channel->timer.node.key > due_us)
         reactor_arm(channel->env->reactor, &channel->timer, due_us);
@@ -258,11 +259,11 @@ static bool has_buffered(const struct channel *channel)
 
 static const char *describe_delay(enum channel_state state)
 {
-    return state == CHANNEL_RESOLVING    ? "its name is not resolved yet"
-           : state == CHANNEL_CONNECTING ? "connecting took too long"
-           : state == CHANNEL_SECURING   ? "accepts the connection but does not finish the TLS handshake"
-           : state == CHANNEL_SIGNING_IN ? "authentication took too long"
-                                         : "accepts the connection but does not respond";
+    return state == CHANNEL_RESOLVING        ? "its name is not resolved yet"
+           : state == CHANNEL_CONNECTING     ? "connecting took too long"
+           : state == CHANNEL_TLS_HANDSHAKE  ? "accepts the connection but does not finish the TLS handshake"
+           : state == CHANNEL_AUTHENTICATING ? "authentication took too long"
+                                             : "accepts the connection but does not respond";
 }
 
 static void on_channel_timer(struct timer *timer)
@@ -285,8 +286,8 @@ static void on_channel_timer(struct timer *timer)
              list_is_empty(&channel->awaiting) && settings_of(channel)->idle_us >= 0 &&
              now_us >= channel->last_used_us + settings_of(channel)->idle_us)
         channel_down(channel, LINK_ERR_CLOSED, "idle");
-    else if (channel->state == CHANNEL_UP && now_us >= channel->signin_again_us)
-        channel_sign_in_again(channel);
+    else if (channel->state == CHANNEL_UP && now_us >= channel->reauthenticate_at_us)
+        channel_reauthenticate(channel);
     if (channel->state == CHANNEL_DOWN && !list_is_empty(&channel->waiting))
         channel_open(channel);
     channel_set_timer(channel);
@@ -312,7 +313,7 @@ static link_err_t code_of(enum pst_status status)
 
 static bool may_send(const struct channel *channel, const struct exchange *exchange)
 {
-    return exchange->setup || (channel->state == CHANNEL_UP && !channel->signin_talks);
+    return exchange->setup || (channel->state == CHANNEL_UP && !channel->sasl_in_progress);
 }
 
 /* Encodes the waiting requests that may be sent now. */
@@ -320,7 +321,7 @@ static void encode_waiting(struct channel *channel)
 {
     while (!list_is_empty(&channel->waiting)) {
         struct exchange *exchange = CONTAINER_OF(channel->waiting.next, struct exchange, link);
-        char text[TROUBLE_TEXT_BYTES];
+        char text[LINK_ERROR_TEXT_BYTES];
         enum pst_status status;
 
         if (!may_send(channel, exchange))
@@ -340,10 +341,10 @@ static void encode_waiting(struct channel *channel)
             exchange_fail(exchange, code_of(status), pst_status_text(status));
             continue;
         }
-        exchange->answer_by_us = reactor_now_us(channel->env->reactor) + settings_of(channel)->request_us;
-        if (exchange->ends_line && exchange->deadline_us < exchange->answer_by_us)
-            exchange->answer_by_us = exchange->deadline_us;
-        channel_look_at(channel, exchange->answer_by_us);
+        exchange->response_by_us = reactor_now_us(channel->env->reactor) + settings_of(channel)->request_us;
+        if (exchange->close_on_timeout && exchange->deadline_us < exchange->response_by_us)
+            exchange->response_by_us = exchange->deadline_us;
+        channel_wake_at(channel, exchange->response_by_us);
         list_remove(&exchange->link);
         list_push_back(&channel->sending, &exchange->link);
     }
@@ -370,7 +371,7 @@ void channel_flush(struct channel *channel)
             break;
         }
         note_use(channel);
-        exchanges_account(&channel->sending, &channel->awaiting, (size_t)sent);
+        exchanges_advance(&channel->sending, &channel->awaiting, (size_t)sent);
     }
     if (channel->state >= CHANNEL_NEGOTIATING &&
         reactor_watch(channel->env->reactor, &channel->watch, events) != PST_OK)
@@ -384,7 +385,7 @@ void channel_submit(struct channel *channel, struct exchange *exchange)
     exchange->sent_bytes = 0;
     exchange->settled = false;
     list_push_back(&channel->waiting, &exchange->link);
-    channel_look_at(channel, exchange->deadline_us);
+    channel_wake_at(channel, exchange->deadline_us);
     if (channel->state == CHANNEL_UP)
         channel_flush(channel);
     else
@@ -408,7 +409,7 @@ static bool take_response(struct channel *channel, struct frame_ref *frame)
 {
     struct wire_reader reader = wire_reader_of(frame->bytes, frame->length);
     struct exchange *exchange;
-    struct answer answer;
+    struct exchange_result result;
     int32_t correlation_id;
 
     if (list_is_empty(&channel->awaiting)) {
@@ -421,10 +422,11 @@ static bool take_response(struct channel *channel, struct frame_ref *frame)
         channel_down(channel, LINK_ERR_BAD_RESPONSE, "sent a response with the wrong correlation id");
         return false;
     }
-    answer = (struct answer){.version = exchange->version, .text = "", .frame = frame, .reader = reader};
-    channel->heard |= !exchange->setup;
+    result =
+        (struct exchange_result){.version = exchange->version, .text = "", .frame = frame, .reader = reader};
+    channel->has_responded |= !exchange->setup;
     list_remove(&exchange->link);
-    exchange_settle(exchange, &answer);
+    exchange_settle(exchange, &result);
     exchange_release(exchange);
     return channel->state >= CHANNEL_NEGOTIATING;
 }
@@ -451,7 +453,7 @@ static bool parse_staging(struct channel *channel)
             channel_down(channel, LINK_ERR_TLS,
                          settings_of(channel)->no_hints
                              ? "uses TLS on this port, but this connection is plaintext"
-                         : settings_of(channel)->account == NULL
+                         : settings_of(channel)->credentials == NULL
                              ? "the broker uses TLS on this port: set security.protocol=SSL"
                              : "the broker uses TLS on this port: set security.protocol=SASL_SSL");
             return false;
@@ -530,7 +532,7 @@ static void channel_receive(struct channel *channel)
         if (!channel_receive_some(channel))
             return;
     if (has_buffered(channel))
-        channel_look_at(channel, reactor_now_us(channel->env->reactor));
+        channel_wake_at(channel, reactor_now_us(channel->env->reactor));
 }
 
 static void on_ready(struct watch *watch, uint32_t events)

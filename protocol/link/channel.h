@@ -31,7 +31,7 @@ struct link_settings {
      * connection. */
     struct tls_context *(*current_tls)(void *arg);
     void *current_tls_arg;
-    struct account *account; /* borrowed; NULL without SASL */
+    struct sasl_credentials *credentials; /* borrowed; NULL without SASL */
 };
 
 /* The state that one owner's channels share.  Set all fields before creating the first channel. */
@@ -46,8 +46,8 @@ struct channel_env {
      * After LINK_ERR_TLS or LINK_ERR_AUTHENTICATION, retrying is pointless until settings change on either
      * side.  failing_until_us is when the next attempt will end if it starts right after the backoff and
      * takes as long as this one.  It is 0 if the connection had been up. */
-    void (*on_trouble)(struct channel_env *env, const char *address, int64_t failing_until_us,
-                       link_err_t code, const char *text);
+    void (*on_error)(struct channel_env *env, const char *address, int64_t failing_until_us, link_err_t code,
+                     const char *text);
     /* Called when a connection is ready. */
     void (*on_up)(struct channel_env *env, const char *address);
 };
@@ -70,7 +70,7 @@ void channel_break(struct channel *channel, link_err_t code, const char *why);
 void channel_move(struct channel *channel, const char *host, uint16_t port);
 /* Like channel_move, but also closes a connection to a different address and resets the backoff.  Requests
  * in flight then fail with LINK_ERR_TRANSPORT. */
-void channel_aim(struct channel *channel, const char *host, uint16_t port);
+void channel_redirect(struct channel *channel, const char *host, uint16_t port);
 
 /* Returns true if requests can be sent at once. */
 bool channel_is_up(const struct channel *channel);

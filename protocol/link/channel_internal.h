@@ -8,16 +8,16 @@
 #include "protocol/link/tls_handshake.h"
 #include "protocol/link/versions.h"
 
-#define REQUEST_HEAD_MAX   (64u * 1024u * 1024u)
-#define TROUBLE_TEXT_BYTES 256
+#define REQUEST_HEAD_MAX      (64u * 1024u * 1024u)
+#define LINK_ERROR_TEXT_BYTES 256
 
 enum channel_state {
     CHANNEL_DOWN,
     CHANNEL_RESOLVING,
     CHANNEL_CONNECTING,
-    CHANNEL_SECURING,    /* the TLS handshake's blocking task owns the socket */
-    CHANNEL_NEGOTIATING, /* ApiVersions */
-    CHANNEL_SIGNING_IN,
+    CHANNEL_TLS_HANDSHAKE, /* the TLS handshake's blocking task owns the socket */
+    CHANNEL_NEGOTIATING,   /* ApiVersions */
+    CHANNEL_AUTHENTICATING,
     CHANNEL_UP,
 };
 
@@ -43,18 +43,19 @@ struct channel {
     struct resolution *resolution;
     struct addrinfo *addresses;
     struct addrinfo *next_address;
-    struct handshake *handshake; /* in progress */
-    unsigned failures;           /* consecutive */
-    int64_t not_before_us;       /* the end of the backoff */
+    struct tls_handshake *handshake; /* in progress */
+    unsigned failures;               /* consecutive */
+    int64_t not_before_us;           /* the end of the backoff */
     int64_t setup_from_us;
     int64_t setup_by_us;
     int64_t last_used_us;
-    bool heard; /* the broker has responded to a request after the setup */
+    bool has_responded; /* the broker has responded to a request after the setup */
 
-    struct signin *signin; /* authentication in progress */
-    struct signin_line signin_line;
-    bool signin_talks;       /* SASL requests have started; all others wait until they end */
-    int64_t signin_again_us; /* when to re-authenticate, before the session expires; INT64_MAX for never */
+    struct sasl_client *sasl; /* authentication in progress */
+    struct sasl_link sasl_link;
+    bool sasl_in_progress; /* SASL requests have started; all others wait until they end */
+    int64_t
+        reauthenticate_at_us; /* when to re-authenticate, before the session expires; INT64_MAX for never */
 
     uint8_t *staging; /* bytes received and not yet parsed */
     size_t staged;
@@ -76,7 +77,7 @@ void channel_close_socket(struct channel *channel);
 /* Encodes and sends the requests that may be sent now. */
 void channel_flush(struct channel *channel);
 /* Makes the timer fire at due_us or earlier. */
-void channel_look_at(struct channel *channel, int64_t due_us);
+void channel_wake_at(struct channel *channel, int64_t due_us);
 void channel_set_timer(struct channel *channel);
 
 /* ---- channel_setup.c ---- */
@@ -86,7 +87,7 @@ void channel_open(struct channel *channel);
 /* Called when connect() has succeeded or failed. */
 void channel_connected(struct channel *channel);
 /* Re-authenticates, because the session will expire soon. */
-void channel_sign_in_again(struct channel *channel);
+void channel_reauthenticate(struct channel *channel);
 void channel_drop_addresses(struct channel *channel);
 
 #endif

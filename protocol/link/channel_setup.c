@@ -45,18 +45,18 @@ static void send_first(struct channel *channel, struct exchange *exchange)
 
 /* ---- SASL ---- */
 
-static void send_signin(struct signin_line *line, struct exchange *exchange)
+static void send_sasl_request(struct sasl_link *link, struct exchange *exchange)
 {
-    struct channel *channel = CONTAINER_OF(line, struct channel, signin_line);
+    struct channel *channel = CONTAINER_OF(link, struct channel, sasl_link);
 
-    channel->signin_talks = true;
+    channel->sasl_in_progress = true;
     exchange->setup = true;
     exchange->deadline_us = INT64_MAX; /* the connection's setup timeout applies */
     send_first(channel, exchange);
 }
 
 /* Re-authenticates after 85 to 95% of the session lifetime, as Kafka does. */
-static int64_t next_signin_us(struct channel *channel, int64_t lifetime_ms)
+static int64_t next_reauthentication_us(struct channel *channel, int64_t lifetime_ms)
 {
     int64_t percent = 85 + (int64_t)(random_next(&channel->env->random) % 11);
 
@@ -65,48 +65,48 @@ static int64_t next_signin_us(struct channel *channel, int64_t lifetime_ms)
     return reactor_now_us(channel->env->reactor) + lifetime_ms * 10 * percent;
 }
 
-static void signin_ended(struct signin_line *line, link_err_t code, const char *why, int64_t lifetime_ms)
+static void on_sasl_ended(struct sasl_link *link, link_err_t code, const char *why, int64_t lifetime_ms)
 {
-    struct channel *channel = CONTAINER_OF(line, struct channel, signin_line);
+    struct channel *channel = CONTAINER_OF(link, struct channel, sasl_link);
 
     if (code != LINK_ERR_NONE) {
         channel_down(channel, code, why);
         return;
     }
-    signin_forget(channel->signin);
-    channel->signin = NULL;
-    channel->signin_talks = false;
-    channel->signin_again_us = next_signin_us(channel, lifetime_ms);
-    if (channel->signin_again_us != INT64_MAX)
-        channel_look_at(channel, channel->signin_again_us);
+    sasl_client_cancel(channel->sasl);
+    channel->sasl = NULL;
+    channel->sasl_in_progress = false;
+    channel->reauthenticate_at_us = next_reauthentication_us(channel, lifetime_ms);
+    if (channel->reauthenticate_at_us != INT64_MAX)
+        channel_wake_at(channel, channel->reauthenticate_at_us);
     if (channel->state == CHANNEL_UP)
         channel_flush(channel);
     else
         channel_is_ready(channel);
 }
 
-static void sign_in(struct channel *channel)
+static void authenticate_channel(struct channel *channel)
 {
     const struct api_range *handshakes = &channel->versions.apis[API_SASL_HANDSHAKE];
 
     if (handshakes->high < handshakes->low) {
-        channel_down(channel, LINK_ERR_AUTHENTICATION, SIGNIN_NOT_WANTED);
+        channel_down(channel, LINK_ERR_AUTHENTICATION, SASL_NOT_ENABLED);
         return;
     }
-    channel->state = channel->state == CHANNEL_UP ? CHANNEL_UP : CHANNEL_SIGNING_IN;
-    channel->signin_line = (struct signin_line){
-        .asides = channel->env->reactor->asides, .send = send_signin, .ended = signin_ended};
-    channel->signin = signin_new(settings_of(channel)->account, &channel->signin_line);
-    if (channel->signin == NULL)
+    channel->state = channel->state == CHANNEL_UP ? CHANNEL_UP : CHANNEL_AUTHENTICATING;
+    channel->sasl_link = (struct sasl_link){
+        .tasks = channel->env->reactor->tasks, .send = send_sasl_request, .ended = on_sasl_ended};
+    channel->sasl = sasl_client_new(settings_of(channel)->credentials, &channel->sasl_link);
+    if (channel->sasl == NULL)
         channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
     else
-        signin_begin(channel->signin);
+        sasl_client_begin(channel->sasl);
 }
 
-void channel_sign_in_again(struct channel *channel)
+void channel_reauthenticate(struct channel *channel)
 {
-    channel->signin_again_us = INT64_MAX;
-    sign_in(channel);
+    channel->reauthenticate_at_us = INT64_MAX;
+    authenticate_channel(channel);
 }
 
 /* ---- versions ---- */
@@ -145,31 +145,31 @@ static int16_t lower_version(struct channel *channel, int16_t refused, struct wi
 
 /* An old broker responds to an unknown version with UNSUPPORTED_VERSION and its supported versions,
  * encoded as version 0. */
-static void negotiated(struct exchange *exchange, const struct answer *answer)
+static void negotiated(struct exchange *exchange, const struct exchange_result *result)
 {
     struct channel *channel = CONTAINER_OF(exchange, struct negotiation, exchange)->channel;
-    struct wire_reader reader = answer->reader;
+    struct wire_reader reader = result->reader;
     struct api_versions_response response;
     struct arena *arena;
     int16_t error;
 
-    if (answer->code != LINK_ERR_NONE)
+    if (result->code != LINK_ERR_NONE)
         return; /* the connection has closed, and channel_down has cleaned up */
     arena = arena_new(NEGOTIATION_ARENA);
     error = wire_left(&reader) < 2 ? -1 : (int16_t)load_be16(reader.at);
-    if (arena != NULL && error == KAFKA_UNSUPPORTED_VERSION && answer->version > 0) {
-        negotiate(channel, lower_version(channel, answer->version, reader, arena));
-    } else if (arena == NULL || message_decode(&api_versions_response_schema, answer->version, &reader, arena,
+    if (arena != NULL && error == KAFKA_UNSUPPORTED_VERSION && result->version > 0) {
+        negotiate(channel, lower_version(channel, result->version, reader, arena));
+    } else if (arena == NULL || message_decode(&api_versions_response_schema, result->version, &reader, arena,
                                                &response) != PST_OK) {
         channel_down(channel, LINK_ERR_BAD_RESPONSE, "its ApiVersions response cannot be decoded");
     } else if (error != 0) {
         channel_down(channel, LINK_ERR_TRANSPORT, kafka_error_text(error));
     } else {
         versions_read(&channel->versions, &response);
-        if (settings_of(channel)->account == NULL)
+        if (settings_of(channel)->credentials == NULL)
             channel_is_ready(channel);
         else
-            sign_in(channel);
+            authenticate_channel(channel);
     }
     arena_free(arena);
 }
@@ -204,9 +204,9 @@ static void negotiate(struct channel *channel, int16_t version)
 
 /* ---- from the socket to the first request ---- */
 
-static void begin_talk(struct channel *channel)
+static void begin_negotiation(struct channel *channel)
 {
-    channel->heard = false;
+    channel->has_responded = false;
     channel->state = CHANNEL_NEGOTIATING;
     if (reactor_watch(channel->env->reactor, &channel->watch, EPOLLIN) == PST_OK)
         negotiate(channel, API_VERSIONS_NEWEST);
@@ -214,7 +214,7 @@ static void begin_talk(struct channel *channel)
         channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
 }
 
-static void on_secured(void *user, const struct transport *transport, int error, const char *why)
+static void on_channel_handshake(void *user, const struct transport *transport, int error, const char *why)
 {
     struct channel *channel = user;
 
@@ -222,20 +222,20 @@ static void on_secured(void *user, const struct transport *transport, int error,
     if (error == 0) {
         channel->transport = *transport;
         channel->watch.fd = transport->fd;
-        begin_talk(channel);
+        begin_negotiation(channel);
     } else {
         channel_down(channel, error == EPROTO ? LINK_ERR_TLS : LINK_ERR_TRANSPORT, why);
     }
     channel_set_timer(channel);
 }
 
-static void agree_on_keys(struct channel *channel)
+static void start_channel_handshake(struct channel *channel)
 {
-    channel->state = CHANNEL_SECURING;
+    channel->state = CHANNEL_TLS_HANDSHAKE;
     reactor_unwatch(channel->env->reactor, &channel->watch);
     channel->watch.fd = -1;
-    if (handshake_start(channel->env->reactor->asides, &channel->transport, on_secured, channel,
-                        &channel->handshake) != PST_OK)
+    if (tls_handshake_start(channel->env->reactor->tasks, &channel->transport, on_channel_handshake, channel,
+                            &channel->handshake) != PST_OK)
         channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
 }
 
@@ -326,9 +326,9 @@ void channel_connected(struct channel *channel)
         congestion_restore(&channel->congestion, channel->watch.fd, &peer);
     channel_drop_addresses(channel);
     if (channel->transport.kind->handshake == NULL)
-        begin_talk(channel);
+        begin_negotiation(channel);
     else
-        agree_on_keys(channel);
+        start_channel_handshake(channel);
 }
 
 static void connect_first(struct channel *channel)
@@ -358,25 +358,25 @@ void channel_open(struct channel *channel)
     int64_t now_us = reactor_now_us(channel->env->reactor);
     int64_t setup_us = settings_of(channel)->setup_us;
     int64_t setup_max_us = settings_of(channel)->setup_max_us;
-    int64_t answer_us = settings_of(channel)->request_us; /* the setup ends with a request */
+    int64_t request_us = settings_of(channel)->request_us; /* the setup ends with a request */
 
     if (channel->state != CHANNEL_DOWN)
         return;
     if (now_us < channel->not_before_us) {
-        channel_look_at(channel, channel->not_before_us);
+        channel_wake_at(channel, channel->not_before_us);
         return;
     }
     for (unsigned i = 0; i < channel->failures && setup_us < setup_max_us; i++)
         setup_us *= 2;
     setup_us = setup_us < setup_max_us ? setup_us : setup_max_us;
     channel->setup_from_us = now_us;
-    channel->setup_by_us = now_us + (setup_us < answer_us ? setup_us : answer_us);
+    channel->setup_by_us = now_us + (setup_us < request_us ? setup_us : request_us);
     channel->state = CHANNEL_RESOLVING;
-    channel_look_at(channel, channel->setup_by_us);
+    channel_wake_at(channel, channel->setup_by_us);
     if (channel->addresses != NULL || resolver_numeric(channel->host, channel->port, &channel->addresses))
         connect_first(channel);
     else if (channel->resolution == NULL &&
-             resolver_ask(channel->env->reactor->asides, channel->host, channel->port, on_resolved, channel,
-                          &channel->resolution) != PST_OK)
+             resolver_start(channel->env->reactor->tasks, channel->host, channel->port, on_resolved, channel,
+                            &channel->resolution) != PST_OK)
         channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
 }

@@ -3,10 +3,10 @@
 #include <openssl/crypto.h>
 #include <stdlib.h>
 
-static const struct signin_mechanism *find_mechanism(const char *name)
+static const struct sasl_client_mechanism *find_mechanism(const char *name)
 {
-    static const struct signin_mechanism *const all[] = {&signin_plain, &signin_scram_256, &signin_scram_512,
-                                                         &signin_oauth};
+    static const struct sasl_client_mechanism *const all[] = {&sasl_client_plain, &sasl_client_scram_256,
+                                                              &sasl_client_scram_512, &sasl_client_oauth};
 
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
         if (strcmp(all[i]->name, name) == 0)
@@ -22,53 +22,54 @@ static char *copy_text(const char *text, bool *failed)
     return copy;
 }
 
-enum pst_status account_new(const struct account_settings *settings, struct account **ret)
+enum pst_status sasl_credentials_new(const struct sasl_credentials_settings *settings,
+                                     struct sasl_credentials **ret)
 {
-    struct account *account = calloc(1, sizeof *account);
+    struct sasl_credentials *credentials = calloc(1, sizeof *credentials);
     bool failed = false;
 
-    if (account == NULL) {
+    if (credentials == NULL) {
         if (settings->tokens != NULL)
             settings->tokens->free(settings->tokens);
         return PST_NOMEM;
     }
-    atomic_init(&account->holders, 1);
-    pthread_mutex_init(&account->slow, NULL);
-    pthread_mutex_init(&account->lock, NULL);
-    buf_init(&account->salt, SCRAM_SALT_BYTES_MAX);
-    account->tokens = settings->tokens;
-    account->mechanism = find_mechanism(settings->mechanism);
-    account->user = copy_text(settings->user, &failed);
-    account->password = copy_text(settings->password, &failed);
-    account->extensions = copy_text(settings->extensions, &failed);
-    if (account->mechanism == NULL || failed) {
-        account_unref(account);
+    atomic_init(&credentials->holders, 1);
+    pthread_mutex_init(&credentials->slow, NULL);
+    pthread_mutex_init(&credentials->lock, NULL);
+    buf_init(&credentials->salt, SCRAM_SALT_BYTES_MAX);
+    credentials->tokens = settings->tokens;
+    credentials->mechanism = find_mechanism(settings->mechanism);
+    credentials->user = copy_text(settings->user, &failed);
+    credentials->password = copy_text(settings->password, &failed);
+    credentials->extensions = copy_text(settings->extensions, &failed);
+    if (credentials->mechanism == NULL || failed) {
+        sasl_credentials_unref(credentials);
         return failed ? PST_NOMEM : PST_UNSUPPORTED;
     }
-    *ret = account;
+    *ret = credentials;
     return PST_OK;
 }
 
-struct account *account_ref(struct account *account)
+struct sasl_credentials *sasl_credentials_ref(struct sasl_credentials *credentials)
 {
-    atomic_fetch_add(&account->holders, 1);
-    return account;
+    atomic_fetch_add(&credentials->holders, 1);
+    return credentials;
 }
 
-void account_unref(struct account *account)
+void sasl_credentials_unref(struct sasl_credentials *credentials)
 {
-    if (account == NULL || atomic_fetch_sub(&account->holders, 1) > 1)
+    if (credentials == NULL || atomic_fetch_sub(&credentials->holders, 1) > 1)
         return;
-    if (account->tokens != NULL)
-        account->tokens->free(account->tokens);
-    if (account->password != NULL)
-        OPENSSL_cleanse(account->password, strlen(account->password));
-    OPENSSL_cleanse(account->salted, sizeof account->salted);
-    buf_free(&account->salt);
-    pthread_mutex_destroy(&account->slow);
-    pthread_mutex_destroy(&account->lock);
-    free(account->extensions);
-    free(account->password);
-    free(account->user);
-    free(account);
+    if (credentials->tokens != NULL)
+        credentials->tokens->free(credentials->tokens);
+    if (credentials->password != NULL)
+        OPENSSL_cleanse(credentials->password, strlen(credentials->password));
+    OPENSSL_cleanse(credentials->salted, sizeof credentials->salted);
+    buf_free(&credentials->salt);
+    pthread_mutex_destroy(&credentials->slow);
+    pthread_mutex_destroy(&credentials->lock);
+    free(credentials->extensions);
+    free(credentials->password);
+    free(credentials->user);
+    free(credentials);
 }

@@ -9,12 +9,12 @@ void exchange_release(struct exchange *exchange)
     exchange->release(exchange);
 }
 
-void exchange_settle(struct exchange *exchange, const struct answer *answer)
+void exchange_settle(struct exchange *exchange, const struct exchange_result *result)
 {
     if (exchange->settled)
         return;
     exchange->settled = true;
-    exchange->done(exchange, answer);
+    exchange->done(exchange, result);
 }
 
 void exchanges_move(struct list *from, struct list *to)
@@ -29,34 +29,34 @@ void exchanges_move(struct list *from, struct list *to)
 
 void exchange_fail(struct exchange *exchange, link_err_t code, const char *text)
 {
-    struct answer answer = {.code = code, .text = text, .version = exchange->version};
+    struct exchange_result result = {.code = code, .text = text, .version = exchange->version};
 
     list_remove(&exchange->link); /* done() may fail everything that is in the list */
-    exchange_settle(exchange, &answer);
+    exchange_settle(exchange, &result);
     exchange_release(exchange);
 }
 
 void exchanges_fail(struct list *from, link_err_t code, const char *text)
 {
-    struct answer answer = {.code = code, .text = text};
-    struct list taken, told;
+    struct exchange_result result = {.code = code, .text = text};
+    struct list taken, completed;
 
     /* done() may submit another exchange, which must not fail with these */
     list_init(&taken);
-    list_init(&told);
+    list_init(&completed);
     exchanges_move(from, &taken);
     while (!list_is_empty(&taken)) {
         struct exchange *exchange = CONTAINER_OF(taken.next, struct exchange, link);
 
         list_remove(&exchange->link);
-        list_push_back(&told, &exchange->link);
-        answer.version = exchange->version;
-        exchange_settle(exchange, &answer);
+        list_push_back(&completed, &exchange->link);
+        result.version = exchange->version;
+        exchange_settle(exchange, &result);
     }
     /* Release only after every done(): release() may send new requests, which must not overtake retries of
      * these. */
-    while (!list_is_empty(&told))
-        exchange_release(CONTAINER_OF(told.next, struct exchange, link));
+    while (!list_is_empty(&completed))
+        exchange_release(CONTAINER_OF(completed.next, struct exchange, link));
 }
 
 /* ---- deadlines ---- */
@@ -65,7 +65,7 @@ void exchanges_find_earliest(const struct list *list, int64_t *due_us)
 {
     LIST_FOR_EACH (link, list) {
         const struct exchange *exchange = CONTAINER_OF(link, struct exchange, link);
-        int64_t mine_us = exchange->settled ? exchange->answer_by_us : exchange->deadline_us;
+        int64_t mine_us = exchange->settled ? exchange->response_by_us : exchange->deadline_us;
 
         if (mine_us < *due_us)
             *due_us = mine_us;
@@ -85,17 +85,17 @@ static struct exchange *find_late(const struct list *list, int64_t now_us)
 
 bool exchanges_expire(struct list *list, int64_t now_us, bool sent)
 {
-    static const struct answer answer = {.code = LINK_ERR_TIMED_OUT, .text = "no response in time"};
+    static const struct exchange_result result = {.code = LINK_ERR_TIMED_OUT, .text = "no response in time"};
     struct exchange *late;
 
     LIST_FOR_EACH (link, list)
-        if (sent && now_us >= CONTAINER_OF(link, struct exchange, link)->answer_by_us)
+        if (sent && now_us >= CONTAINER_OF(link, struct exchange, link)->response_by_us)
             return true;
     while ((late = find_late(list, now_us)) != NULL) { /* done() may have changed the list */
         if (sent)
-            exchange_settle(late, &answer);
+            exchange_settle(late, &result);
         else
-            exchange_fail(late, answer.code, answer.text);
+            exchange_fail(late, result.code, result.text);
     }
     return false;
 }
@@ -172,7 +172,7 @@ static void end_written(struct list *written)
 {
     while (!list_is_empty(written)) {
         struct exchange *exchange = CONTAINER_OF(written->next, struct exchange, link);
-        struct answer nothing = {.version = exchange->version, .text = ""};
+        struct exchange_result nothing = {.version = exchange->version, .text = ""};
 
         list_remove(&exchange->link);
         exchange_settle(exchange, &nothing);
@@ -180,7 +180,7 @@ static void end_written(struct list *written)
     }
 }
 
-void exchanges_account(struct list *sending, struct list *awaiting, size_t sent)
+void exchanges_advance(struct list *sending, struct list *awaiting, size_t sent)
 {
     struct list written; /* one-way requests that are completely written */
 

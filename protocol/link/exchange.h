@@ -18,7 +18,7 @@
 
 struct exchange;
 
-struct answer {
+struct exchange_result {
     link_err_t code;         /* 0 on success, with `reader` at the response body */
     const char *text;        /* the error message; valid during the call */
     int16_t version;         /* of the request and the response */
@@ -40,15 +40,15 @@ struct exchange {
     int16_t version_max;
     int16_t version; /* set when encoded */
     int32_t correlation_id;
-    int64_t deadline_us;  /* monotonic; afterwards it fails with LINK_ERR_TIMED_OUT */
-    int64_t answer_by_us; /* set when sent; the connection is closed if the response is later */
-    bool one_way;         /* has no response (acks=0), so done() is called once it is written */
-    bool ends_line;       /* close the connection if the deadline passes without a response */
-    bool setup;           /* ApiVersions or SASL, which the channel sends before other requests */
-    bool settled;         /* done() was called */
+    int64_t deadline_us;    /* monotonic; afterwards it fails with LINK_ERR_TIMED_OUT */
+    int64_t response_by_us; /* set when sent; the connection is closed if the response is later */
+    bool one_way;           /* has no response (acks=0), so done() is called once it is written */
+    bool close_on_timeout;  /* close the connection if the deadline passes without a response */
+    bool setup;             /* ApiVersions or SASL, which the channel sends before other requests */
+    bool settled;           /* done() was called */
 
     enum pst_status (*encode)(struct exchange *exchange, int16_t version, struct buf *out);
-    void (*done)(struct exchange *exchange, const struct answer *answer);
+    void (*done)(struct exchange *exchange, const struct exchange_result *result);
     void (*release)(struct exchange *exchange);
 
     struct buf head;      /* size prefix, header and body, without the slices */
@@ -61,7 +61,7 @@ struct exchange {
 /* ---- used by the channel: exchanges and lists of them ---- */
 
 /* Calls done(), unless it was called before. */
-void exchange_settle(struct exchange *exchange, const struct answer *answer);
+void exchange_settle(struct exchange *exchange, const struct exchange_result *result);
 /* Removes the exchange from its list and calls release(). */
 void exchange_release(struct exchange *exchange);
 /* Calls done() with an error, then release(). */
@@ -86,6 +86,6 @@ MUST_CHECK enum pst_status exchange_encode(struct exchange *exchange, const char
 int exchanges_gather(const struct list *sending, struct iovec iov[EXCHANGE_IOVECS]);
 /* Call this after sending `sent` bytes.  Moves completely sent requests to `awaiting`, and completes
  * one-way requests. */
-void exchanges_account(struct list *sending, struct list *awaiting, size_t sent);
+void exchanges_advance(struct list *sending, struct list *awaiting, size_t sent);
 
 #endif

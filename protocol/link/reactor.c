@@ -79,8 +79,8 @@ enum pst_status reactor_start(struct reactor *reactor)
     status = mailbox_new(&reactor->box);
     if (status != PST_OK)
         return status;
-    reactor->asides = asides_new(reactor->box);
-    if (reactor->asides == NULL)
+    reactor->tasks = blocking_tasks_new(reactor->box);
+    if (reactor->tasks == NULL)
         return PST_NOMEM;
     reactor->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (reactor->epoll_fd < 0)
@@ -107,16 +107,16 @@ void reactor_stop(struct reactor *reactor)
     reactor_run(reactor, stop_now, reactor);
     pthread_join(reactor->thread, NULL);
     reactor->running = false;
-    asides_close(reactor->asides);
+    blocking_tasks_close(reactor->tasks);
     mailbox_deliver(reactor->box);
 }
 
 void reactor_close(struct reactor *reactor)
 {
     BUG_ON(reactor->running);
-    asides_close(reactor->asides);
-    asides_free(reactor->asides);
-    reactor->asides = NULL;
+    blocking_tasks_close(reactor->tasks);
+    blocking_tasks_free(reactor->tasks);
+    reactor->tasks = NULL;
     if (reactor->epoll_fd >= 0)
         close(reactor->epoll_fd);
     reactor->epoll_fd = -1;

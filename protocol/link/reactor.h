@@ -28,7 +28,7 @@ struct reactor {
     const struct clock *clock;
     const char *thread_name; /* at most 15 bytes */
     struct mailbox *box;
-    struct asides *asides; /* for aside_start */
+    struct blocking_tasks *tasks; /* for blocking_task_start */
     struct heap timers;
     pthread_t thread;
     int epoll_fd;

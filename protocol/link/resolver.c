@@ -23,9 +23,9 @@ bool resolver_numeric(const char *host, uint16_t port, struct addrinfo **ret)
     return look_up(host, text, AI_NUMERICHOST, ret) == 0;
 }
 
-static void run_resolution(struct aside *aside)
+static void run_resolution(struct blocking_task *task)
 {
-    struct resolution *resolution = CONTAINER_OF(aside, struct resolution, aside);
+    struct resolution *resolution = CONTAINER_OF(task, struct resolution, task);
 
     resolution->gai_error =
         look_up(resolution->host, resolution->port, AI_ADDRCONFIG, &resolution->addresses);
@@ -33,16 +33,16 @@ static void run_resolution(struct aside *aside)
         resolution->gai_error = look_up(resolution->host, resolution->port, 0, &resolution->addresses);
 }
 
-static void resolution_done(struct aside *aside)
+static void resolution_done(struct blocking_task *task)
 {
-    struct resolution *resolution = CONTAINER_OF(aside, struct resolution, aside);
+    struct resolution *resolution = CONTAINER_OF(task, struct resolution, task);
 
     resolution->done(resolution);
 }
 
-static void resolution_free(struct aside *aside)
+static void resolution_free(struct blocking_task *task)
 {
-    struct resolution *resolution = CONTAINER_OF(aside, struct resolution, aside);
+    struct resolution *resolution = CONTAINER_OF(task, struct resolution, task);
 
     if (resolution->addresses != NULL)
         freeaddrinfo(resolution->addresses);
@@ -50,34 +50,34 @@ static void resolution_free(struct aside *aside)
     free(resolution);
 }
 
-enum pst_status resolver_ask(struct asides *asides, const char *host, uint16_t port,
-                             void (*done)(struct resolution *), void *user, struct resolution **ret)
+enum pst_status resolver_start(struct blocking_tasks *tasks, const char *host, uint16_t port,
+                               void (*done)(struct resolution *), void *user, struct resolution **ret)
 {
     struct resolution *resolution = calloc(1, sizeof *resolution);
     enum pst_status status;
 
     if (resolution == NULL)
         return PST_NOMEM;
-    resolution->aside = (struct aside){.thread_name = "pst-name",
-                                       .work = run_resolution,
-                                       .done = resolution_done,
-                                       .release = resolution_free};
+    resolution->task = (struct blocking_task){.thread_name = "pst-name",
+                                              .work = run_resolution,
+                                              .done = resolution_done,
+                                              .release = resolution_free};
     resolution->host = strdup(host);
     if (resolution->host == NULL) {
-        resolution_free(&resolution->aside);
+        resolution_free(&resolution->task);
         return PST_NOMEM;
     }
     snprintf(resolution->port, sizeof resolution->port, "%u", (unsigned)port);
     resolution->done = done;
     resolution->user = user;
-    status = aside_start(asides, &resolution->aside);
+    status = blocking_task_start(tasks, &resolution->task);
     if (status == PST_OK)
         *ret = resolution;
     return status;
 }
 
-void resolution_forget(struct resolution *resolution)
+void resolution_cancel(struct resolution *resolution)
 {
     if (resolution != NULL)
-        aside_forget(&resolution->aside);
+        blocking_task_cancel(&resolution->task);
 }

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 struct resolution {
-    struct aside aside;
+    struct blocking_task task;
     char *host;
     char port[6];
     int gai_error;                               /* 0, or the error of getaddrinfo */
@@ -23,10 +23,10 @@ struct resolution {
 bool resolver_numeric(const char *host, uint16_t port, struct addrinfo **ret);
 /* Starts a lookup, and calls done() on the reactor later unless *ret is cancelled first.  Returns
  * PST_NOMEM if there is no memory or no thread, and PST_CLOSED if the reactor has stopped. */
-MUST_CHECK enum pst_status resolver_ask(struct asides *asides, const char *host, uint16_t port,
-                                        void (*done)(struct resolution *), void *user,
-                                        struct resolution **ret);
+MUST_CHECK enum pst_status resolver_start(struct blocking_tasks *tasks, const char *host, uint16_t port,
+                                          void (*done)(struct resolution *), void *user,
+                                          struct resolution **ret);
 /* Cancels a lookup.  Accepts NULL. */
-void resolution_forget(struct resolution *resolution);
+void resolution_cancel(struct resolution *resolution);
 
 #endif

@@ -15,29 +15,29 @@
 #define REASON_BYTES_MAX  1000u
 #define TEXT_BYTES        256
 
-static void signin_release(struct aside *aside);
-static void message_prepared(struct aside *aside);
-static void prepare_message(struct aside *aside);
+static void sasl_client_release(struct blocking_task *task);
+static void message_prepared(struct blocking_task *task);
+static void prepare_message(struct blocking_task *task);
 
-struct signin *signin_new(struct account *account, struct signin_line *line)
+struct sasl_client *sasl_client_new(struct sasl_credentials *credentials, struct sasl_link *link)
 {
-    struct signin *signin = calloc(1, sizeof *signin);
+    struct sasl_client *sasl = calloc(1, sizeof *sasl);
 
-    if (signin == NULL)
+    if (sasl == NULL)
         return NULL;
-    signin->account = account_ref(account);
-    signin->line = line;
-    signin->holders = 1;
-    signin->aside = (struct aside){.thread_name = "pst-signin",
-                                   .brief = account->mechanism->brief,
-                                   .work = prepare_message,
-                                   .done = message_prepared,
-                                   .release = signin_release};
-    buf_init(&signin->heard, MESSAGE_BYTES_MAX);
-    buf_init(&signin->message, MESSAGE_BYTES_MAX);
-    buf_init(&signin->token, MESSAGE_BYTES_MAX);
-    buf_init(&signin->reason, REASON_BYTES_MAX);
-    return signin;
+    sasl->credentials = sasl_credentials_ref(credentials);
+    sasl->link = link;
+    sasl->holders = 1;
+    sasl->task = (struct blocking_task){.thread_name = "pst-sasl",
+                                        .brief = credentials->mechanism->brief,
+                                        .work = prepare_message,
+                                        .done = message_prepared,
+                                        .release = sasl_client_release};
+    buf_init(&sasl->challenge, MESSAGE_BYTES_MAX);
+    buf_init(&sasl->message, MESSAGE_BYTES_MAX);
+    buf_init(&sasl->token, MESSAGE_BYTES_MAX);
+    buf_init(&sasl->reason, REASON_BYTES_MAX);
+    return sasl;
 }
 
 static void forget_secret(struct buf *buf)
@@ -47,92 +47,92 @@ static void forget_secret(struct buf *buf)
     buf_free(buf);
 }
 
-static void drop_signin(struct signin *signin)
+static void drop_sasl_client(struct sasl_client *sasl)
 {
-    if (atomic_fetch_sub(&signin->holders, 1) > 1)
+    if (atomic_fetch_sub(&sasl->holders, 1) > 1)
         return;
-    scram_client_end(&signin->scram);
-    OPENSSL_cleanse(signin->salted, sizeof signin->salted);
-    forget_secret(&signin->message);
-    forget_secret(&signin->token);
-    buf_free(&signin->heard);
-    buf_free(&signin->reason);
-    account_unref(signin->account);
-    free(signin);
+    scram_client_end(&sasl->scram);
+    OPENSSL_cleanse(sasl->salted, sizeof sasl->salted);
+    forget_secret(&sasl->message);
+    forget_secret(&sasl->token);
+    buf_free(&sasl->challenge);
+    buf_free(&sasl->reason);
+    sasl_credentials_unref(sasl->credentials);
+    free(sasl);
 }
 
-void signin_forget(struct signin *signin)
+void sasl_client_cancel(struct sasl_client *sasl)
 {
-    if (signin == NULL)
+    if (sasl == NULL)
         return;
-    signin->line = NULL;
-    if (signin->preparing)
-        aside_forget(&signin->aside);
-    drop_signin(signin);
+    sasl->link = NULL;
+    if (sasl->preparing)
+        blocking_task_cancel(&sasl->task);
+    drop_sasl_client(sasl);
 }
 
-static void signin_end(struct signin *signin, link_err_t code, const char *why)
+static void sasl_client_end(struct sasl_client *sasl, link_err_t code, const char *why)
 {
-    struct signin_line *line = signin->line;
+    struct sasl_link *link = sasl->link;
 
-    signin->line = NULL;
-    if (line != NULL)
-        line->ended(line, code, why, signin->lifetime_ms);
+    sasl->link = NULL;
+    if (link != NULL)
+        link->ended(link, code, why, sasl->lifetime_ms);
 }
 
 /* ---- requests ---- */
 
-struct signin_message {
+struct sasl_client_request {
     struct exchange exchange;
-    struct signin *signin;
+    struct sasl_client *sasl;
 };
 
 static enum pst_status encode_handshake(struct exchange *exchange, int16_t version, struct buf *out)
 {
-    const struct signin *signin = CONTAINER_OF(exchange, struct signin_message, exchange)->signin;
+    const struct sasl_client *sasl = CONTAINER_OF(exchange, struct sasl_client_request, exchange)->sasl;
     struct sasl_handshake_request request;
 
     message_init(&sasl_handshake_request_schema, &request);
-    request.mechanism = str_of(signin->account->mechanism->name);
+    request.mechanism = str_of(sasl->credentials->mechanism->name);
     return message_encode(&sasl_handshake_request_schema, version, &request, out);
 }
 
 static enum pst_status encode_authenticate(struct exchange *exchange, int16_t version, struct buf *out)
 {
-    const struct signin *signin = CONTAINER_OF(exchange, struct signin_message, exchange)->signin;
+    const struct sasl_client *sasl = CONTAINER_OF(exchange, struct sasl_client_request, exchange)->sasl;
     struct sasl_authenticate_request request;
 
     message_init(&sasl_authenticate_request_schema, &request);
-    request.auth_bytes = buf_view(&signin->message);
+    request.auth_bytes = buf_view(&sasl->message);
     return message_encode(&sasl_authenticate_request_schema, version, &request, out);
 }
 
-static void signin_message_free(struct exchange *exchange)
+static void sasl_client_request_free(struct exchange *exchange)
 {
-    struct signin_message *message = CONTAINER_OF(exchange, struct signin_message, exchange);
+    struct sasl_client_request *message = CONTAINER_OF(exchange, struct sasl_client_request, exchange);
 
-    drop_signin(message->signin);
+    drop_sasl_client(message->sasl);
     free(message);
 }
 
-static void on_handshake_response(struct exchange *exchange, const struct answer *answer);
-static void answered(struct exchange *exchange, const struct answer *answer);
+static void on_handshake_response(struct exchange *exchange, const struct exchange_result *result);
+static void on_authenticate_response(struct exchange *exchange, const struct exchange_result *result);
 
-static void send_message(struct signin *signin)
+static void send_message(struct sasl_client *sasl)
 {
-    struct signin_message *message = calloc(1, sizeof *message);
+    struct sasl_client_request *message = calloc(1, sizeof *message);
 
     if (message == NULL) {
-        signin_end(signin, LINK_ERR_TRANSPORT, "out of memory");
+        sasl_client_end(sasl, LINK_ERR_TRANSPORT, "out of memory");
         return;
     }
-    atomic_fetch_add(&signin->holders, 1);
-    message->signin = signin;
-    if (signin->introduced)
+    atomic_fetch_add(&sasl->holders, 1);
+    message->sasl = sasl;
+    if (sasl->mechanism_accepted)
         message->exchange = (struct exchange){.api_key = API_SASL_AUTHENTICATE,
                                               .version_max = 2,
                                               .encode = encode_authenticate,
-                                              .done = answered};
+                                              .done = on_authenticate_response};
     else
         message->exchange =
             (struct exchange){.api_key = API_SASL_HANDSHAKE,
@@ -140,158 +140,159 @@ static void send_message(struct signin *signin)
                               .version_max = 1,
                               .encode = encode_handshake,
                               .done = on_handshake_response};
-    message->exchange.release = signin_message_free;
-    signin->line->send(signin->line, &message->exchange);
+    message->exchange.release = sasl_client_request_free;
+    sasl->link->send(sasl->link, &message->exchange);
 }
 
 /* ---- running the mechanism ---- */
 
 /* Ends the authentication after a failure on the client's side. */
-static void give_up(struct signin *signin, enum pst_status status)
+static void fail_sasl_client(struct sasl_client *sasl, enum pst_status status)
 {
-    struct str reason = buf_view(&signin->reason);
+    struct str reason = buf_view(&sasl->reason);
     bool final = status == PST_DENIED || status == PST_UNSUPPORTED || status == PST_FULL;
     char text[TEXT_BYTES];
 
-    snprintf(text, sizeof text, "%s: %.*s", signin->account->mechanism->name,
+    snprintf(text, sizeof text, "%s: %.*s", sasl->credentials->mechanism->name,
              STR_FORMAT(reason.length > 0 ? reason : str_of(pst_status_text(status))));
-    signin_end(signin,
-               final                   ? LINK_ERR_AUTHENTICATION
-               : status == PST_INVALID ? LINK_ERR_BAD_RESPONSE
-                                       : LINK_ERR_TRANSPORT,
-               text);
+    sasl_client_end(sasl,
+                    final                   ? LINK_ERR_AUTHENTICATION
+                    : status == PST_INVALID ? LINK_ERR_BAD_RESPONSE
+                                            : LINK_ERR_TRANSPORT,
+                    text);
 }
 
 /* Lets the mechanism respond to the broker's last message. */
-static void speak(struct signin *signin)
+static void run_sasl_step(struct sasl_client *sasl)
 {
-    struct str heard = signin->introduced ? buf_view(&signin->heard) : str_null();
+    struct str challenge = sasl->mechanism_accepted ? buf_view(&sasl->challenge) : str_null();
     enum pst_status status;
 
-    buf_reset(&signin->message);
-    status = signin->account->mechanism->respond(signin, heard, &signin->message);
+    buf_reset(&sasl->message);
+    status = sasl->credentials->mechanism->respond(sasl, challenge, &sasl->message);
     if (status == PST_AGAIN) {
-        atomic_fetch_add(&signin->holders, 1);
-        signin->preparing = true;
-        status = aside_start(signin->line->asides, &signin->aside);
+        atomic_fetch_add(&sasl->holders, 1);
+        sasl->preparing = true;
+        status = blocking_task_start(sasl->link->tasks, &sasl->task);
         if (status == PST_OK)
             return;
-        signin->preparing = false;
+        sasl->preparing = false;
     }
     if (status != PST_OK)
-        give_up(signin, status);
-    else if (signin->message.length == 0)
-        signin_end(signin, LINK_ERR_NONE, "");
+        fail_sasl_client(sasl, status);
+    else if (sasl->message.length == 0)
+        sasl_client_end(sasl, LINK_ERR_NONE, "");
     else
-        send_message(signin);
+        send_message(sasl);
 }
 
-void signin_begin(struct signin *signin)
+void sasl_client_begin(struct sasl_client *sasl)
 {
-    speak(signin);
+    run_sasl_step(sasl);
 }
 
-static void prepare_message(struct aside *aside)
+static void prepare_message(struct blocking_task *task)
 {
-    struct signin *signin = CONTAINER_OF(aside, struct signin, aside);
+    struct sasl_client *sasl = CONTAINER_OF(task, struct sasl_client, task);
 
-    signin->prepared = signin->account->mechanism->prepare(signin);
+    sasl->prepared = sasl->credentials->mechanism->prepare(sasl);
 }
 
-static void message_prepared(struct aside *aside)
+static void message_prepared(struct blocking_task *task)
 {
-    struct signin *signin = CONTAINER_OF(aside, struct signin, aside);
+    struct sasl_client *sasl = CONTAINER_OF(task, struct sasl_client, task);
 
-    signin->preparing = false;
-    if (signin->prepared == PST_OK)
-        speak(signin);
+    sasl->preparing = false;
+    if (sasl->prepared == PST_OK)
+        run_sasl_step(sasl);
     else
-        give_up(signin, signin->prepared);
+        fail_sasl_client(sasl, sasl->prepared);
 }
 
-static void signin_release(struct aside *aside)
+static void sasl_client_release(struct blocking_task *task)
 {
-    drop_signin(CONTAINER_OF(aside, struct signin, aside));
+    drop_sasl_client(CONTAINER_OF(task, struct sasl_client, task));
 }
 
 /* ---- responses ---- */
 
-static void explain_mechanisms(const struct signin *signin, const struct sasl_handshake_response *response,
+static void explain_mechanisms(const struct sasl_client *sasl, const struct sasl_handshake_response *response,
                                char text[TEXT_BYTES])
 {
     size_t length = (size_t)snprintf(text, TEXT_BYTES, "the broker does not offer %s: it offers ",
-                                     signin->account->mechanism->name);
+                                     sasl->credentials->mechanism->name);
 
     for (int32_t i = 0; i < response->mechanisms_count && length < TEXT_BYTES; i++)
         length += (size_t)snprintf(text + length, TEXT_BYTES - length, "%s%.*s", i == 0 ? "" : ", ",
                                    STR_FORMAT(response->mechanisms[i]));
 }
 
-static void on_handshake_response(struct exchange *exchange, const struct answer *answer)
+static void on_handshake_response(struct exchange *exchange, const struct exchange_result *result)
 {
-    struct signin *signin = CONTAINER_OF(exchange, struct signin_message, exchange)->signin;
-    struct wire_reader reader = answer->reader;
+    struct sasl_client *sasl = CONTAINER_OF(exchange, struct sasl_client_request, exchange)->sasl;
+    struct wire_reader reader = result->reader;
     struct sasl_handshake_response response;
     char text[TEXT_BYTES];
     struct arena *arena;
 
-    if (answer->code != LINK_ERR_NONE || signin->line == NULL)
+    if (result->code != LINK_ERR_NONE || sasl->link == NULL)
         return; /* the connection has closed, and its owner knows */
     arena = arena_new(MESSAGE_BYTES_MAX);
-    if (arena == NULL || message_decode(&sasl_handshake_response_schema, answer->version, &reader, arena,
+    if (arena == NULL || message_decode(&sasl_handshake_response_schema, result->version, &reader, arena,
                                         &response) != PST_OK) {
-        signin_end(signin, LINK_ERR_BAD_RESPONSE, "its SaslHandshake response cannot be decoded");
+        sasl_client_end(sasl, LINK_ERR_BAD_RESPONSE, "its SaslHandshake response cannot be decoded");
     } else if (response.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM) {
-        explain_mechanisms(signin, &response, text);
-        signin_end(signin, LINK_ERR_AUTHENTICATION, text);
+        explain_mechanisms(sasl, &response, text);
+        sasl_client_end(sasl, LINK_ERR_AUTHENTICATION, text);
     } else if (response.error_code == KAFKA_ILLEGAL_SASL_STATE) {
-        signin_end(signin, LINK_ERR_AUTHENTICATION, SIGNIN_NOT_WANTED);
+        sasl_client_end(sasl, LINK_ERR_AUTHENTICATION, SASL_NOT_ENABLED);
     } else if (response.error_code != 0) {
-        signin_end(signin, LINK_ERR_AUTHENTICATION, kafka_error_text(response.error_code));
+        sasl_client_end(sasl, LINK_ERR_AUTHENTICATION, kafka_error_text(response.error_code));
     } else {
-        signin->introduced = true;
-        send_message(signin);
+        sasl->mechanism_accepted = true;
+        send_message(sasl);
     }
     arena_free(arena);
 }
 
-static void explain_refusal(const struct signin *signin, struct str words, char text[TEXT_BYTES])
+static void explain_refusal(const struct sasl_client *sasl, struct str message, char text[TEXT_BYTES])
 {
-    const struct account *account = signin->account;
+    const struct sasl_credentials *credentials = sasl->credentials;
 
     snprintf(text, TEXT_BYTES, "the broker refuses %s%.60s: %s: %.*s",
-             account->user == NULL ? "the token" : "user ", account->user == NULL ? "" : account->user,
-             account->mechanism->advice, STR_FORMAT(words));
+             credentials->user == NULL ? "the token" : "user ",
+             credentials->user == NULL ? "" : credentials->user, credentials->mechanism->advice,
+             STR_FORMAT(message));
 }
 
-static void answered(struct exchange *exchange, const struct answer *answer)
+static void on_authenticate_response(struct exchange *exchange, const struct exchange_result *result)
 {
-    struct signin *signin = CONTAINER_OF(exchange, struct signin_message, exchange)->signin;
-    struct wire_reader reader = answer->reader;
+    struct sasl_client *sasl = CONTAINER_OF(exchange, struct sasl_client_request, exchange)->sasl;
+    struct wire_reader reader = result->reader;
     struct sasl_authenticate_response response;
     char text[TEXT_BYTES];
     struct arena *arena;
 
-    if (answer->code != LINK_ERR_NONE || signin->line == NULL)
+    if (result->code != LINK_ERR_NONE || sasl->link == NULL)
         return;
     arena = arena_new(MESSAGE_BYTES_MAX);
-    if (arena == NULL || message_decode(&sasl_authenticate_response_schema, answer->version, &reader, arena,
+    if (arena == NULL || message_decode(&sasl_authenticate_response_schema, result->version, &reader, arena,
                                         &response) != PST_OK) {
-        signin_end(signin, LINK_ERR_BAD_RESPONSE, "its SaslAuthenticate response cannot be decoded");
+        sasl_client_end(sasl, LINK_ERR_BAD_RESPONSE, "its SaslAuthenticate response cannot be decoded");
     } else if (response.error_code != 0) {
-        explain_refusal(signin,
+        explain_refusal(sasl,
                         response.error_message.length > 0 ? response.error_message
                                                           : str_of(kafka_error_text(response.error_code)),
                         text);
-        signin_end(signin, LINK_ERR_AUTHENTICATION, text);
+        sasl_client_end(sasl, LINK_ERR_AUTHENTICATION, text);
     } else {
-        signin->lifetime_ms = response.session_lifetime_ms;
-        buf_reset(&signin->heard);
-        buf_append(&signin->heard, response.auth_bytes.at, response.auth_bytes.length);
-        if (signin->heard.status == PST_OK)
-            speak(signin);
+        sasl->lifetime_ms = response.session_lifetime_ms;
+        buf_reset(&sasl->challenge);
+        buf_append(&sasl->challenge, response.auth_bytes.at, response.auth_bytes.length);
+        if (sasl->challenge.status == PST_OK)
+            run_sasl_step(sasl);
         else
-            give_up(signin, signin->heard.status);
+            fail_sasl_client(sasl, sasl->challenge.status);
     }
     arena_free(arena);
 }

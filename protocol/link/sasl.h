@@ -1,7 +1,7 @@
 /* The client side of SASL authentication.  SaslHandshake selects a mechanism, and SaslAuthenticate carries
  * the mechanism's messages.
  *
- * Each mechanism is a struct signin_mechanism in its own file, sasl_*.c. */
+ * Each mechanism is a struct sasl_client_mechanism in its own file, sasl_*.c. */
 #ifndef PENSTOCK_PROTOCOL_LINK_SASL_H
 #define PENSTOCK_PROTOCOL_LINK_SASL_H
 
@@ -10,7 +10,7 @@
 
 /* ---- credentials, shared by all connections of a client ---- */
 
-struct account;
+struct sasl_credentials;
 
 /* A source of OAUTHBEARER tokens. */
 struct token_source {
@@ -21,7 +21,7 @@ struct token_source {
     void (*free)(struct token_source *source);
 };
 
-struct account_settings {
+struct sasl_credentials_settings {
     const char *mechanism; /* PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER */
     const char *user;      /* not for OAUTHBEARER; user and password are copied */
     const char *password;
@@ -31,34 +31,35 @@ struct account_settings {
 };
 
 /* Returns PST_UNSUPPORTED for an unknown mechanism, or PST_NOMEM. */
-MUST_CHECK enum pst_status account_new(const struct account_settings *settings, struct account **ret);
+MUST_CHECK enum pst_status sasl_credentials_new(const struct sasl_credentials_settings *settings,
+                                                struct sasl_credentials **ret);
 /* Any thread. */
-struct account *account_ref(struct account *account);
-void account_unref(struct account *account); /* accepts NULL */
+struct sasl_credentials *sasl_credentials_ref(struct sasl_credentials *credentials);
+void sasl_credentials_unref(struct sasl_credentials *credentials); /* accepts NULL */
 
 /* ---- one authentication on one connection, on the reactor's thread ---- */
 
-struct signin;
+struct sasl_client;
 
-#define SIGNIN_NOT_WANTED                                                                                    \
+#define SASL_NOT_ENABLED                                                                                     \
     "the broker does not use SASL on this port: set security.protocol=SSL, or PLAINTEXT if it does not use " \
     "TLS"
 
 /* The interface through which an authentication uses its connection. */
-struct signin_line {
-    struct asides *asides;
+struct sasl_link {
+    struct blocking_tasks *tasks;
     /* Sends a SASL request.  From the first one until the authentication ends, all other requests wait. */
-    void (*send)(struct signin_line *line, struct exchange *exchange);
+    void (*send)(struct sasl_link *link, struct exchange *exchange);
     /* Called once, at the end.  After a success (code 0), the connection must re-authenticate within
      * lifetime_ms, unless that is 0. */
-    void (*ended)(struct signin_line *line, link_err_t code, const char *why, int64_t lifetime_ms);
+    void (*ended)(struct sasl_link *link, link_err_t code, const char *why, int64_t lifetime_ms);
 };
 
 /* Returns NULL if memory runs out. */
-struct signin *signin_new(struct account *account, struct signin_line *line);
+struct sasl_client *sasl_client_new(struct sasl_credentials *credentials, struct sasl_link *link);
 /* May call `ended` at once. */
-void signin_begin(struct signin *signin);
+void sasl_client_begin(struct sasl_client *sasl);
 /* Drops the authentication after `ended`, or when the connection breaks.  Accepts NULL. */
-void signin_forget(struct signin *signin);
+void sasl_client_cancel(struct sasl_client *sasl);
 
 #endif

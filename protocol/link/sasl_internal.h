@@ -7,23 +7,24 @@
 
 #include <pthread.h>
 
-struct signin_mechanism {
+struct sasl_client_mechanism {
     const char *name;
     /* Appends the client's next message to `out`, or nothing if the authentication is complete.  The
      * second argument is the broker's last message, null at first.  Returns PST_AGAIN if `prepare` must
      * run before the next call.  After PST_DENIED and other errors, the state's `reason` says why.  Runs
      * on the reactor's thread, so it must not block or hash a password. */
-    enum pst_status (*respond)(struct signin *signin, struct str heard, struct buf *out);
+    enum pst_status (*respond)(struct sasl_client *sasl, struct str challenge, struct buf *out);
     /* Does the slow work, on its own thread. */
-    enum pst_status (*prepare)(struct signin *signin);
+    enum pst_status (*prepare)(struct sasl_client *sasl);
     bool brief;         /* `prepare` takes less than a second, whatever the broker does */
     const char *advice; /* added to the error when the broker rejects the credentials */
 };
 
-extern const struct signin_mechanism signin_plain, signin_scram_256, signin_scram_512, signin_oauth;
+extern const struct sasl_client_mechanism sasl_client_plain, sasl_client_scram_256, sasl_client_scram_512,
+    sasl_client_oauth;
 
-struct account {
-    const struct signin_mechanism *mechanism;
+struct sasl_credentials {
+    const struct sasl_client_mechanism *mechanism;
     char *user;
     char *password;
     struct token_source *tokens;
@@ -39,15 +40,15 @@ struct account {
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
 };
 
-struct signin {
-    struct account *account;
-    struct signin_line *line; /* NULL after the authentication has ended or was cancelled */
+struct sasl_client {
+    struct sasl_credentials *credentials;
+    struct sasl_link *link; /* NULL after the authentication has ended or was cancelled */
     _Atomic unsigned holders;
-    struct aside aside;
+    struct blocking_task task;
     bool preparing;
     enum pst_status prepared;
-    bool introduced; /* SaslHandshake has succeeded */
-    struct buf heard;
+    bool mechanism_accepted; /* SaslHandshake has succeeded */
+    struct buf challenge;
     struct buf message; /* the client's next message */
     struct buf reason;
     int64_t lifetime_ms;

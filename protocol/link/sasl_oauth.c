@@ -3,45 +3,45 @@
 
 #include <stdatomic.h>
 
-static enum pst_status fetch_token(struct signin *signin)
+static enum pst_status fetch_token(struct sasl_client *sasl)
 {
-    struct account *account = signin->account;
+    struct sasl_credentials *credentials = sasl->credentials;
     enum pst_status status;
 
-    pthread_mutex_lock(&account->slow);
-    status = account->tokens->get(account->tokens, atomic_exchange(&account->refused, false), &signin->token,
-                                  &signin->reason);
-    pthread_mutex_unlock(&account->slow);
-    if (status == PST_OK && signin->token.length == 0) {
-        buf_append_text(&signin->reason, "there is no token");
+    pthread_mutex_lock(&credentials->slow);
+    status = credentials->tokens->get(credentials->tokens, atomic_exchange(&credentials->refused, false),
+                                      &sasl->token, &sasl->reason);
+    pthread_mutex_unlock(&credentials->slow);
+    if (status == PST_OK && sasl->token.length == 0) {
+        buf_append_text(&sasl->reason, "there is no token");
         status = PST_DENIED;
     }
-    return status == PST_OK ? signin->token.status : status;
+    return status == PST_OK ? sasl->token.status : status;
 }
 
-static enum pst_status answer_with_token(struct signin *signin, struct str heard, struct buf *out)
+static enum pst_status oauth_client_step(struct sasl_client *sasl, struct str challenge, struct buf *out)
 {
-    if (heard.length > 0) { /* an error challenge; the broker fails the authentication after this reply */
-        signin->account->refused = true;
+    if (challenge.length > 0) { /* an error challenge; the broker fails the authentication after this reply */
+        sasl->credentials->refused = true;
         buf_put_u8(out, 1);
         return out->status;
     }
-    if (!str_is_null(heard))
+    if (!str_is_null(challenge))
         return PST_OK;
-    if (signin->token.length == 0)
+    if (sasl->token.length == 0)
         return PST_AGAIN;
     buf_append_text(out, "n,,\001auth=Bearer ");
-    buf_append_str(out, buf_view(&signin->token));
+    buf_append_str(out, buf_view(&sasl->token));
     buf_put_u8(out, 1);
-    if (signin->account->extensions != NULL)
-        buf_append_text(out, signin->account->extensions);
+    if (sasl->credentials->extensions != NULL)
+        buf_append_text(out, sasl->credentials->extensions);
     buf_put_u8(out, 1);
     return out->status;
 }
 
-const struct signin_mechanism signin_oauth = {
+const struct sasl_client_mechanism sasl_client_oauth = {
     .name = "OAUTHBEARER",
-    .respond = answer_with_token,
+    .respond = oauth_client_step,
     .prepare = fetch_token,
     .advice = "it may have expired, or be for another cluster",
 };

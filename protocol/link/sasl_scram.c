@@ -3,108 +3,108 @@
 #include "protocol/link/sasl_internal.h"
 
 /* Returns false if no hash is cached for this salt. */
-static bool recall_hash(struct signin *signin)
+static bool find_cached_hash(struct sasl_client *sasl)
 {
-    struct account *account = signin->account;
+    struct sasl_credentials *credentials = sasl->credentials;
 
-    pthread_mutex_lock(&account->lock);
-    if (account->iterations == signin->scram.iterations &&
-        str_equal(buf_view(&account->salt), signin->scram.salt)) {
-        memcpy(signin->salted, account->salted, sizeof signin->salted);
-        signin->hashed = true;
+    pthread_mutex_lock(&credentials->lock);
+    if (credentials->iterations == sasl->scram.iterations &&
+        str_equal(buf_view(&credentials->salt), sasl->scram.salt)) {
+        memcpy(sasl->salted, credentials->salted, sizeof sasl->salted);
+        sasl->hashed = true;
     }
-    pthread_mutex_unlock(&account->lock);
-    return signin->hashed;
+    pthread_mutex_unlock(&credentials->lock);
+    return sasl->hashed;
 }
 
-static void remember_hash(const struct signin *signin)
+static void cache_hash(const struct sasl_client *sasl)
 {
-    struct account *account = signin->account;
+    struct sasl_credentials *credentials = sasl->credentials;
 
-    pthread_mutex_lock(&account->lock);
-    buf_reset(&account->salt);
-    buf_append_str(&account->salt, signin->scram.salt);
-    account->iterations = account->salt.status == PST_OK ? signin->scram.iterations : 0;
-    memcpy(account->salted, signin->salted, sizeof account->salted);
-    pthread_mutex_unlock(&account->lock);
+    pthread_mutex_lock(&credentials->lock);
+    buf_reset(&credentials->salt);
+    buf_append_str(&credentials->salt, sasl->scram.salt);
+    credentials->iterations = credentials->salt.status == PST_OK ? sasl->scram.iterations : 0;
+    memcpy(credentials->salted, sasl->salted, sizeof credentials->salted);
+    pthread_mutex_unlock(&credentials->lock);
 }
 
 /* Connections that start at the same time hash the password only once. */
-static enum pst_status hash_password(struct signin *signin)
+static enum pst_status hash_password(struct sasl_client *sasl)
 {
-    struct account *account = signin->account;
+    struct sasl_credentials *credentials = sasl->credentials;
 
-    pthread_mutex_lock(&account->slow);
-    if (!recall_hash(signin)) {
-        signin->hashed = scram_salt_password(signin->scram.mechanism, str_of(account->password),
-                                             signin->scram.salt, signin->scram.iterations, signin->salted);
-        if (signin->hashed)
-            remember_hash(signin);
+    pthread_mutex_lock(&credentials->slow);
+    if (!find_cached_hash(sasl)) {
+        sasl->hashed = scram_salt_password(sasl->scram.mechanism, str_of(credentials->password),
+                                           sasl->scram.salt, sasl->scram.iterations, sasl->salted);
+        if (sasl->hashed)
+            cache_hash(sasl);
     }
-    pthread_mutex_unlock(&account->slow);
-    return signin->hashed ? PST_OK : PST_NOMEM;
+    pthread_mutex_unlock(&credentials->slow);
+    return sasl->hashed ? PST_OK : PST_NOMEM;
 }
 
-static enum pst_status begin_scram(struct signin *signin, struct buf *out)
+static enum pst_status begin_scram(struct sasl_client *sasl, struct buf *out)
 {
     enum scram_mechanism mechanism = SCRAM_SHA_256;
     enum pst_status status;
 
-    (void)scram_mechanism_find(str_of(signin->account->mechanism->name), &mechanism);
-    status = scram_client_begin(&signin->scram, mechanism, str_of(signin->account->user), str_null(), out);
+    (void)scram_mechanism_find(str_of(sasl->credentials->mechanism->name), &mechanism);
+    status = scram_client_begin(&sasl->scram, mechanism, str_of(sasl->credentials->user), str_null(), out);
     if (status == PST_FULL)
-        buf_append_text(&signin->reason, "the user name is too long");
+        buf_append_text(&sasl->reason, "the user name is too long");
     return status;
 }
 
-static enum pst_status prove_password(struct signin *signin, struct str challenge, struct buf *out)
+static enum pst_status prove_password(struct sasl_client *sasl, struct str challenge, struct buf *out)
 {
     enum pst_status status = PST_OK;
 
-    if (signin->scram.iterations == 0)
-        status = scram_client_receive(&signin->scram, challenge);
+    if (sasl->scram.iterations == 0)
+        status = scram_client_receive(&sasl->scram, challenge);
     if (status == PST_UNSUPPORTED)
-        buf_printf(&signin->reason, "the broker requests an iteration count outside %d to %d",
+        buf_printf(&sasl->reason, "the broker requests an iteration count outside %d to %d",
                    SCRAM_ITERATIONS_MIN, SCRAM_CLIENT_ITERATIONS_MAX);
     if (status != PST_OK)
         return status;
-    return signin->hashed || recall_hash(signin) ? scram_client_prove(&signin->scram, signin->salted, out)
-                                                 : PST_AGAIN;
+    return sasl->hashed || find_cached_hash(sasl) ? scram_client_prove(&sasl->scram, sasl->salted, out)
+                                                  : PST_AGAIN;
 }
 
-static enum pst_status answer_by_scram(struct signin *signin, struct str heard, struct buf *out)
+static enum pst_status scram_client_step(struct sasl_client *sasl, struct str challenge, struct buf *out)
 {
     enum pst_status status;
 
-    switch (signin->step) {
+    switch (sasl->step) {
     case 0:
-        status = begin_scram(signin, out);
+        status = begin_scram(sasl, out);
         break;
     case 1:
-        status = prove_password(signin, heard, out);
+        status = prove_password(sasl, challenge, out);
         break;
     case 2:
-        status = scram_client_verify(&signin->scram, heard);
+        status = scram_client_verify(&sasl->scram, challenge);
         if (status == PST_DENIED)
             buf_append_text(
-                &signin->reason,
+                &sasl->reason,
                 "the broker's signature is wrong: it does not know the password, so it may be an impostor");
         break;
     default:
         status = PST_INVALID;
     }
     if (status == PST_OK)
-        signin->step++;
+        sasl->step++;
     return status;
 }
 
-const struct signin_mechanism signin_scram_256 = {.name = "SCRAM-SHA-256",
-                                                  .respond = answer_by_scram,
-                                                  .prepare = hash_password,
-                                                  .brief = true,
-                                                  .advice = "check user name and password"};
-const struct signin_mechanism signin_scram_512 = {.name = "SCRAM-SHA-512",
-                                                  .respond = answer_by_scram,
-                                                  .prepare = hash_password,
-                                                  .brief = true,
-                                                  .advice = "check user name and password"};
+const struct sasl_client_mechanism sasl_client_scram_256 = {.name = "SCRAM-SHA-256",
+                                                            .respond = scram_client_step,
+                                                            .prepare = hash_password,
+                                                            .brief = true,
+                                                            .advice = "check user name and password"};
+const struct sasl_client_mechanism sasl_client_scram_512 = {.name = "SCRAM-SHA-512",
+                                                            .respond = scram_client_step,
+                                                            .prepare = hash_password,
+                                                            .brief = true,
+                                                            .advice = "check user name and password"};

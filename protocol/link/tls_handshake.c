@@ -10,19 +10,19 @@
 
 #define REASON_BYTES_MAX 1000
 
-struct handshake {
-    struct aside aside;
+struct tls_handshake {
+    struct blocking_task task;
     struct transport transport; /* belongs to the task's thread until `done` */
     bool open;                  /* the handshake must close the transport */
     int error;
     struct buf reason;
-    handshake_fn done;
+    tls_handshake_fn done;
     void *user;
 };
 
-static void shake_hands(struct aside *aside)
+static void run_tls_handshake(struct blocking_task *task)
 {
-    struct handshake *handshake = CONTAINER_OF(aside, struct handshake, aside);
+    struct tls_handshake *handshake = CONTAINER_OF(task, struct tls_handshake, task);
     enum transport_wait wait = TRANSPORT_WAITS_TO_SEND;
 
     while (transport_handshake(&handshake->transport, &wait, &handshake->reason) != 0) {
@@ -38,9 +38,9 @@ static void shake_hands(struct aside *aside)
     buf_put_u8(&handshake->reason, 0);
 }
 
-static void hands_shaken(struct aside *aside)
+static void tls_handshake_done(struct blocking_task *task)
 {
-    struct handshake *handshake = CONTAINER_OF(aside, struct handshake, aside);
+    struct tls_handshake *handshake = CONTAINER_OF(task, struct tls_handshake, task);
 
     handshake->open = handshake->error != 0;
     handshake->done(handshake->user, &handshake->transport, handshake->error,
@@ -48,9 +48,9 @@ static void hands_shaken(struct aside *aside)
                                                        : "out of memory");
 }
 
-static void handshake_free(struct aside *aside)
+static void tls_handshake_free(struct blocking_task *task)
 {
-    struct handshake *handshake = CONTAINER_OF(aside, struct handshake, aside);
+    struct tls_handshake *handshake = CONTAINER_OF(task, struct tls_handshake, task);
 
     if (handshake->open)
         transport_close(&handshake->transport);
@@ -58,10 +58,10 @@ static void handshake_free(struct aside *aside)
     free(handshake);
 }
 
-enum pst_status handshake_start(struct asides *asides, const struct transport *transport, handshake_fn done,
-                                void *user, struct handshake **ret)
+enum pst_status tls_handshake_start(struct blocking_tasks *tasks, const struct transport *transport,
+                                    tls_handshake_fn done, void *user, struct tls_handshake **ret)
 {
-    struct handshake *handshake = calloc(1, sizeof *handshake);
+    struct tls_handshake *handshake = calloc(1, sizeof *handshake);
     enum pst_status status;
 
     if (handshake == NULL) {
@@ -70,26 +70,26 @@ enum pst_status handshake_start(struct asides *asides, const struct transport *t
         transport_close(&unused);
         return PST_NOMEM;
     }
-    *handshake = (struct handshake){.aside = {.thread_name = "pst-tls",
-                                              .brief = true,
-                                              .work = shake_hands,
-                                              .done = hands_shaken,
-                                              .release = handshake_free},
-                                    .transport = *transport,
-                                    .open = true,
-                                    .done = done,
-                                    .user = user};
+    *handshake = (struct tls_handshake){.task = {.thread_name = "pst-tls",
+                                                 .brief = true,
+                                                 .work = run_tls_handshake,
+                                                 .done = tls_handshake_done,
+                                                 .release = tls_handshake_free},
+                                        .transport = *transport,
+                                        .open = true,
+                                        .done = done,
+                                        .user = user};
     buf_init(&handshake->reason, REASON_BYTES_MAX);
-    status = aside_start(asides, &handshake->aside);
+    status = blocking_task_start(tasks, &handshake->task);
     if (status == PST_OK)
         *ret = handshake;
     return status;
 }
 
-void handshake_forget(struct handshake *handshake)
+void tls_handshake_cancel(struct tls_handshake *handshake)
 {
     if (handshake == NULL)
         return;
     shutdown(handshake->transport.fd, SHUT_RDWR); /* wakes the task from poll */
-    aside_forget(&handshake->aside);
+    blocking_task_cancel(&handshake->task);
 }

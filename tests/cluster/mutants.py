@@ -34,11 +34,11 @@ MUTANTS = {
         "move_leaders_delayed", "broker/api/data/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
         "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % HAS_FOLLOWERS, LOSS),
     "a coordinator reads the role after the append": Mutant(
-        "move_leaders_delayed", "broker/coordinator/slot_log.c", "promise = partition_promise_of(append);",
-        "promise = partition_promise_of(append); promise.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|was torn|transaction is open"),
+        "move_leaders_delayed", "broker/coordinator/slot_log.c", "promise = pending_ack_of(append);",
+        "promise = pending_ack_of(append); promise.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|was torn|transaction is open"),
     "a marker reads the role after the append": Mutant(
-        "move_leaders_in_markers", "broker/coordinator/marker.c", "*ret_promise = partition_promise_of(&append);",
-        "*ret_promise = partition_promise_of(&append); ret_promise->replicated &= %s;" % HAS_FOLLOWERS,
+        "move_leaders_in_markers", "broker/coordinator/marker.c", "*ret_ack = pending_ack_of(&append);",
+        "*ret_ack = pending_ack_of(&append); ret_ack->replicated &= %s;" % HAS_FOLLOWERS,
         LOSS + "|was aborted|transaction is open|read_committed returns"),
     "coordinators get a new image late": Mutant(
         "new_topics", "broker/startup.c", "metadata_subscribe_early(", "metadata_subscribe(", "read_committed returns"),
@@ -59,7 +59,7 @@ MUTANTS = {
     "a leader with a full disk stays": Mutant(
         "full_disk", "broker/partition/leader_eligibility.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
     "a damaged batch is not repaired": Mutant(
-        "damaged_batch", "broker/api/data/fetch.c", "log_suspect(log, part->want->offset, false);", "", "the repair of"),
+        "damaged_batch", "broker/api/data/fetch.c", "log_report_damage(log, part->want->offset, false);", "", "the repair of"),
 }
 
 

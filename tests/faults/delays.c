@@ -26,7 +26,7 @@ static struct delay {
     uint64_t min_ms;
     uint64_t max_ms;
     uint64_t percent; /* 0: the point is off */
-    _Atomic uint64_t visits;
+    _Atomic uint64_t passes;
 } delays[DELAY_POINTS] = {
     [DELAY_BEFORE_APPEND] = {.name = "before-append"}, [DELAY_PRODUCE] = {.name = "produce"},
     [DELAY_COORDINATOR] = {.name = "coordinator"},     [DELAY_MARKER] = {.name = "marker"},
@@ -37,8 +37,8 @@ static uint64_t seed;
 static void sleep_at(enum delay_point point)
 {
     struct delay *delay = &delays[point];
-    uint64_t visit = atomic_fetch_add_explicit(&delay->visits, 1, memory_order_relaxed);
-    struct dice dice = dice_of(dice_of(seed).state + visit * DELAY_POINTS + point);
+    uint64_t pass = atomic_fetch_add_explicit(&delay->passes, 1, memory_order_relaxed);
+    struct dice dice = dice_of(dice_of(seed).state + pass * DELAY_POINTS + point);
     uint64_t ms;
 
     if (dice_roll(&dice, 100) >= delay->percent)

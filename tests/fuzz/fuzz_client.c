@@ -40,12 +40,12 @@ struct fake {
     unsigned flags;
     _Atomic bool ended;  /* the application makes no more calls */
     _Atomic bool silent; /* all parts are used up */
-    struct buf answer;
+    struct buf reply;
 };
 
 static const uint8_t topic_id[16] = {1, 2, 3};
 
-static void answer_api_versions(struct fake *fake, int16_t version)
+static void respond_api_versions(struct fake *fake, int16_t version)
 {
     struct api_versions_response_api_version keys[128];
     struct api_versions_response response;
@@ -65,10 +65,10 @@ static void answer_api_versions(struct fake *fake, int16_t version)
                                                       : high;
     }
     response.api_keys = keys;
-    BUG_ON(message_encode(&api_versions_response_schema, version, &response, &fake->answer) != PST_OK);
+    BUG_ON(message_encode(&api_versions_response_schema, version, &response, &fake->reply) != PST_OK);
 }
 
-static void answer_metadata(struct fake *fake, int16_t version)
+static void respond_metadata(struct fake *fake, int16_t version)
 {
     struct metadata_response_partition partition;
     struct metadata_response_topic topic;
@@ -95,11 +95,11 @@ static void answer_metadata(struct fake *fake, int16_t version)
     response.brokers_count = 1;
     response.topics = &topic;
     response.topics_count = 1;
-    BUG_ON(message_encode(&metadata_response_schema, version, &response, &fake->answer) != PST_OK);
+    BUG_ON(message_encode(&metadata_response_schema, version, &response, &fake->reply) != PST_OK);
 }
 
 /* Responds with arbitrary records for one partition, with corrected CRCs. */
-static void answer_fetch(struct fake *fake, int16_t version, struct str records)
+static void respond_fetch(struct fake *fake, int16_t version, struct str records)
 {
     struct fetch_response_partition_data partition;
     struct fetch_response_fetchable_topic_response topic;
@@ -122,31 +122,31 @@ static void answer_fetch(struct fake *fake, int16_t version, struct str records)
     topic.partitions_count = 1;
     response.responses = &topic;
     response.responses_count = 1;
-    BUG_ON(message_encode(&fetch_response_schema, version, &response, &fake->answer) != PST_OK);
+    BUG_ON(message_encode(&fetch_response_schema, version, &response, &fake->reply) != PST_OK);
     free(bytes);
 }
 
 /* Builds the response to a request. Returns false to close the connection. */
-static bool make_answer(struct fake *fake, const struct request_header *header)
+static bool make_response(struct fake *fake, const struct request_header *header)
 {
     struct str part;
 
-    buf_reset(&fake->answer);
-    buf_put_be32(&fake->answer, 0);
-    response_header_encode(header->api_key, header->api_version, header->correlation_id, &fake->answer);
+    buf_reset(&fake->reply);
+    buf_put_be32(&fake->reply, 0);
+    response_header_encode(header->api_key, header->api_version, header->correlation_id, &fake->reply);
     if (header->api_key == API_API_VERSIONS && (fake->flags & OWN_API_VERSIONS) == 0) {
-        answer_api_versions(fake, header->api_version);
+        respond_api_versions(fake, header->api_version);
     } else if (header->api_key == API_METADATA && (fake->flags & OWN_METADATA) == 0) {
-        answer_metadata(fake, header->api_version);
+        respond_metadata(fake, header->api_version);
     } else if (!fuzz_next_part(&fake->script, &part)) {
         atomic_store(&fake->silent, true);
         return false;
     } else if (header->api_key == API_FETCH && (fake->flags & PLAIN_FETCH) == 0) {
-        answer_fetch(fake, header->api_version, part);
+        respond_fetch(fake, header->api_version, part);
     } else {
-        buf_append_str(&fake->answer, part);
+        buf_append_str(&fake->reply, part);
     }
-    store_be32(fake->answer.at, (uint32_t)(fake->answer.length - FRAME_PREFIX_BYTES));
+    store_be32(fake->reply.at, (uint32_t)(fake->reply.length - FRAME_PREFIX_BYTES));
     return true;
 }
 
@@ -166,8 +166,8 @@ static bool serve_one(struct fake *fake, int fd)
         return false;
     reader = wire_reader_of(bytes, length);
     BUG_ON(request_header_decode(&reader, &header) != PST_OK);
-    return make_answer(fake, &header) &&
-           send(fd, fake->answer.at, fake->answer.length, MSG_NOSIGNAL) == (ssize_t)fake->answer.length;
+    return make_response(fake, &header) &&
+           send(fd, fake->reply.at, fake->reply.length, MSG_NOSIGNAL) == (ssize_t)fake->reply.length;
 }
 
 static void *serve(void *arg)
@@ -271,7 +271,7 @@ static void describe(struct pst_client *client, const struct fake *fake)
         pst_result_free(cluster);
 }
 
-static void ask_offsets(struct pst_client *client, const struct fake *fake)
+static void request_offsets(struct pst_client *client, const struct fake *fake)
 {
     struct pst_offset_query query = {.topic = "topic", .timestamp_ms = PST_TIME_LATEST};
     struct pst_record_deletion deletion = {.topic = "topic", .before_offset = -1};
@@ -323,7 +323,7 @@ static struct pst_client *make_client(uint16_t port)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const calls[])(struct pst_client *, const struct fake *) = {consume, produce, describe,
-                                                                              ask_offsets, administer};
+                                                                              request_offsets, administer};
     static struct fake fake;
     struct wire_reader reader = wire_reader_of(data, size);
     unsigned call = wire_read_u8(&reader) % (sizeof calls / sizeof calls[0]);
@@ -332,7 +332,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (fake.port == 0) {
         listen_somewhere(&fake);
-        buf_init(&fake.answer, 16u << 20);
+        buf_init(&fake.reply, 16u << 20);
     }
     fake.version_max = wire_read_u8(&reader);
     fake.flags = wire_read_u8(&reader);

@@ -50,7 +50,8 @@ static enum pst_status set_option(void *arg, const char *key, const char *value,
 }
 
 /* Reads every per-listener setting. */
-static void ask_for_all(const struct broker_options *options, const struct listener_addresses *listeners)
+static void read_listener_settings(const struct broker_options *options,
+                                   const struct listener_addresses *listeners)
 {
     unsigned count;
     const struct option_row *rows = options_rows(&count);
@@ -82,7 +83,7 @@ static void check_daemon(struct str text)
     if (options_check(&copy, &messages) == PST_OK) {
         BUG_ON(listeners_check(&copy, &listeners, &advertised, &messages) != PST_OK);
         BUG_ON(listeners.count == 0 || advertised.count != listeners.count);
-        ask_for_all(&copy, &listeners);
+        read_listener_settings(&copy, &listeners);
     }
     BUG_ON(has_secret(buf_view(&messages)) && !has_secret(text));
     options_free(&options);

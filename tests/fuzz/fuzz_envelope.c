@@ -72,7 +72,7 @@ static void start(void)
 
     logger_set_fd(open("/dev/null", O_WRONLY | O_CLOEXEC));
     metadata.dir = root = fuzz_temp_dir();
-    controller = (struct fake_node){.apis = apis, .api_count = 2, .answer = send_envelope};
+    controller = (struct fake_node){.apis = apis, .api_count = 2, .reply = send_envelope};
     fake_node_start(&controller);
     stage.env.node_id = 1;
     BUG_ON(metadata_open(&metadata, &stage.env.metadata, &text) != PST_OK);

@@ -37,7 +37,7 @@ static void check_assignments(const struct plan *plan, const struct sync_group_r
 }
 
 /* For rack-aware assignment: members are in one of three racks or in none, and partitions in one or two. */
-static void place(struct plan *plan, int32_t partitions)
+static void assign_racks(struct plan *plan, int32_t partitions)
 {
     static const uint32_t racks[] = {0, 1, 2, 0};
 
@@ -83,7 +83,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t t = 0; t < plan->group.topic_count; t++)
         plan->topics[t].partition_count = choice / STRATEGY_COUNT;
     if (plan->racks != NULL)
-        place(plan, choice / STRATEGY_COUNT);
+        assign_racks(plan, choice / STRATEGY_COUNT);
     message_init(&sync_group_request_schema, &request);
     BUG_ON(plan_divide(plan, &request) != PST_OK);
     check_assignments(plan, &request);

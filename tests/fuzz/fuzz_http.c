@@ -10,16 +10,16 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct str answer = str_of_bytes(data, size), part = answer;
+    struct str reply = str_of_bytes(data, size), part = reply;
     enum pst_status whole, status;
-    struct token_answer token;
+    struct token_response token;
     struct buf body, early;
     struct http_client_response response, early_response;
     char *text;
 
     buf_init(&body, HTTP_RESPONSE_BYTES_MAX);
     buf_init(&early, HTTP_RESPONSE_BYTES_MAX);
-    whole = http_response_read(answer, true, &response, &body);
+    whole = http_response_read(reply, true, &response, &body);
     BUG_ON(whole == PST_AGAIN || body.length > size);
     for (size_t step = size / 8 + 1, length = 0; length < size; length += step) {
         part.length = length;
@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (whole == PST_OK) {
         text = str_dup(buf_view(&body));
         BUG_ON(text == NULL);
-        if (token_answer_read(text, body.length, &token))
+        if (token_response_read(text, body.length, &token))
             BUG_ON(token.token.length > body.length || token.error.length > body.length);
         free(text);
     }

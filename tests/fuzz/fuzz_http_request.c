@@ -36,7 +36,7 @@ static void check_path(struct str path, struct arena *arena)
     for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++) {
         struct str values[HTTP_VALUES_MAX] = {{0}};
 
-        if (!http_path_fits(path, patterns[i], arena, values))
+        if (!http_path_matches(path, patterns[i], arena, values))
             continue;
         for (unsigned k = 0; k < HTTP_VALUES_MAX && !str_is_null(values[k]); k++) {
             BUG_ON(values[k].length == 0 || values[k].length > path.length);
@@ -48,15 +48,16 @@ static void check_path(struct str path, struct arena *arena)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct str target = str_of_bytes(data, size);
-    const char *question = size == 0 ? NULL : memchr(target.at, '?', size);
-    size_t length = question == NULL ? size : (size_t)(question - target.at);
+    const char *question_mark = size == 0 ? NULL : memchr(target.at, '?', size);
+    size_t length = question_mark == NULL ? size : (size_t)(question_mark - target.at);
     struct arena *arena = size > 8192 ? NULL : arena_new(ARENA_BYTES); /* longer inputs are ignored */
     struct http_query query;
 
     if (arena == NULL)
         return 0;
     check_path(str_of_bytes(data, length), arena);
-    if (question != NULL && http_query_parse(str_of_bytes(question + 1, size - length - 1), arena, &query)) {
+    if (question_mark != NULL &&
+        http_query_parse(str_of_bytes(question_mark + 1, size - length - 1), arena, &query)) {
         BUG_ON(query.count > HTTP_PARAMETERS_MAX);
         for (unsigned i = 0; i < query.count; i++) {
             check_text(query.at[i].name, arena);

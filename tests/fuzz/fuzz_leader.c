@@ -38,7 +38,7 @@ static const struct uuid topic_id = {.bytes = {1}};
 static struct reactor reactor;
 static struct mail *mails[MAILS_MAX];
 static _Atomic unsigned mail_count;
-static struct peer_line {
+static struct peer_connection {
     struct peer_request *request; /* the request in flight, or NULL */
 } lines[2];
 static unsigned line_count;
@@ -58,20 +58,20 @@ void peers_post(struct peers *peers, struct mail *mail)
     mails[index] = mail;
 }
 
-struct peer_line *peer_line_to(struct peers *peers, int32_t broker_id)
+struct peer_connection *peer_connection_to(struct peers *peers, int32_t broker_id)
 {
     (void)peers;
     BUG_ON(broker_id != LEADER || line_count == 2);
     return &lines[line_count++];
 }
 
-void peer_line_send(struct peer_line *line, struct peer_request *request)
+void peer_connection_send(struct peer_connection *line, struct peer_request *request)
 {
     BUG_ON(line->request != NULL);
     line->request = request;
 }
 
-void peer_line_free(struct peer_line *line)
+void peer_connection_free(struct peer_connection *line)
 {
     (void)line;
 }
@@ -122,7 +122,7 @@ static void seal_records(const struct fetch_response *response, struct frame_ref
 }
 
 /* An empty or malformed body breaks the connection. */
-static void respond(struct peer_line *line, struct str body)
+static void respond(struct peer_connection *line, struct str body)
 {
     struct peer_request *request = line->request;
     const struct message_schema *schema = api_find(request->api_key)->response;
@@ -141,7 +141,8 @@ static void respond(struct peer_line *line, struct str body)
         seal_records(response, frame);
     line->request = NULL;
     request->frame = frame;
-    request->answered(request, decoded ? LINK_ERR_NONE : LINK_ERR_TRANSPORT, "", decoded ? response : NULL);
+    request->on_response(request, decoded ? LINK_ERR_NONE : LINK_ERR_TRANSPORT, "",
+                         decoded ? response : NULL);
     frame_ref_drop(frame);
     arena_free(arena);
 }
@@ -152,7 +153,7 @@ static struct replica_broker find_live_broker(void *arg, int32_t broker_id)
     return (struct replica_broker){.epoch = broker_id};
 }
 
-static void follow(struct fetching *fetching, struct log_fixture *fixture, struct partition *partition,
+static void follow(struct fetcher_env *fetching, struct log_fixture *fixture, struct partition *partition,
                    struct wire_reader parts)
 {
     int32_t replicas[] = {LEADER, FOLLOWER};
@@ -162,19 +163,20 @@ static void follow(struct fetching *fetching, struct log_fixture *fixture, struc
     struct str part;
 
     partition_assign(partition, &assigned, 1);
-    BUG_ON(fetcher == NULL || fetcher_look(fetcher, &topic_id, 0) != PST_OK);
+    BUG_ON(fetcher == NULL || fetcher_recheck(fetcher, &topic_id, 0) != PST_OK);
     settle(fetching->workers);
     BUG_ON(lines[0].request == NULL);
     for (unsigned turn = 0; fuzz_next_part(&parts, &part) && part.length > 0; turn++) {
         enum event event = (enum event)((uint8_t)part.at[0] % EVENT_COUNT);
-        struct peer_line *line = lines[turn % 2].request != NULL ? &lines[turn % 2] : &lines[1 - turn % 2];
+        struct peer_connection *line =
+            lines[turn % 2].request != NULL ? &lines[turn % 2] : &lines[1 - turn % 2];
         struct log_offsets offsets;
 
         if (event == RESPONSE_AFTER_NEW_EPOCH) {
             assigned.leader_epoch++;
             assigned.partition_epoch++;
             partition_assign(partition, &assigned, 1);
-            BUG_ON(fetcher_look(fetcher, &topic_id, 0) != PST_OK);
+            BUG_ON(fetcher_recheck(fetcher, &topic_id, 0) != PST_OK);
             settle(fetching->workers);
         }
         if (line->request != NULL)
@@ -197,12 +199,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .replicas = {.node_id = FOLLOWER, .lag_max_ms = 30000, .find_broker = find_live_broker},
         .clock = &fixture.clock.clock};
     struct copy_limits limits;
-    struct fetching fetching = {.limits = &limits,
-                                .clock = &fixture.clock.clock,
-                                .options = &options,
-                                .node_id = FOLLOWER,
-                                .fetch_version = 18,
-                                .ends_version = 11};
+    struct fetcher_env fetching = {.limits = &limits,
+                                   .clock = &fixture.clock.clock,
+                                   .options = &options,
+                                   .node_id = FOLLOWER,
+                                   .fetch_version = 18,
+                                   .ends_version = 11};
     struct partition *partition;
     int64_t end_offset;
 

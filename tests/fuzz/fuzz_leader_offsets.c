@@ -15,7 +15,7 @@
 
 #define TOPICS     2
 #define PARTITIONS 3
-#define ASKERS     2 /* groups that want the same offset */
+#define GROUPS     2 /* groups that want the same offset */
 #define UNKNOWN    INT64_MIN
 
 static const char *const names[TOPICS] = {"a", "b"};
@@ -61,7 +61,7 @@ static void note_sent(int32_t leader, const struct list_offsets_response_topic_r
     }
 }
 
-void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *request)
+void peers_send(struct peers *peers, int32_t broker_id, struct peer_request *request)
 {
     struct arena *arena = arena_new(16u << 20);
     struct list_offsets_response response;
@@ -77,26 +77,27 @@ void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *requ
                              &response) == PST_OK;
     for (int32_t i = 0; decoded && i < response.topics_count; i++)
         note_sent(broker_id, &response.topics[i]);
-    request->answered(request, decoded ? LINK_ERR_NONE : LINK_ERR_TRANSPORT, "", decoded ? &response : NULL);
+    request->on_response(request, decoded ? LINK_ERR_NONE : LINK_ERR_TRANSPORT, "",
+                         decoded ? &response : NULL);
     arena_free(arena);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct api_env env = {.node_id = 1, .peers = (void *)&parts /* non-NULL means a cluster */};
-    int64_t received[TOPICS][PARTITIONS][ASKERS];
+    int64_t received[TOPICS][PARTITIONS][GROUPS];
     struct leader_offsets offsets;
 
     parts = wire_reader_of(data, size);
     leader_offsets_begin(&offsets, &env);
-    for (int i = 0; i < TOPICS * PARTITIONS * ASKERS; i++) {
+    for (int i = 0; i < TOPICS * PARTITIONS * GROUPS; i++) {
         int t = i % TOPICS, p = i / TOPICS % PARTITIONS, asker = i / (TOPICS * PARTITIONS);
 
         sent[t][p] = received[t][p][asker] = UNKNOWN;
         BUG_ON(!leader_offsets_want(&offsets, str_of(names[t]), p, TIME_LATEST, &received[t][p][asker]));
     }
     leader_offsets_end(&offsets);
-    for (int i = 0; i < TOPICS * PARTITIONS * ASKERS; i++) {
+    for (int i = 0; i < TOPICS * PARTITIONS * GROUPS; i++) {
         int t = i % TOPICS, p = i / TOPICS % PARTITIONS, asker = i / (TOPICS * PARTITIONS);
 
         BUG_ON(received[t][p][asker] != sent[t][p]);

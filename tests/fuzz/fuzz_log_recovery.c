@@ -151,10 +151,10 @@ static void compact(struct log *log)
     pthread_mutex_unlock(&log->append_lock);
     for (int round = 0; round < 2; round++) {
         struct compaction_result result;
-        struct log_dirt dirt;
+        struct log_dirty_range dirt;
         enum pst_status status;
 
-        log_measure_dirt(log, &dirt);
+        log_measure_dirty_range(log, &dirt);
         status = log_compact(log, &dirt, &settings, &result);
         BUG_ON(status != PST_OK && status != PST_CORRUPT && status != PST_FULL);
         BUG_ON(status != PST_OK && result.text[0] == '\0');

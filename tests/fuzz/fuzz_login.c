@@ -17,13 +17,13 @@
 static void exchange_tokens(struct sasl_mechanism *mechanism, struct wire_reader *reader)
 {
     struct sasl_exchange *exchange = mechanism->begin(mechanism);
-    enum sasl_outcome outcome = SASL_GOES_ON;
+    enum sasl_outcome outcome = SASL_CONTINUE;
     struct buf reply;
     struct str token;
 
     buf_init(&reply, BYTES_MAX);
-    while (outcome == SASL_GOES_ON && fuzz_next_part(reader, &token)) {
-        struct sasl_step step = {.answer = &reply, .now_ms = NOW_MS};
+    while (outcome == SASL_CONTINUE && fuzz_next_part(reader, &token)) {
+        struct sasl_step step = {.response = &reply, .now_ms = NOW_MS};
 
         buf_reset(&reply);
         outcome = exchange->step(exchange, token, &step);

@@ -92,7 +92,7 @@ struct contents {
     int64_t producer_id;
 };
 
-static struct contents look(struct metadata *md)
+static struct contents read_contents(struct metadata *md)
 {
     const struct metadata_image *image = metadata_acquire(md);
     struct contents contents = {
@@ -109,14 +109,14 @@ static struct contents look(struct metadata *md)
 
 static void check_snapshot(struct metadata *md)
 {
-    struct contents before = look(md);
+    struct contents before = read_contents(md);
     struct contents after;
 
     BUG_ON(metadata_snapshot(md) != PST_OK);
     metadata_close(md);
     md = open_metadata();
     BUG_ON(md == NULL);
-    after = look(md);
+    after = read_contents(md);
     BUG_ON(before.topics != after.topics || before.partitions != after.partitions);
     BUG_ON(before.brokers != after.brokers || before.features != after.features);
     BUG_ON(before.producer_id != after.producer_id);

@@ -7,8 +7,8 @@
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 
-#define FETCH_VERSION    18
-#define ANSWER_BYTES_MAX (1u << 20)
+#define FETCH_VERSION      18
+#define RESPONSE_BYTES_MAX (1u << 20)
 
 static void check_committed(struct list *committed, int64_t *next_offset)
 {
@@ -16,20 +16,20 @@ static void check_committed(struct list *committed, int64_t *next_offset)
         const struct tail_batch *batch = CONTAINER_OF(link, struct tail_batch, link);
 
         BUG_ON(batch->info.base_offset != *next_offset || batch->info.last_offset < *next_offset);
-        BUG_ON(!record_batch_crc_fits(batch->at, batch->info.size_bytes));
+        BUG_ON(!record_batch_crc_matches(batch->at, batch->info.size_bytes));
         *next_offset = batch->info.last_offset + 1;
     }
     tail_batches_free(committed);
 }
 
 /* Returns false if fetching ends here. */
-static bool take_answer(struct quorum_tail *tail, struct str body, int64_t *next_offset)
+static bool take_response(struct quorum_tail *tail, struct str body, int64_t *next_offset)
 {
     struct frame_ref *frame = frame_ref_new(body.length);
-    struct arena *arena = arena_new(ANSWER_BYTES_MAX);
+    struct arena *arena = arena_new(RESPONSE_BYTES_MAX);
     enum tail_advice advice = TAIL_FAULT;
     struct snapshot_id snapshot = {-1, 0};
-    struct fetch_response answer;
+    struct fetch_response reply;
     struct wire_reader reader;
     struct list committed;
 
@@ -37,13 +37,13 @@ static bool take_answer(struct quorum_tail *tail, struct str body, int64_t *next
     list_init(&committed);
     memcpy(frame->bytes, body.at, body.length);
     reader = wire_reader_of(frame->bytes, body.length);
-    if (message_decode(&fetch_response_schema, FETCH_VERSION, &reader, arena, &answer) == PST_OK) {
-        if (answer.responses_count > 0 && answer.responses[0].partitions_count > 0) {
-            const struct wire_records *records = &answer.responses[0].partitions[0].records;
+    if (message_decode(&fetch_response_schema, FETCH_VERSION, &reader, arena, &reply) == PST_OK) {
+        if (reply.responses_count > 0 && reply.responses[0].partitions_count > 0) {
+            const struct wire_records *records = &reply.responses[0].partitions[0].records;
 
             fuzz_seal_batches(frame->bytes + (records->at - frame->bytes), records->length);
         }
-        advice = quorum_tail_take(tail, &answer, frame, &committed, &snapshot);
+        advice = quorum_tail_take(tail, &reply, frame, &committed, &snapshot);
     }
     check_committed(&committed, next_offset);
     BUG_ON(tail->committed.offset != *next_offset || tail->end_offset < tail->committed.offset);
@@ -65,7 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct str body;
 
     quorum_tail_init(&tail, (struct snapshot_id){0, 0});
-    while (fuzz_next_part(&parts, &body) && take_answer(&tail, body, &next_offset))
+    while (fuzz_next_part(&parts, &body) && take_response(&tail, body, &next_offset))
         ;
     quorum_tail_drop(&tail);
     return 0;

@@ -38,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     uint8_t *bytes = malloc(size);
     struct record_batch_info info;
-    struct record_batch_survey survey;
+    struct record_batch_summary summary;
     enum pst_status surveyed;
     int64_t offset;
     int64_t timestamp_ms;
@@ -49,8 +49,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fuzz_seal_batches(bytes, size);
     if (record_batch_read_header(bytes, size, &info) != PST_OK || info.size_bytes > size)
         goto out;
-    BUG_ON(!record_batch_crc_fits(bytes, info.size_bytes));
-    surveyed = record_batch_survey(bytes, info.size_bytes, INFLATED_MAX, 0, INT64_MAX, &survey);
+    BUG_ON(!record_batch_crc_matches(bytes, info.size_bytes));
+    surveyed = record_batch_summarize(bytes, info.size_bytes, INFLATED_MAX, 0, INT64_MAX, &summary);
     if (info.record_count > 0) /* an empty batch may have no compressed stream */
         BUG_ON(walk(bytes, &info) != (surveyed == PST_OK));
     if (record_batch_find_time(bytes, info.size_bytes, INFLATED_MAX, info.base_timestamp_ms, &offset,

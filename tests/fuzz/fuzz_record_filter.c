@@ -17,7 +17,7 @@ static void filter_record(const struct http_query *query, struct str bytes)
 
     BUG_ON(status == PST_INVALID && reason[0] == 0);
     if (status == PST_OK) {
-        bool fits = record_filter_fits(&filter, &record);
+        bool fits = record_filter_matches(&filter, &record);
         bool is_value_only = str_is_null(filter.key) && str_is_null(filter.header_name) &&
                              str_is_null(filter.path) && !str_is_null(filter.value) &&
                              filter.value_regex == NULL;
@@ -27,7 +27,7 @@ static void filter_record(const struct http_query *query, struct str bytes)
         BUG_ON(!fits && is_value_only &&
                memmem(bytes.at, bytes.length, filter.value.at, filter.value.length) != NULL);
         if (filter.key_regex == NULL && filter.value_regex == NULL) /* no time limit, so the result repeats */
-            BUG_ON(record_filter_fits(&filter, &record) != fits);
+            BUG_ON(record_filter_matches(&filter, &record) != fits);
     }
     record_filter_free(&filter);
 }

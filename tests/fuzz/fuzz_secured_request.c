@@ -66,8 +66,8 @@ static struct talk connect_as(enum user user)
     struct talk talk = talk_open(broker_port(broker));
 
     if (user != NOBODY) {
-        talk_ask(&talk, API_SASL_HANDSHAKE, 1, &handshake);
-        talk_ask(&talk, API_SASL_AUTHENTICATE, 1, &login);
+        talk_round_trip(&talk, API_SASL_HANDSHAKE, 1, &handshake);
+        talk_round_trip(&talk, API_SASL_AUTHENTICATE, 1, &login);
     }
     return talk;
 }
@@ -84,7 +84,7 @@ static void allow_alice(struct talk *talk, enum acl_resource resource, const cha
                                                         .permission_type = ACL_ALLOW};
     struct create_acls_request request = {.creations = &creation, .creations_count = 1};
 
-    talk_ask(talk, API_CREATE_ACLS, 1, &request);
+    talk_round_trip(talk, API_CREATE_ACLS, 1, &request);
 }
 
 /* Sets quotas low enough that some inputs are throttled. */
@@ -100,7 +100,7 @@ static void limit_alice(struct talk *talk)
         .entity = &alice, .entity_count = 1, .ops = quotas, .ops_count = 4};
     struct alter_client_quotas_request request = {.entries = &entry, .entries_count = 1};
 
-    talk_ask(talk, API_ALTER_CLIENT_QUOTAS, 0, &request);
+    talk_round_trip(talk, API_ALTER_CLIENT_QUOTAS, 0, &request);
 }
 
 static void give_alice_a_scram_password(struct talk *talk)
@@ -114,7 +114,7 @@ static void give_alice_a_scram_password(struct talk *talk)
         .salted_password = str_of_bytes(salted, sizeof salted)};
     struct alter_user_scram_credentials_request request = {.upsertions = &credential, .upsertions_count = 1};
 
-    talk_ask(talk, API_ALTER_USER_SCRAM_CREDENTIALS, 0, &request);
+    talk_round_trip(talk, API_ALTER_USER_SCRAM_CREDENTIALS, 0, &request);
 }
 
 static void start(void)

@@ -16,8 +16,8 @@ static bool new_producer_id(void *arg, int64_t *ret)
     return true;
 }
 
-static enum txn_marking mark(void *arg, struct shard *shard, struct str txn_id, struct str topic,
-                             int32_t index, const struct txn_marker *marker)
+static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct str txn_id, struct str topic,
+                                         int32_t index, const struct txn_marker *marker)
 {
     (void)arg;
     (void)shard;
@@ -27,27 +27,28 @@ static enum txn_marking mark(void *arg, struct shard *shard, struct str txn_id, 
     return index % 2 == 0 ? TXN_MARKED : TXN_MARK_PENDING;
 }
 
-static const struct txn_context context = {.new_producer_id = new_producer_id, .mark = mark};
+static const struct txn_context context = {.new_producer_id = new_producer_id,
+                                           .write_txn_marker = write_txn_marker};
 
 static void serve(struct group_fixture *fixture, struct str id)
 {
     struct txn_named_partition partition = {.topic = STR_LITERAL("t")};
     struct txn_partitions_wanted wanted = {.txn_id = id, .partitions = &partition, .count = 1};
     struct init_producer_id_request init;
-    struct asked *asked;
+    struct fixture_call *call;
 
     message_init(&init_producer_id_request_schema, &init);
     init.transactional_id = id;
     init.transaction_timeout_ms = 1000;
-    asked = ask(fixture, txn_init_producer, &init, 5, &init_producer_id_response_schema);
-    if (asked->error == KAFKA_NONE) {
-        const struct init_producer_id_response *response = asked->response;
+    call = fixture_run(fixture, txn_init_producer, &init, 5, &init_producer_id_response_schema);
+    if (call->error == KAFKA_NONE) {
+        const struct init_producer_id_response *response = call->response;
 
         wanted.producer_id = response->producer_id;
         wanted.producer_epoch = response->producer_epoch;
-        asked_free(ask(fixture, txn_add_partitions, &wanted, 0, NULL));
+        fixture_call_free(fixture_run(fixture, txn_add_partitions, &wanted, 0, NULL));
     }
-    asked_free(asked);
+    fixture_call_free(call);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

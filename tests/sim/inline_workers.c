@@ -27,14 +27,14 @@ static void run(struct workers *workers, struct worker_job *job)
     workers->backlog--;
 }
 
-static bool is_first_of_lane(const struct workers *workers, const struct worker_job *job)
+static bool is_first_of_key(const struct workers *workers, const struct worker_job *job)
 {
     LIST_FOR_EACH (link, &workers->queue) {
         const struct worker_job *other = CONTAINER_OF(link, struct worker_job, link);
 
-        if (other == job || job->lane == 0)
+        if (other == job || job->ordering_key == 0)
             return true;
-        if (other->lane == job->lane)
+        if (other->ordering_key == job->ordering_key)
             return false;
     }
     return true;
@@ -48,7 +48,7 @@ bool inline_workers_run(struct workers *workers, struct dice *dice)
     LIST_FOR_EACH (link, &workers->queue) {
         struct worker_job *job = CONTAINER_OF(link, struct worker_job, link);
 
-        if (is_first_of_lane(workers, job) && dice_hit(dice, ++count))
+        if (is_first_of_key(workers, job) && dice_hit(dice, ++count))
             chosen = job;
     }
     if (chosen != NULL)

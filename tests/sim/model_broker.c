@@ -9,9 +9,9 @@ struct world world;
 
 /* ---- the network ---- */
 
-static bool is_cut(int32_t from, int32_t to)
+static bool is_link_down(int32_t from, int32_t to)
 {
-    return world.cut_ms[from][to] > world.now_ms;
+    return world.link_down_ms[from][to] > world.now_ms;
 }
 
 static int64_t random_delay(void)
@@ -26,7 +26,7 @@ static int64_t random_delay(void)
  * too. */
 static int64_t keep_order(const struct model_message *message, int64_t at_ms)
 {
-    int64_t *last_ms = &world.asked_ms[message->from];
+    int64_t *last_ms = &world.proposal_ms[message->from];
 
     if (message->kind != ALTER)
         return at_ms;
@@ -50,9 +50,9 @@ static void model_put_message(const struct model_message *message, int64_t delay
 
 static void send_message(struct model_message *message)
 {
-    if (is_cut(message->from, message->to) || (!world.peace && dice_hit(&world.dice, 50)))
+    if (is_link_down(message->from, message->to) || (!world.peace && dice_hit(&world.dice, 50)))
         return;
-    message->life = message->to == CONTROLLER ? 0 : world.broker[message->to].life;
+    message->incarnation = message->to == CONTROLLER ? 0 : world.broker[message->to].incarnation;
     model_put_message(message, random_delay());
     if (!world.peace && dice_hit(&world.dice, 50)) /* a retry although the first copy arrives */
         model_put_message(message, random_delay());
@@ -74,35 +74,35 @@ static struct replica_broker find_broker(void *arg, int32_t id)
     return (struct replica_broker){known->fenced ? -1 : known->epoch, known->leaving};
 }
 
-static void keep_promises(struct model_broker *broker)
+static void complete_acks(struct model_broker *broker)
 {
     unsigned left = 0;
 
-    for (unsigned i = 0; i < broker->promise_count; i++) {
-        const struct model_promise *promise = &broker->promises[i];
+    for (unsigned i = 0; i < broker->pending_ack_count; i++) {
+        const struct model_pending_ack *ack = &broker->pending_acks[i];
 
-        if (promise->end_offset <= broker->replication.high_watermark)
-            judge_acknowledged(broker, promise);
+        if (ack->end_offset <= broker->replication.high_watermark)
+            judge_acknowledged(broker, ack);
         else
-            broker->promises[left++] = *promise;
+            broker->pending_acks[left++] = *ack;
     }
-    broker->promise_count = left;
+    broker->pending_ack_count = left;
 }
 
 /* Makes the leader examine each follower's next fetch. */
-static void watch_news(struct model_broker *leader)
+static void invalidate_sessions(struct model_broker *leader)
 {
     for (int i = 0; i < MODEL_BROKERS_MAX; i++)
         leader->watched[i].quiet = false;
 }
 
-static void move_mark(struct model_broker *broker)
+static void move_high_watermark(struct model_broker *broker)
 {
-    if (!replication_move_mark(&broker->replication, &broker->env, broker->log.end_offset, world.now_ms))
+    if (!isr_advance_high_watermark(&broker->replication, &broker->env, broker->log.end_offset, world.now_ms))
         return;
-    watch_news(broker);
-    judge_mark(broker);
-    keep_promises(broker);
+    invalidate_sessions(broker);
+    judge_high_watermark(broker);
+    complete_acks(broker);
 }
 
 void model_broker_produce(struct model_broker *broker)
@@ -110,26 +110,26 @@ void model_broker_produce(struct model_broker *broker)
     struct replication *replication = &broker->replication;
     bool all = !dice_hit(&world.dice, 4);
 
-    if (replication->role != REPLICA_LEADS || broker->failed || broker->log.end_offset == MODEL_RECORDS_MAX ||
-        (all && replication_lacks_replicas(replication)))
+    if (replication->role != REPLICA_LEADER || broker->failed ||
+        broker->log.end_offset == MODEL_RECORDS_MAX || (all && isr_is_under_min(replication)))
         return;
     model_log_append(&broker->log, replication->leader_epoch, world.next_value++);
-    watch_news(broker);
-    if (all && broker->promise_count < PROMISES_MAX)
-        broker->promises[broker->promise_count++] =
-            (struct model_promise){broker->log.end_offset, replication->leader_epoch,
-                                   model_log_history(&broker->log, broker->log.end_offset)};
-    if (replication_leads_alone(replication))
-        move_mark(broker);
+    invalidate_sessions(broker);
+    if (all && broker->pending_ack_count < PENDING_ACKS_MAX)
+        broker->pending_acks[broker->pending_ack_count++] =
+            (struct model_pending_ack){broker->log.end_offset, replication->leader_epoch,
+                                       model_log_history(&broker->log, broker->log.end_offset)};
+    if (isr_is_leader_only(replication))
+        move_high_watermark(broker);
 }
 
 /* The replica was reassigned to another broker, so its log is deleted. */
 static void forget_replica(struct model_broker *broker)
 {
     model_log_begin(&broker->log);
-    replication_free(&broker->replication);
-    replication_init(&broker->replication, 0);
-    broker->seen_mark = broker->checkpointed_mark = 0;
+    isr_free(&broker->replication);
+    isr_init(&broker->replication, 0);
+    broker->seen_high_watermark = broker->checkpointed_high_watermark = 0;
 }
 
 static void apply_metadata(struct model_broker *broker, int version)
@@ -146,34 +146,34 @@ static void apply_metadata(struct model_broker *broker, int version)
         .replicas = (int32_t *)(uintptr_t)now->replicas.at,
         .isr = (int32_t *)(uintptr_t)now->isr.at,
     };
-    enum replication_turn turn;
+    enum role_change turn;
 
     judge_begins_anew();
-    watch_news(broker);
+    invalidate_sessions(broker);
     broker->version = version;
-    turn = replication_assign(&broker->replication, &broker->env, &assigned, world.controller.min_in_sync,
-                              world.now_ms);
+    turn =
+        isr_assign(&broker->replication, &broker->env, &assigned, world.controller.min_in_sync, world.now_ms);
     if (broker->replication.leader_epoch < leader_epoch)
         judge_fails("the leader epoch goes back", broker);
-    if (broker->replication.role != REPLICA_LEADS)
-        broker->promise_count = 0;
+    if (broker->replication.role != REPLICA_LEADER)
+        broker->pending_ack_count = 0;
     if (!model_ids_have(&now->replicas, broker->id)) {
         forget_replica(broker);
         return;
     }
-    if (turn == TURN_LEADS) {
-        TELL("broker %d leads, epoch %d from %" PRId64, broker->id, now->leader_epoch,
-             broker->log.end_offset);
+    if (turn == ROLE_BECOMES_LEADER) {
+        TRACE("broker %d leads, epoch %d from %" PRId64, broker->id, now->leader_epoch,
+              broker->log.end_offset);
         judge_candidates();
-        model_log_lead(&broker->log, now->leader_epoch);
-        replication_begin_epoch(&broker->replication, broker->log.end_offset);
+        model_log_become_leader(&broker->log, now->leader_epoch);
+        isr_begin_epoch(&broker->replication, broker->log.end_offset);
     }
-    move_mark(broker);
+    move_high_watermark(broker);
 }
 
 void model_broker_stop(struct model_broker *broker, bool clean)
 {
-    TELL("broker %d %s", broker->id, clean ? "stops" : "dies");
+    TRACE("broker %d %s", broker->id, clean ? "stops" : "dies");
     broker->up = false;
     broker->starts_ms = world.now_ms + dice_roll(&world.dice, dice_hit(&world.dice, 5) ? 30000 : 1000);
     broker->marker_epoch = -1;
@@ -182,15 +182,15 @@ void model_broker_stop(struct model_broker *broker, bool clean)
         broker->marker_epoch = broker->epoch;
     }
     world.crashes += !clean;
-    replication_free(&broker->replication);
-    broker->promise_count = 0;
+    isr_free(&broker->replication);
+    broker->pending_ack_count = 0;
     model_log_recover(&broker->log, !clean && dice_hit(&world.dice, 2), &world.dice);
 }
 
 /* The broker dies just after sending this message, which arrives when it has restarted with fewer records. */
 static void die_meanwhile(struct model_message *message, struct model_broker *broker)
 {
-    message->life = message->to == CONTROLLER ? 0 : world.broker[message->to].life;
+    message->incarnation = message->to == CONTROLLER ? 0 : world.broker[message->to].incarnation;
     model_put_message(message, world.session_ms + dice_roll(&world.dice, 6000));
     model_broker_stop(broker, false);
 }
@@ -201,12 +201,12 @@ static void die_meanwhile(struct model_message *message, struct model_broker *br
 static bool is_quiet(const struct model_broker *leader, const struct follower_fetch *fetch)
 {
     const struct model_watched *watched = &leader->watched[fetch->replica_id];
-    const struct follower_fetch *said = &watched->said;
+    const struct follower_fetch *last_fetch = &watched->last_fetch;
 
-    return watched->quiet && watched->told_start == leader->log.start_offset &&
-           said->leader_epoch == fetch->leader_epoch && said->last_epoch == fetch->last_epoch &&
-           said->broker_epoch == fetch->broker_epoch && said->offset == fetch->offset &&
-           said->log_start_offset == fetch->log_start_offset;
+    return watched->quiet && watched->sent_start == leader->log.start_offset &&
+           last_fetch->leader_epoch == fetch->leader_epoch && last_fetch->last_epoch == fetch->last_epoch &&
+           last_fetch->broker_epoch == fetch->broker_epoch && last_fetch->offset == fetch->offset &&
+           last_fetch->log_start_offset == fetch->log_start_offset;
 }
 
 static void watch_follower(struct model_broker *leader, const struct follower_fetch *fetch,
@@ -218,13 +218,13 @@ static void watch_follower(struct model_broker *leader, const struct follower_fe
         in_sync |= leader->replication.followers[i].id == fetch->replica_id &&
                    leader->replication.followers[i].in_sync;
     leader->watched[fetch->replica_id] =
-        (struct model_watched){.quiet = in_sync && reply->answer.error == KAFKA_NONE &&
-                                        reply->answer.diverging_epoch < 0 && reply->record_count == 0,
-                               .said = *fetch,
-                               .told_start = leader->log.start_offset};
+        (struct model_watched){.quiet = in_sync && reply->response.error == KAFKA_NONE &&
+                                        reply->response.diverging_epoch < 0 && reply->record_count == 0,
+                               .last_fetch = *fetch,
+                               .sent_start = leader->log.start_offset};
 }
 
-static void answer_fetch(struct model_broker *leader, const struct model_message *request)
+static void handle_fetch(struct model_broker *leader, const struct model_message *request)
 {
     const struct follower_fetch *fetch = &request->fetch;
     struct leader_log ours = {leader->log.start_offset, leader->log.end_offset,
@@ -234,28 +234,28 @@ static void answer_fetch(struct model_broker *leader, const struct model_message
 
     if (leader->failed)
         return;
-    reply.answer = (struct follow_answer){
+    reply.response = (struct follow_response){
         .leader_epoch = fetch->leader_epoch, .offset = fetch->offset, .diverging_epoch = -1};
-    reply.answer.high_watermark = leader->replication.high_watermark;
-    reply.answer.log_start_offset = leader->log.start_offset;
+    reply.response.high_watermark = leader->replication.high_watermark;
+    reply.response.log_start_offset = leader->log.start_offset;
     reply.history = model_log_history(&leader->log, fetch->offset);
     if (is_quiet(leader, fetch)) {
         send_message(&reply);
         return;
     }
-    reply.answer.error =
-        replication_take_fetch(&leader->replication, &leader->env, fetch, &ours, world.now_ms, &diverging);
-    reply.answer.diverging_epoch = diverging.epoch;
-    reply.answer.diverging_end_offset = diverging.end_offset;
-    if (reply.answer.error == KAFKA_NONE && diverging.epoch < 0) {
-        move_mark(leader);
+    reply.response.error =
+        isr_handle_fetch(&leader->replication, &leader->env, fetch, &ours, world.now_ms, &diverging);
+    reply.response.diverging_epoch = diverging.epoch;
+    reply.response.diverging_end_offset = diverging.end_offset;
+    if (reply.response.error == KAFKA_NONE && diverging.epoch < 0) {
+        move_high_watermark(leader);
         for (int64_t at = fetch->offset; at < leader->log.end_offset && reply.record_count < RECORDS_AT_ONCE;
              at++)
             reply.records[reply.record_count++] = leader->log.at[at];
     }
-    reply.answer.high_watermark = leader->replication.high_watermark;
+    reply.response.high_watermark = leader->replication.high_watermark;
     watch_follower(leader, fetch, &reply);
-    if (reply.answer.error == KAFKA_OFFSET_OUT_OF_RANGE) { /* the follower sends ListOffsets at once */
+    if (reply.response.error == KAFKA_OFFSET_OUT_OF_RANGE) { /* the follower sends ListOffsets at once */
         reply.kind = ENDS;
         reply.leader_end = leader->log.end_offset;
         reply.history = model_log_history(&leader->log, leader->log.start_offset);
@@ -263,52 +263,52 @@ static void answer_fetch(struct model_broker *leader, const struct model_message
     send_message(&reply);
 }
 
-static void cut_log(struct model_broker *broker, int64_t offset)
+static void truncate_log(struct model_broker *broker, int64_t offset)
 {
-    TELL("broker %d cuts %" PRId64 " to %" PRId64, broker->id, broker->log.end_offset, offset);
+    TRACE("broker %d cuts %" PRId64 " to %" PRId64, broker->id, broker->log.end_offset, offset);
     model_log_truncate(&broker->log, offset);
-    replication_note_cut(&broker->replication, broker->log.end_offset);
-    if (broker->checkpointed_mark > broker->log.end_offset)
-        broker->checkpointed_mark = broker->log.end_offset;
-    judge_mark(broker);
+    isr_note_truncation(&broker->replication, broker->log.end_offset);
+    if (broker->checkpointed_high_watermark > broker->log.end_offset)
+        broker->checkpointed_high_watermark = broker->log.end_offset;
+    judge_high_watermark(broker);
 }
 
 static void take_records(struct model_broker *broker, const struct model_message *reply)
 {
-    const struct follow_answer *answer = &reply->answer;
+    const struct follow_response *response = &reply->response;
 
     /* An empty log can begin anywhere. Records that the leader has deleted may differ, because the
      * follower deletes them too. */
     if (broker->log.end_offset > 0 && (broker->log.end_offset == broker->log.start_offset ||
-                                       broker->log.end_offset == answer->log_start_offset))
+                                       broker->log.end_offset == response->log_start_offset))
         broker->log.at[broker->log.end_offset - 1].history = reply->history;
-    for (int i = 0; i < reply->record_count && reply->records[i].epoch <= answer->leader_epoch; i++)
+    for (int i = 0; i < reply->record_count && reply->records[i].epoch <= response->leader_epoch; i++)
         if (!model_log_append_copy(&broker->log, &reply->records[i]))
             judge_fails("records follow another history", broker);
-    if (replication_follow_mark(&broker->replication, answer->high_watermark, broker->log.end_offset))
-        judge_mark(broker);
-    if (answer->log_start_offset > broker->log.start_offset &&
-        answer->log_start_offset <= broker->replication.high_watermark)
-        model_log_raise_start(&broker->log, answer->log_start_offset);
+    if (isr_follow_high_watermark(&broker->replication, response->high_watermark, broker->log.end_offset))
+        judge_high_watermark(broker);
+    if (response->log_start_offset > broker->log.start_offset &&
+        response->log_start_offset <= broker->replication.high_watermark)
+        model_log_raise_start(&broker->log, response->log_start_offset);
 }
 
-static void take_answer(struct model_broker *broker, const struct model_message *reply)
+static void take_response(struct model_broker *broker, const struct model_message *reply)
 {
-    const struct follow_answer *answer = &reply->answer;
+    const struct follow_response *response = &reply->response;
     enum follow_outcome outcome;
 
     if (reply->serial == broker->fetching.serial)
         broker->fetching.sent_ms = -1;
-    else if (answer->diverging_epoch >= 0) /* late records do no harm */
+    else if (response->diverging_epoch >= 0) /* late records do no harm */
         return;
-    if (!replication_accepts(&broker->replication, answer, broker->log.end_offset, &outcome)) {
-        if (outcome != FOLLOW_ON)
+    if (!isr_follower_accepts(&broker->replication, response, broker->log.end_offset, &outcome)) {
+        if (outcome != FOLLOW_CONTINUE)
             broker->fetching.wait_until_ms = world.now_ms + 1000;
-    } else if (answer->diverging_epoch >= 0) {
-        const struct epoch_end leaders = {answer->diverging_epoch, answer->diverging_end_offset};
+    } else if (response->diverging_epoch >= 0) {
+        const struct epoch_end leaders = {response->diverging_epoch, response->diverging_end_offset};
         const struct epoch_end ours = model_log_epoch_end(&broker->log, leaders.epoch);
 
-        cut_log(broker, replication_cut_at(&leaders, &ours, broker->log.end_offset));
+        truncate_log(broker, isr_truncation_offset(&leaders, &ours, broker->log.end_offset));
     } else {
         take_records(broker, reply);
     }
@@ -319,23 +319,23 @@ static void take_ends(struct model_broker *broker, const struct model_message *r
     if (reply->serial != broker->fetching.serial)
         return;
     broker->fetching.sent_ms = -1;
-    if (broker->replication.role != REPLICA_FOLLOWS ||
-        broker->replication.leader_epoch != reply->answer.leader_epoch ||
-        broker->log.end_offset != reply->answer.offset)
+    if (broker->replication.role != REPLICA_FOLLOWER ||
+        broker->replication.leader_epoch != reply->response.leader_epoch ||
+        broker->log.end_offset != reply->response.offset)
         return;
     if (reply->leader_end < broker->log.end_offset) {
-        cut_log(broker, reply->leader_end);
-    } else if (reply->answer.log_start_offset > broker->log.end_offset) {
-        model_log_restart(&broker->log, reply->answer.log_start_offset);
+        truncate_log(broker, reply->leader_end);
+    } else if (reply->response.log_start_offset > broker->log.end_offset) {
+        model_log_restart(&broker->log, reply->response.log_start_offset);
         broker->log.at[broker->log.end_offset - 1].history = reply->history;
-        replication_note_cut(&broker->replication, broker->log.end_offset);
+        isr_note_truncation(&broker->replication, broker->log.end_offset);
     }
 }
 
-static bool may_send(const struct model_line *line)
+static bool may_send(const struct model_connection *connection)
 {
-    return world.now_ms >= line->wait_until_ms &&
-           (line->sent_ms < 0 || world.now_ms - line->sent_ms > REQUEST_MS);
+    return world.now_ms >= connection->wait_until_ms &&
+           (connection->sent_ms < 0 || world.now_ms - connection->sent_ms > REQUEST_MS);
 }
 
 static void fetch_more(struct model_broker *broker)
@@ -343,7 +343,7 @@ static void fetch_more(struct model_broker *broker)
     const struct replication *replication = &broker->replication;
     struct model_message request = {.kind = FETCH, .from = broker->id, .to = replication->leader};
 
-    if (replication->role != REPLICA_FOLLOWS || broker->failed || !may_send(&broker->fetching))
+    if (replication->role != REPLICA_FOLLOWER || broker->failed || !may_send(&broker->fetching))
         return;
     request.serial = ++broker->fetching.serial;
     broker->fetching.sent_ms = world.now_ms;
@@ -361,14 +361,14 @@ static void fetch_more(struct model_broker *broker)
 
 /* ---- AlterPartition ---- */
 
-static void ask_for_isr(struct model_broker *broker)
+static void propose_isr(struct model_broker *broker)
 {
     struct model_message request = {
         .kind = ALTER, .from = broker->id, .to = CONTROLLER, .broker_epoch = broker->epoch};
     struct model_broker *joining;
 
     if (broker->failed || !may_send(&broker->altering) ||
-        !replication_proposal(&broker->replication, &broker->env, &request.proposal))
+        !isr_get_proposal(&broker->replication, &broker->env, &request.proposal))
         return;
     request.serial = ++broker->altering.serial;
     broker->altering.sent_ms = world.now_ms;
@@ -379,7 +379,7 @@ static void ask_for_isr(struct model_broker *broker)
         send_message(&request);
 }
 
-static void answer_alter(const struct model_message *request)
+static void handle_alter(const struct model_message *request)
 {
     struct model_message reply = reply_to(request, ALTERED);
 
@@ -402,9 +402,9 @@ static void take_isr(struct model_broker *broker, const struct model_message *re
     if (reply->serial == broker->altering.serial)
         broker->altering.sent_ms = -1;
     broker->altering.wait_until_ms = world.now_ms + 50;
-    replication_isr_answered(&broker->replication, &reply->proposal, reply->error, &committed);
-    move_mark(broker);
-    watch_news(broker);
+    isr_handle_response(&broker->replication, &reply->proposal, reply->error, &committed);
+    move_high_watermark(broker);
+    invalidate_sessions(broker);
 }
 
 /* ---- incarnations ---- */
@@ -419,45 +419,46 @@ void model_broker_begin(struct model_broker *broker, int32_t id)
     broker->log.epochs = log.epochs;
     broker->log.start_offset = broker->log.end_offset = broker->log.synced_offset = 0;
     broker->id = id;
-    broker->env = (struct replication_env){id, world.lag_max_ms, broker, find_broker};
+    broker->env = (struct isr_env){id, world.lag_max_ms, broker, find_broker};
     broker->epoch = id;
     broker->up = true;
-    broker->fetching = broker->altering = (struct model_line){.sent_ms = -1};
-    replication_init(&broker->replication, 0);
+    broker->fetching = broker->altering = (struct model_connection){.sent_ms = -1};
+    isr_init(&broker->replication, 0);
 }
 
 static void start_broker(struct model_broker *broker)
 {
-    int64_t mark = broker->checkpointed_mark;
+    int64_t high_watermark = broker->checkpointed_high_watermark;
 
     if (!world.controller.now.brokers[broker->id].fenced)
         return; /* the previous incarnation's session has to expire first */
     model_register(&world.controller, broker->id, broker->marker_epoch == broker->epoch);
     broker->registered_version = world.controller.version_count - 1;
     broker->epoch = world.controller.now.brokers[broker->id].epoch;
-    TELL("broker %d starts, epoch %" PRId64 ", log %" PRId64 " to %" PRId64, broker->id, broker->epoch,
-         broker->log.start_offset, broker->log.end_offset);
+    TRACE("broker %d starts, epoch %" PRId64 ", log %" PRId64 " to %" PRId64, broker->id, broker->epoch,
+          broker->log.start_offset, broker->log.end_offset);
     broker->marker_epoch = -1; /* the marker is removed */
     broker->up = true;
     broker->started = broker->leaving = broker->failed = false;
-    broker->life++;
-    watch_news(broker);
-    if (mark > broker->log.end_offset)
-        mark = broker->log.end_offset;
-    if (mark < broker->log.start_offset)
-        mark = broker->log.start_offset;
-    replication_init(&broker->replication, mark);
-    broker->seen_mark = broker->checkpointed_mark = mark; /* a log that has become shorter may grow again */
-    broker->fetching = broker->altering = (struct model_line){.sent_ms = -1};
+    broker->incarnation++;
+    invalidate_sessions(broker);
+    if (high_watermark > broker->log.end_offset)
+        high_watermark = broker->log.end_offset;
+    if (high_watermark < broker->log.start_offset)
+        high_watermark = broker->log.start_offset;
+    isr_init(&broker->replication, high_watermark);
+    broker->seen_high_watermark = broker->checkpointed_high_watermark =
+        high_watermark; /* a log that has become shorter may grow again */
+    broker->fetching = broker->altering = (struct model_connection){.sent_ms = -1};
 }
 
-static void beat_heart(struct model_broker *broker)
+static void send_heartbeat(struct model_broker *broker)
 {
     const struct model_registration *registration = &world.controller.now.brokers[broker->id];
 
-    if (is_cut(broker->id, CONTROLLER) || registration->epoch != broker->epoch)
+    if (is_link_down(broker->id, CONTROLLER) || registration->epoch != broker->epoch)
         return;
-    world.heard_ms[broker->id] = world.now_ms;
+    world.heartbeat_ms[broker->id] = world.now_ms;
     if (broker->failed && !registration->lost_directory)
         model_lose_directory(&world.controller, broker->id);
     if (broker->leaving && !registration->leaving)
@@ -469,12 +470,12 @@ static void beat_heart(struct model_broker *broker)
         model_broker_stop(broker, true);
 }
 
-static void hear_news(struct model_broker *broker)
+static void fetch_metadata(struct model_broker *broker)
 {
     int latest = world.controller.version_count - 1;
     int version = broker->version;
 
-    if (is_cut(CONTROLLER, broker->id))
+    if (is_link_down(CONTROLLER, broker->id))
         return;
     if (latest > version)
         version += 1 + (int)dice_roll(&world.dice, (uint32_t)(latest - version));
@@ -495,20 +496,20 @@ void model_broker_tick(struct model_broker *broker)
         return;
     }
     if (dice_hit(&world.dice, 3))
-        hear_news(broker);
+        fetch_metadata(broker);
     if (!broker->started)
         return;
-    beat_heart(broker);
+    send_heartbeat(broker);
     if (!broker->up)
         return;
-    replication_drop_laggards(&broker->replication, &broker->env, broker->log.end_offset, world.now_ms);
-    move_mark(broker);
+    isr_drop_lagging(&broker->replication, &broker->env, broker->log.end_offset, world.now_ms);
+    move_high_watermark(broker);
     fetch_more(broker);
-    ask_for_isr(broker);
+    propose_isr(broker);
     if (dice_hit(&world.dice, 20) && !broker->failed)
         broker->log.synced_offset = broker->log.end_offset;
     if (dice_hit(&world.dice, 20) && !broker->failed)
-        broker->checkpointed_mark = broker->replication.high_watermark;
+        broker->checkpointed_high_watermark = broker->replication.high_watermark;
 }
 
 void model_deliver(const struct model_message *message)
@@ -516,18 +517,18 @@ void model_deliver(const struct model_message *message)
     struct model_broker *broker = &world.broker[message->to == CONTROLLER ? 0 : message->to];
 
     if (message->to == CONTROLLER) {
-        answer_alter(message);
+        handle_alter(message);
         return;
     }
-    if (!broker->up || message->life != broker->life || !broker->started)
+    if (!broker->up || message->incarnation != broker->incarnation || !broker->started)
         return;
     switch (message->kind) {
     case FETCH:
-        answer_fetch(broker, message);
+        handle_fetch(broker, message);
         break;
     case FETCHED:
         if (!broker->failed)
-            take_answer(broker, message);
+            take_response(broker, message);
         break;
     case ENDS:
         if (!broker->failed)

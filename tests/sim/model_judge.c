@@ -50,7 +50,7 @@ void judge_begins_anew(void)
 {
     if (world.controller.unclean_epoch <= world.published_since)
         return;
-    TELL("unclean election, epoch %d", world.controller.unclean_epoch);
+    TRACE("unclean election, epoch %d", world.controller.unclean_epoch);
     world.published_since = world.controller.unclean_epoch;
     world.published_end = world.acknowledged_end = 0;
     memset(world.published, 0, sizeof world.published);
@@ -59,7 +59,7 @@ void judge_begins_anew(void)
 /* Whether there was an unclean election since the broker's high watermark was set. */
 static bool may_have_lost(const struct model_broker *broker)
 {
-    for (int32_t epoch = broker->mark_epoch + 1; epoch <= broker->replication.leader_epoch; epoch++)
+    for (int32_t epoch = broker->high_watermark_epoch + 1; epoch <= broker->replication.leader_epoch; epoch++)
         if (world.controller.begins_anew[epoch])
             return true;
     return false;
@@ -90,45 +90,46 @@ void judge_candidates(void)
 }
 
 /* All logs are identical below their high watermarks. */
-void judge_mark(struct model_broker *broker)
+void judge_high_watermark(struct model_broker *broker)
 {
     const struct replication *replication = &broker->replication;
-    int64_t mark = replication->high_watermark;
-    uint64_t history = model_log_history(&broker->log, mark);
+    int64_t high_watermark = replication->high_watermark;
+    uint64_t history = model_log_history(&broker->log, high_watermark);
 
-    if (mark == broker->seen_mark)
+    if (high_watermark == broker->seen_high_watermark)
         return;
-    if (mark > broker->log.end_offset)
+    if (high_watermark > broker->log.end_offset)
         judge_fails("the high watermark exceeds the log end", broker);
-    if (mark < broker->seen_mark && !may_have_lost(broker))
+    if (high_watermark < broker->seen_high_watermark && !may_have_lost(broker))
         judge_fails("the high watermark goes back", broker);
-    if (mark > broker->seen_mark)
-        broker->mark_epoch = replication->leader_epoch;
-    broker->seen_mark = mark;
-    if (replication->leader_epoch < world.published_since || broker->mark_epoch < world.published_since)
+    if (high_watermark > broker->seen_high_watermark)
+        broker->high_watermark_epoch = replication->leader_epoch;
+    broker->seen_high_watermark = high_watermark;
+    if (replication->leader_epoch < world.published_since ||
+        broker->high_watermark_epoch < world.published_since)
         return;
-    if (world.published[mark] != 0 && history != 0 && world.published[mark] != history)
+    if (world.published[high_watermark] != 0 && history != 0 && world.published[high_watermark] != history)
         judge_fails("two histories below the high watermark", broker);
     if (history != 0)
-        world.published[mark] = history;
-    if (mark <= world.published_end)
+        world.published[high_watermark] = history;
+    if (high_watermark <= world.published_end)
         return;
     if (world.published_end >= broker->log.start_offset && world.published[world.published_end] != 0 &&
         model_log_history(&broker->log, world.published_end) != world.published[world.published_end])
         judge_fails("the high watermark moves on in another history", broker);
-    world.published_end = mark;
+    world.published_end = high_watermark;
     judge_candidates();
 }
 
-void judge_acknowledged(const struct model_broker *broker, const struct model_promise *promise)
+void judge_acknowledged(const struct model_broker *broker, const struct model_pending_ack *ack)
 {
     world.acknowledged++;
     if (broker->replication.leader_epoch < world.published_since)
         return; /* a leader from before the unclean election that has not learned of it yet */
-    if (model_log_history(&broker->log, promise->end_offset) != promise->history)
+    if (model_log_history(&broker->log, ack->end_offset) != ack->history)
         judge_fails("another record was acknowledged", broker);
-    if (promise->end_offset > world.published_end)
+    if (ack->end_offset > world.published_end)
         judge_fails("acknowledged above the high watermark", broker);
-    if (promise->end_offset > world.acknowledged_end)
-        world.acknowledged_end = promise->end_offset;
+    if (ack->end_offset > world.acknowledged_end)
+        world.acknowledged_end = ack->end_offset;
 }

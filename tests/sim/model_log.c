@@ -63,7 +63,7 @@ bool model_log_append_copy(struct model_log *log, const struct model_record *rec
     return fits;
 }
 
-void model_log_lead(struct model_log *log, int32_t epoch)
+void model_log_become_leader(struct model_log *log, int32_t epoch)
 {
     note_model_epoch(log, epoch);
 }

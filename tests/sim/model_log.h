@@ -33,7 +33,7 @@ uint64_t model_log_history(const struct model_log *log, int64_t offset);
 void model_log_append(struct model_log *log, int32_t epoch, uint32_t value);
 /* Appends a record from the leader. Returns false if its history differs from this log's. */
 bool model_log_append_copy(struct model_log *log, const struct model_record *record);
-void model_log_lead(struct model_log *log, int32_t epoch); /* the epoch begins at the log end */
+void model_log_become_leader(struct model_log *log, int32_t epoch); /* the epoch begins at the log end */
 struct epoch_end model_log_epoch_end(const struct model_log *log, int32_t epoch);
 void model_log_truncate(struct model_log *log, int64_t offset);
 /* empties the log, which then begins at `offset` */

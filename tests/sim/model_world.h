@@ -12,22 +12,22 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define REQUEST_MS      3000 /* then the request is resent on another connection */
-#define MESSAGES_MAX    256
-#define PROMISES_MAX    512
-#define RECORDS_AT_ONCE 16
-#define FREE            INT64_MAX
-#define CONTROLLER      MODEL_BROKERS_MAX
-#define NODES           (MODEL_BROKERS_MAX + 1)
+#define REQUEST_MS       3000 /* then the request is resent on another connection */
+#define MESSAGES_MAX     256
+#define PENDING_ACKS_MAX 512
+#define RECORDS_AT_ONCE  16
+#define FREE             INT64_MAX
+#define CONTROLLER       MODEL_BROKERS_MAX
+#define NODES            (MODEL_BROKERS_MAX + 1)
 
-struct model_promise {
+struct model_pending_ack {
     int64_t end_offset;
     int32_t leader_epoch;
     uint64_t history;
 };
 
 /* A broker's connection to another node, with one request at a time. */
-struct model_line {
+struct model_connection {
     uint32_t serial; /* of the last request; other responses are stale */
     int64_t sent_ms; /* -1: no request is in flight */
     int64_t wait_until_ms;
@@ -36,8 +36,8 @@ struct model_line {
 /* A follower's entry in the leader's fetch session (broker/partition/change_set.h). */
 struct model_watched {
     bool quiet; /* nothing has changed since this fetch, so the leader skips it */
-    struct follower_fetch said;
-    int64_t told_start;
+    struct follower_fetch last_fetch;
+    int64_t sent_start;
 };
 
 struct model_broker {
@@ -45,9 +45,9 @@ struct model_broker {
     bool up;      /* the process runs */
     bool started; /* the broker has seen its own registration */
     bool leaving;
-    bool failed;       /* its disk has failed */
-    uint32_t life;     /* counts starts */
-    int64_t paused_ms; /* the broker does nothing until then */
+    bool failed;          /* its disk has failed */
+    uint32_t incarnation; /* counts starts */
+    int64_t paused_ms;    /* the broker does nothing until then */
     int64_t starts_ms;
     int64_t tick_ms;
     int64_t epoch;        /* of the broker, -1: not registered */
@@ -56,14 +56,14 @@ struct model_broker {
     int registered_version;
     struct model_log log;
     struct replication replication;
-    struct replication_env env;
-    int64_t checkpointed_mark;
-    int64_t seen_mark;  /* the high watermark at the last invariant check */
-    int32_t mark_epoch; /* the leader epoch in which that was set */
-    struct model_line fetching;
-    struct model_line altering;
-    struct model_promise promises[PROMISES_MAX];
-    unsigned promise_count;
+    struct isr_env env;
+    int64_t checkpointed_high_watermark;
+    int64_t seen_high_watermark;  /* the high watermark at the last invariant check */
+    int32_t high_watermark_epoch; /* the leader epoch in which that was set */
+    struct model_connection fetching;
+    struct model_connection altering;
+    struct model_pending_ack pending_acks[PENDING_ACKS_MAX];
+    unsigned pending_ack_count;
     struct model_watched watched[MODEL_BROKERS_MAX];
 };
 
@@ -73,10 +73,10 @@ struct model_message {
     enum model_message_kind kind;
     int32_t from;
     int32_t to;
-    uint32_t life; /* of the receiver; a restart breaks the connection */
+    uint32_t incarnation; /* of the receiver; a restart breaks the connection */
     uint32_t serial;
     struct follower_fetch fetch;
-    struct follow_answer answer;
+    struct follow_response response;
     int64_t leader_end; /* ENDS */
     uint64_t history;   /* of the leader, up to the fetch offset */
     struct model_record records[RECORDS_AT_ONCE];
@@ -99,9 +99,9 @@ extern struct world {
     uint32_t order;
     uint32_t next_value;
     struct model_controller controller;
-    int64_t heard_ms[MODEL_BROKERS_MAX]; /* time of the last heartbeat */
-    int64_t asked_ms[MODEL_BROKERS_MAX]; /* arrival time of the last proposal */
-    int64_t cut_ms[NODES][NODES];        /* the link is down until then */
+    int64_t heartbeat_ms[MODEL_BROKERS_MAX]; /* time of the last heartbeat */
+    int64_t proposal_ms[MODEL_BROKERS_MAX];  /* arrival time of the last proposal */
+    int64_t link_down_ms[NODES][NODES];      /* the link is down until then */
     struct model_broker broker[MODEL_BROKERS_MAX];
     struct model_message messages[MESSAGES_MAX];
     struct delivery {
@@ -118,7 +118,7 @@ extern struct world {
     bool verbose;
 } world;
 
-#define TELL(...)                                                                                            \
+#define TRACE(...)                                                                                           \
     do {                                                                                                     \
         if (world.verbose) {                                                                                 \
             fprintf(stderr, "%8" PRId64 " ", world.now_ms);                                                  \
@@ -141,8 +141,8 @@ void model_deliver(const struct model_message *message);
 void judge_fails(const char *what, const struct model_broker *broker);
 /* Call this when a broker applies metadata. An unclean election resets what counts as published. */
 void judge_begins_anew(void);
-void judge_candidates(void);                  /* every electable replica has all published records */
-void judge_mark(struct model_broker *broker); /* call when the high watermark has moved */
-void judge_acknowledged(const struct model_broker *broker, const struct model_promise *promise);
+void judge_candidates(void); /* every electable replica has all published records */
+void judge_high_watermark(struct model_broker *broker); /* call when the high watermark has moved */
+void judge_acknowledged(const struct model_broker *broker, const struct model_pending_ack *ack);
 
 #endif

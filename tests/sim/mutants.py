@@ -20,7 +20,7 @@ REPLICATION_MISTAKES = {
     "an ISR expansion is ignored until the controller has accepted it": (
         "return follower->in_sync || follower->proposed ||", "return follower->in_sync ||"),
     "the high watermark moves below min.insync.replicas": (
-        "replication->role != REPLICA_LEADS || replication_lacks_replicas(replication)", "replication->role != REPLICA_LEADS"),
+        "replication->role != REPLICA_LEADER || isr_is_under_min(replication)", "replication->role != REPLICA_LEADER"),
     "a follower below the epoch start may join the ISR": ("follower->end_offset >= replication->epoch_start &&", ""),
     "a follower below the high watermark may join the ISR": (
         "!follower->in_sync && follower->end_offset >= replication->high_watermark &&", "!follower->in_sync &&"),
@@ -74,7 +74,7 @@ def build(simulation: str, mutant: str, folder: pathlib.Path, objects: pathlib.P
     program = folder / "test"
     (folder / "mutant.c").write_text(mutant, encoding="utf-8")
     parts = [objects / ("tests/unit/sim/%s.o" % simulation), *sorted((objects / "tests/sim").glob("*.o")),
-             *(objects / ("tests/support/%s.o" % name) for name in ("log_fixture", "temp_dir")), objects / "libbroker.a", objects / "libbase.a"]
+             *(objects / ("tests/support/%s.o" % name) for name in ("log_fixture", "manual_clock", "temp_dir")), objects / "libbroker.a", objects / "libbase.a"]
     subprocess.run(["cc", "-std=c11", "-D_GNU_SOURCE", "-O2", "-w", "-I.", "-I%s/gen" % objects, "-o", program, folder / "mutant.c",
                     *parts, "-pthread", *LIBRARIES], cwd=ROOT, check=True)
     return program

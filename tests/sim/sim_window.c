@@ -29,7 +29,7 @@ static unsigned crashes, crashes_in[STATE_COUNT];
 void sim_window_configure(struct log_fixture *fixture, struct dice *dice, uint64_t turn,
                           int64_t segment_bytes)
 {
-    fixture->env.map_landing = turn % 3 != 0;
+    fixture->env.map_appends = turn % 3 != 0;
     fixture->env.map_always = turn % 3 == 1;
     fixture->config.segment_bytes = segment_bytes + (dice_hit(dice, 3) ? 2 * WINDOW_BYTES_MIN : 0);
     workers_keep_up = !dice_hit(dice, 3);
@@ -43,7 +43,7 @@ void sim_window_run_jobs(struct log_fixture *fixture, struct dice *dice)
 
 void sim_window_step(struct log_fixture *fixture, struct dice *dice)
 {
-    uint32_t roll = dice_roll(dice, fixture->env.map_landing ? 3 : 6);
+    uint32_t roll = dice_roll(dice, fixture->env.map_appends ? 3 : 6);
 
     if (roll >= 2) { /* fake the rate: really appending that much would make every crash slow */
         fixture->log->rate.second_bytes += 4 * HUGE_PAGE_BYTES;
@@ -67,7 +67,7 @@ void sim_window_note_crash(const struct log *log)
     if (log == NULL)
         return;
     crashes_in[STATE_MAPPED] += log_is_mapped(log) && log->recovery_point < log->end_offset;
-    crashes_in[STATE_ALLOCATED] += !log->env.map_landing && is_preallocated(log);
+    crashes_in[STATE_ALLOCATED] += !log->env.map_appends && is_preallocated(log);
     crashes_in[STATE_CLOSING] += log->window_closing || log->trimming;
 }
 

@@ -123,7 +123,7 @@ static inline void *api_receive(struct api_stage *stage, int fd, int16_t key, in
     return response;
 }
 
-static inline void *api_ask(struct api_stage *stage, int16_t key, int16_t version, const void *request)
+static inline void *api_round_trip(struct api_stage *stage, int16_t key, int16_t version, const void *request)
 {
     return api_receive(stage, api_send(stage, key, version, request), key, version);
 }

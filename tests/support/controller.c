@@ -214,24 +214,24 @@ unsigned controller_fetch_count(struct controller *controller)
 
 /* ---- request handlers ---- */
 
-static void answer_api_versions(struct api_versions_response *answer, struct arena *arena)
+static void handle_api_versions(struct api_versions_response *response, struct arena *arena)
 {
     static const int16_t served[] = {
         API_FETCH,           API_CREATE_TOPICS,       API_API_VERSIONS,     API_FETCH_SNAPSHOT,
         API_DESCRIBE_QUORUM, API_BROKER_REGISTRATION, API_BROKER_HEARTBEAT, API_ALLOCATE_PRODUCER_IDS};
     int32_t count = sizeof served / sizeof served[0];
 
-    answer->api_keys = arena_alloc_zero(arena, (size_t)count * sizeof *answer->api_keys);
-    answer->api_keys_count = count;
+    response->api_keys = arena_alloc_zero(arena, (size_t)count * sizeof *response->api_keys);
+    response->api_keys_count = count;
     for (int32_t i = 0; i < count; i++) {
-        answer->api_keys[i].api_key = served[i];
-        answer->api_keys[i].min_version = message_version_min(api_find(served[i])->request);
-        answer->api_keys[i].max_version = message_version_max(api_find(served[i])->request);
+        response->api_keys[i].api_key = served[i];
+        response->api_keys[i].min_version = message_version_min(api_find(served[i])->request);
+        response->api_keys[i].max_version = message_version_max(api_find(served[i])->request);
     }
 }
 
-static void answer_fetch(const struct controller *controller, const struct fetch_request *request,
-                         struct fetch_response *answer, struct arena *arena)
+static void handle_fetch(const struct controller *controller, const struct fetch_request *request,
+                         struct fetch_response *response, struct arena *arena)
 {
     const struct fetch_request_partition *from = &request->topics[0].partitions[0];
     struct fetch_response_partition_data *part = arena_alloc_zero(arena, sizeof *part);
@@ -242,15 +242,15 @@ static void answer_fetch(const struct controller *controller, const struct fetch
     message_init(&fetch_response_partition_data_schema, part);
     *topic = (struct fetch_response_fetchable_topic_response){
         .topic_id = request->topics[0].topic_id, .partitions = part, .partitions_count = 1};
-    answer->responses = topic;
-    answer->responses_count = 1;
+    response->responses = topic;
+    response->responses_count = 1;
     part->current_leader.leader_id = CONTROLLER_ID;
     part->current_leader.leader_epoch = EPOCH;
     part->high_watermark = controller->committed < end ? controller->committed : end;
     part->records.at = bytes;
     if (!str_equal_text(request->cluster_id, controller->cluster_id)) {
-        answer->error_code = KAFKA_INCONSISTENT_CLUSTER_ID;
-        answer->responses_count = 0;
+        response->error_code = KAFKA_INCONSISTENT_CLUSTER_ID;
+        response->responses_count = 0;
     } else if (from->current_leader_epoch != EPOCH) {
         part->error_code = KAFKA_FENCED_LEADER_EPOCH;
     } else if (from->fetch_offset > end) {
@@ -272,8 +272,9 @@ static void answer_fetch(const struct controller *controller, const struct fetch
         bytes[part->records.length - 1] ^= 1;
 }
 
-static void answer_snapshot(const struct controller *controller, const struct fetch_snapshot_request *request,
-                            struct fetch_snapshot_response *answer, struct arena *arena)
+static void handle_fetch_snapshot(const struct controller *controller,
+                                  const struct fetch_snapshot_request *request,
+                                  struct fetch_snapshot_response *response, struct arena *arena)
 {
     int64_t position = request->topics[0].partitions[0].position;
     struct fetch_snapshot_response_partition_snapshot *part = arena_alloc_zero(arena, sizeof *part);
@@ -289,12 +290,12 @@ static void answer_snapshot(const struct controller *controller, const struct fe
     part->unaligned_records.length = left > 100 ? 100 : left; /* so that it takes several requests */
     *topic = (struct fetch_snapshot_response_topic_snapshot){
         .name = request->topics[0].name, .partitions = part, .partitions_count = 1};
-    answer->topics = topic;
-    answer->topics_count = 1;
+    response->topics = topic;
+    response->topics_count = 1;
 }
 
-static void answer_voters(const struct controller *controller, struct describe_quorum_response *answer,
-                          struct arena *arena)
+static void handle_describe_quorum(const struct controller *controller,
+                                   struct describe_quorum_response *response, struct arena *arena)
 {
     struct describe_quorum_response_topic_data *topic = arena_alloc_zero(arena, sizeof *topic);
     struct describe_quorum_response_partition_data *part = arena_alloc_zero(arena, sizeof *part);
@@ -305,20 +306,20 @@ static void answer_voters(const struct controller *controller, struct describe_q
     part->current_voters_count = 2;
     *topic = (struct describe_quorum_response_topic_data){
         .topic_name = STR_LITERAL("__cluster_metadata"), .partitions = part, .partitions_count = 1};
-    answer->topics = topic;
-    answer->topics_count = 1;
+    response->topics = topic;
+    response->topics_count = 1;
 }
 
 static void register_broker(struct controller *controller, const struct broker_registration_request *request,
-                            struct broker_registration_response *answer)
+                            struct broker_registration_response *response)
 {
     bool is_new =
         controller->broker_epoch < 0 || !uuid_equal(&controller->incarnation, &request->incarnation_id);
     struct register_broker_record record;
 
-    answer->error_code = controller->refusal;
+    response->error_code = controller->refusal;
     controller->refusal = KAFKA_NONE;
-    if (answer->error_code != KAFKA_NONE)
+    if (response->error_code != KAFKA_NONE)
         return;
     controller->registered_at = log_end_of(controller);
     if (is_new) {
@@ -332,18 +333,18 @@ static void register_broker(struct controller *controller, const struct broker_r
     record.broker_epoch = controller->broker_epoch;
     record.fenced = controller->fenced;
     add_record(controller, RECORD_REGISTER_BROKER, 3, &register_broker_record_schema, &record);
-    answer->broker_epoch = controller->broker_epoch;
+    response->broker_epoch = controller->broker_epoch;
 }
 
-static void take_heartbeat(struct controller *controller, const struct broker_heartbeat_request *request,
-                           struct broker_heartbeat_response *answer)
+static void handle_heartbeat(struct controller *controller, const struct broker_heartbeat_request *request,
+                             struct broker_heartbeat_response *response)
 {
     struct broker_registration_change_record change;
     bool fenced = request->want_fence || request->want_shut_down ||
                   (controller->fenced && request->current_metadata_offset < controller->registered_at);
 
     if (request->broker_epoch != controller->broker_epoch) {
-        answer->error_code = KAFKA_STALE_BROKER_EPOCH;
+        response->error_code = KAFKA_STALE_BROKER_EPOCH;
         return;
     }
     if (fenced != controller->fenced) {
@@ -357,36 +358,36 @@ static void take_heartbeat(struct controller *controller, const struct broker_he
     controller->fenced = fenced;
     controller->offline_count = request->offline_log_dirs_count;
     controller->cordoned_count = request->cordoned_log_dirs_count;
-    answer->is_fenced = fenced;
-    answer->is_caught_up = request->current_metadata_offset >= controller->registered_at;
+    response->is_fenced = fenced;
+    response->is_caught_up = request->current_metadata_offset >= controller->registered_at;
 }
 
-static void fill_answer(struct controller *controller, int16_t key, const void *request, void *answer,
-                        struct arena *arena)
+static void fill_response(struct controller *controller, int16_t key, const void *request, void *response,
+                          struct arena *arena)
 {
     switch (key) {
     case API_API_VERSIONS:
-        answer_api_versions(answer, arena);
+        handle_api_versions(response, arena);
         return;
     case API_FETCH:
         controller->fetch_count++;
-        answer_fetch(controller, request, answer, arena);
+        handle_fetch(controller, request, response, arena);
         return;
     case API_FETCH_SNAPSHOT:
-        answer_snapshot(controller, request, answer, arena);
+        handle_fetch_snapshot(controller, request, response, arena);
         return;
     case API_DESCRIBE_QUORUM:
-        answer_voters(controller, answer, arena);
+        handle_describe_quorum(controller, response, arena);
         return;
     case API_BROKER_REGISTRATION:
-        register_broker(controller, request, answer);
+        register_broker(controller, request, response);
         return;
     case API_BROKER_HEARTBEAT:
-        take_heartbeat(controller, request, answer);
+        handle_heartbeat(controller, request, response);
         return;
     case API_ALLOCATE_PRODUCER_IDS:
-        ((struct allocate_producer_ids_response *)answer)->producer_id_start = 5000;
-        ((struct allocate_producer_ids_response *)answer)->producer_id_len = 1000;
+        ((struct allocate_producer_ids_response *)response)->producer_id_start = 5000;
+        ((struct allocate_producer_ids_response *)response)->producer_id_len = 1000;
         return;
     default:
         BUG_ON(true);
@@ -417,40 +418,40 @@ static bool serve(struct controller *controller, int fd)
     const struct api *api;
     int16_t version;
     struct wire_reader reader;
-    void *request, *answer;
-    bool good = read_whole(fd, size, sizeof size);
+    void *request, *response;
+    bool is_open = read_whole(fd, size, sizeof size);
 
     buf_init(&out, FRAME_MAX);
-    if (good) {
+    if (is_open) {
         frame = arena_alloc_zero(arena, load_be32(size));
-        good = read_whole(fd, frame, load_be32(size));
+        is_open = read_whole(fd, frame, load_be32(size));
     }
-    if (good) {
+    if (is_open) {
         api = api_find((int16_t)load_be16(frame));
         version = (int16_t)load_be16(frame + 2);
         request = arena_alloc_zero(arena, message_struct_size(api->request));
-        answer = arena_alloc_zero(arena, message_struct_size(api->response));
+        response = arena_alloc_zero(arena, message_struct_size(api->response));
         reader = wire_reader_of(frame, load_be32(size));
         skip_header(&reader, api_request_header_version(api, version) == 2);
         BUG_ON(message_decode(api->request, version, &reader, arena, request) != PST_OK);
-        message_init(api->response, answer);
+        message_init(api->response, response);
         pthread_mutex_lock(&controller->lock);
-        fill_answer(controller, api->key, request, answer, arena);
-        good = !controller->deaf;
+        fill_response(controller, api->key, request, response, arena);
+        is_open = !controller->deaf;
         pthread_mutex_unlock(&controller->lock);
         buf_put_be32(&out, 0);
         buf_append(&out, frame + 4, 4);
         if (api_response_header_version(api, version) == 1)
             buf_put_u8(&out, 0);
-        BUG_ON(message_encode(api->response, version, answer, &out) != PST_OK);
+        BUG_ON(message_encode(api->response, version, response, &out) != PST_OK);
         store_be32(out.at, (uint32_t)out.length - 4);
         if (api->key == API_FETCH)
             usleep(PAUSE_US);
-        good = good && send(fd, out.at, out.length, MSG_NOSIGNAL) == (ssize_t)out.length;
+        is_open = is_open && send(fd, out.at, out.length, MSG_NOSIGNAL) == (ssize_t)out.length;
     }
     buf_free(&out);
     arena_free(arena);
-    return good;
+    return is_open;
 }
 
 static void *run_controller(void *arg)

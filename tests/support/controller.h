@@ -51,7 +51,7 @@ int64_t controller_add(struct controller *controller, enum metadata_record_type 
 /* Adds a topic with one partition that has no leader. */
 void controller_add_topic(struct controller *controller, const char *name, uint8_t id);
 void controller_add_feature(struct controller *controller, const char *name, int16_t level);
-/* Replaces the whole log with a complete snapshot, from md_write_snapshot or from a file. */
+/* Replaces the whole log with a complete snapshot, from metadata_encode_snapshot or from a file. */
 void controller_compact(struct controller *controller, struct str snapshot);
 void controller_commit(struct controller *controller, int64_t offset);
 /* Makes the next registration fail with `error`. */

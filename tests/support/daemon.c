@@ -16,8 +16,8 @@
 
 #define SETTINGS_MAX     16
 #define READY_WITHIN_MS  60000 /* the machine may be busy and the build instrumented */
-#define LOOK_AGAIN_US    2000
-#define READY_MARK       " daemon.ready "
+#define READY_POLL_US    2000
+#define READY_EVENT      " daemon.ready "
 #define SETTING_TEXT_MAX 256
 
 struct daemon {
@@ -99,7 +99,7 @@ static uint16_t find_port(const struct daemon *daemon)
 {
     size_t length;
     char *text = file_get(daemon->log, &length);
-    const char *at = strstr(text, READY_MARK);
+    const char *at = strstr(text, READY_EVENT);
     const char *end = at == NULL ? NULL : strchr(at, '\n');
     unsigned port = 0;
 
@@ -160,7 +160,7 @@ void daemon_start(struct daemon *daemon)
             show_log(daemon);
             errx(1, "%s is not ready", daemon->program);
         }
-        usleep(LOOK_AGAIN_US);
+        usleep(READY_POLL_US);
     }
 }
 

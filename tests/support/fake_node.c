@@ -12,7 +12,7 @@
 
 #define FRAME_BYTES_MAX (1u << 20)
 #define CONNECTIONS_MAX 32
-#define LOOK_AROUND_MS  10 /* interval between checks of `stopped` */
+#define STOP_POLL_MS    10 /* interval between checks of `stopped` */
 
 static void fill_versions(const struct fake_node *node, int16_t version, struct buf *out)
 {
@@ -24,11 +24,11 @@ static void fill_versions(const struct fake_node *node, int16_t version, struct 
     BUG_ON(message_encode(&api_versions_response_schema, version, &response, out) != PST_OK);
 }
 
-static void answer_frame(struct fake_node *node, int fd, uint8_t *frame, uint32_t length)
+static void handle_frame(struct fake_node *node, int fd, uint8_t *frame, uint32_t length)
 {
     struct wire_reader reader = wire_reader_of(frame, length);
     struct request_header header;
-    bool answered = true;
+    bool has_response = true;
     struct buf out;
 
     BUG_ON(request_header_decode(&reader, &header) != PST_OK);
@@ -38,11 +38,11 @@ static void answer_frame(struct fake_node *node, int fd, uint8_t *frame, uint32_
     if (header.api_key == API_API_VERSIONS) {
         fill_versions(node, header.api_version, &out);
     } else {
-        answered = node->answer(node, &header, &reader, &out);
-        node->asked++;
+        has_response = node->reply(node, &header, &reader, &out);
+        node->request_count++;
     }
     store_be32(out.at, (uint32_t)(out.length - FRAME_PREFIX_BYTES));
-    if (answered)
+    if (has_response)
         (void)!send(fd, out.at, out.length, MSG_NOSIGNAL);
     buf_free(&out);
 }
@@ -60,7 +60,7 @@ static bool serve_frame(struct fake_node *node, int fd)
     BUG_ON(length > FRAME_BYTES_MAX);
     frame = malloc(length);
     BUG_ON(frame == NULL || recv(fd, frame, length, MSG_WAITALL) != (ssize_t)length);
-    answer_frame(node, fd, frame, length);
+    handle_frame(node, fd, frame, length);
     free(frame);
     return true;
 }
@@ -72,7 +72,7 @@ static void *run_fake_node(void *arg)
     unsigned count = 1;
 
     while (!node->stopped) {
-        if (poll(fds, count, LOOK_AROUND_MS) <= 0)
+        if (poll(fds, count, STOP_POLL_MS) <= 0)
             continue;
         for (unsigned i = count - 1; i > 0; i--) {
             if (fds[i].revents == 0 || serve_frame(node, fds[i].fd))

@@ -16,12 +16,12 @@ struct fake_node {
     int32_t api_count;
     /* Appends the response body for any other request, or returns false to send no response. Runs on the
      * node's thread. */
-    bool (*answer)(struct fake_node *node, const struct request_header *header, struct wire_reader *body,
-                   struct buf *out);
+    bool (*reply)(struct fake_node *node, const struct request_header *header, struct wire_reader *body,
+                  struct buf *out);
 
-    uint16_t port;        /* set by fake_node_start */
-    _Atomic int asked;    /* requests received, except ApiVersions */
-    _Atomic int accepted; /* connections */
+    uint16_t port;             /* set by fake_node_start */
+    _Atomic int request_count; /* requests received, except ApiVersions */
+    _Atomic int accepted;      /* connections */
 
     /* private */
     int listening;

@@ -8,8 +8,8 @@
 
 #include <stdlib.h>
 
-#define ASKED_BYTES_MAX (64u << 20)
-#define LOG_BYTES_MAX   (1u << 30)
+#define CALL_BYTES_MAX (64u << 20)
+#define LOG_BYTES_MAX  (1u << 30)
 
 static int16_t write_batch(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes,
                            uint32_t txn_guard)
@@ -24,7 +24,7 @@ static int16_t write_batch(void *arg, struct shard *shard, uint8_t *batch, uint3
         return fixture->write_error;
     record_batch_set_offsets(batch, fixture->log_end, 0);
     BUG_ON(record_batch_read_header(batch, size_bytes, &info) != PST_OK || info.size_bytes != size_bytes);
-    BUG_ON(!record_batch_crc_fits(batch, size_bytes));
+    BUG_ON(!record_batch_crc_matches(batch, size_bytes));
     fixture->log_end = info.last_offset + 1;
     fixture->writes++;
     buf_append(&fixture->log, batch, size_bytes);
@@ -202,7 +202,7 @@ static void *copy_message(struct arena *arena, const struct message_schema *sche
     struct buf bytes;
     uint8_t *wire;
 
-    buf_init(&bytes, ASKED_BYTES_MAX);
+    buf_init(&bytes, CALL_BYTES_MAX);
     BUG_ON(message_encode(schema, version, message, &bytes) != PST_OK);
     wire = arena_alloc(arena, bytes.length);
     BUG_ON(copy == NULL || wire == NULL);
@@ -214,73 +214,74 @@ static void *copy_message(struct arena *arena, const struct message_schema *sche
     return copy;
 }
 
-static void answered(struct shard_request *request, const void *response)
+static void on_response(struct shard_request *request, const void *response)
 {
-    struct asked *asked = CONTAINER_OF(request, struct asked, request);
+    struct fixture_call *call = CONTAINER_OF(request, struct fixture_call, request);
 
-    BUG_ON(asked->sent || asked->response != NULL);
-    asked->response = copy_message(asked->arena, asked->schema, request->version, response);
+    BUG_ON(call->sent || call->response != NULL);
+    call->response = copy_message(call->arena, call->schema, request->version, response);
 }
 
 static void sent(struct shard_request *request, int16_t error)
 {
-    struct asked *asked = CONTAINER_OF(request, struct asked, request);
+    struct fixture_call *call = CONTAINER_OF(request, struct fixture_call, request);
 
-    BUG_ON(asked->sent);
-    asked->sent = true;
-    asked->error = error;
+    BUG_ON(call->sent);
+    call->sent = true;
+    call->error = error;
     if (error != KAFKA_NONE)
-        asked->response = NULL;
+        call->response = NULL;
 }
 
-static struct asked *asked_new(int16_t version, const struct message_schema *response_schema)
+static struct fixture_call *fixture_call_new(int16_t version, const struct message_schema *response_schema)
 {
-    struct asked *asked = calloc(1, sizeof *asked);
+    struct fixture_call *call = calloc(1, sizeof *call);
 
-    BUG_ON(asked == NULL);
-    asked->arena = arena_new(ASKED_BYTES_MAX);
-    BUG_ON(asked->arena == NULL);
-    asked->schema = response_schema;
-    asked->request = (struct shard_request){.version = version,
-                                            .client_id = STR_LITERAL("client"),
-                                            .client_host = STR_LITERAL("/127.0.0.1"),
-                                            .arena = asked->arena,
-                                            .answered = answered,
-                                            .sent = sent};
-    return asked;
+    BUG_ON(call == NULL);
+    call->arena = arena_new(CALL_BYTES_MAX);
+    BUG_ON(call->arena == NULL);
+    call->schema = response_schema;
+    call->request = (struct shard_request){.version = version,
+                                           .client_id = STR_LITERAL("client"),
+                                           .client_host = STR_LITERAL("/127.0.0.1"),
+                                           .arena = call->arena,
+                                           .on_response = on_response,
+                                           .sent = sent};
+    return call;
 }
 
-static struct asked *asked_run(struct group_fixture *fixture, struct asked *asked,
-                               void (*run)(struct shard *shard, struct shard_request *request),
-                               const void *body)
+static struct fixture_call *fixture_call_run(struct group_fixture *fixture, struct fixture_call *call,
+                                             void (*run)(struct shard *shard, struct shard_request *request),
+                                             const void *body)
 {
-    asked->request.run = run;
-    asked->request.body = body;
-    shard_run(fixture->shard, &asked->request);
+    call->request.run = run;
+    call->request.body = body;
+    shard_run(fixture->shard, &call->request);
     end_turn(fixture);
-    return asked;
+    return call;
 }
 
-struct asked *ask(struct group_fixture *fixture,
-                  void (*run)(struct shard *shard, struct shard_request *request), const void *body,
-                  int16_t version, const struct message_schema *response_schema)
+struct fixture_call *fixture_run(struct group_fixture *fixture,
+                                 void (*run)(struct shard *shard, struct shard_request *request),
+                                 const void *body, int16_t version,
+                                 const struct message_schema *response_schema)
 {
-    return asked_run(fixture, asked_new(version, response_schema), run, body);
+    return fixture_call_run(fixture, fixture_call_new(version, response_schema), run, body);
 }
 
-struct asked *ask_message(struct group_fixture *fixture,
-                          void (*run)(struct shard *shard, struct shard_request *request),
-                          const struct message_schema *request_schema, const void *body, int16_t version,
-                          const struct message_schema *response_schema)
+struct fixture_call *fixture_run_copy(struct group_fixture *fixture,
+                                      void (*run)(struct shard *shard, struct shard_request *request),
+                                      const struct message_schema *request_schema, const void *body,
+                                      int16_t version, const struct message_schema *response_schema)
 {
-    struct asked *asked = asked_new(version, response_schema);
+    struct fixture_call *call = fixture_call_new(version, response_schema);
 
-    return asked_run(fixture, asked, run, copy_message(asked->arena, request_schema, version, body));
+    return fixture_call_run(fixture, call, run, copy_message(call->arena, request_schema, version, body));
 }
 
-void asked_free(struct asked *asked)
+void fixture_call_free(struct fixture_call *call)
 {
-    BUG_ON(!asked->sent);
-    arena_free(asked->arena);
-    free(asked);
+    BUG_ON(!call->sent);
+    arena_free(call->arena);
+    free(call);
 }

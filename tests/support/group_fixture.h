@@ -45,7 +45,7 @@ void group_fixture_wait(struct group_fixture *fixture, int64_t ms);
 void group_fixture_commit(struct group_fixture *fixture, int64_t end_offset, uint64_t turn);
 
 /* A request and its response. */
-struct asked {
+struct fixture_call {
     struct shard_request request;
     const struct message_schema *schema; /* of the response */
     struct arena *arena;
@@ -55,15 +55,16 @@ struct asked {
 };
 
 /* Runs a request until the end of the turn. `body` must stay valid until the request completes. Free the
- * result with asked_free; a pending request must complete first (by a restart or a timeout). */
-struct asked *ask(struct group_fixture *fixture,
-                  void (*run)(struct shard *shard, struct shard_request *request), const void *body,
-                  int16_t version, const struct message_schema *response_schema);
+ * result with fixture_call_free; a pending request must complete first (by a restart or a timeout). */
+struct fixture_call *fixture_run(struct group_fixture *fixture,
+                                 void (*run)(struct shard *shard, struct shard_request *request),
+                                 const void *body, int16_t version,
+                                 const struct message_schema *response_schema);
 /* The same, but encodes and decodes `body` to copy it. For requests that may stay pending. */
-struct asked *ask_message(struct group_fixture *fixture,
-                          void (*run)(struct shard *shard, struct shard_request *request),
-                          const struct message_schema *request_schema, const void *body, int16_t version,
-                          const struct message_schema *response_schema);
-void asked_free(struct asked *asked);
+struct fixture_call *fixture_run_copy(struct group_fixture *fixture,
+                                      void (*run)(struct shard *shard, struct shard_request *request),
+                                      const struct message_schema *request_schema, const void *body,
+                                      int16_t version, const struct message_schema *response_schema);
+void fixture_call_free(struct fixture_call *call);
 
 #endif

@@ -46,7 +46,7 @@ static void copy_text(char to[96], struct str from)
 
 /* ---- JoinGroup ---- */
 
-struct asked *join(struct group_fixture *fixture, struct joining joining)
+struct fixture_call *join(struct group_fixture *fixture, struct joining joining)
 {
     struct join_group_request_protocol protocols[PAIRS_MAX];
     struct pair offers[PAIRS_MAX];
@@ -66,53 +66,53 @@ struct asked *join(struct group_fixture *fixture, struct joining joining)
     request.protocol_type = str_of(either(joining.type, "consumer"));
     request.protocols = protocols;
     request.protocols_count = count;
-    return ask_message(fixture, group_join, &join_group_request_schema, &request,
-                       joining.version == 0 ? 9 : joining.version, &join_group_response_schema);
+    return fixture_run_copy(fixture, group_join, &join_group_request_schema, &request,
+                            joining.version == 0 ? 9 : joining.version, &join_group_response_schema);
 }
 
-int16_t join_error(struct asked *asked)
+int16_t join_error(struct fixture_call *call)
 {
-    const struct join_group_response *response = asked->response;
-    int16_t error = asked->error;
+    const struct join_group_response *response = call->response;
+    int16_t error = call->error;
 
-    BUG_ON(!asked->sent);
+    BUG_ON(!call->sent);
     if (error == KAFKA_NONE)
         error = response->error_code;
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
-struct member joined(struct asked *asked)
+struct member joined(struct fixture_call *call)
 {
-    const struct join_group_response *response = asked->response;
+    const struct join_group_response *response = call->response;
     struct member member;
 
-    BUG_ON(!asked->sent || response == NULL || response->error_code != KAFKA_NONE);
+    BUG_ON(!call->sent || response == NULL || response->error_code != KAFKA_NONE);
     copy_text(member.id, response->member_id);
     copy_text(member.leader, response->leader);
     member.generation = response->generation_id;
     member.member_count = response->members_count;
     member.skip_assignment = response->skip_assignment;
-    asked_free(asked);
+    fixture_call_free(call);
     return member;
 }
 
-struct asked *join_with_id(struct group_fixture *fixture, struct joining joining, char ret_id[96])
+struct fixture_call *join_with_id(struct group_fixture *fixture, struct joining joining, char ret_id[96])
 {
-    struct asked *asked = join(fixture, joining);
-    const struct join_group_response *response = asked->response;
+    struct fixture_call *call = join(fixture, joining);
+    const struct join_group_response *response = call->response;
 
     BUG_ON(response == NULL || response->error_code != KAFKA_MEMBER_ID_REQUIRED);
     copy_text(ret_id, response->member_id);
-    asked_free(asked);
+    fixture_call_free(call);
     joining.member = ret_id;
     return join(fixture, joining);
 }
 
 /* ---- SyncGroup ---- */
 
-struct asked *sync_group(struct group_fixture *fixture, const char *group, const struct member *member,
-                         const char *assignments)
+struct fixture_call *sync_group(struct group_fixture *fixture, const char *group, const struct member *member,
+                                const char *assignments)
 {
     struct sync_group_request_assignment list[PAIRS_MAX];
     struct pair pairs[PAIRS_MAX];
@@ -129,30 +129,30 @@ struct asked *sync_group(struct group_fixture *fixture, const char *group, const
     request.member_id = str_of(member->id);
     request.assignments = list;
     request.assignments_count = count;
-    return ask_message(fixture, group_sync, &sync_group_request_schema, &request, 4,
-                       &sync_group_response_schema);
+    return fixture_run_copy(fixture, group_sync, &sync_group_request_schema, &request, 4,
+                            &sync_group_response_schema);
 }
 
-int16_t sync_error(struct asked *asked)
+int16_t sync_error(struct fixture_call *call)
 {
-    const struct sync_group_response *response = asked->response;
-    int16_t error = asked->error;
+    const struct sync_group_response *response = call->response;
+    int16_t error = call->error;
 
-    BUG_ON(!asked->sent);
+    BUG_ON(!call->sent);
     if (error == KAFKA_NONE)
         error = response->error_code;
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
-const char *synced(struct asked *asked)
+const char *synced(struct fixture_call *call)
 {
     static char text[256];
-    const struct sync_group_response *response = asked->response;
+    const struct sync_group_response *response = call->response;
 
-    BUG_ON(!asked->sent || response == NULL || response->error_code != KAFKA_NONE);
+    BUG_ON(!call->sent || response == NULL || response->error_code != KAFKA_NONE);
     snprintf(text, sizeof text, "%.*s", STR_FORMAT(response->assignment));
-    asked_free(asked);
+    fixture_call_free(call);
     return text;
 }
 
@@ -162,11 +162,12 @@ int16_t heartbeat(struct group_fixture *fixture, const char *group, const struct
 {
     struct heartbeat_request request = {
         .group_id = str_of(group), .generation_id = member->generation, .member_id = str_of(member->id)};
-    struct asked *asked = ask(fixture, group_heartbeat, &request, 4, &heartbeat_response_schema);
-    const struct heartbeat_response *response = asked->response;
-    int16_t error = asked->error != KAFKA_NONE ? asked->error : response->error_code;
+    struct fixture_call *call =
+        fixture_run(fixture, group_heartbeat, &request, 4, &heartbeat_response_schema);
+    const struct heartbeat_response *response = call->response;
+    int16_t error = call->error != KAFKA_NONE ? call->error : response->error_code;
 
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
@@ -176,39 +177,39 @@ int16_t leave(struct group_fixture *fixture, const char *group, const char *memb
                                                            .group_instance_id = str_of(instance)};
     struct leave_group_request request = {
         .group_id = str_of(group), .members = &identity, .members_count = 1};
-    struct asked *asked = ask(fixture, group_leave, &request, 5, &leave_group_response_schema);
-    const struct leave_group_response *response = asked->response;
-    int16_t error = asked->error;
+    struct fixture_call *call = fixture_run(fixture, group_leave, &request, 5, &leave_group_response_schema);
+    const struct leave_group_response *response = call->response;
+    int16_t error = call->error;
 
     if (error == KAFKA_NONE)
         error = response->error_code != KAFKA_NONE ? response->error_code : response->members[0].error_code;
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
 void stable_group(struct group_fixture *fixture, struct member *members, int count)
 {
-    struct asked **asked = calloc((size_t)count, sizeof(struct asked *));
+    struct fixture_call **call = calloc((size_t)count, sizeof(struct fixture_call *));
     struct buf assignments;
     char id[96];
 
-    BUG_ON(asked == NULL);
+    BUG_ON(call == NULL);
     buf_init(&assignments, 1u << 20);
     for (int i = 0; i < count; i++)
-        asked[i] = join_with_id(fixture, (struct joining){0}, id);
-    for (int i = 0; i < 600 && !asked[0]->sent; i++) /* outlasts any initial rebalance delay */
+        call[i] = join_with_id(fixture, (struct joining){0}, id);
+    for (int i = 0; i < 600 && !call[0]->sent; i++) /* outlasts any initial rebalance delay */
         group_fixture_wait(fixture, 100);
     for (int i = 0; i < count; i++) {
-        members[i] = joined(asked[i]);
+        members[i] = joined(call[i]);
         buf_printf(&assignments, "%s%s=%d", i == 0 ? "" : " ", members[i].id, i);
     }
     buf_put_u8(&assignments, 0);
     for (int i = count - 1; i >= 0; i--)
-        asked[i] = sync_group(fixture, "g", &members[i], i == 0 ? (const char *)assignments.at : NULL);
+        call[i] = sync_group(fixture, "g", &members[i], i == 0 ? (const char *)assignments.at : NULL);
     for (int i = 0; i < count; i++)
-        BUG_ON(atoi(synced(asked[i])) != i);
+        BUG_ON(atoi(synced(call[i])) != i);
     buf_free(&assignments);
-    free(asked);
+    free(call);
 }
 
 const char *group_state(struct group_fixture *fixture, const char *id)

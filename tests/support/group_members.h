@@ -21,9 +21,9 @@ struct joining {
 };
 
 /* Sends JoinGroup, which may stay pending. The response is a join_group_response. */
-struct asked *join(struct group_fixture *fixture, struct joining joining);
+struct fixture_call *join(struct group_fixture *fixture, struct joining joining);
 /* Returns the error code of a completed JoinGroup, and frees the request. */
-int16_t join_error(struct asked *asked);
+int16_t join_error(struct fixture_call *call);
 
 struct member {
     char id[96];
@@ -34,16 +34,16 @@ struct member {
 };
 
 /* Returns the result of a JoinGroup that must have succeeded, and frees the request. */
-struct member joined(struct asked *asked);
+struct member joined(struct fixture_call *call);
 /* Joins as a new dynamic member: obtains a member id, then joins with it. */
-struct asked *join_with_id(struct group_fixture *fixture, struct joining joining, char ret_id[96]);
+struct fixture_call *join_with_id(struct group_fixture *fixture, struct joining joining, char ret_id[96]);
 
 /* The leader passes `assignments` as "member=bytes member=bytes"; a follower passes NULL. */
-struct asked *sync_group(struct group_fixture *fixture, const char *group, const struct member *member,
-                         const char *assignments);
-int16_t sync_error(struct asked *asked);
+struct fixture_call *sync_group(struct group_fixture *fixture, const char *group, const struct member *member,
+                                const char *assignments);
+int16_t sync_error(struct fixture_call *call);
 /* Returns the assignment in a buffer that the next call overwrites, and frees the request. */
-const char *synced(struct asked *asked);
+const char *synced(struct fixture_call *call);
 
 int16_t heartbeat(struct group_fixture *fixture, const char *group, const struct member *member);
 int16_t leave(struct group_fixture *fixture, const char *group, const char *member, const char *instance);

@@ -165,7 +165,7 @@ static int16_t send(struct reader *member, int32_t epoch, const char *topics, co
     const struct consumer_group_heartbeat_response *response;
     struct consumer_group_heartbeat_request request;
     struct str names[NAMES_MAX];
-    struct asked *asked;
+    struct fixture_call *call;
     int16_t error;
 
     message_init(&consumer_group_heartbeat_request_schema, &request);
@@ -182,19 +182,19 @@ static int16_t send(struct reader *member, int32_t epoch, const char *topics, co
     }
     if (epoch >= 0)
         fill_owned(member, arena, &request);
-    asked = ask(member->fixture, consumer_heartbeat, &request, member->version == 0 ? 1 : member->version,
-                &consumer_group_heartbeat_response_schema);
-    response = asked->response;
-    error = asked->error != KAFKA_NONE ? asked->error : response->error_code;
-    member->told = false;
+    call = fixture_run(member->fixture, consumer_heartbeat, &request,
+                       member->version == 0 ? 1 : member->version, &consumer_group_heartbeat_response_schema);
+    response = call->response;
+    error = call->error != KAFKA_NONE ? call->error : response->error_code;
+    member->got_assignment = false;
     if (error == KAFKA_NONE) {
         member->epoch = response->member_epoch;
         member->heartbeat_ms = response->heartbeat_interval_ms;
-        member->told = response->assignment != NULL;
+        member->got_assignment = response->assignment != NULL;
         if (response->assignment != NULL)
             take_assignment(member, response->assignment);
     }
-    asked_free(asked);
+    fixture_call_free(call);
     arena_free(arena);
     return error;
 }
@@ -246,7 +246,7 @@ void readers_settle(struct reader *members, size_t count)
             if (error != KAFKA_NONE)
                 fprintf(stderr, "%s: %s\n", members[i].id, kafka_error_name(error));
             BUG_ON(error != KAFKA_NONE);
-            changed |= members[i].told || members[i].epoch != epoch;
+            changed |= members[i].got_assignment || members[i].epoch != epoch;
         }
         if (!changed)
             return;
@@ -290,14 +290,14 @@ char *group_picture(struct group_fixture *fixture, const char *group)
 {
     struct str id = str_of(group);
     const struct message_schema *schema = &consumer_group_describe_response_described_group_schema;
-    struct asked *asked = ask(fixture, consumer_describe, &id, 1, schema);
-    struct consumer_group_describe_response_described_group *described = asked->response;
+    struct fixture_call *call = fixture_run(fixture, consumer_describe, &id, 1, schema);
+    struct consumer_group_describe_response_described_group *described = call->response;
     struct buf text;
     char *copy;
 
     buf_init(&text, PICTURE_BYTES);
     if (described == NULL) {
-        buf_append_text(&text, kafka_error_name(asked->error));
+        buf_append_text(&text, kafka_error_name(call->error));
     } else {
         if (described->members_count > 1)
             qsort(described->members, (size_t)described->members_count, sizeof *described->members,
@@ -306,6 +306,6 @@ char *group_picture(struct group_fixture *fixture, const char *group)
     }
     copy = str_dup(buf_view(&text));
     buf_free(&text);
-    asked_free(asked);
+    fixture_call_free(call);
     return copy;
 }

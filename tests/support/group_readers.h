@@ -33,7 +33,7 @@ struct reader {
     int32_t epoch;
     struct partition_set owned; /* the partitions that the member owns */
     bool holds_on;              /* ignore new assignments, and so revoke nothing */
-    bool told;                  /* the last response had an assignment */
+    bool got_assignment;        /* the last response had an assignment */
     int32_t heartbeat_ms;       /* the interval in the last response */
 };
 

@@ -23,21 +23,21 @@
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* protects each connection's fd */
 static struct guarded_broker *newest;
 
-struct guest {
+struct guarded_connection {
     struct guarded_broker *broker;
     pthread_t thread;
-    struct guest *next; /* the same broker's previous connection */
-    int fd;             /* -1: closed */
+    struct guarded_connection *next; /* the same broker's previous connection */
+    int fd;                          /* -1: closed */
     struct transport transport;
     struct scram_server scram;
-    bool greeted; /* SCRAM's first message was received */
-    bool known;   /* authenticated */
-    bool leaves;
+    bool greeted;       /* SCRAM's first message was received */
+    bool authenticated; /* authenticated */
+    bool must_close;
 };
 
 /* ---- request handlers ---- */
 
-static void answer_versions(int16_t version, struct buf *out)
+static void handle_api_versions(int16_t version, struct buf *out)
 {
     struct api_versions_response_api_version apis[] = {
         {.api_key = API_METADATA, .max_version = 12},
@@ -53,7 +53,7 @@ static void answer_versions(int16_t version, struct buf *out)
     BUG_ON(message_encode(&api_versions_response_schema, version, &response, out) != PST_OK);
 }
 
-static void answer_metadata(const struct guest *guest, int16_t version, struct buf *out)
+static void handle_metadata(const struct guarded_connection *connection, int16_t version, struct buf *out)
 {
     struct metadata_response_broker broker;
     struct metadata_response response;
@@ -62,17 +62,17 @@ static void answer_metadata(const struct guest *guest, int16_t version, struct b
     message_init(&metadata_response_broker_schema, &broker);
     broker.node_id = 1;
     broker.host = STR_LITERAL("127.0.0.1");
-    broker.port = guest->broker->port;
+    broker.port = connection->broker->port;
     response.brokers = &broker;
     response.brokers_count = 1;
     response.controller_id = 1;
     BUG_ON(message_encode(&metadata_response_schema, version, &response, out) != PST_OK);
 }
 
-static void answer_handshake(const struct guest *guest, struct str mechanism, int16_t version,
-                             struct buf *out)
+static void handle_sasl_handshake(const struct guarded_connection *connection, struct str mechanism,
+                                  int16_t version, struct buf *out)
 {
-    struct str offered = str_of(guest->broker->mechanism);
+    struct str offered = str_of(connection->broker->mechanism);
     struct sasl_handshake_response response;
 
     message_init(&sasl_handshake_response_schema, &response);
@@ -104,7 +104,8 @@ static enum pst_status take_plain(const struct guarded_broker *broker, struct st
     return fits ? PST_OK : PST_DENIED;
 }
 
-static enum pst_status take_bearer(const struct guarded_broker *broker, struct str token, struct buf *answer)
+static enum pst_status take_bearer(const struct guarded_broker *broker, struct str token,
+                                   struct buf *challenge)
 {
     struct buf wanted;
     bool fits;
@@ -116,68 +117,70 @@ static enum pst_status take_bearer(const struct guarded_broker *broker, struct s
     fits = str_equal(buf_view(&wanted), token);
     buf_free(&wanted);
     if (!fits)
-        buf_append_text(answer, "{\"status\":\"invalid_token\"}");
+        buf_append_text(challenge, "{\"status\":\"invalid_token\"}");
     return fits ? PST_OK : PST_AGAIN;
 }
 
-static enum pst_status take_scram(struct guest *guest, struct str token, struct buf *answer)
+static enum pst_status take_scram(struct guarded_connection *connection, struct str token,
+                                  struct buf *challenge)
 {
     static const struct str salt = {"salt of this broker", 19};
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
     enum scram_mechanism mechanism;
     struct scram_keys keys;
 
-    if (guest->greeted) {
-        guest->greeted = false;
-        return scram_server_verify(&guest->scram, token, answer);
+    if (connection->greeted) {
+        connection->greeted = false;
+        return scram_server_verify(&connection->scram, token, challenge);
     }
-    BUG_ON(!scram_mechanism_find(str_of(guest->broker->mechanism), &mechanism));
-    scram_server_end(&guest->scram);
-    if (scram_server_begin(&guest->scram, mechanism, token) != PST_OK ||
-        !str_equal_text(guest->scram.user, guest->broker->user))
+    BUG_ON(!scram_mechanism_find(str_of(connection->broker->mechanism), &mechanism));
+    scram_server_end(&connection->scram);
+    if (scram_server_begin(&connection->scram, mechanism, token) != PST_OK ||
+        !str_equal_text(connection->scram.user, connection->broker->user))
         return PST_DENIED;
-    BUG_ON(
-        !scram_salt_password(mechanism, str_of(guest->broker->password), salt, SCRAM_ITERATIONS_MIN, salted));
+    BUG_ON(!scram_salt_password(mechanism, str_of(connection->broker->password), salt, SCRAM_ITERATIONS_MIN,
+                                salted));
     BUG_ON(!scram_make_keys(mechanism, salted, &keys));
-    BUG_ON(scram_server_challenge(&guest->scram, &keys, salt, SCRAM_ITERATIONS_MIN, str_null(), answer) !=
-           PST_OK);
-    guest->greeted = true;
+    BUG_ON(scram_server_challenge(&connection->scram, &keys, salt, SCRAM_ITERATIONS_MIN, str_null(),
+                                  challenge) != PST_OK);
+    connection->greeted = true;
     return PST_AGAIN;
 }
 
-static void answer_authenticate(struct guest *guest, struct str token, int16_t version, struct buf *out)
+static void handle_sasl_authenticate(struct guarded_connection *connection, struct str token, int16_t version,
+                                     struct buf *out)
 {
-    struct guarded_broker *broker = guest->broker;
+    struct guarded_broker *broker = connection->broker;
     struct sasl_authenticate_response response;
     enum pst_status status;
-    struct buf answer;
+    struct buf challenge;
 
-    buf_init(&answer, FRAME_BYTES);
+    buf_init(&challenge, FRAME_BYTES);
     status = strcmp(broker->mechanism, "PLAIN") == 0         ? take_plain(broker, token)
-             : strcmp(broker->mechanism, "OAUTHBEARER") == 0 ? take_bearer(broker, token, &answer)
-                                                             : take_scram(guest, token, &answer);
+             : strcmp(broker->mechanism, "OAUTHBEARER") == 0 ? take_bearer(broker, token, &challenge)
+                                                             : take_scram(connection, token, &challenge);
     message_init(&sasl_authenticate_response_schema, &response);
-    response.auth_bytes = buf_view(&answer);
+    response.auth_bytes = buf_view(&challenge);
     if (status == PST_OK) {
-        guest->known = true;
+        connection->authenticated = true;
         atomic_fetch_add(&broker->logins, 1);
         response.session_lifetime_ms = broker->session_ms;
     } else if (status != PST_AGAIN) {
-        guest->leaves = true;
+        connection->must_close = true;
         response.error_code = KAFKA_SASL_AUTHENTICATION_FAILED;
         response.error_message = STR_LITERAL("not you");
     }
     BUG_ON(message_encode(&sasl_authenticate_response_schema, version, &response, out) != PST_OK);
-    buf_free(&answer);
+    buf_free(&challenge);
 }
 
 /* ---- a connection ---- */
 
 /* Returns false if the connection has ended. */
-static bool receive_all(struct guest *guest, uint8_t *to, size_t length)
+static bool receive_all(struct guarded_connection *connection, uint8_t *to, size_t length)
 {
     while (length > 0) {
-        ssize_t count = transport_receive(&guest->transport, to, length);
+        ssize_t count = transport_receive(&connection->transport, to, length);
 
         if (count <= 0)
             return false;
@@ -188,41 +191,41 @@ static bool receive_all(struct guest *guest, uint8_t *to, size_t length)
 }
 
 /* Returns false for an unsupported or unauthenticated request. */
-static bool answer_guest(struct guest *guest, struct wire_reader reader, struct buf *out)
+static bool handle_request(struct guarded_connection *connection, struct wire_reader reader, struct buf *out)
 {
     struct arena *arena = arena_new(FRAME_BYTES);
     struct request_header header;
-    bool known = guest->known || guest->broker->mechanism == NULL;
-    bool answered = true;
+    bool authenticated = connection->authenticated || connection->broker->mechanism == NULL;
+    bool has_response = true;
 
     BUG_ON(arena == NULL || request_header_decode(&reader, &header) != PST_OK);
     buf_put_be32(out, 0);
     response_header_encode(header.api_key, header.api_version, header.correlation_id, out);
     if (header.api_key == API_API_VERSIONS) {
-        answer_versions(header.api_version, out);
+        handle_api_versions(header.api_version, out);
     } else if (header.api_key == API_SASL_HANDSHAKE) {
         struct sasl_handshake_request request;
 
         BUG_ON(message_decode(&sasl_handshake_request_schema, header.api_version, &reader, arena, &request) !=
                PST_OK);
-        answer_handshake(guest, request.mechanism, header.api_version, out);
+        handle_sasl_handshake(connection, request.mechanism, header.api_version, out);
     } else if (header.api_key == API_SASL_AUTHENTICATE) {
         struct sasl_authenticate_request request;
 
         BUG_ON(message_decode(&sasl_authenticate_request_schema, header.api_version, &reader, arena,
                               &request) != PST_OK);
-        answer_authenticate(guest, request.auth_bytes, header.api_version, out);
-    } else if (header.api_key == API_METADATA && known) {
-        answer_metadata(guest, header.api_version, out);
+        handle_sasl_authenticate(connection, request.auth_bytes, header.api_version, out);
+    } else if (header.api_key == API_METADATA && authenticated) {
+        handle_metadata(connection, header.api_version, out);
     } else {
-        answered = false;
+        has_response = false;
     }
     store_be32(out->at, (uint32_t)(out->length - FRAME_PREFIX_BYTES));
     arena_free(arena);
-    return answered;
+    return has_response;
 }
 
-static bool serve_one(struct guest *guest)
+static bool serve_one(struct guarded_connection *connection)
 {
     uint8_t prefix[FRAME_PREFIX_BYTES], *frame;
     struct iovec part;
@@ -230,7 +233,7 @@ static bool serve_one(struct guest *guest)
     bool goes_on;
     uint32_t length;
 
-    if (!receive_all(guest, prefix, sizeof prefix))
+    if (!receive_all(connection, prefix, sizeof prefix))
         return false;
     length = load_be32(prefix);
     if (length > FRAME_BYTES)
@@ -238,51 +241,53 @@ static bool serve_one(struct guest *guest)
     frame = malloc(length);
     BUG_ON(frame == NULL);
     buf_init(&out, FRAME_BYTES);
-    goes_on = receive_all(guest, frame, length) && answer_guest(guest, wire_reader_of(frame, length), &out);
+    goes_on = receive_all(connection, frame, length) &&
+              handle_request(connection, wire_reader_of(frame, length), &out);
     part = (struct iovec){out.at, out.length};
     if (goes_on)
-        goes_on = transport_send(&guest->transport, &part, 1, false) == (ssize_t)out.length && !guest->leaves;
+        goes_on = transport_send(&connection->transport, &part, 1, false) == (ssize_t)out.length &&
+                  !connection->must_close;
     buf_free(&out);
     free(frame);
     return goes_on;
 }
 
-static void *serve_guest(void *arg)
+static void *serve_connection(void *arg)
 {
-    struct guest *guest = arg;
+    struct guarded_connection *connection = arg;
     enum transport_wait wait;
     struct buf reason;
 
     buf_init(&reason, 1000);
-    if (transport_handshake(&guest->transport, &wait, &reason) == 0)
-        while (serve_one(guest))
+    if (transport_handshake(&connection->transport, &wait, &reason) == 0)
+        while (serve_one(connection))
             continue;
     pthread_mutex_lock(&mutex);
-    transport_close(&guest->transport);
-    guest->fd = -1;
+    transport_close(&connection->transport);
+    connection->fd = -1;
     pthread_mutex_unlock(&mutex);
-    scram_server_end(&guest->scram);
+    scram_server_end(&connection->scram);
     buf_free(&reason);
     return NULL;
 }
 
-static void *accept_guests(void *arg)
+static void *accept_connections(void *arg)
 {
     struct guarded_broker *broker = arg;
     int fd;
 
     while ((fd = accept(broker->listening, NULL, NULL)) >= 0) {
-        struct guest *guest = calloc(1, sizeof *guest);
+        struct guarded_connection *connection = calloc(1, sizeof *connection);
 
-        BUG_ON(guest == NULL);
+        BUG_ON(connection == NULL);
         atomic_fetch_add(&broker->sockets, 1);
-        guest->broker = broker;
-        guest->fd = fd;
-        guest->transport =
+        connection->broker = broker;
+        connection->fd = fd;
+        connection->transport =
             broker->tls == NULL ? transport_plain(fd) : transport_tls(tls_context_ref(broker->tls), fd, NULL);
-        guest->next = broker->guests;
-        broker->guests = guest;
-        BUG_ON(pthread_create(&guest->thread, NULL, serve_guest, guest) != 0);
+        connection->next = broker->connections;
+        broker->connections = connection;
+        BUG_ON(pthread_create(&connection->thread, NULL, serve_connection, connection) != 0);
     }
     return NULL;
 }
@@ -299,31 +304,31 @@ void guarded_broker_start(struct guarded_broker *broker)
     broker->port = ntohs(address.sin_port);
     broker->next = newest;
     newest = broker;
-    BUG_ON(pthread_create(&broker->accepting, NULL, accept_guests, broker) != 0);
+    BUG_ON(pthread_create(&broker->accepting, NULL, accept_connections, broker) != 0);
 }
 
-static void see_off(struct guest *guest)
+static void close_connection(struct guarded_connection *connection)
 {
     pthread_mutex_lock(&mutex);
-    if (guest->fd >= 0)
-        shutdown(guest->fd, SHUT_RDWR);
+    if (connection->fd >= 0)
+        shutdown(connection->fd, SHUT_RDWR);
     pthread_mutex_unlock(&mutex);
-    BUG_ON(pthread_join(guest->thread, NULL) != 0);
-    free(guest);
+    BUG_ON(pthread_join(connection->thread, NULL) != 0);
+    free(connection);
 }
 
 int guarded_brokers_stop(void **state)
 {
     (void)state;
     for (; newest != NULL; newest = newest->next) {
-        struct guest *guest;
+        struct guarded_connection *connection;
 
         shutdown(newest->listening, SHUT_RDWR);
         BUG_ON(pthread_join(newest->accepting, NULL) != 0);
         close(newest->listening);
-        while ((guest = newest->guests) != NULL) {
-            newest->guests = guest->next;
-            see_off(guest);
+        while ((connection = newest->connections) != NULL) {
+            newest->connections = connection->next;
+            close_connection(connection);
         }
     }
     return 0;

@@ -23,7 +23,7 @@ struct guarded_broker {
     /* private */
     int listening;
     pthread_t accepting;
-    struct guest *guests;
+    struct guarded_connection *connections;
     struct guarded_broker *next;
 };
 

@@ -128,7 +128,7 @@ void log_fixture_init(struct log_fixture *fixture)
         .files = &failing_files,
         .workers = fixture->workers,
         .syncers = fixture->workers,
-        .map_landing = false,
+        .map_appends = false,
         .mapped_batch_max = 128 << 10,
     };
     fixture->config = (struct log_config){
@@ -337,7 +337,7 @@ static int64_t check_slice(const struct log_slice *slice, int64_t expected)
 
         assert_int_equal(record_batch_read_header(bytes + at, slice->length_bytes - at, &info), PST_OK);
         assert_true(info.size_bytes <= slice->length_bytes - at);
-        assert_true(record_batch_crc_fits(bytes + at, info.size_bytes));
+        assert_true(record_batch_crc_matches(bytes + at, info.size_bytes));
         if (at == 0) /* the log start may lie inside a batch */
             assert_true(info.base_offset <= expected && expected <= info.last_offset);
         else

@@ -7,26 +7,26 @@
 
 #include <cmocka.h>
 
-static struct metadata_intent intent;
-static unsigned sent, answered;
+static struct metadata_op op;
+static unsigned sent, completed;
 
-static void count_answer(struct metadata_intent *done)
+static void count_completion(struct metadata_op *done)
 {
-    assert_ptr_equal(done, &intent);
-    answered++;
+    assert_ptr_equal(done, &op);
+    completed++;
 }
 
-struct metadata_intent *intent_new(void)
+struct metadata_op *metadata_op_new(void)
 {
-    assert_int_equal(answered, sent);
+    assert_int_equal(completed, sent);
     sent++;
-    memset(&intent, 0x5a, sizeof intent); /* the provider must set every other field */
-    intent.done = count_answer;
-    return &intent;
+    memset(&op, 0x5a, sizeof op); /* the provider must set every other field */
+    op.done = count_completion;
+    return &op;
 }
 
-int16_t intent_error(void)
+int16_t metadata_op_error(void)
 {
-    assert_int_equal(answered, sent);
-    return intent.error;
+    assert_int_equal(completed, sent);
+    return op.error;
 }

@@ -5,8 +5,8 @@
 #include "broker/metadata/metadata.h"
 
 /* Returns a fresh operation for one call. Fails the test unless the previous one completed exactly once. */
-struct metadata_intent *intent_new(void);
+struct metadata_op *metadata_op_new(void);
 /* Returns the error code of the last operation, which must have completed. */
-int16_t intent_error(void);
+int16_t metadata_op_error(void);
 
 #endif

@@ -15,10 +15,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define LINKS_MAX      64
-#define UNANSWERED_MAX 4096
-#define PREFIX_BYTES   4u
-#define READ_BYTES     65536u
+#define LINKS_MAX     64
+#define IN_FLIGHT_MAX 4096
+#define PREFIX_BYTES  4u
+#define READ_BYTES    65536u
 
 /* Received bytes of one direction that do not form a complete frame yet. */
 struct inflow {
@@ -36,7 +36,7 @@ struct request {
 struct link {
     int fds[2]; /* [0] the client, [1] the broker; -1: unused */
     struct inflow inflows[2];
-    struct request requests[UNANSWERED_MAX]; /* a ring, to match responses to requests */
+    struct request requests[IN_FLIGHT_MAX]; /* a ring, to match responses to requests */
     size_t request_count;
 };
 
@@ -128,17 +128,17 @@ static void note_request(struct link *link, struct proxy_frame *frame)
     frame->api_key = (int16_t)load_be16(frame->bytes);
     frame->api_version = (int16_t)load_be16(frame->bytes + 2);
     frame->correlation_id = (int32_t)load_be32(frame->bytes + 4);
-    link->requests[link->request_count++ % UNANSWERED_MAX] =
+    link->requests[link->request_count++ % IN_FLIGHT_MAX] =
         (struct request){frame->api_key, frame->api_version, frame->correlation_id};
 }
 
 static void find_request(const struct link *link, struct proxy_frame *frame)
 {
-    size_t first = link->request_count > UNANSWERED_MAX ? link->request_count - UNANSWERED_MAX : 0;
+    size_t first = link->request_count > IN_FLIGHT_MAX ? link->request_count - IN_FLIGHT_MAX : 0;
 
     frame->correlation_id = (int32_t)load_be32(frame->bytes);
     for (size_t i = link->request_count; i > first; i--) {
-        const struct request *request = &link->requests[(i - 1) % UNANSWERED_MAX];
+        const struct request *request = &link->requests[(i - 1) % IN_FLIGHT_MAX];
 
         if (request->correlation_id == frame->correlation_id) {
             frame->api_key = request->api_key;
@@ -152,7 +152,7 @@ static void find_request(const struct link *link, struct proxy_frame *frame)
 /* Forwards one frame. Returns false if the connections were reset. */
 static bool pass_on(struct proxy *proxy, struct link *link, int from, const uint8_t *bytes, size_t length)
 {
-    struct proxy_frame frame = {.is_answer = from == 1, .bytes = malloc(length + 1), .length = length};
+    struct proxy_frame frame = {.is_response = from == 1, .bytes = malloc(length + 1), .length = length};
     enum proxy_verdict verdict;
     uint8_t prefix[PREFIX_BYTES];
     size_t half;

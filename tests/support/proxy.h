@@ -10,7 +10,7 @@
 
 /* A complete request or response, without its length prefix. */
 struct proxy_frame {
-    bool is_answer;
+    bool is_response;
     int16_t api_key;
     int16_t api_version; /* for a response, the version of its request */
     int32_t correlation_id;

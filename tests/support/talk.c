@@ -15,8 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ANSWER_BYTES_MAX (64u << 20)
-#define ANSWER_WAIT_MS   50 /* a Fetch may wait longer; the connection is then closed while it is pending */
+#define RESPONSE_BYTES_MAX (64u << 20)
+#define RESPONSE_WAIT_MS   50 /* a Fetch may wait longer; the connection is then closed while it is pending */
 
 struct talk talk_open(uint16_t port)
 {
@@ -72,10 +72,10 @@ static void note_error(void *failed, int16_t error)
 
 /* Checks that the response belongs to a request, arrives in order, and decodes to its last byte. Returns
  * whether it has an error code. */
-static bool check_answer(struct talk *talk, const uint8_t *bytes, size_t length)
+static bool check_response(struct talk *talk, const uint8_t *bytes, size_t length)
 {
     struct wire_reader reader = wire_reader_of(bytes, length);
-    struct arena *arena = arena_new(ANSWER_BYTES_MAX);
+    struct arena *arena = arena_new(RESPONSE_BYTES_MAX);
     const struct talk_exchange *exchange;
     const struct api *api;
     int16_t version;
@@ -84,11 +84,11 @@ static bool check_answer(struct talk *talk, const uint8_t *bytes, size_t length)
     bool failed = false;
 
     BUG_ON(length < 4 || arena == NULL);
-    while (talk->answered < talk->sent_count && /* Produce with acks=0 has no response */
-           talk->sent[talk->answered].correlation_id != (int32_t)load_be32(bytes))
-        talk->answered++;
-    BUG_ON(talk->answered == talk->sent_count);
-    exchange = &talk->sent[talk->answered++];
+    while (talk->matched_count < talk->sent_count && /* Produce with acks=0 has no response */
+           talk->sent[talk->matched_count].correlation_id != (int32_t)load_be32(bytes))
+        talk->matched_count++;
+    BUG_ON(talk->matched_count == talk->sent_count);
+    exchange = &talk->sent[talk->matched_count++];
     api = api_find(exchange->key);
     BUG_ON(api == NULL);
     version = exchange->version;
@@ -107,18 +107,18 @@ void talk_take_responses(struct talk *talk)
 {
     uint8_t prefix[FRAME_PREFIX_BYTES];
 
-    while (talk->answered < talk->sent_count && receive(talk, prefix, sizeof prefix, ANSWER_WAIT_MS)) {
+    while (talk->matched_count < talk->sent_count && receive(talk, prefix, sizeof prefix, RESPONSE_WAIT_MS)) {
         size_t length = load_be32(prefix);
         uint8_t *bytes = malloc(length);
 
-        BUG_ON(length > ANSWER_BYTES_MAX || bytes == NULL);
+        BUG_ON(length > RESPONSE_BYTES_MAX || bytes == NULL);
         if (receive(talk, bytes, length, 10000))
-            check_answer(talk, bytes, length);
+            check_response(talk, bytes, length);
         free(bytes);
     }
 }
 
-void talk_ask(struct talk *talk, int16_t key, int16_t version, const void *request)
+void talk_round_trip(struct talk *talk, int16_t key, int16_t version, const void *request)
 {
     struct request_header header = {.api_key = key, .api_version = version};
     uint8_t prefix[FRAME_PREFIX_BYTES];
@@ -131,7 +131,7 @@ void talk_ask(struct talk *talk, int16_t key, int16_t version, const void *reque
     BUG_ON(!talk_send_frame(talk, buf_view(&frame)) || !receive(talk, prefix, sizeof prefix, -1));
     bytes = malloc(load_be32(prefix));
     BUG_ON(bytes == NULL || !receive(talk, bytes, load_be32(prefix), -1));
-    BUG_ON(check_answer(talk, bytes, load_be32(prefix)));
+    BUG_ON(check_response(talk, bytes, load_be32(prefix)));
     free(bytes);
     buf_free(&frame);
 }
@@ -142,7 +142,7 @@ void talk_create_topic(struct talk *talk)
         .name = STR_LITERAL("topic"), .num_partitions = 2, .replication_factor = 1};
     struct create_topics_request request = {.topics = &topic, .topics_count = 1, .timeout_ms = 10000};
 
-    talk_ask(talk, API_CREATE_TOPICS, 5, &request);
+    talk_round_trip(talk, API_CREATE_TOPICS, 5, &request);
 }
 
 bool talk_changes_much(const struct talk *talk)

@@ -19,7 +19,7 @@ struct talk {
     int fd;
     struct talk_exchange sent[TALK_FRAMES_MAX];
     unsigned sent_count;
-    unsigned answered; /* index in `sent` of the next request to match */
+    unsigned matched_count; /* index in `sent` of the next request to match */
 };
 
 /* Connects to 127.0.0.1.  The caller closes `fd`. */
@@ -30,7 +30,7 @@ bool talk_send_frame(struct talk *talk, struct str frame);
 /* Checks responses until all have arrived, or until none arrives for a short time. */
 void talk_take_responses(struct talk *talk);
 /* Sends a struct of the API's request schema and waits for a response without an error code. */
-void talk_ask(struct talk *talk, int16_t key, int16_t version, const void *request);
+void talk_round_trip(struct talk *talk, int16_t key, int16_t version, const void *request);
 /* Creates the topic "topic" with two partitions. */
 void talk_create_topic(struct talk *talk);
 /* Returns whether any request may have changed broker state that affects the next input. */

@@ -53,7 +53,7 @@ static void send_from_directory(struct http_call *call, const char *directory, c
         return;
     }
     while ((length = fread(piece, 1, sizeof piece, file)) > 0)
-        buf_append(&call->answer, piece, length);
+        buf_append(&call->response_body, piece, length);
     fclose(file);
     http_respond(call, 200, type_of(str_of(name)));
 }
@@ -78,16 +78,16 @@ static void send_console_file(struct http_call *call, struct str name)
         http_respond(call, 304, type_of(name));
         return;
     }
-    buf_append(&call->answer, file->packed, file->packed_length);
-    http_respond_packed(call, 200, type_of(name));
+    buf_append(&call->response_body, file->packed, file->packed_length);
+    http_respond_gzipped(call, 200, type_of(name));
 }
 
-void answer_console(struct http_call *call)
+void handle_get_console(struct http_call *call)
 {
     send_console_file(call, STR_LITERAL("index.html"));
 }
 
-void answer_console_file(struct http_call *call)
+void handle_get_console_file(struct http_call *call)
 {
     send_console_file(call, call->values[0]);
 }

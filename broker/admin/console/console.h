@@ -17,7 +17,7 @@ struct console_file {
 extern const struct console_file console_files[];
 extern const unsigned console_file_count;
 
-void answer_console(struct http_call *call);
-void answer_console_file(struct http_call *call);
+void handle_get_console(struct http_call *call);
+void handle_get_console_file(struct http_call *call);
 
 #endif

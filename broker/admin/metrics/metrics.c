@@ -102,32 +102,33 @@ static void write_process(int64_t started_ms, struct buf *to)
 
 /* ---- the network ---- */
 
-static void begin_listener(const struct network *network, struct buf *to, const char *name, unsigned listener)
+static void begin_listener(const struct socket_server *network, struct buf *to, const char *name,
+                           unsigned listener)
 {
     metric_name(to, name);
     metric_label(to, "listener", str_of(network->listen.at[listener].name));
 }
 
-static void write_closed(const struct network *network, struct buf *to)
+static void write_closed(const struct socket_server *network, struct buf *to)
 {
-    static const char *const reasons[CONN_FATE_COUNT] = {
-        [CONN_FATE_CLIENT] = "client", [CONN_FATE_IDLE] = "idle",       [CONN_FATE_SLOW] = "slow",
-        [CONN_FATE_LIMIT] = "limit",   [CONN_FATE_REFUSED] = "refused", [CONN_FATE_OPERATOR] = "operator",
-        [CONN_FATE_ERROR] = "error"};
+    static const char *const reasons[CONN_CAUSE_COUNT] = {
+        [CONN_CAUSE_CLIENT] = "client", [CONN_CAUSE_IDLE] = "idle",       [CONN_CAUSE_SLOW] = "slow",
+        [CONN_CAUSE_LIMIT] = "limit",   [CONN_CAUSE_REFUSED] = "refused", [CONN_CAUSE_OPERATOR] = "operator",
+        [CONN_CAUSE_ERROR] = "error"};
 
     metric_family(
         to, "penstock_connections_closed_total", "counter",
         "Closed connections, by reason. The reason client means that the client closed the connection.");
     for (unsigned i = 0; i < network->listen.count; i++) {
-        for (unsigned fate = CONN_FATE_CLIENT; fate < CONN_FATE_COUNT; fate++) {
+        for (unsigned fate = CONN_CAUSE_CLIENT; fate < CONN_CAUSE_COUNT; fate++) {
             begin_listener(network, to, "penstock_connections_closed_total", i);
             metric_label(to, "reason", str_of(reasons[fate]));
-            metric_value(to, (int64_t)listener_closed(network->listeners[i], (enum conn_fate)fate));
+            metric_value(to, (int64_t)listener_closed(network->listeners[i], (enum conn_close_cause)fate));
         }
     }
 }
 
-static void write_connections(const struct network *network, struct buf *to)
+static void write_connections(const struct socket_server *network, struct buf *to)
 {
     metric_family(to, "penstock_connections", "gauge", "Open client connections, by listener.");
     for (unsigned i = 0; i < network->listen.count; i++) {
@@ -142,23 +143,23 @@ static void write_connections(const struct network *network, struct buf *to)
     write_closed(network, to);
 }
 
-static void write_traffic(struct network *network, struct buf *to)
+static void write_traffic(struct socket_server *network, struct buf *to)
 {
     metric_family(to, "penstock_received_bytes_total", "counter", "Bytes received from clients.");
     for (unsigned i = 0; i < network->listen.count; i++) {
         begin_listener(network, to, "penstock_received_bytes_total", i);
-        metric_value(to, (int64_t)network_traffic(network, i).received_bytes);
+        metric_value(to, (int64_t)socket_server_traffic(network, i).received_bytes);
     }
     metric_family(to, "penstock_sent_bytes_total", "counter", "Bytes sent to clients.");
     for (unsigned i = 0; i < network->listen.count; i++) {
         begin_listener(network, to, "penstock_sent_bytes_total", i);
-        metric_value(to, (int64_t)network_traffic(network, i).sent_bytes);
+        metric_value(to, (int64_t)socket_server_traffic(network, i).sent_bytes);
     }
 }
 
-static void write_loops(struct network *network, struct buf *to)
+static void write_loops(struct socket_server *network, struct buf *to)
 {
-    unsigned count = network_loops(network);
+    unsigned count = socket_server_loops(network);
 
     metric_family(to, "penstock_loop_busy_seconds_total", "counter",
                   "CPU time of each event loop. At a rate of 1 the loop is saturated.");
@@ -182,7 +183,7 @@ static void write_network(const struct admin *admin, struct buf *to)
 
 static void write_requests(const struct admin *admin, struct buf *to)
 {
-    unsigned loop_count = network_loops(admin->network);
+    unsigned loop_count = socket_server_loops(admin->network);
     unsigned row_count;
     const struct api_row *rows = dispatch_rows(&row_count);
 
@@ -214,7 +215,7 @@ static void write_errors(struct buf *to)
             metric_name(to, "penstock_request_errors_total");
             metric_label(to, "api", str_of(api_find(rows[i].key)->name));
             metric_label(to, "error", str_of(kafka_error_name(error)));
-            metric_label(to, "class", str_of(request_error_is_brokers(error) ? "broker" : "client"));
+            metric_label(to, "class", str_of(request_error_is_broker_fault(error) ? "broker" : "client"));
             metric_value(to, (int64_t)count);
         }
     }
@@ -222,7 +223,7 @@ static void write_errors(struct buf *to)
 
 static void write_transactions(const struct admin *admin, struct buf *to)
 {
-    struct open_txns open = txns_survey(admin->api->txns);
+    struct open_txns open = txn_snapshot(admin->api->txns);
 
     metric_single(to, "penstock_transactions_open", "gauge", "Open transactions.", open.count);
     metric_family(to, "penstock_transaction_oldest_open_seconds", "gauge",
@@ -272,17 +273,17 @@ static void write_quotas(const struct quotas *quotas, struct buf *to)
 
 /* ---- handlers ---- */
 
-void answer_metrics(struct http_call *call)
+void handle_get_metrics(struct http_call *call)
 {
     const struct admin *admin = call->admin;
-    struct buf *to = &call->answer;
-    struct partition_look *partitions;
-    struct group_look *groups;
+    struct buf *to = &call->response_body;
+    struct partition_snapshot *partitions;
+    struct lag_snapshot *groups;
 
     if (!api_require_cluster(call, ACL_DESCRIBE))
         return;
-    partitions = partition_look_new(admin);
-    groups = group_look_new(admin->api);
+    partitions = partition_snapshot_new(admin);
+    groups = lag_snapshot_new(admin->api);
     write_process(series_started_ms(call->series), to);
     write_network(admin, to);
     write_requests(admin, to);
@@ -304,26 +305,26 @@ void answer_metrics(struct http_call *call)
     http_write_metrics(call);
     metric_single(to, "penstock_http_search_read_bytes_total", "counter", "Bytes read by record searches.",
                   (int64_t)search_read_bytes());
-    partition_look_free(partitions);
-    group_look_free(groups);
+    partition_snapshot_free(partitions);
+    lag_snapshot_free(groups);
     http_respond(call, 200, CONTENT_TYPE);
 }
 
-void answer_partition_metrics(struct http_call *call)
+void handle_get_partition_metrics(struct http_call *call)
 {
-    struct partition_look *partitions;
-    struct group_look *groups;
+    struct partition_snapshot *partitions;
+    struct lag_snapshot *groups;
 
     if (!api_require_cluster(call, ACL_DESCRIBE))
         return;
-    partitions = partition_look_new(call->admin);
-    groups = group_look_new(call->admin->api);
+    partitions = partition_snapshot_new(call->admin);
+    groups = lag_snapshot_new(call->admin->api);
     if (partitions != NULL)
-        metrics_write_partitions(partitions, &call->answer);
-    metrics_write_leaders(call->admin->api, &call->answer);
+        metrics_write_partitions(partitions, &call->response_body);
+    metrics_write_leaders(call->admin->api, &call->response_body);
     if (groups != NULL)
-        metrics_write_group_partitions(groups, &call->answer);
-    partition_look_free(partitions);
-    group_look_free(groups);
+        metrics_write_group_partitions(groups, &call->response_body);
+    partition_snapshot_free(partitions);
+    lag_snapshot_free(groups);
     http_respond(call, 200, CONTENT_TYPE);
 }

@@ -4,8 +4,8 @@
 
 struct http_call;
 
-void answer_metrics(struct http_call *call); /* GET /metrics */
+void handle_get_metrics(struct http_call *call); /* GET /metrics */
 /* GET /metrics/partitions: the series that grow with partitions and groups, for a less frequent scrape. */
-void answer_partition_metrics(struct http_call *call);
+void handle_get_partition_metrics(struct http_call *call);
 
 #endif

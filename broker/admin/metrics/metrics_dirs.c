@@ -91,17 +91,16 @@ static void write_compaction(struct log_manager *logs, struct buf *to)
 
 static void write_data_path(struct buf *to)
 {
-    static const char *const methods[LANDING_METHOD_COUNT] = {
-        [LANDING_MMAP] = "mmap", [LANDING_WRITE] = "write"};
+    static const char *const methods[WRITE_METHOD_COUNT] = {[WRITE_MMAP] = "mmap", [WRITE_PWRITEV] = "write"};
     struct window_budget used = window_budget_used();
     struct window_budget limits = window_budget_limits();
 
     metric_family(to, "penstock_log_appended_bytes_total", "counter",
                   "Bytes appended to partitions, by method: through a memory mapping or with a write call.");
-    for (unsigned i = 0; i < LANDING_METHOD_COUNT; i++) {
+    for (unsigned i = 0; i < WRITE_METHOD_COUNT; i++) {
         metric_name(to, "penstock_log_appended_bytes_total");
         metric_label(to, "method", str_of(methods[i]));
-        metric_value(to, (int64_t)landing_total_bytes((enum landing_method)i));
+        metric_value(to, (int64_t)write_total_bytes((enum write_method)i));
     }
     metric_single(to, "penstock_sendfile_bytes_total", "counter",
                   "Bytes of records that were served with sendfile.", (int64_t)transport_sendfile_bytes());

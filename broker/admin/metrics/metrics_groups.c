@@ -6,7 +6,7 @@
 
 /* ---- by group ---- */
 
-static void write_states(const struct group_look *look, struct buf *to)
+static void write_states(const struct lag_snapshot *snapshot, struct buf *to)
 {
     static const char *const states[] = {"Empty",     "PreparingRebalance", "CompletingRebalance",
                                          "Assigning", "Reconciling",        "Stable"};
@@ -15,7 +15,7 @@ static void write_states(const struct group_look *look, struct buf *to)
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
         int64_t count = 0;
 
-        for (const struct seen_group *group = look->first; group != NULL; group = group->next)
+        for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next)
             count += str_equal_text(str_of(group->state), states[i]);
         metric_name(to, "penstock_groups");
         metric_label(to, "state", str_of(states[i]));
@@ -23,16 +23,16 @@ static void write_states(const struct group_look *look, struct buf *to)
     }
 }
 
-static void write_members(const struct group_look *look, struct buf *to)
+static void write_members(const struct lag_snapshot *snapshot, struct buf *to)
 {
     metric_family(to, "penstock_group_members", "gauge", "Members of the group.");
-    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         metric_name(to, "penstock_group_members");
         metric_label(to, "group", group->id);
         metric_value(to, group->member_count);
     }
     metric_family(to, "penstock_group_rebalances_total", "counter", "Rebalances of the group.");
-    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         metric_name(to, "penstock_group_rebalances_total");
         metric_label(to, "group", group->id);
         metric_value(to, (int64_t)group->rebalances);
@@ -52,19 +52,19 @@ static void begin_group_topic(struct buf *to, const char *name, const struct see
 static void write_lag_records(const struct seen_group *group, const struct seen_group_topic *topic,
                               struct buf *to)
 {
-    if (topic->places.total.records < 0)
+    if (topic->lags.total.records < 0)
         return;
     begin_group_topic(to, "penstock_group_lag_records", group, topic);
-    metric_value(to, topic->places.total.records);
+    metric_value(to, topic->lags.total.records);
 }
 
 static void write_uncommitted(const struct seen_group *group, const struct seen_group_topic *topic,
                               struct buf *to)
 {
-    if (topic->places.total.known == 0)
+    if (topic->lags.total.known == 0)
         return;
     begin_group_topic(to, "penstock_group_uncommitted_records", group, topic);
-    metric_value(to, topic->places.total.uncommitted);
+    metric_value(to, topic->lags.total.uncommitted);
 }
 
 static void write_committed(const struct seen_group *group, const struct seen_group_topic *topic,
@@ -74,19 +74,19 @@ static void write_committed(const struct seen_group *group, const struct seen_gr
     metric_value(to, (int64_t)topic->advanced);
 }
 
-static void write_group_topics(const struct group_look *look, struct buf *to,
+static void write_group_topics(const struct lag_snapshot *snapshot, struct buf *to,
                                void (*write)(const struct seen_group *group,
                                              const struct seen_group_topic *topic, struct buf *to))
 {
-    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++)
             write(group, &group->topics[i], to);
     }
 }
 
-static void write_lag_seconds(const struct group_look *look, struct buf *to)
+static void write_lag_seconds(const struct lag_snapshot *snapshot, struct buf *to)
 {
-    const struct clock *clock = look->api->clock;
+    const struct clock *clock = snapshot->api->clock;
     int64_t end_us = clock_monotonic_us(clock) + AGES_US_MAX;
     struct buf complete;
 
@@ -96,14 +96,13 @@ static void write_lag_seconds(const struct group_look *look, struct buf *to)
                   "bound or absent.");
     metric_family(to, "penstock_group_lag_seconds", "gauge",
                   "Age of the oldest unread record in any partition; see penstock_group_lag_complete.");
-    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++) {
-            const struct group_places *places = &group->topics[i].places;
-            struct group_age age = group_places_age(look->api, places, end_us);
+            const struct group_lag *lags = &group->topics[i].lags;
+            struct group_age age = group_lag_age(snapshot->api, lags, end_us);
 
             begin_group_topic(&complete, "penstock_group_lag_complete", group, &group->topics[i]);
-            metric_value(&complete,
-                         age.is_complete && places->total.unknown == 0 && places->total.records >= 0);
+            metric_value(&complete, age.is_complete && lags->total.unknown == 0 && lags->total.records >= 0);
             if (age.oldest_ms < 0)
                 continue;
             begin_group_topic(to, "penstock_group_lag_seconds", group, &group->topics[i]);
@@ -115,48 +114,49 @@ static void write_lag_seconds(const struct group_look *look, struct buf *to)
     buf_free(&complete);
 }
 
-void metrics_write_groups(const struct group_look *look, struct buf *to)
+void metrics_write_groups(const struct lag_snapshot *snapshot, struct buf *to)
 {
-    write_states(look, to);
-    write_members(look, to);
+    write_states(snapshot, to);
+    write_members(snapshot, to);
     metric_family(to, "penstock_group_lag_records", "gauge", "Records that the group has not read yet.");
-    write_group_topics(look, to, write_lag_records);
-    write_lag_seconds(look, to);
+    write_group_topics(snapshot, to, write_lag_records);
+    write_lag_seconds(snapshot, to);
     metric_family(to, "penstock_group_uncommitted_records", "gauge",
                   "Records in assigned partitions for which the group has committed no offset.");
-    write_group_topics(look, to, write_uncommitted);
+    write_group_topics(snapshot, to, write_uncommitted);
     metric_family(to, "penstock_group_committed_records_total", "counter",
                   "Number of offsets by which the group's commits have advanced.");
-    write_group_topics(look, to, write_committed);
+    write_group_topics(snapshot, to, write_committed);
 }
 
 /* ---- by partition ---- */
 
-static void write_places(const struct group_look *look, struct buf *to, const char *name, bool is_lag)
+static void write_partition_lags(const struct lag_snapshot *snapshot, struct buf *to, const char *name,
+                                 bool is_lag)
 {
-    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++) {
             const struct seen_group_topic *topic = &group->topics[i];
 
-            for (int32_t k = 0; k < topic->places.count; k++) {
-                const struct group_place *place = &topic->places.at[k];
-                int64_t lag = group_place_lag(place);
+            for (int32_t k = 0; k < topic->lags.count; k++) {
+                const struct partition_lag *entry = &topic->lags.at[k];
+                int64_t lag = partition_lag_records(entry);
 
                 if (lag < 0)
                     continue;
                 begin_group_topic(to, name, group, topic);
-                metric_label_number(to, "partition", place->partition);
-                metric_value(to, is_lag ? lag : place->offsets.committed);
+                metric_label_number(to, "partition", entry->partition);
+                metric_value(to, is_lag ? lag : entry->offsets.committed);
             }
         }
     }
 }
 
-void metrics_write_group_partitions(const struct group_look *look, struct buf *to)
+void metrics_write_group_partitions(const struct lag_snapshot *snapshot, struct buf *to)
 {
     metric_family(to, "penstock_group_partition_offset", "gauge", "The offset that the group has committed.");
-    write_places(look, to, "penstock_group_partition_offset", false);
+    write_partition_lags(snapshot, to, "penstock_group_partition_offset", false);
     metric_family(to, "penstock_group_partition_lag_records", "gauge",
                   "Records of the partition that the group has not read yet.");
-    write_places(look, to, "penstock_group_partition_lag_records", true);
+    write_partition_lags(snapshot, to, "penstock_group_partition_lag_records", true);
 }

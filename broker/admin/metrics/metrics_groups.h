@@ -5,8 +5,8 @@
 #include "broker/admin/stats/lag_snapshot.h"
 
 /* Writes the metrics by group and topic. May read record timestamps from disk. */
-void metrics_write_groups(const struct group_look *look, struct buf *to);
+void metrics_write_groups(const struct lag_snapshot *snapshot, struct buf *to);
 /* Writes the metrics by group, topic and partition. */
-void metrics_write_group_partitions(const struct group_look *look, struct buf *to);
+void metrics_write_group_partitions(const struct lag_snapshot *snapshot, struct buf *to);
 
 #endif

@@ -24,7 +24,7 @@ struct seen_partition {
 };
 
 /* The partitions of a topic are adjacent. */
-struct partition_look {
+struct partition_snapshot {
     const struct admin *admin;
     const struct metadata_image *image;
     size_t count;
@@ -34,17 +34,17 @@ struct partition_look {
 
 /* ---- taking the snapshot ---- */
 
-static void look_at_partition(struct registry *registry, struct seen_partition *seen)
+static void snapshot_one_partition(struct registry *registry, struct seen_partition *seen)
 {
     struct partition *partition;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
 
     if (registry_find(registry, metadata_topic_name(seen->topic), seen->index, &partition) != PST_OK)
         return;
     seen->written_bytes = (int64_t)atomic_load_explicit(&partition->written_bytes, memory_order_relaxed);
     seen->read_bytes = (int64_t)atomic_load_explicit(&partition->read_bytes, memory_order_relaxed);
-    log = partition_enter_any(partition, &visit);
+    log = partition_pin_any_log(partition, &pin);
     if (log != NULL) {
         struct log_offsets offsets = log_offsets(log);
 
@@ -55,50 +55,50 @@ static void look_at_partition(struct registry *registry, struct seen_partition *
         seen->start = offsets.start;
         seen->end = offsets.end;
         seen->size_bytes = log_size_bytes(log);
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     }
     partition_unref(partition);
 }
 
 /* Includes only local replicas; other brokers report their own. */
-static bool look_at_partitions(void *arg, const struct metadata_topic *topic)
+static bool snapshot_topic_partitions(void *arg, const struct metadata_topic *topic)
 {
-    struct partition_look *look = arg;
+    struct partition_snapshot *snapshot = arg;
 
-    for (int32_t i = 0; i < topic->partition_count && look->count < look->capacity; i++) {
+    for (int32_t i = 0; i < topic->partition_count && snapshot->count < snapshot->capacity; i++) {
         const struct metadata_partition *partition = topic->partitions[i];
-        struct seen_partition *seen = &look->at[look->count];
+        struct seen_partition *seen = &snapshot->at[snapshot->count];
 
-        if (!metadata_ids_have(partition->replicas, partition->replica_count, look->admin->api->node_id))
+        if (!metadata_ids_have(partition->replicas, partition->replica_count, snapshot->admin->api->node_id))
             continue;
-        look->count++;
+        snapshot->count++;
         *seen = (struct seen_partition){.topic = topic, .index = i, .offline = true};
-        look_at_partition(look->admin->api->registry, seen);
+        snapshot_one_partition(snapshot->admin->api->registry, seen);
     }
     return true;
 }
 
-struct partition_look *partition_look_new(const struct admin *admin)
+struct partition_snapshot *partition_snapshot_new(const struct admin *admin)
 {
     const struct metadata_image *image = metadata_acquire(admin->api->metadata);
     size_t capacity = metadata_partition_total(image);
-    struct partition_look *look = malloc(sizeof *look + capacity * sizeof look->at[0]);
+    struct partition_snapshot *snapshot = malloc(sizeof *snapshot + capacity * sizeof snapshot->at[0]);
 
-    if (look == NULL) {
+    if (snapshot == NULL) {
         metadata_release(image);
         return NULL;
     }
-    *look = (struct partition_look){.admin = admin, .image = image, .capacity = capacity};
-    metadata_topic_each(image, look_at_partitions, look);
-    return look;
+    *snapshot = (struct partition_snapshot){.admin = admin, .image = image, .capacity = capacity};
+    metadata_topic_each(image, snapshot_topic_partitions, snapshot);
+    return snapshot;
 }
 
-void partition_look_free(struct partition_look *look)
+void partition_snapshot_free(struct partition_snapshot *snapshot)
 {
-    if (look == NULL)
+    if (snapshot == NULL)
         return;
-    metadata_release(look->image);
-    free(look);
+    metadata_release(snapshot->image);
+    free(snapshot);
 }
 
 /* ---- topics ---- */
@@ -113,19 +113,19 @@ struct topic_sums {
 };
 
 /* Sums the topic whose partitions start at *at, and moves *at to the next topic. */
-static struct topic_sums sum_topic(const struct partition_look *look, size_t *at)
+static struct topic_sums sum_topic(const struct partition_snapshot *snapshot, size_t *at)
 {
-    const struct metadata_topic *topic = look->at[*at].topic;
+    const struct metadata_topic *topic = snapshot->at[*at].topic;
     struct topic_sums sums = {0};
     bool complete = true;
 
-    for (; *at < look->count && look->at[*at].topic == topic; (*at)++) {
+    for (; *at < snapshot->count && snapshot->at[*at].topic == topic; (*at)++) {
         sums.partitions++;
-        sums.size_bytes += look->at[*at].size_bytes;
-        sums.written_records += look->at[*at].end;
-        sums.written_bytes += look->at[*at].written_bytes;
-        sums.read_bytes += look->at[*at].read_bytes;
-        complete = complete && look->at[*at].known;
+        sums.size_bytes += snapshot->at[*at].size_bytes;
+        sums.written_records += snapshot->at[*at].end;
+        sums.written_bytes += snapshot->at[*at].written_bytes;
+        sums.read_bytes += snapshot->at[*at].read_bytes;
+        complete = complete && snapshot->at[*at].known;
     }
     sums.written_records = complete ? sums.written_records : -1;
     return sums;
@@ -156,14 +156,14 @@ static int64_t topic_read_bytes(const struct topic_sums *sums)
     return sums->read_bytes;
 }
 
-static void write_topic_family(const struct partition_look *look, struct buf *to, const char *name,
+static void write_topic_family(const struct partition_snapshot *snapshot, struct buf *to, const char *name,
                                int64_t (*value)(const struct topic_sums *sums))
 {
     size_t at = 0;
 
-    while (at < look->count) {
-        struct str topic = metadata_topic_name(look->at[at].topic);
-        struct topic_sums sums = sum_topic(look, &at);
+    while (at < snapshot->count) {
+        struct str topic = metadata_topic_name(snapshot->at[at].topic);
+        struct topic_sums sums = sum_topic(snapshot, &at);
 
         if (value(&sums) < 0)
             continue;
@@ -173,36 +173,36 @@ static void write_topic_family(const struct partition_look *look, struct buf *to
     }
 }
 
-void metrics_write_topics(const struct partition_look *look, struct buf *to)
+void metrics_write_topics(const struct partition_snapshot *snapshot, struct buf *to)
 {
     int64_t offline = 0;
 
-    for (size_t i = 0; i < look->count; i++)
-        offline += look->at[i].offline;
+    for (size_t i = 0; i < snapshot->count; i++)
+        offline += snapshot->at[i].offline;
     metric_family(
         to, "penstock_partitions", "gauge",
         "Partitions with a replica on this broker. They are offline if their log directory has failed.");
     metric_name(to, "penstock_partitions");
     metric_label(to, "state", STR_LITERAL("online"));
-    metric_value(to, (int64_t)look->count - offline);
+    metric_value(to, (int64_t)snapshot->count - offline);
     metric_name(to, "penstock_partitions");
     metric_label(to, "state", STR_LITERAL("offline"));
     metric_value(to, offline);
 
     metric_family(to, "penstock_topic_partitions", "gauge",
                   "Partitions of the topic with a replica on this broker.");
-    write_topic_family(look, to, "penstock_topic_partitions", topic_partitions);
+    write_topic_family(snapshot, to, "penstock_topic_partitions", topic_partitions);
     metric_family(to, "penstock_topic_size_bytes", "gauge", "Size of the topic's logs on this broker.");
-    write_topic_family(look, to, "penstock_topic_size_bytes", topic_size_bytes);
+    write_topic_family(snapshot, to, "penstock_topic_size_bytes", topic_size_bytes);
     metric_family(to, "penstock_topic_written_records_total", "counter",
                   "Offsets assigned since the topic was created, including those of transaction markers.");
-    write_topic_family(look, to, "penstock_topic_written_records_total", topic_written_records);
+    write_topic_family(snapshot, to, "penstock_topic_written_records_total", topic_written_records);
     metric_family(to, "penstock_topic_written_bytes_total", "counter",
                   "Bytes of record batches written to the topic.");
-    write_topic_family(look, to, "penstock_topic_written_bytes_total", topic_written_bytes);
+    write_topic_family(snapshot, to, "penstock_topic_written_bytes_total", topic_written_bytes);
     metric_family(to, "penstock_topic_read_bytes_total", "counter",
                   "Bytes of record batches sent to consumers.");
-    write_topic_family(look, to, "penstock_topic_read_bytes_total", topic_read_bytes);
+    write_topic_family(snapshot, to, "penstock_topic_read_bytes_total", topic_read_bytes);
 }
 
 /* ---- partitions ---- */
@@ -227,45 +227,46 @@ static int64_t is_mapped(const struct seen_partition *seen)
     return seen->mapped;
 }
 
-static void write_partition_family(const struct partition_look *look, struct buf *to, const char *name,
-                                   int64_t (*value)(const struct seen_partition *seen), const char *help)
+static void write_partition_family(const struct partition_snapshot *snapshot, struct buf *to,
+                                   const char *name, int64_t (*value)(const struct seen_partition *seen),
+                                   const char *help)
 {
     metric_family(to, name, "gauge", help);
-    for (size_t i = 0; i < look->count; i++) {
-        if (!look->at[i].known)
+    for (size_t i = 0; i < snapshot->count; i++) {
+        if (!snapshot->at[i].known)
             continue;
         metric_name(to, name);
-        metric_label(to, "topic", metadata_topic_name(look->at[i].topic));
-        metric_label_number(to, "partition", look->at[i].index);
-        metric_value(to, value(&look->at[i]));
+        metric_label(to, "topic", metadata_topic_name(snapshot->at[i].topic));
+        metric_label_number(to, "partition", snapshot->at[i].index);
+        metric_value(to, value(&snapshot->at[i]));
     }
 }
 
-void metrics_write_partitions(const struct partition_look *look, struct buf *to)
+void metrics_write_partitions(const struct partition_snapshot *snapshot, struct buf *to)
 {
-    write_partition_family(look, to, "penstock_partition_start_offset", start_offset,
+    write_partition_family(snapshot, to, "penstock_partition_start_offset", start_offset,
                            "Offset of the oldest record.");
-    write_partition_family(look, to, "penstock_partition_end_offset", end_offset,
+    write_partition_family(snapshot, to, "penstock_partition_end_offset", end_offset,
                            "The log end offset. Its rate is the rate of produced records.");
-    write_partition_family(look, to, "penstock_partition_size_bytes", size_bytes,
+    write_partition_family(snapshot, to, "penstock_partition_size_bytes", size_bytes,
                            "Size of the partition's log.");
-    write_partition_family(look, to, "penstock_partition_mapped", is_mapped,
+    write_partition_family(snapshot, to, "penstock_partition_mapped", is_mapped,
                            "1 if batches are appended through a memory mapping, 0 if with a write call.");
 }
 
 /* ---- directories ---- */
 
-void metrics_write_dir_sizes(const struct partition_look *look, struct buf *to)
+void metrics_write_dir_sizes(const struct partition_snapshot *snapshot, struct buf *to)
 {
-    const struct log_manager *logs = look->admin->api->logs;
+    const struct log_manager *logs = snapshot->admin->api->logs;
 
     metric_family(to, "penstock_log_dir_size_bytes", "gauge", "Total size of the logs in the directory.");
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
         const struct log_dir *dir = log_manager_dir(logs, i);
         int64_t sum = 0;
 
-        for (size_t k = 0; k < look->count; k++)
-            sum += look->at[k].dir == dir ? look->at[k].size_bytes : 0;
+        for (size_t k = 0; k < snapshot->count; k++)
+            sum += snapshot->at[k].dir == dir ? snapshot->at[k].size_bytes : 0;
         metric_name(to, "penstock_log_dir_size_bytes");
         metric_label(to, "dir", str_of(log_dir_path(dir)));
         metric_value(to, sum);

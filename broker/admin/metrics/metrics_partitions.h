@@ -5,15 +5,15 @@
 #include "common/buf.h"
 
 struct admin;
-struct partition_look;
+struct partition_snapshot;
 
 /* Returns NULL if out of memory. Thread: any that may block briefly. */
-struct partition_look *partition_look_new(const struct admin *admin);
-void partition_look_free(struct partition_look *look); /* accepts NULL */
+struct partition_snapshot *partition_snapshot_new(const struct admin *admin);
+void partition_snapshot_free(struct partition_snapshot *snapshot); /* accepts NULL */
 
-void metrics_write_topics(const struct partition_look *look, struct buf *to);
-void metrics_write_partitions(const struct partition_look *look, struct buf *to);
+void metrics_write_topics(const struct partition_snapshot *snapshot, struct buf *to);
+void metrics_write_partitions(const struct partition_snapshot *snapshot, struct buf *to);
 /* Writes the total size of the logs in each directory. */
-void metrics_write_dir_sizes(const struct partition_look *look, struct buf *to);
+void metrics_write_dir_sizes(const struct partition_snapshot *snapshot, struct buf *to);
 
 #endif

@@ -80,7 +80,7 @@ static void count_progress(struct partition *partition, void *arg)
     if (counts->api->peers == NULL) /* standalone: there are no other replicas */
         return;
     partition_get_progress(partition, &progress);
-    if (progress.role == REPLICA_LEADS)
+    if (progress.role == REPLICA_LEADER)
         counts->at_min += progress.in_sync == progress.needed;
     if (progress.lag > counts->own_lag_max)
         counts->own_lag_max = progress.lag;

@@ -25,7 +25,7 @@
 /* Totals for a broker that is registered or has replicas. */
 struct broker_sums {
     int32_t id;
-    int64_t leads;
+    int64_t leader_count;
     int64_t replicas;
 };
 
@@ -82,7 +82,7 @@ static bool add_partitions(void *arg, const struct metadata_topic *topic)
                 return false;
             }
             broker->replicas++;
-            broker->leads += partition->replicas[k] == partition->leader;
+            broker->leader_count += partition->replicas[k] == partition->leader;
         }
     }
     return true;
@@ -91,13 +91,13 @@ static bool add_partitions(void *arg, const struct metadata_topic *topic)
 static void add_log_bytes(struct partition *partition, void *arg)
 {
     int64_t *bytes = arg;
-    unsigned visit;
-    struct log *log = partition_enter_any(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
 
     if (log == NULL)
         return;
     *bytes += log_size_bytes(log);
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
 }
 
 /* Returns the size of this broker's logs. The sizes on other brokers are not known here. */
@@ -138,14 +138,14 @@ static void put_broker_sums(struct http_call *call, const struct metadata_image 
 {
     const struct metadata_broker *broker = metadata_broker_find(image, sums->id);
     const struct api_env *api = call->admin->api;
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
 
     json_open(to, NULL, '{');
     json_put_number(to, "id", sums->id);
     json_put_text(to, "state", str_of(broker_state(broker)));
     json_put_text(to, "address", broker_address(call, broker));
     json_put_text(to, "rack", broker == NULL ? str_null() : broker->rack);
-    json_put_number(to, "leads", sums->leads);
+    json_put_number(to, "leads", sums->leader_count);
     json_put_number(to, "replicas", sums->replicas);
     json_put_known(to, "bytes", sums->id == api->node_id ? own_bytes(api) : -1);
     json_close(to, '}');
@@ -159,11 +159,11 @@ static int compare_broker_ids(const void *a, const void *b)
     return (one->id > other->id) - (one->id < other->id);
 }
 
-void answer_cluster(struct http_call *call)
+void handle_get_cluster(struct http_call *call)
 {
     const struct api_env *api = call->admin->api;
     struct cluster_sums sums = {.call = call};
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
     const struct metadata_image *image;
 
     if (!api_require_cluster(call, ACL_DESCRIBE))
@@ -183,7 +183,7 @@ void answer_cluster(struct http_call *call)
     json_open(to, NULL, '{');
     json_put_text(to, "cluster_id", str_of(metadata_cluster_id(api->metadata)));
     json_put_number(to, "node_id", api->node_id);
-    json_put_bool(to, "alone", metadata_is_alone(api->metadata));
+    json_put_bool(to, "alone", metadata_is_standalone(api->metadata));
     json_put_number(to, "partitions", sums.partitions);
     json_put_number(to, "no_leader", sums.leaderless);
     json_put_number(to, "under_replicated", sums.under_replicated);
@@ -202,7 +202,7 @@ void answer_cluster(struct http_call *call)
  * workers until its timeout. */
 static _Atomic int64_t silent_until_us;
 
-static const struct describe_quorum_response_partition_data *ask_quorum(struct http_call *call)
+static const struct describe_quorum_response_partition_data *fetch_quorum_state(struct http_call *call)
 {
     struct describe_quorum_request_partition_data partition = {.partition_index = 0};
     struct describe_quorum_request_topic_data topic = {
@@ -213,8 +213,8 @@ static const struct describe_quorum_response_partition_data *ask_quorum(struct h
 
     if (clock_monotonic_us(clock) < silent_until_us)
         return NULL;
-    if (ask_broker_within(call, QUORUM_TIMEOUT_MS, API_DESCRIBE_QUORUM, QUORUM_VERSION, &request,
-                          &response) != PST_OK) {
+    if (local_client_send_within(call, QUORUM_TIMEOUT_MS, API_DESCRIBE_QUORUM, QUORUM_VERSION, &request,
+                                 &response) != PST_OK) {
         silent_until_us = clock_monotonic_us(clock) + QUORUM_TIMEOUT_MS * 5 * 1000;
         return NULL;
     }
@@ -235,15 +235,15 @@ static int64_t quorum_time_ms(const struct describe_quorum_response_partition_da
     return -1;
 }
 
-void answer_controllers(struct http_call *call)
+void handle_get_controllers(struct http_call *call)
 {
     const struct describe_quorum_response_partition_data *quorum;
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
     int64_t now_ms;
 
     if (!api_require_cluster(call, ACL_DESCRIBE))
         return;
-    quorum = ask_quorum(call);
+    quorum = fetch_quorum_state(call);
     now_ms = quorum == NULL ? -1 : quorum_time_ms(quorum);
     json_open(to, NULL, '{');
     json_put_bool(to, "answered", quorum != NULL);

@@ -4,7 +4,7 @@
 
 struct http_call;
 
-void answer_cluster(struct http_call *call);
-void answer_controllers(struct http_call *call);
+void handle_get_cluster(struct http_call *call);
+void handle_get_controllers(struct http_call *call);
 
 #endif

@@ -13,12 +13,12 @@
 
 /* A connection's id in the API is "LOOP-ID". It locates the connection, and serves as the cursor for
  * paging. */
-struct place {
+struct connection_id {
     int64_t loop;
     int64_t id;
 };
 
-static bool read_place(struct str text, struct place *ret)
+static bool read_connection_id(struct str text, struct connection_id *ret)
 {
     const char *dash = text.length == 0 ? NULL : memchr(text.at, '-', text.length);
 
@@ -28,7 +28,7 @@ static bool read_place(struct str text, struct place *ret)
 }
 
 /* A task that runs on an event loop's thread. The handler waits meanwhile, so the task may use the call. */
-struct loop_visit {
+struct loop_task {
     struct mail mail;
     struct loop *loop;
     uint64_t after;
@@ -37,24 +37,25 @@ struct loop_visit {
     sem_t done;
 };
 
-static void visit_conns(struct mail *mail)
+static void run_conn_task(struct mail *mail)
 {
-    struct loop_visit *visit = CONTAINER_OF(mail, struct loop_visit, mail);
+    struct loop_task *task = CONTAINER_OF(mail, struct loop_task, mail);
 
-    loop_each_conn(visit->loop, visit->after, visit->fn, visit->arg);
-    sem_post(&visit->done);
+    loop_each_conn(task->loop, task->after, task->fn, task->arg);
+    sem_post(&task->done);
 }
 
-static void visit_loop(struct loop *loop, int64_t after, bool (*fn)(struct conn *conn, void *arg), void *arg)
+static void for_each_loop_conn(struct loop *loop, int64_t after, bool (*fn)(struct conn *conn, void *arg),
+                               void *arg)
 {
-    struct loop_visit visit = {
-        .mail.deliver = visit_conns, .loop = loop, .after = (uint64_t)after, .fn = fn, .arg = arg};
+    struct loop_task task = {
+        .mail.deliver = run_conn_task, .loop = loop, .after = (uint64_t)after, .fn = fn, .arg = arg};
 
-    sem_init(&visit.done, 0, 0);
-    loop_post(loop, &visit.mail);
-    while (sem_wait(&visit.done) != 0) /* interrupted by a signal */
+    sem_init(&task.done, 0, 0);
+    loop_post(loop, &task.mail);
+    while (sem_wait(&task.done) != 0) /* interrupted by a signal */
         ;
-    sem_destroy(&visit.done);
+    sem_destroy(&task.done);
 }
 
 /* ---- listing ---- */
@@ -62,7 +63,7 @@ static void visit_loop(struct loop *loop, int64_t after, bool (*fn)(struct conn 
 struct conn_page {
     struct http_call *call;
     struct api_list list; /* holds only the `find` filter, and no items */
-    struct place after;
+    struct connection_id after;
     unsigned loop;
     int64_t total; /* connections that match the filter */
     int64_t left;  /* free slots on the page */
@@ -81,7 +82,7 @@ static void put_client(struct buf *to, const struct session *session)
     json_put_text(to, "version", session == NULL ? str_null() : session->software_version);
 }
 
-static bool is_looked_for(const struct api_list *list, const struct conn *conn)
+static bool conn_matches_filter(const struct api_list *list, const struct conn *conn)
 {
     const struct session *session = conn_data(conn);
 
@@ -95,10 +96,10 @@ static bool put_conn(struct conn *conn, void *arg)
 {
     struct conn_page *page = arg;
     const struct listener_context *listener = conn_listener_data(conn);
-    struct buf *to = &page->call->answer;
-    struct conn_facts facts = conn_facts(conn);
+    struct buf *to = &page->call->response_body;
+    struct conn_stats facts = conn_stats(conn);
 
-    if (facts.inside || !is_looked_for(&page->list, conn))
+    if (facts.internal || !conn_matches_filter(&page->list, conn))
         return true;
     page->total++;
     if (page->loop < page->after.loop ||
@@ -125,29 +126,29 @@ static bool put_conn(struct conn *conn, void *arg)
     return true;
 }
 
-void answer_connections(struct http_call *call)
+void handle_get_connections(struct http_call *call)
 {
     struct str after = http_query_find(&call->query, "after");
-    struct network *network = call->admin->network;
-    unsigned loops = network_loops(network);
+    struct socket_server *network = call->admin->network;
+    unsigned loops = socket_server_loops(network);
     struct conn_page page = {.call = call, .list.find = http_query_find(&call->query, "find")};
 
     if (!api_require_cluster(call, ACL_DESCRIBE) ||
         !api_number(call, "limit", API_LIMIT, 1, API_LIMIT_MAX, &page.left))
         return;
-    if (after.length > 0 && !read_place(after, &page.after)) {
+    if (after.length > 0 && !read_connection_id(after, &page.after)) {
         http_problem(call, 400, NULL, "after", "after: expected the \"next\" value of the previous page");
         return;
     }
-    json_open(&call->answer, NULL, '{');
-    json_open(&call->answer, "connections", '[');
+    json_open(&call->response_body, NULL, '{');
+    json_open(&call->response_body, "connections", '[');
     for (page.loop = 0; page.loop < loops; page.loop++)
-        visit_loop(network->loops[page.loop], 0, put_conn, &page);
-    json_close(&call->answer, ']');
-    json_put_number(&call->answer, "total",
-                    page.list.find.length > 0 ? page.total : (int64_t)network_connections(network));
-    json_put_text(&call->answer, "next", page.more ? str_of(page.last) : str_null());
-    json_close(&call->answer, '}');
+        for_each_loop_conn(network->loops[page.loop], 0, put_conn, &page);
+    json_close(&call->response_body, ']');
+    json_put_number(&call->response_body, "total",
+                    page.list.find.length > 0 ? page.total : (int64_t)socket_server_connections(network));
+    json_put_text(&call->response_body, "next", page.more ? str_of(page.last) : str_null());
+    json_close(&call->response_body, '}');
     api_respond(call);
 }
 
@@ -163,26 +164,27 @@ static bool close_if_it_is(struct conn *conn, void *arg)
 {
     struct conn_end *end = arg;
 
-    end->found = conn_facts(conn).id == end->id && !conn_facts(conn).inside;
+    end->found = conn_stats(conn).id == end->id && !conn_stats(conn).internal;
     if (end->found) {
         audit_change(end->call->principal, "conn.closed_by_operator", "peer=%s", conn_peer(conn));
-        conn_set_fate(conn, CONN_FATE_OPERATOR);
+        conn_set_close_cause(conn, CONN_CAUSE_OPERATOR);
         conn_close(conn, "an operator closed it");
     }
     return false;
 }
 
-void answer_close_connection(struct http_call *call)
+void handle_delete_connection(struct http_call *call)
 {
-    struct network *network = call->admin->network;
-    struct place place;
+    struct socket_server *network = call->admin->network;
+    struct connection_id target;
 
     if (!api_require_cluster(call, ACL_ALTER))
         return;
-    if (read_place(call->values[0], &place) && place.loop < network_loops(network) && place.id > 0) {
-        struct conn_end end = {.call = call, .id = (uint64_t)place.id};
+    if (read_connection_id(call->values[0], &target) && target.loop < socket_server_loops(network) &&
+        target.id > 0) {
+        struct conn_end end = {.call = call, .id = (uint64_t)target.id};
 
-        visit_loop(network->loops[place.loop], place.id - 1, close_if_it_is, &end);
+        for_each_loop_conn(network->loops[target.loop], target.id - 1, close_if_it_is, &end);
         if (end.found) {
             http_respond(call, 204, API_JSON);
             return;

@@ -4,7 +4,7 @@
 
 struct http_call;
 
-void answer_connections(struct http_call *call);
-void answer_close_connection(struct http_call *call);
+void handle_get_connections(struct http_call *call);
+void handle_delete_connection(struct http_call *call);
 
 #endif

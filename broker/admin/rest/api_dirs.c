@@ -45,7 +45,7 @@ static bool add_topic_there(void *arg, const struct metadata_topic *topic)
 static bool put_dir(struct http_call *call, const struct metadata_image *image, struct log_dir *dir)
 {
     struct dir_contents contents = {.call = call, .dir = dir, .topics = {.limit = TOPICS_SHOWN}};
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
     struct histogram syncs;
     int64_t total_bytes = -1;
     int64_t free_bytes = -1;
@@ -69,7 +69,7 @@ static bool put_dir(struct http_call *call, const struct metadata_image *image, 
     else
         json_put_real(to, "flush_p99_s", (double)histogram_percentile(&syncs, 99) / 1e6);
     json_open(to, "topics", '[');
-    api_list_cut(&contents.topics);
+    api_list_select_page(&contents.topics);
     for (size_t i = 0; i < contents.topics.page_count; i++) {
         json_open(to, NULL, '{');
         json_put_text(to, "name", contents.topics.page[i].name);
@@ -81,7 +81,7 @@ static bool put_dir(struct http_call *call, const struct metadata_image *image, 
     return true;
 }
 
-void answer_dirs(struct http_call *call)
+void handle_get_dirs(struct http_call *call)
 {
     struct log_manager *logs = call->admin->api->logs;
     const struct metadata_image *image;
@@ -91,15 +91,15 @@ void answer_dirs(struct http_call *call)
     image = api_image(call);
     if (image == NULL)
         return;
-    json_open(&call->answer, NULL, '{');
-    json_open(&call->answer, "dirs", '[');
+    json_open(&call->response_body, NULL, '{');
+    json_open(&call->response_body, "dirs", '[');
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
         if (!put_dir(call, image, log_manager_dir(logs, i))) {
             api_no_memory(call);
             return;
         }
     }
-    json_close(&call->answer, ']');
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, ']');
+    json_close(&call->response_body, '}');
     api_respond(call);
 }

@@ -25,7 +25,7 @@
 #define TOPICS_MAX           1000
 #define TOPIC_PARTITIONS_MAX 1000 /* limits an explicit list of partitions */
 #define PARTITIONS_MAX       100000
-#define NOT_ANSWERED         INT64_MIN
+#define NO_RESPONSE          INT64_MIN
 
 struct reset_topic {
     struct str name;
@@ -43,7 +43,7 @@ struct reset {
     bool execute;
     struct str digest;
 
-    struct group_place *places; /* the partitions to reset */
+    struct partition_lag *lags; /* the partitions to reset */
     int64_t *targets;
     int32_t count;
 };
@@ -140,35 +140,35 @@ static bool check_reset(struct http_call *call, struct reset *reset)
 
 /* ---- the plan ---- */
 
-static void add_reset_place(struct reset *reset, const struct group_place *place)
+static void add_reset_partition(struct reset *reset, const struct partition_lag *entry)
 {
     if (reset->count < PARTITIONS_MAX)
-        reset->places[reset->count] = *place;
-    reset->count++; /* choose_places rejects a count above the limit */
+        reset->lags[reset->count] = *entry;
+    reset->count++; /* choose_reset_partitions rejects a count above the limit */
 }
 
 /* Returns the group's committed offset for each partition of the topic, with -1 for none. Returns NULL if
  * out of memory. */
 static int64_t *list_committed(struct http_call *call, const struct metadata_topic *topic,
-                               const struct group_places *places)
+                               const struct group_lag *lags)
 {
     int64_t *committed = arena_array(call->arena, (size_t)topic->partition_count, sizeof *committed);
 
     for (int32_t i = 0; i < topic->partition_count && committed != NULL; i++)
         committed[i] = -1;
-    for (int32_t i = 0; i < places->count && committed != NULL; i++) {
-        if (places->at[i].partition < topic->partition_count &&
-            str_equal(places->at[i].topic, metadata_topic_name(topic)))
-            committed[places->at[i].partition] = places->at[i].offsets.committed;
+    for (int32_t i = 0; i < lags->count && committed != NULL; i++) {
+        if (lags->at[i].partition < topic->partition_count &&
+            str_equal(lags->at[i].topic, metadata_topic_name(topic)))
+            committed[lags->at[i].partition] = lags->at[i].offsets.committed;
     }
     return committed;
 }
 
 /* Returns false if the call has ended. */
 static bool add_reset_topic(struct http_call *call, struct reset *reset, const struct reset_topic *wanted,
-                            const struct metadata_topic *topic, const struct group_places *places)
+                            const struct metadata_topic *topic, const struct group_lag *lags)
 {
-    const int64_t *committed = list_committed(call, topic, places);
+    const int64_t *committed = list_committed(call, topic, lags);
     int32_t count = wanted->partitions != NULL ? wanted->partition_count : topic->partition_count;
 
     if (committed == NULL) {
@@ -176,29 +176,29 @@ static bool add_reset_topic(struct http_call *call, struct reset *reset, const s
         return false;
     }
     for (int32_t i = 0; i < count; i++) {
-        struct group_place place = {.topic = wanted->name,
-                                    .partition = wanted->partitions != NULL ? wanted->partitions[i] : i};
+        struct partition_lag entry = {.topic = wanted->name,
+                                      .partition = wanted->partitions != NULL ? wanted->partitions[i] : i};
 
-        if (place.partition >= topic->partition_count) {
+        if (entry.partition >= topic->partition_count) {
             http_problem(call, 422, "UNKNOWN_TOPIC_OR_PARTITION", "topics",
-                         "%.*s %d: there is no such partition", STR_FORMAT(place.topic), place.partition);
+                         "%.*s %d: there is no such partition", STR_FORMAT(entry.topic), entry.partition);
             return false;
         }
-        place.offsets.committed = committed[place.partition];
-        add_reset_place(reset, &place);
+        entry.offsets.committed = committed[entry.partition];
+        add_reset_partition(reset, &entry);
     }
     return true;
 }
 
-static bool choose_places(struct http_call *call, struct reset *reset, const struct group_places *places)
+static bool choose_reset_partitions(struct http_call *call, struct reset *reset, const struct group_lag *lags)
 {
     const struct metadata_image *image = api_image(call);
 
     if (image == NULL)
         return false;
-    for (int32_t i = 0; i < places->count && reset->topic_count == 0; i++) {
-        if (metadata_has_partition(image, places->at[i].topic, places->at[i].partition))
-            add_reset_place(reset, &places->at[i]);
+    for (int32_t i = 0; i < lags->count && reset->topic_count == 0; i++) {
+        if (metadata_has_partition(image, lags->at[i].topic, lags->at[i].partition))
+            add_reset_partition(reset, &lags->at[i]);
     }
     for (int32_t i = 0; i < reset->topic_count; i++) {
         const struct metadata_topic *topic = metadata_topic_find(image, reset->topics[i].name);
@@ -210,7 +210,7 @@ static bool choose_places(struct http_call *call, struct reset *reset, const str
                          STR_FORMAT(reset->topics[i].name));
             return false;
         }
-        if (!add_reset_topic(call, reset, &reset->topics[i], topic, places))
+        if (!add_reset_topic(call, reset, &reset->topics[i], topic, lags))
             return false;
     }
     if (reset->count > PARTITIONS_MAX) {
@@ -228,20 +228,20 @@ static bool choose_places(struct http_call *call, struct reset *reset, const str
  * `targets`, or -1 if no record is that recent. */
 static void measure_reset(const struct api_env *api, struct reset *reset)
 {
-    struct group_places places = {.at = reset->places, .count = reset->count};
+    struct group_lag lags = {.at = reset->lags, .count = reset->count};
     /* negative timestamps are special in ListOffsets */
     int64_t time_ms = reset->value < 0 ? 0 : reset->value;
     struct leader_offsets offsets;
 
     leader_offsets_begin(&offsets, api);
-    group_places_measure(&places, &offsets);
+    group_lag_measure(&lags, &offsets);
     for (int32_t i = 0; i < reset->count && reset->kind == RESET_TIME; i++) {
-        const struct group_place *place = &reset->places[i];
+        const struct partition_lag *entry = &reset->lags[i];
 
-        reset->targets[i] = NOT_ANSWERED;
-        if (!leader_offsets_want(&offsets, place->topic, place->partition, time_ms, &reset->targets[i]))
+        reset->targets[i] = NO_RESPONSE;
+        if (!leader_offsets_want(&offsets, entry->topic, entry->partition, time_ms, &reset->targets[i]))
             reset->targets[i] =
-                topic_offset_at(api->registry, place->topic, place->partition, time_ms, place->offsets.end);
+                topic_offset_at(api->registry, entry->topic, entry->partition, time_ms, entry->offsets.end);
     }
     leader_offsets_end(&offsets);
 }
@@ -251,10 +251,10 @@ static struct str digest_of(struct http_call *call, const struct reset *reset)
     uint64_t sum = str_hash(reset->to);
 
     for (int32_t i = 0; i < reset->count; i++) {
-        const struct group_place *place = &reset->places[i];
+        const struct partition_lag *entry = &reset->lags[i];
         char *text =
-            arena_printf(call->arena, "%.*s %" PRId32 " %" PRId64 " %" PRId64, STR_FORMAT(place->topic),
-                         place->partition, place->offsets.committed, reset->value);
+            arena_printf(call->arena, "%.*s %" PRId32 " %" PRId64 " %" PRId64, STR_FORMAT(entry->topic),
+                         entry->partition, entry->offsets.committed, reset->value);
 
         sum = sum * 31 + str_hash(str_of(text));
     }
@@ -263,22 +263,22 @@ static struct str digest_of(struct http_call *call, const struct reset *reset)
 
 static void put_plan(struct http_call *call, const struct reset *reset)
 {
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
     int64_t again = 0;
     int64_t skipped = 0;
 
     json_open(to, NULL, '{');
     json_open(to, "partitions", '[');
     for (int32_t i = 0; i < reset->count; i++) {
-        const struct group_place *place = &reset->places[i];
-        int64_t from = consumer_first_unread(place->offsets);
+        const struct partition_lag *entry = &reset->lags[i];
+        int64_t from = consumer_first_unread(entry->offsets);
 
         again += reset->targets[i] < from ? from - reset->targets[i] : 0;
         skipped += reset->targets[i] > from ? reset->targets[i] - from : 0;
         json_open(to, NULL, '{');
-        json_put_text(to, "topic", place->topic);
-        json_put_number(to, "partition", place->partition);
-        json_put_known(to, "old", place->offsets.committed);
+        json_put_text(to, "topic", entry->topic);
+        json_put_number(to, "partition", entry->partition);
+        json_put_known(to, "old", entry->offsets.committed);
         json_put_number(to, "new", reset->targets[i]);
         json_close(to, '}');
     }
@@ -314,20 +314,20 @@ static bool commit_targets(struct http_call *call, const struct reset *reset)
         struct offset_commit_request_topic *topic = &topics[request.topics_count];
 
         message_init(&offset_commit_request_partition_schema, &partitions[i]);
-        partitions[i].partition_index = reset->places[i].partition;
+        partitions[i].partition_index = reset->lags[i].partition;
         partitions[i].committed_offset = reset->targets[i];
         partitions[i].committed_metadata = STR_LITERAL("");
-        if (i > 0 && str_equal(reset->places[i].topic, reset->places[i - 1].topic)) {
+        if (i > 0 && str_equal(reset->lags[i].topic, reset->lags[i - 1].topic)) {
             topic[-1].partitions_count++;
             continue;
         }
         message_init(&offset_commit_request_topic_schema, topic);
-        topic->name = reset->places[i].topic;
+        topic->name = reset->lags[i].topic;
         topic->partitions = &partitions[i];
         topic->partitions_count = 1;
         request.topics_count++;
     }
-    if (!ask_or_fail(call, API_OFFSET_COMMIT, 9, &request, &response))
+    if (!local_client_send_or_fail(call, API_OFFSET_COMMIT, 9, &request, &response))
         return false;
     for (int32_t i = 0; i < response.topics_count; i++) {
         for (int32_t j = 0; j < response.topics[i].partitions_count; j++) {
@@ -354,45 +354,45 @@ static bool is_without_members(struct http_call *call, const struct group_view *
 
 static bool make_plan(struct http_call *call, struct reset *reset)
 {
-    struct group_places places;
+    struct group_lag lags;
 
-    if (!group_places_list(call, &call->values[0], 1, &places))
+    if (!group_lag_list(call, &call->values[0], 1, &lags))
         return false;
-    if (places.error != KAFKA_NONE) {
-        http_kafka_problem(call, places.error, str_null(), NULL);
+    if (lags.error != KAFKA_NONE) {
+        http_kafka_problem(call, lags.error, str_null(), NULL);
         return false;
     }
-    if (!choose_places(call, reset, &places))
+    if (!choose_reset_partitions(call, reset, &lags))
         return false;
     measure_reset(call->admin->api, reset);
     for (int32_t i = 0; i < reset->count; i++) {
-        const struct group_place *place = &reset->places[i];
-        struct consumer_offsets offsets = place->offsets;
+        const struct partition_lag *entry = &reset->lags[i];
+        struct consumer_offsets offsets = entry->offsets;
         int64_t value = reset->kind == RESET_TIME ? reset->targets[i] : reset->value;
         const char *refusal;
 
-        if (reset->targets[i] == NOT_ANSWERED)
+        if (reset->targets[i] == NO_RESPONSE)
             offsets.end = -1;
         refusal = offset_reset_target(reset->kind, value, offsets, &reset->targets[i]);
         if (refusal != NULL) {
             bool is_offline = offsets.start < 0 || offsets.end < 0;
 
             http_problem(call, is_offline ? 503 : 422, is_offline ? "LEADER_NOT_AVAILABLE" : NULL, "topics",
-                         "%.*s %d: %s", STR_FORMAT(place->topic), place->partition, refusal);
+                         "%.*s %d: %s", STR_FORMAT(entry->topic), entry->partition, refusal);
             return false;
         }
     }
     return true;
 }
 
-void answer_reset_offsets(struct http_call *call)
+void handle_reset_offsets(struct http_call *call)
 {
     struct reset reset = {.topics = arena_array(call->arena, TOPICS_MAX, sizeof *reset.topics),
-                          .places = arena_array(call->arena, PARTITIONS_MAX, sizeof *reset.places),
+                          .lags = arena_array(call->arena, PARTITIONS_MAX, sizeof *reset.lags),
                           .targets = arena_array(call->arena, PARTITIONS_MAX, sizeof *reset.targets)};
     struct group_view view;
 
-    if (reset.topics == NULL || reset.places == NULL || reset.targets == NULL) {
+    if (reset.topics == NULL || reset.lags == NULL || reset.targets == NULL) {
         api_no_memory(call);
         return;
     }
@@ -412,22 +412,22 @@ void answer_reset_offsets(struct http_call *call)
 
 /* ---- deleting the offsets of a topic ---- */
 
-void answer_delete_offsets(struct http_call *call)
+void handle_delete_group_offsets(struct http_call *call)
 {
     struct offset_delete_request_topic topic;
     struct offset_delete_request request;
     struct offset_delete_response response;
-    struct group_places places;
+    struct group_lag lags;
     int16_t error;
 
     message_init(&offset_delete_request_topic_schema, &topic);
     if (!api_body_text(call, "topic", "\"topic\" must name the topic whose offsets to delete", &topic.name) ||
-        !group_places_list(call, &call->values[0], 1, &places))
+        !group_lag_list(call, &call->values[0], 1, &lags))
         return;
-    topic.partitions = arena_array(call->arena, (size_t)places.count, sizeof topic.partitions[0]);
-    for (int32_t i = 0; i < places.count && topic.partitions != NULL; i++) {
-        if (str_equal(places.at[i].topic, topic.name))
-            topic.partitions[topic.partitions_count++].partition_index = places.at[i].partition;
+    topic.partitions = arena_array(call->arena, (size_t)lags.count, sizeof topic.partitions[0]);
+    for (int32_t i = 0; i < lags.count && topic.partitions != NULL; i++) {
+        if (str_equal(lags.at[i].topic, topic.name))
+            topic.partitions[topic.partitions_count++].partition_index = lags.at[i].partition;
     }
     if (topic.partitions_count == 0) {
         http_problem(call, 404, NULL, "topic", "the group has no offsets for this topic");
@@ -437,7 +437,7 @@ void answer_delete_offsets(struct http_call *call)
     request.group_id = call->values[0];
     request.topics = &topic;
     request.topics_count = 1;
-    if (!ask_or_fail(call, API_OFFSET_DELETE, 0, &request, &response))
+    if (!local_client_send_or_fail(call, API_OFFSET_DELETE, 0, &request, &response))
         return;
     error = response.error_code;
     for (int32_t i = 0;

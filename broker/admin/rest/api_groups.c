@@ -29,24 +29,24 @@ static void put_age(struct buf *to, int64_t age_ms)
     json_put_real(to, "lag_s", age_ms < 0 ? NAN : (double)age_ms / 1000);
 }
 
-static void put_lag(struct http_call *call, struct str group, const struct group_places *places,
-                    bool has_members, int64_t deadline_us)
+static void put_lag(struct http_call *call, struct str group, const struct group_lag *lags, bool has_members,
+                    int64_t deadline_us)
 {
-    struct buf *to = &call->answer;
-    struct group_age age = group_places_age(call->admin->api, places, deadline_us);
-    struct lag_series *lags = series_lags(call->series);
-    struct group_course course = lags == NULL ? (struct group_course){0} : lag_series_course(lags, group);
-    const struct lag_evidence evidence = {.total = places->total,
+    struct buf *to = &call->response_body;
+    struct group_age age = group_lag_age(call->admin->api, lags, deadline_us);
+    struct lag_series *history = series_lags(call->series);
+    struct lag_trend course = history == NULL ? (struct lag_trend){0} : lag_series_trend(history, group);
+    const struct lag_evidence evidence = {.total = lags->total,
                                           .has_members = has_members,
                                           .oldest_ms = age.is_complete ? age.oldest_ms : -1,
                                           .waiting_s = course.still_s};
 
     json_put_text(to, "word", str_of(lag_verdict(&evidence)));
-    json_put_known(to, "lag_records", places->total.records);
-    json_put_number(to, "uncommitted_records", places->total.uncommitted);
-    json_put_bool(to, "lag_complete", places->total.unknown == 0);
+    json_put_known(to, "lag_records", lags->total.records);
+    json_put_number(to, "uncommitted_records", lags->total.uncommitted);
+    json_put_bool(to, "lag_complete", lags->total.unknown == 0);
     put_age(to, age.oldest_ms);
-    json_put_bool(to, "lag_s_complete", places->total.unknown == 0 && age.is_complete);
+    json_put_bool(to, "lag_s_complete", lags->total.unknown == 0 && age.is_complete);
     json_put_number(to, "trend", course.trend);
 }
 
@@ -57,7 +57,7 @@ static bool list_groups(struct http_call *call, struct list_groups_response *ret
     struct list_groups_request request;
 
     message_init(&list_groups_request_schema, &request);
-    if (!ask_or_fail(call, API_LIST_GROUPS, 5, &request, ret))
+    if (!local_client_send_or_fail(call, API_LIST_GROUPS, 5, &request, ret))
         return false;
     if (ret->error_code == KAFKA_NONE)
         return true;
@@ -68,23 +68,23 @@ static bool list_groups(struct http_call *call, struct list_groups_response *ret
 /* One row of the list. */
 struct group_row {
     const listed_group *group;
-    const struct group_places *places; /* NULL until the offsets are read */
+    const struct group_lag *lags; /* NULL until the offsets are read */
 };
 
 static bool measure_rows(struct http_call *call, struct group_row **rows, size_t count)
 {
     struct str *names = arena_array(call->arena, count, sizeof *names);
-    struct group_places *places = arena_array(call->arena, count, sizeof *places);
+    struct group_lag *lags = arena_array(call->arena, count, sizeof *lags);
 
-    if (names == NULL || places == NULL) {
+    if (names == NULL || lags == NULL) {
         api_no_memory(call);
         return false;
     }
     for (size_t i = 0; i < count; i++) {
         names[i] = rows[i]->group->group_id;
-        rows[i]->places = &places[i];
+        rows[i]->lags = &lags[i];
     }
-    return group_places_read(call, names, (int32_t)count, places);
+    return group_lag_read(call, names, (int32_t)count, lags);
 }
 
 static int64_t rank_by_lag(const struct lag_total *total)
@@ -112,32 +112,32 @@ static bool fill_list(struct http_call *call, const struct list_groups_response 
     if (fits && by_lag && !measure_rows(call, rows, count))
         return false;
     for (size_t i = 0; fits && i < count; i++)
-        fits = api_list_add(call, list, by_lag ? rank_by_lag(&rows[i]->places->total) : 0,
+        fits = api_list_add(call, list, by_lag ? rank_by_lag(&rows[i]->lags->total) : 0,
                             rows[i]->group->group_id, rows[i]);
     if (!fits) {
         api_no_memory(call);
         return false;
     }
-    api_list_cut(list);
+    api_list_select_page(list);
     for (size_t i = 0; i < list->page_count; i++)
         rows[i] = &all[(const struct group_row *)list->page[i].item - all];
     return by_lag || measure_rows(call, rows, list->page_count);
 }
 
-static bool put_listed(struct http_call *call, const listed_group *group, const struct group_places *places,
+static bool put_listed(struct http_call *call, const listed_group *group, const struct group_lag *lags,
                        int64_t deadline_us)
 {
     struct group_view view;
 
     if (!group_view_read(call, group->group_id, group->group_type, &view))
         return false;
-    json_open(&call->answer, NULL, '{');
-    json_put_text(&call->answer, "group", group->group_id);
-    json_put_text(&call->answer, "protocol", group->group_type);
-    json_put_text(&call->answer, "state", group->group_state);
-    json_put_number(&call->answer, "members", view.member_count);
-    put_lag(call, group->group_id, places, view.member_count > 0, deadline_us);
-    json_close(&call->answer, '}');
+    json_open(&call->response_body, NULL, '{');
+    json_put_text(&call->response_body, "group", group->group_id);
+    json_put_text(&call->response_body, "protocol", group->group_type);
+    json_put_text(&call->response_body, "state", group->group_state);
+    json_put_number(&call->response_body, "members", view.member_count);
+    put_lag(call, group->group_id, lags, view.member_count > 0, deadline_us);
+    json_close(&call->response_body, '}');
     return true;
 }
 
@@ -146,18 +146,18 @@ static bool put_page(struct http_call *call, const struct api_list *list)
     int64_t deadline_us = ages_deadline_us(call);
 
     api_list_open(call, list);
-    json_open(&call->answer, "groups", '[');
+    json_open(&call->response_body, "groups", '[');
     for (size_t i = 0; i < list->page_count; i++) {
         const struct group_row *row = list->page[i].item;
 
-        if (!put_listed(call, row->group, row->places, deadline_us))
+        if (!put_listed(call, row->group, row->lags, deadline_us))
             return false;
     }
-    json_close(&call->answer, ']');
+    json_close(&call->response_body, ']');
     return true;
 }
 
-void answer_groups(struct http_call *call)
+void handle_get_groups(struct http_call *call)
 {
     struct str sort = http_query_find(&call->query, "sort");
     bool by_lag = str_equal_text(sort, "-lag");
@@ -175,7 +175,7 @@ void answer_groups(struct http_call *call)
 
 /* ---- one group ---- */
 
-static bool read_group(struct http_call *call, struct group_view *view, struct group_places *places)
+static bool read_group(struct http_call *call, struct group_view *view, struct group_lag *lags)
 {
     if (!group_view_read(call, call->values[0], str_null(), view))
         return false;
@@ -183,27 +183,27 @@ static bool read_group(struct http_call *call, struct group_view *view, struct g
         http_kafka_problem(call, view->error, view->error_text, NULL);
         return false;
     }
-    if (!group_places_read(call, &view->name, 1, places))
+    if (!group_lag_read(call, &view->name, 1, lags))
         return false;
-    if (places->error == KAFKA_NONE)
+    if (lags->error == KAFKA_NONE)
         return true;
-    http_kafka_problem(call, places->error, str_null(), NULL);
+    http_kafka_problem(call, lags->error, str_null(), NULL);
     return false;
 }
 
-void answer_group(struct http_call *call)
+void handle_get_group(struct http_call *call)
 {
-    struct group_places places;
+    struct group_lag lags;
     struct group_view view;
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
 
-    if (!read_group(call, &view, &places))
+    if (!read_group(call, &view, &lags))
         return;
     json_open(to, NULL, '{');
     json_put_text(to, "group", view.name);
     json_put_text(to, "protocol", view.protocol);
     json_put_text(to, "state", view.state);
-    put_lag(call, view.name, &places, view.member_count > 0, ages_deadline_us(call));
+    put_lag(call, view.name, &lags, view.member_count > 0, ages_deadline_us(call));
     json_put_bool(to, "can_reset", api_may(call, ACL_READ, ACL_GROUP, view.name));
     json_put_bool(to, "can_delete", api_may(call, ACL_DELETE, ACL_GROUP, view.name));
     json_open(to, "members", '[');
@@ -220,30 +220,30 @@ void answer_group(struct http_call *call)
     api_respond(call);
 }
 
-void answer_group_offsets(struct http_call *call)
+void handle_get_group_offsets(struct http_call *call)
 {
-    struct group_places places;
+    struct group_lag lags;
     struct group_view view;
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
     int64_t deadline_us;
 
-    if (!read_group(call, &view, &places) || !group_view_find_readers(call, &view))
+    if (!read_group(call, &view, &lags) || !group_view_find_readers(call, &view))
         return;
     deadline_us = ages_deadline_us(call);
     json_open(to, NULL, '{');
     json_open(to, "partitions", '[');
-    for (int32_t i = 0; i < places.count; i++) {
-        const struct group_place *place = &places.at[i];
-        const struct member_view *reader = group_view_reader(&view, place->topic, place->partition);
+    for (int32_t i = 0; i < lags.count; i++) {
+        const struct partition_lag *entry = &lags.at[i];
+        const struct member_view *reader = group_view_reader(&view, entry->topic, entry->partition);
 
         json_open(to, NULL, '{');
-        json_put_text(to, "topic", place->topic);
-        json_put_number(to, "partition", place->partition);
-        json_put_known(to, "start", place->offsets.start);
-        json_put_known(to, "end", place->offsets.end);
-        json_put_known(to, "committed", place->offsets.committed);
-        json_put_known(to, "lag", group_place_lag(place));
-        put_age(to, group_place_age_ms(call->admin->api, place, deadline_us));
+        json_put_text(to, "topic", entry->topic);
+        json_put_number(to, "partition", entry->partition);
+        json_put_known(to, "start", entry->offsets.start);
+        json_put_known(to, "end", entry->offsets.end);
+        json_put_known(to, "committed", entry->offsets.committed);
+        json_put_known(to, "lag", partition_lag_records(entry));
+        put_age(to, partition_lag_age_ms(call->admin->api, entry, deadline_us));
         json_put_text(to, "member", reader == NULL ? str_null() : reader->id);
         json_put_text(to, "host", reader == NULL ? str_null() : reader->host);
         json_close(to, '}');
@@ -253,7 +253,7 @@ void answer_group_offsets(struct http_call *call)
     api_respond(call);
 }
 
-void answer_delete_group(struct http_call *call)
+void handle_delete_group(struct http_call *call)
 {
     struct delete_groups_request request;
     struct delete_groups_response response;
@@ -261,7 +261,7 @@ void answer_delete_group(struct http_call *call)
     message_init(&delete_groups_request_schema, &request);
     request.groups_names = &call->values[0];
     request.groups_names_count = 1;
-    if (!ask_or_fail(call, API_DELETE_GROUPS, 2, &request, &response))
+    if (!local_client_send_or_fail(call, API_DELETE_GROUPS, 2, &request, &response))
         return;
     if (response.results_count != 1)
         http_problem(call, 500, NULL, NULL, "the broker's response has no result for the group");

@@ -4,13 +4,13 @@
 
 struct http_call;
 
-void answer_groups(struct http_call *call);
-void answer_group(struct http_call *call);
-void answer_group_offsets(struct http_call *call);
-void answer_delete_group(struct http_call *call);
+void handle_get_groups(struct http_call *call);
+void handle_get_group(struct http_call *call);
+void handle_get_group_offsets(struct http_call *call);
+void handle_delete_group(struct http_call *call);
 
 /* Defined in api_group_reset.c. */
-void answer_reset_offsets(struct http_call *call);
-void answer_delete_offsets(struct http_call *call);
+void handle_reset_offsets(struct http_call *call);
+void handle_delete_group_offsets(struct http_call *call);
 
 #endif

@@ -5,12 +5,12 @@
 
 #include <string.h>
 
-void answer_openapi(struct http_call *call)
+void handle_get_openapi(struct http_call *call)
 {
     for (unsigned i = 0; i < console_file_count; i++) {
         if (strcmp(console_files[i].name, "openapi.json") == 0) {
-            buf_append(&call->answer, console_files[i].packed, console_files[i].packed_length);
-            http_respond_packed(call, 200, API_JSON);
+            buf_append(&call->response_body, console_files[i].packed, console_files[i].packed_length);
+            http_respond_gzipped(call, 200, API_JSON);
             return;
         }
     }

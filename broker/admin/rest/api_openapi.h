@@ -4,6 +4,6 @@
 
 struct http_call;
 
-void answer_openapi(struct http_call *call);
+void handle_get_openapi(struct http_call *call);
 
 #endif

@@ -50,45 +50,45 @@ static bool add_topic(void *arg, const struct metadata_topic *topic)
 
 static void put_finding(struct http_call *call, const char *level, const char *link, const char *text)
 {
-    json_open(&call->answer, NULL, '{');
-    json_put_text(&call->answer, "level", str_of(level));
-    json_put_text(&call->answer, "text", str_of(text));
-    json_put_text(&call->answer, "link", str_of(link));
-    json_close(&call->answer, '}');
+    json_open(&call->response_body, NULL, '{');
+    json_put_text(&call->response_body, "level", str_of(level));
+    json_put_text(&call->response_body, "text", str_of(text));
+    json_put_text(&call->response_body, "link", str_of(link));
+    json_close(&call->response_body, '}');
 }
 
 /* Returns the console page with the details, or NULL. */
-static const char *finding_link(enum health_check check, bool alone)
+static const char *finding_link(enum health_check check, bool standalone)
 {
     if (check == CHECK_DIR_FAILED || check == CHECK_DISK_FULL || check == CHECK_DISK_LOW ||
         check == CHECK_DISK_FILLING)
         return "#/disk";
     if (check == CHECK_DAMAGED || check == CHECK_REQUESTS_FAILING)
         return NULL;
-    return alone ? "#/topics" : "#/cluster";
+    return standalone ? "#/topics" : "#/cluster";
 }
 
 static void put_health(struct http_call *call)
 {
     struct health_report report = health_checks_run(call->admin->api, call->series);
-    bool alone = metadata_is_alone(call->admin->api->metadata);
+    bool standalone = metadata_is_standalone(call->admin->api->metadata);
     char text[HEALTH_TEXT_BYTES];
 
-    json_open(&call->answer, "health", '[');
+    json_open(&call->response_body, "health", '[');
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {
         if (report.counts[check] == 0)
             continue;
         health_check_describe(check, report.counts[check], text);
         put_finding(call, health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
-                    finding_link(check, alone), text);
+                    finding_link(check, standalone), text);
     }
     if (report.is_incomplete)
         put_finding(call, "warn", "#/disk", "the free space of a log directory cannot be read");
     if (health_report_level(&report) == HEALTH_LEVEL_OK)
         put_finding(call, "ok", NULL,
-                    alone ? "all is well"
-                          : "this broker is healthy, and every partition is fully replicated");
-    json_close(&call->answer, ']');
+                    standalone ? "all is well"
+                               : "this broker is healthy, and every partition is fully replicated");
+    json_close(&call->response_body, ']');
 }
 
 /* ---- overview ---- */
@@ -100,14 +100,15 @@ static int64_t count_listed_groups(struct http_call *call)
     struct list_groups_response response;
 
     message_init(&list_groups_request_schema, &request);
-    if (ask_broker(call, API_LIST_GROUPS, 4, &request, &response) != PST_OK || response.error_code != 0)
+    if (local_client_send(call, API_LIST_GROUPS, 4, &request, &response) != PST_OK ||
+        response.error_code != 0)
         return -1;
     return response.groups_count;
 }
 
 static void put_rate(struct http_call *call, const char *name, enum series_id id)
 {
-    json_put_real(&call->answer, name, series_latest(call->series, id));
+    json_put_real(&call->response_body, name, series_latest(call->series, id));
 }
 
 static void put_first_steps(struct http_call *call)
@@ -116,20 +117,20 @@ static void put_first_steps(struct http_call *call)
                                         "echo hello | penstock produce -t orders",
                                         "penstock consume orders -o beginning -e"};
 
-    json_open(&call->answer, "first_steps", '[');
+    json_open(&call->response_body, "first_steps", '[');
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
-        json_put_text(&call->answer, NULL, str_of(steps[i]));
-    json_close(&call->answer, ']');
+        json_put_text(&call->response_body, NULL, str_of(steps[i]));
+    json_close(&call->response_body, ']');
 }
 
 /* Writes the broker-wide fields, which need DESCRIBE on the cluster. */
 static void put_cluster(struct http_call *call)
 {
     struct disks disks = disks_of(call->admin->api->logs);
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
 
     put_health(call);
-    json_put_number(to, "connections", network_connections(call->admin->network));
+    json_put_number(to, "connections", socket_server_connections(call->admin->network));
     put_rate(call, "written_bytes_per_s", SERIES_WRITTEN_BYTES);
     put_rate(call, "read_bytes_per_s", SERIES_READ_BYTES);
     put_rate(call, "records_per_s", SERIES_RECORDS);
@@ -154,14 +155,14 @@ static void put_no_cluster(struct buf *to)
         json_put_null(to, hidden[i]);
 }
 
-void answer_overview(struct http_call *call)
+void handle_get_overview(struct http_call *call)
 {
     const struct api_env *env = call->admin->api;
     const struct metadata_image *image = api_image(call);
     struct str user = call->principal->name;
     struct lag_series *lags = api_may_cluster(call, ACL_DESCRIBE) ? series_lags(call->series) : NULL;
     struct topic_sums sums = {.call = call};
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
 
     if (image == NULL)
         return;
@@ -172,7 +173,7 @@ void answer_overview(struct http_call *call)
     json_put_text(to, "cluster_id", str_of(metadata_cluster_id(env->metadata)));
     json_put_known(to, "started_ms", series_started_ms(call->series));
     json_put_number(to, "now_ms", clock_wall_ms(env->clock));
-    json_put_bool(to, "alone", metadata_is_alone(env->metadata));
+    json_put_bool(to, "alone", metadata_is_standalone(env->metadata));
     json_put_number(to, "topics", sums.topics);
     json_put_number(to, "partitions", sums.partitions);
     json_put_number(to, "offline_partitions", sums.offline);
@@ -221,7 +222,7 @@ static bool may_see_lag_series(const struct http_call *call, struct str group)
 
     if (api_may_cluster(call, ACL_DESCRIBE))
         return true;
-    groups_survey_named(call->admin->api->groups, &group, 1, check_group_topics, &visibility);
+    group_snapshot_named(call->admin->api->groups, &group, 1, check_group_topics, &visibility);
     return visibility.sees_all;
 }
 
@@ -259,12 +260,12 @@ static bool put_series(struct http_call *call, struct str name, unsigned steps)
 
     if (count < 0)
         return false;
-    json_open_named(&call->answer, name, '[');
+    json_open_named(&call->response_body, name, '[');
     for (unsigned i = (unsigned)count; i < steps; i++)
-        json_put_null(&call->answer, NULL);
+        json_put_null(&call->response_body, NULL);
     for (int i = 0; i < count; i++)
-        json_put_real(&call->answer, NULL, values[i]);
-    json_close(&call->answer, ']');
+        json_put_real(&call->response_body, NULL, values[i]);
+    json_close(&call->response_body, ']');
     return true;
 }
 
@@ -284,7 +285,7 @@ static bool put_all_series(struct http_call *call, struct str names, unsigned st
     return true;
 }
 
-void answer_series(struct http_call *call)
+void handle_get_series(struct http_call *call)
 {
     double values[SERIES_STEPS];
     int64_t minutes;
@@ -295,16 +296,16 @@ void answer_series(struct http_call *call)
         return;
     steps = series_read(call->series, SERIES_CONNECTIONS, (unsigned)minutes * 60 / SERIES_STEP_S, values,
                         &from_ms);
-    json_open(&call->answer, NULL, '{');
-    json_open(&call->answer, "series", '{');
+    json_open(&call->response_body, NULL, '{');
+    json_open(&call->response_body, "series", '{');
     for (unsigned i = 0; i < call->query.count; i++) {
         if (str_equal_text(call->query.at[i].name, "names") &&
             !put_all_series(call, call->query.at[i].value, steps))
             return;
     }
-    json_close(&call->answer, '}');
-    json_put_number(&call->answer, "step_s", SERIES_STEP_S);
-    json_put_known(&call->answer, "from_ms", steps == 0 ? -1 : from_ms);
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, '}');
+    json_put_number(&call->response_body, "step_s", SERIES_STEP_S);
+    json_put_known(&call->response_body, "from_ms", steps == 0 ? -1 : from_ms);
+    json_close(&call->response_body, '}');
     api_respond(call);
 }

@@ -4,8 +4,8 @@
 
 #include "broker/http/http_call.h"
 
-void answer_overview(struct http_call *call);
-void answer_series(struct http_call *call);
-void answer_dirs(struct http_call *call);
+void handle_get_overview(struct http_call *call);
+void handle_get_series(struct http_call *call);
+void handle_get_dirs(struct http_call *call);
 
 #endif

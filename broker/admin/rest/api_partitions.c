@@ -84,26 +84,26 @@ static void put_partition_facts(struct http_call *call, const struct metadata_im
 {
     struct partition *partition = NULL;
     struct log *log = NULL;
-    unsigned visit;
+    unsigned pin;
 
-    json_open(&call->answer, NULL, '{');
-    json_put_number(&call->answer, "partition", index);
+    json_open(&call->response_body, NULL, '{');
+    json_put_number(&call->response_body, "partition", index);
     if (registry_find(call->admin->api->registry, metadata_topic_name(topic), index, &partition) == PST_OK)
-        log = partition_enter_any(partition, &visit);
+        log = partition_pin_any_log(partition, &pin);
     if (log != NULL) {
-        put_log(&call->answer, log, clock_wall_ms(call->admin->api->clock),
+        put_log(&call->response_body, log, clock_wall_ms(call->admin->api->clock),
                 api_may_cluster(call, ACL_DESCRIBE));
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     } else {
-        put_no_log(&call->answer,
+        put_no_log(&call->response_body,
                    partition == NULL && topic->partitions[index]->leader != METADATA_NO_LEADER);
     }
     partition_unref(partition);
     put_replicas(call, image, topic, index);
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, '}');
 }
 
-void answer_partitions(struct http_call *call)
+void handle_get_partitions(struct http_call *call)
 {
     const struct metadata_image *image;
     const struct metadata_topic *topic;
@@ -119,16 +119,16 @@ void answer_partitions(struct http_call *call)
     if (image == NULL)
         return;
     end = after + 1 + limit < topic->partition_count ? after + 1 + limit : topic->partition_count;
-    json_open(&call->answer, NULL, '{');
-    json_put_number(&call->answer, "total", topic->partition_count);
-    json_put_text(&call->answer, "next",
+    json_open(&call->response_body, NULL, '{');
+    json_put_number(&call->response_body, "total", topic->partition_count);
+    json_put_text(&call->response_body, "next",
                   end == topic->partition_count ? str_null()
                                                 : str_of(arena_printf(call->arena, "%d", (int)end - 1)));
-    json_open(&call->answer, "partitions", '[');
+    json_open(&call->response_body, "partitions", '[');
     for (int64_t i = after + 1; i < end; i++)
         put_partition_facts(call, image, topic, (int32_t)i);
-    json_close(&call->answer, ']');
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, ']');
+    json_close(&call->response_body, '}');
     api_respond(call);
 }
 
@@ -159,7 +159,7 @@ static bool has_last_partition(const struct metadata_image *image, const void *a
     return metadata_has_partition(image, topic->name, topic->count - 1);
 }
 
-void answer_more_partitions(struct http_call *call)
+void handle_post_partitions(struct http_call *call)
 {
     struct create_partitions_request_topic topic;
     struct create_partitions_request request;
@@ -176,7 +176,7 @@ void answer_more_partitions(struct http_call *call)
     request.topics = &topic;
     request.topics_count = 1;
     request.timeout_ms = TIMEOUT_MS;
-    if (!ask_or_fail(call, API_CREATE_PARTITIONS, 3, &request, &response))
+    if (!local_client_send_or_fail(call, API_CREATE_PARTITIONS, 3, &request, &response))
         return;
     if (response.results_count != 1) {
         http_problem(call, 500, NULL, NULL, "the broker's response has %d topics instead of one",
@@ -185,16 +185,16 @@ void answer_more_partitions(struct http_call *call)
         http_kafka_problem(call, response.results[0].error_code, response.results[0].error_message, "count");
     } else {
         api_await_change(call, has_last_partition, &topic);
-        json_open(&call->answer, NULL, '{');
-        json_put_number(&call->answer, "partitions", count);
-        json_close(&call->answer, '}');
+        json_open(&call->response_body, NULL, '{');
+        json_put_number(&call->response_body, "partitions", count);
+        json_close(&call->response_body, '}');
         api_respond(call);
     }
 }
 
 /* ---- moving a partition to another log directory ---- */
 
-void answer_move_partition(struct http_call *call)
+void handle_move_partition(struct http_call *call)
 {
     struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic;
     struct alter_replica_log_dirs_request_alter_replica_log_dir dir;
@@ -218,7 +218,7 @@ void answer_move_partition(struct http_call *call)
     message_init(&alter_replica_log_dirs_request_schema, &request);
     request.dirs = &dir;
     request.dirs_count = 1;
-    if (!ask_or_fail(call, API_ALTER_REPLICA_LOG_DIRS, 2, &request, &response))
+    if (!local_client_send_or_fail(call, API_ALTER_REPLICA_LOG_DIRS, 2, &request, &response))
         return;
     if (response.results_count != 1 || response.results[0].partitions_count != 1)
         http_problem(call, 500, NULL, NULL, "the broker's response has no result for the partition");

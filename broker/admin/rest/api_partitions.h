@@ -4,9 +4,9 @@
 
 #include "broker/http/http_call.h"
 
-void answer_partitions(struct http_call *call);
-void answer_more_partitions(struct http_call *call);
+void handle_get_partitions(struct http_call *call);
+void handle_post_partitions(struct http_call *call);
 /* Moves a partition to another log directory. Responds once the copy has started. */
-void answer_move_partition(struct http_call *call);
+void handle_move_partition(struct http_call *call);
 
 #endif

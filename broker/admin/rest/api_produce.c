@@ -122,7 +122,7 @@ static bool read_new_record(struct http_call *call, struct new_record *ret)
 
 /* Returns false, and ends the call, if another broker leads the partition. A request can be sent on the
  * user's behalf only to this broker. */
-static bool require_lead(struct http_call *call, const struct metadata_topic *topic, int32_t partition)
+static bool require_leadership(struct http_call *call, const struct metadata_topic *topic, int32_t partition)
 {
     int32_t leader =
         partition < topic->partition_count ? topic->partitions[partition]->leader : METADATA_NO_LEADER;
@@ -135,7 +135,7 @@ static bool require_lead(struct http_call *call, const struct metadata_topic *to
 }
 
 /* Picks a partition that this broker leads, if there is one. */
-static int32_t place_keyless(const struct metadata_topic *topic, int32_t node_id, uint64_t chance)
+static int32_t choose_keyless_partition(const struct metadata_topic *topic, int32_t node_id, uint64_t chance)
 {
     int32_t partition = (int32_t)(chance % (uint64_t)topic->partition_count);
 
@@ -145,13 +145,13 @@ static int32_t place_keyless(const struct metadata_topic *topic, int32_t node_id
 }
 
 /* Hashes the key as the Java producer does, so that records with the same key share a partition. */
-static int32_t place_record(const struct new_record *record, const struct metadata_topic *topic,
-                            int32_t node_id)
+static int32_t choose_record_partition(const struct new_record *record, const struct metadata_topic *topic,
+                                       int32_t node_id)
 {
     if (record->partition >= 0)
         return (int32_t)record->partition;
     if (str_is_null(record->key))
-        return place_keyless(topic, node_id, (uint64_t)record->time_ms);
+        return choose_keyless_partition(topic, node_id, (uint64_t)record->time_ms);
     return (int32_t)((murmur2(record->key.at, record->key.length) & 0x7fffffff) %
                      (uint32_t)topic->partition_count);
 }
@@ -178,7 +178,8 @@ static bool make_batch(struct http_call *call, const struct new_record *record,
     return status == PST_OK;
 }
 
-static void put_place(struct http_call *call, const struct produce_response *response, int64_t time_ms)
+static void respond_with_offset(struct http_call *call, const struct produce_response *response,
+                                int64_t time_ms)
 {
     const struct produce_response_partition_produce_response *part;
 
@@ -191,12 +192,12 @@ static void put_place(struct http_call *call, const struct produce_response *res
         http_kafka_problem(call, part->error_code, part->error_message, NULL);
         return;
     }
-    json_open(&call->answer, NULL, '{');
-    json_put_number(&call->answer, "partition", part->index);
-    json_put_number(&call->answer, "offset", part->base_offset);
-    json_put_number(&call->answer, "time_ms",
+    json_open(&call->response_body, NULL, '{');
+    json_put_number(&call->response_body, "partition", part->index);
+    json_put_number(&call->response_body, "offset", part->base_offset);
+    json_put_number(&call->response_body, "time_ms",
                     part->log_append_time_ms >= 0 ? part->log_append_time_ms : time_ms);
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, '}');
     http_respond(call, 201, API_JSON);
 }
 
@@ -219,11 +220,11 @@ static void send_batch(struct http_call *call, int32_t partition, struct str bat
     request.timeout_ms = TIMEOUT_MS;
     request.topic_data = &topic;
     request.topic_data_count = 1;
-    if (ask_or_fail(call, API_PRODUCE, 9, &request, &response))
-        put_place(call, &response, time_ms);
+    if (local_client_send_or_fail(call, API_PRODUCE, 9, &request, &response))
+        respond_with_offset(call, &response, time_ms);
 }
 
-void answer_produce(struct http_call *call)
+void handle_post_record(struct http_call *call)
 {
     const struct metadata_topic *topic;
     struct record_batch_builder *builder;
@@ -236,8 +237,8 @@ void answer_produce(struct http_call *call)
     topic = api_topic(call);
     if (topic == NULL)
         return;
-    partition = place_record(&record, topic, call->admin->api->node_id);
-    if (!require_lead(call, topic, partition))
+    partition = choose_record_partition(&record, topic, call->admin->api->node_id);
+    if (!require_leadership(call, topic, partition))
         return;
     builder = record_batch_builder_new();
     if (make_batch(call, &record, builder, &batch))
@@ -248,7 +249,7 @@ void answer_produce(struct http_call *call)
 /* ---- deleting ---- */
 
 /* Parses {"0": 100}: for each partition, the offset below which records are deleted. */
-static bool read_places_before(struct json_reader *reader, struct delete_records_request_topic *topic)
+static bool read_deletion_offsets(struct json_reader *reader, struct delete_records_request_topic *topic)
 {
     int64_t partition;
     struct str name;
@@ -278,7 +279,7 @@ static bool read_deletion(struct http_call *call, struct delete_records_request_
     json_enter(&reader, '{');
     while (json_more(&reader, '}') && json_name(&reader, &name)) {
         if (str_equal_text(name, "before"))
-            read_places_before(&reader, ret);
+            read_deletion_offsets(&reader, ret);
         else
             api_body_unknown(&reader);
     }
@@ -299,32 +300,32 @@ static void put_starts(struct http_call *call, const struct delete_records_respo
             return;
         }
     }
-    json_open(&call->answer, NULL, '{');
-    json_open(&call->answer, "partitions", '[');
+    json_open(&call->response_body, NULL, '{');
+    json_open(&call->response_body, "partitions", '[');
     for (int32_t i = 0; i < topic->partitions_count; i++) {
-        json_open(&call->answer, NULL, '{');
-        json_put_number(&call->answer, "partition", topic->partitions[i].partition_index);
-        json_put_number(&call->answer, "start", topic->partitions[i].low_watermark);
-        json_close(&call->answer, '}');
+        json_open(&call->response_body, NULL, '{');
+        json_put_number(&call->response_body, "partition", topic->partitions[i].partition_index);
+        json_put_number(&call->response_body, "start", topic->partitions[i].low_watermark);
+        json_close(&call->response_body, '}');
     }
-    json_close(&call->answer, ']');
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, ']');
+    json_close(&call->response_body, '}');
     api_respond(call);
 }
 
 /* Checks all partitions first, so that the deletion does not stop halfway. */
-static bool require_leads(struct http_call *call, const struct delete_records_request_topic *wanted)
+static bool require_all_leaderships(struct http_call *call, const struct delete_records_request_topic *wanted)
 {
     const struct metadata_topic *topic = api_topic(call);
 
     for (int32_t i = 0; topic != NULL && i < wanted->partitions_count; i++) {
-        if (!require_lead(call, topic, wanted->partitions[i].partition_index))
+        if (!require_leadership(call, topic, wanted->partitions[i].partition_index))
             return false;
     }
     return topic != NULL;
 }
 
-void answer_delete_records(struct http_call *call)
+void handle_delete_topic_records(struct http_call *call)
 {
     struct delete_records_request_topic topic;
     struct delete_records_request request;
@@ -337,13 +338,13 @@ void answer_delete_records(struct http_call *call)
         api_no_memory(call);
         return;
     }
-    if (!read_deletion(call, &topic) || !require_leads(call, &topic))
+    if (!read_deletion(call, &topic) || !require_all_leaderships(call, &topic))
         return;
     message_init(&delete_records_request_schema, &request);
     request.topics = &topic;
     request.topics_count = 1;
     request.timeout_ms = TIMEOUT_MS;
-    if (!ask_or_fail(call, API_DELETE_RECORDS, 2, &request, &response))
+    if (!local_client_send_or_fail(call, API_DELETE_RECORDS, 2, &request, &response))
         return;
     if (response.topics_count == 1)
         put_starts(call, &response);

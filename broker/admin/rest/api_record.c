@@ -46,12 +46,12 @@ static void explain_missing_record(struct http_call *call, const struct record_s
     struct log_offsets offsets = {0};
     const char *reason =
         "there is no record at this offset: it is a transaction marker, or compaction removed it";
-    unsigned visit;
-    struct log *log = partition_enter_any(scan->partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_any_log(scan->partition, &pin);
 
     if (log != NULL) {
         offsets = log_offsets(log);
-        partition_leave(scan->partition, visit);
+        partition_unpin_log(scan->partition, pin);
     }
     if (status != PST_EOF && status != PST_OUT_OF_RANGE && status != PST_NOT_FOUND) {
         http_problem(call, 503, NULL, "offset", "the record cannot be read: %s",
@@ -116,36 +116,36 @@ static void put_neighbours(struct http_call *call, const struct record_view *vie
     int64_t offset = view->record->offset;
     struct partition *partition;
     struct log *log;
-    unsigned visit;
+    unsigned pin;
     bool uncommitted;
 
     record_scan_read_isolation(&call->query, &uncommitted);
     if (registry_find(call->admin->api->registry, call->values[0], view->partition, &partition) == PST_OK) {
-        log = partition_enter_any(partition, &visit);
+        log = partition_pin_any_log(partition, &pin);
         if (log != NULL) {
             offsets = log_offsets(log);
-            partition_leave(partition, visit);
+            partition_unpin_log(partition, pin);
         }
         partition_unref(partition);
     }
-    json_put_known(&call->answer, "previous", offset > offsets.start ? offset - 1 : -1);
-    json_put_known(&call->answer, "next",
+    json_put_known(&call->response_body, "previous", offset > offsets.start ? offset - 1 : -1);
+    json_put_known(&call->response_body, "next",
                    offset + 1 < (uncommitted ? offsets.high_watermark : offsets.last_stable) ? offset + 1
                                                                                              : -1);
 }
 
-static void answer_with_record(struct http_call *call, const struct record_view *view)
+static void respond_with_record(struct http_call *call, const struct record_view *view)
 {
-    json_open(&call->answer, NULL, '{');
-    record_json_put(view, &call->answer);
+    json_open(&call->response_body, NULL, '{');
+    record_json_put(view, &call->response_body);
     put_neighbours(call, view);
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, '}');
     api_respond(call);
 }
 
-void answer_record(struct http_call *call)
+void handle_get_record(struct http_call *call)
 {
-    with_record(call, answer_with_record);
+    with_record(call, respond_with_record);
 }
 
 /* The headers keep a browser from rendering a record as a page of the console's origin. */
@@ -159,23 +159,23 @@ static void put_part(struct http_call *call, struct str bytes, const char *name)
         http_problem(call, 404, NULL, NULL, "the record's %s is null", name);
         return;
     }
-    buf_append_str(&call->answer, bytes);
+    buf_append_str(&call->response_body, bytes);
     http_header(call, "Content-Disposition", "attachment; filename=\"record.bin\"");
     http_header(call, "Content-Security-Policy", "sandbox; default-src 'none'");
     http_respond(call, 200, "application/octet-stream");
 }
 
-static void answer_with_key(struct http_call *call, const struct record_view *view)
+static void respond_with_key(struct http_call *call, const struct record_view *view)
 {
     put_part(call, view->record->key, "key");
 }
 
-static void answer_with_value(struct http_call *call, const struct record_view *view)
+static void respond_with_value(struct http_call *call, const struct record_view *view)
 {
     put_part(call, view->record->value, "value");
 }
 
-static void answer_with_header(struct http_call *call, const struct record_view *view)
+static void respond_with_header(struct http_call *call, const struct record_view *view)
 {
     struct str rest = view->record->raw_headers;
     struct record_header header;
@@ -192,17 +192,17 @@ static void answer_with_header(struct http_call *call, const struct record_view 
     http_problem(call, 404, NULL, NULL, "the record has no header with this index");
 }
 
-void answer_record_key(struct http_call *call)
+void handle_get_record_key(struct http_call *call)
 {
-    with_record(call, answer_with_key);
+    with_record(call, respond_with_key);
 }
 
-void answer_record_value(struct http_call *call)
+void handle_get_record_value(struct http_call *call)
 {
-    with_record(call, answer_with_value);
+    with_record(call, respond_with_value);
 }
 
-void answer_record_header(struct http_call *call)
+void handle_get_record_header(struct http_call *call)
 {
-    with_record(call, answer_with_header);
+    with_record(call, respond_with_header);
 }

@@ -4,13 +4,13 @@
 
 struct http_call;
 
-void answer_record(struct http_call *call);
+void handle_get_record(struct http_call *call);
 /* These three send the raw bytes as a download. */
-void answer_record_key(struct http_call *call);
-void answer_record_value(struct http_call *call);
-void answer_record_header(struct http_call *call);
+void handle_get_record_key(struct http_call *call);
+void handle_get_record_value(struct http_call *call);
+void handle_get_record_header(struct http_call *call);
 
-void answer_produce(struct http_call *call);
-void answer_delete_records(struct http_call *call);
+void handle_post_record(struct http_call *call);
+void handle_delete_topic_records(struct http_call *call);
 
 #endif

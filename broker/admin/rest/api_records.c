@@ -22,19 +22,19 @@ static bool measure_source(struct search *search, struct search_source *source)
 {
     struct partition *partition;
     struct log *log;
-    unsigned visit;
+    unsigned pin;
 
     if (registry_find(search->call->admin->api->registry, search->topic, source->partition, &partition) !=
         PST_OK)
         return false;
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     if (log != NULL) {
         struct log_offsets offsets = log_offsets(log);
 
         source->low = offsets.start;
         source->high = search->reads_uncommitted ? offsets.high_watermark : offsets.last_stable;
         search->held_back += offsets.high_watermark - source->high;
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     }
     partition_unref(partition);
     return log != NULL;
@@ -71,12 +71,12 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
 
 /* ---- the start and end positions ---- */
 
-struct resume_place {
+struct resume_position {
     int64_t partition;
     int64_t offset;
 };
 
-static bool read_resume_place(struct str text, struct resume_place *ret)
+static bool read_resume_position(struct str text, struct resume_position *ret)
 {
     const char *sign = memchr(text.at, '=', text.length);
     size_t length = sign == NULL ? 0 : (size_t)(sign - text.at);
@@ -100,40 +100,40 @@ static void resume_source(const struct search *search, struct search_source *sou
 
 /* Removes a suffix such as ",4-" from the positions of a search with follow=1, and returns its number:
  * partitions from 4 on did not exist yet. Returns INT64_MAX if there is no suffix. */
-static int64_t take_first_new(struct str *places)
+static int64_t take_first_new(struct str *positions)
 {
-    const char *comma = places->length == 0 ? NULL : memrchr(places->at, ',', places->length);
-    size_t length = comma == NULL ? 0 : (size_t)(comma - places->at);
+    const char *comma = positions->length == 0 ? NULL : memrchr(positions->at, ',', positions->length);
+    size_t length = comma == NULL ? 0 : (size_t)(comma - positions->at);
     int64_t first;
 
-    if (comma == NULL || places->at[places->length - 1] != '-' ||
-        !str_parse_i64(str_of_bytes(comma + 1, places->length - length - 2), &first))
+    if (comma == NULL || positions->at[positions->length - 1] != '-' ||
+        !str_parse_i64(str_of_bytes(comma + 1, positions->length - length - 2), &first))
         return INT64_MAX;
-    places->length = length;
+    positions->length = length;
     return first;
 }
 
 /* Parses positions such as "0=12,3=7" from an earlier response, in ascending partition order. Partitions
  * that are not listed are finished. */
-static bool resume_sources(struct search *search, struct str places)
+static bool resume_sources(struct search *search, struct str positions)
 {
-    int64_t first_new = take_first_new(&places);
-    struct str rest = str_items(places);
-    struct resume_place place = {.partition = -1};
+    int64_t first_new = take_first_new(&positions);
+    struct str rest = str_items(positions);
+    struct resume_position position = {.partition = -1};
     struct str text;
 
     for (int32_t i = 0; i < search->source_count; i++) {
         struct search_source *source = &search->sources[i];
         int64_t done = search->newest ? source->low : source->high;
 
-        while (place.partition < source->partition && str_next_item(&rest, &text)) {
-            int64_t before = place.partition;
+        while (position.partition < source->partition && str_next_item(&rest, &text)) {
+            int64_t before = position.partition;
 
-            if (!read_resume_place(text, &place) || place.partition <= before)
+            if (!read_resume_position(text, &position) || position.partition <= before)
                 return false;
         }
         if (source->partition < first_new)
-            resume_source(search, source, place.partition == source->partition ? place.offset : done);
+            resume_source(search, source, position.partition == source->partition ? position.offset : done);
     }
     return true;
 }
@@ -148,7 +148,7 @@ static bool has_start(struct str text, const char *start, struct str *ret_rest)
     return true;
 }
 
-static bool place_sources(struct search *search, struct str from)
+static bool position_sources(struct search *search, struct str from)
 {
     struct str rest;
     int64_t number = 0;
@@ -196,7 +196,7 @@ static bool read_until(struct search *search, struct str until)
 
 /* ---- the search ---- */
 
-static bool read_places(struct search *search)
+static bool read_search_range(struct search *search)
 {
     const struct http_query *query = &search->call->query;
     struct str from = http_query_find(query, "from");
@@ -211,7 +211,7 @@ static bool read_places(struct search *search)
             return false;
         }
     }
-    if (!place_sources(search, from)) {
+    if (!position_sources(search, from)) {
         http_problem(search->call, 400, NULL, "from",
                      "from: expected newest, oldest, end, an offset, t followed by a time in ms, or the "
                      "\"resume\" value of an earlier response");
@@ -244,7 +244,7 @@ static bool read_filter(struct search *search)
     return false;
 }
 
-void answer_records(struct http_call *call)
+void handle_get_records(struct http_call *call)
 {
     struct search search = {.call = call, .topic = call->values[0], .follow = api_flag(call, "follow")};
     const struct metadata_topic *topic;
@@ -259,7 +259,7 @@ void answer_records(struct http_call *call)
         !api_require(call, ACL_READ, ACL_TOPIC, search.topic))
         return;
     topic = api_topic(call);
-    if (topic == NULL || !add_sources(&search, topic) || !read_places(&search) || !read_filter(&search))
+    if (topic == NULL || !add_sources(&search, topic) || !read_search_range(&search) || !read_filter(&search))
         return;
     search.limit = (uint32_t)limit;
     search.bytes_max = (size_t)bytes_max;

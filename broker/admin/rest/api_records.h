@@ -4,6 +4,6 @@
 
 #include "broker/http/http_call.h"
 
-void answer_records(struct http_call *call);
+void handle_get_records(struct http_call *call);
 
 #endif

@@ -70,7 +70,7 @@ void put_replicas(struct http_call *call, const struct metadata_image *image,
     const struct api_env *api = call->admin->api;
     struct partition_progress progress = {.follower_count = 0};
     int64_t now_ms = clock_wall_ms(api->clock);
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
     struct partition *served;
 
     if (partition->leader == api->node_id &&
@@ -99,33 +99,33 @@ void put_replicas(struct http_call *call, const struct metadata_image *image,
 
 /* ---- partitions with a problem ---- */
 
-enum trouble {
-    NO_TROUBLE,
+enum partition_problem {
+    NO_PROBLEM,
     REASSIGNED,
     UNDER_REPLICATED,
     UNDER_MIN_INSYNC,
     NO_LEADER
 }; /* in order of increasing severity */
 
-static const char *const trouble_names[] = {[REASSIGNED] = "reassigned",
+static const char *const problem_names[] = {[REASSIGNED] = "reassigned",
                                             [UNDER_REPLICATED] = "under_replicated",
                                             [UNDER_MIN_INSYNC] = "under_min_insync",
                                             [NO_LEADER] = "no_leader"};
 
-struct trouble_search {
+struct problem_search {
     struct http_call *call;
     const struct metadata_image *image;
     struct api_list list;
     bool failed;
 };
 
-struct troubled {
+struct problem_partition {
     const struct metadata_topic *topic;
     int32_t index;
-    enum trouble trouble;
+    enum partition_problem problem;
 };
 
-static int64_t min_in_sync_of(const struct trouble_search *search, const struct metadata_topic *topic)
+static int64_t min_in_sync_of(const struct problem_search *search, const struct metadata_topic *topic)
 {
     const struct metadata_configs *configs =
         metadata_configs_find(search->image, METADATA_RESOURCE_TOPIC, metadata_topic_name(topic));
@@ -137,49 +137,50 @@ static int64_t min_in_sync_of(const struct trouble_search *search, const struct 
     return OPTION_NOW(search->call->admin->api->options, min_insync_replicas);
 }
 
-static enum trouble trouble_of(const struct trouble_search *search, const struct metadata_topic *topic,
-                               const struct metadata_partition *partition)
+static enum partition_problem partition_problem_of(const struct problem_search *search,
+                                                   const struct metadata_topic *topic,
+                                                   const struct metadata_partition *partition)
 {
     if (partition->leader == METADATA_NO_LEADER)
         return NO_LEADER;
     if (partition_is_under_replicated(partition))
         return partition->isr_count < min_in_sync_of(search, topic) ? UNDER_MIN_INSYNC : UNDER_REPLICATED;
-    return partition_is_reassigned(partition) ? REASSIGNED : NO_TROUBLE;
+    return partition_is_reassigned(partition) ? REASSIGNED : NO_PROBLEM;
 }
 
 /* The item's name is unique, so it can serve as a paging cursor, and is zero-padded, so partitions sort by
  * number. */
-static bool add_troubled(struct trouble_search *search, const struct metadata_topic *topic, int32_t index,
-                         enum trouble trouble)
+static bool add_problem_partition(struct problem_search *search, const struct metadata_topic *topic,
+                                  int32_t index, enum partition_problem problem)
 {
     struct arena *arena = search->call->arena;
-    struct troubled *troubled = arena_alloc(arena, sizeof *troubled);
+    struct problem_partition *item = arena_alloc(arena, sizeof *item);
     const char *name = arena_printf(arena, "%s/%010d", topic->name, (int)index);
 
-    if (troubled == NULL || name == NULL)
+    if (item == NULL || name == NULL)
         return false;
-    *troubled = (struct troubled){topic, index, trouble};
-    return api_list_add(search->call, &search->list, trouble, str_of(name), troubled);
+    *item = (struct problem_partition){topic, index, problem};
+    return api_list_add(search->call, &search->list, problem, str_of(name), item);
 }
 
 static bool consider_partitions(void *arg, const struct metadata_topic *topic)
 {
-    struct trouble_search *search = arg;
+    struct problem_search *search = arg;
     struct str name = metadata_topic_name(topic);
 
     if (!api_list_wants(&search->list, name) || !api_may(search->call, ACL_DESCRIBE, ACL_TOPIC, name))
         return true;
     for (int32_t i = 0; i < topic->partition_count && !search->failed; i++) {
-        enum trouble trouble = trouble_of(search, topic, topic->partitions[i]);
+        enum partition_problem problem = partition_problem_of(search, topic, topic->partitions[i]);
 
-        search->failed = trouble != NO_TROUBLE && !add_troubled(search, topic, i, trouble);
+        search->failed = problem != NO_PROBLEM && !add_problem_partition(search, topic, i, problem);
     }
     return !search->failed;
 }
 
-void answer_troubled_partitions(struct http_call *call)
+void handle_get_problem_partitions(struct http_call *call)
 {
-    struct trouble_search search = {.call = call};
+    struct problem_search search = {.call = call};
 
     if (!api_list_begin(call, true, &search.list))
         return;
@@ -191,19 +192,19 @@ void answer_troubled_partitions(struct http_call *call)
         api_no_memory(call);
         return;
     }
-    api_list_cut(&search.list);
+    api_list_select_page(&search.list);
     api_list_open(call, &search.list);
-    json_open(&call->answer, "partitions", '[');
+    json_open(&call->response_body, "partitions", '[');
     for (size_t i = 0; i < search.list.page_count; i++) {
-        const struct troubled *troubled = search.list.page[i].item;
+        const struct problem_partition *item = search.list.page[i].item;
 
-        json_open(&call->answer, NULL, '{');
-        json_put_text(&call->answer, "topic", metadata_topic_name(troubled->topic));
-        json_put_number(&call->answer, "partition", troubled->index);
-        json_put_text(&call->answer, "problem", str_of(trouble_names[troubled->trouble]));
-        put_replicas(call, search.image, troubled->topic, troubled->index);
-        json_close(&call->answer, '}');
+        json_open(&call->response_body, NULL, '{');
+        json_put_text(&call->response_body, "topic", metadata_topic_name(item->topic));
+        json_put_number(&call->response_body, "partition", item->index);
+        json_put_text(&call->response_body, "problem", str_of(problem_names[item->problem]));
+        put_replicas(call, search.image, item->topic, item->index);
+        json_close(&call->response_body, '}');
     }
-    json_close(&call->answer, ']');
+    json_close(&call->response_body, ']');
     api_list_end(call);
 }

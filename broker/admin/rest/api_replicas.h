@@ -11,6 +11,6 @@ void put_replicas(struct http_call *call, const struct metadata_image *image,
 
 /* GET /api/v1/cluster/partitions: partitions that have no leader, are under-replicated or are being
  * reassigned. */
-void answer_troubled_partitions(struct http_call *call);
+void handle_get_problem_partitions(struct http_call *call);
 
 #endif

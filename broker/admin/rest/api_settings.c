@@ -25,7 +25,7 @@
 #define OF_THIS_BROKER 2
 #define OF_ALL_BROKERS 3
 #define OF_FILE        4
-#define OF_NOBODY      5
+#define OF_DEFAULT     5
 
 typedef struct describe_configs_response_resource_result setting;
 typedef struct incremental_alter_configs_request_alterable_config change;
@@ -63,7 +63,7 @@ static bool fetch_settings(struct http_call *call, struct owner owner, struct de
     request.resources_count = 1;
     request.include_synonyms = true;
     request.include_documentation = true;
-    if (!ask_or_fail(call, API_DESCRIBE_CONFIGS, 4, &request, ret))
+    if (!local_client_send_or_fail(call, API_DESCRIBE_CONFIGS, 4, &request, ret))
         return false;
     if (ret->results_count != 1) {
         http_problem(call, 500, NULL, NULL, "the broker's response has %d resources instead of one",
@@ -128,7 +128,7 @@ static struct str value_without_own(struct arena *arena, const setting *from, en
 
 static const char *source_name(int8_t source, enum metadata_resource type)
 {
-    if (source == OF_NOBODY)
+    if (source == OF_DEFAULT)
         return "default";
     if (source == OF_TOPIC)
         return "topic";
@@ -145,7 +145,7 @@ static const char *type_name(int8_t type)
 
 static void put_setting(struct http_call *call, const setting *from, enum metadata_resource type)
 {
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
 
     json_open(to, NULL, '{');
     json_put_text(to, "name", from->name);
@@ -162,29 +162,29 @@ static void put_setting(struct http_call *call, const setting *from, enum metada
     json_close(to, '}');
 }
 
-static void answer_settings(struct http_call *call, struct owner owner)
+static void respond_with_settings(struct http_call *call, struct owner owner)
 {
     struct describe_configs_response found;
 
     if (!fetch_settings(call, owner, &found))
         return;
-    json_open(&call->answer, NULL, '{');
-    json_open(&call->answer, "settings", '[');
+    json_open(&call->response_body, NULL, '{');
+    json_open(&call->response_body, "settings", '[');
     for (int32_t i = 0; i < found.results[0].configs_count; i++)
         put_setting(call, &found.results[0].configs[i], owner.type);
-    json_close(&call->answer, ']');
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, ']');
+    json_close(&call->response_body, '}');
     api_respond(call);
 }
 
-void answer_topic_settings(struct http_call *call)
+void handle_get_topic_settings(struct http_call *call)
 {
-    answer_settings(call, topic_of_path(call));
+    respond_with_settings(call, topic_of_path(call));
 }
 
-void answer_broker_settings(struct http_call *call)
+void handle_get_broker_settings(struct http_call *call)
 {
-    answer_settings(call, this_broker(call));
+    respond_with_settings(call, this_broker(call));
 }
 
 /* ---- changing settings ---- */
@@ -279,8 +279,8 @@ static const char *blamed_field(const struct http_call *call, const struct wante
 }
 
 /* Sends IncrementalAlterConfigs. A value that comes from the cluster-wide default is reset there. */
-static bool ask_to_alter(struct http_call *call, struct owner owner, struct wanted_changes *wanted,
-                         const struct describe_configs_response *before)
+static bool send_config_changes(struct http_call *call, struct owner owner, struct wanted_changes *wanted,
+                                const struct describe_configs_response *before)
 {
     struct incremental_alter_configs_request_alter_configs_resource resources[2];
     change *own = arena_array(call->arena, CHANGES_MAX, sizeof *own);
@@ -310,7 +310,7 @@ static bool ask_to_alter(struct http_call *call, struct owner owner, struct want
     request.resources = resources[0].configs_count > 0 ? resources : resources + 1;
     request.resources_count = 1 + (resources[0].configs_count > 0 && resources[1].configs_count > 0);
     request.validate_only = !wanted->execute;
-    if (!ask_or_fail(call, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
+    if (!local_client_send_or_fail(call, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
         return false;
     for (int32_t i = 0; i < response.responses_count; i++) {
         struct str text = response.responses[i].error_message;
@@ -333,7 +333,7 @@ static void foresee(struct arena *arena, setting *known, const change *one, enum
         return;
     }
     known->value = value_without_own(arena, known, type);
-    known->config_source = OF_NOBODY;
+    known->config_source = OF_DEFAULT;
     for (int32_t i = known->synonyms_count; i > 0; i--) {
         int8_t source = known->synonyms[i - 1].source;
 
@@ -398,15 +398,15 @@ static void change_settings(struct http_call *call, struct owner owner)
     if (plan.changes) /* measured before the records are deleted */
         plan.bytes = retention_plan_bytes(
             call, owner.type == METADATA_RESOURCE_TOPIC ? owner.name : str_null(), &plan);
-    if (!ask_to_alter(call, owner, wanted, &settings))
+    if (!send_config_changes(call, owner, wanted, &settings))
         return;
     is_visible =
         wanted->execute && (call->admin->api->peers == NULL ||
                             api_await_change(call, has_changes, &(struct made_changes){owner, wanted}));
     if (is_visible && !fetch_settings(call, owner, &settings))
         return;
-    json_open(&call->answer, NULL, '{');
-    json_open(&call->answer, "settings", '[');
+    json_open(&call->response_body, NULL, '{');
+    json_open(&call->response_body, "settings", '[');
     for (int32_t i = 0; i < wanted->count; i++) {
         setting *known = find_setting(&settings, wanted->at[i].name);
 
@@ -416,20 +416,20 @@ static void change_settings(struct http_call *call, struct owner owner)
             foresee(call->arena, known, &wanted->at[i], owner.type);
         put_setting(call, known, owner.type);
     }
-    json_close(&call->answer, ']');
-    json_open(&call->answer, "warnings", '[');
-    retention_plan_warn(&plan, &call->answer);
-    json_close(&call->answer, ']');
-    json_close(&call->answer, '}');
+    json_close(&call->response_body, ']');
+    json_open(&call->response_body, "warnings", '[');
+    retention_plan_warn(&plan, &call->response_body);
+    json_close(&call->response_body, ']');
+    json_close(&call->response_body, '}');
     api_respond(call);
 }
 
-void answer_change_topic_settings(struct http_call *call)
+void handle_patch_topic_settings(struct http_call *call)
 {
     change_settings(call, topic_of_path(call));
 }
 
-void answer_change_broker_settings(struct http_call *call)
+void handle_patch_broker_settings(struct http_call *call)
 {
     change_settings(call, this_broker(call));
 }

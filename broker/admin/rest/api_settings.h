@@ -4,9 +4,9 @@
 
 #include "broker/http/http_call.h"
 
-void answer_topic_settings(struct http_call *call);
-void answer_change_topic_settings(struct http_call *call);
-void answer_broker_settings(struct http_call *call);
-void answer_change_broker_settings(struct http_call *call);
+void handle_get_topic_settings(struct http_call *call);
+void handle_patch_topic_settings(struct http_call *call);
+void handle_get_broker_settings(struct http_call *call);
+void handle_patch_broker_settings(struct http_call *call);
 
 #endif

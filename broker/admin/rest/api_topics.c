@@ -34,7 +34,7 @@ static void put_topic(struct http_call *call, const struct metadata_topic *topic
 {
     struct registry *registry = call->admin->api->registry;
     struct topic_facts facts = topic_facts(registry, topic);
-    struct buf *to = &call->answer;
+    struct buf *to = &call->response_body;
     char id[UUID_TEXT_LENGTH + 1];
     struct log_config config;
 
@@ -83,20 +83,20 @@ static void respond_topic(struct http_call *call, const struct metadata_topic *t
     int32_t operations = authorized_operations(call->admin->api->authorizer, call->principal, ACL_TOPIC,
                                                metadata_topic_name(topic));
 
-    json_open(&call->answer, NULL, '{');
+    json_open(&call->response_body, NULL, '{');
     put_topic(call, topic);
-    json_open(&call->answer, "operations", '[');
+    json_open(&call->response_body, "operations", '[');
     for (int i = ACL_READ; i <= ACL_OPERATION_MAX; i++) {
         if ((operations & (int32_t)ACL_BIT(i)) != 0)
-            json_put_text(&call->answer, NULL, str_of(acl_code_name(ACL_FIELD_OPERATION, i)));
+            json_put_text(&call->response_body, NULL, str_of(acl_code_name(ACL_FIELD_OPERATION, i)));
     }
-    json_close(&call->answer, ']');
-    json_close(&call->answer, '}');
-    buf_append_text(&call->answer, "\n");
+    json_close(&call->response_body, ']');
+    json_close(&call->response_body, '}');
+    buf_append_text(&call->response_body, "\n");
     http_respond(call, status, API_JSON);
 }
 
-void answer_topic(struct http_call *call)
+void handle_get_topic(struct http_call *call)
 {
     const struct metadata_topic *topic = api_topic(call);
 
@@ -164,7 +164,7 @@ static bool consider_topic(void *arg, const struct metadata_topic *topic)
     return !search->failed;
 }
 
-void answer_topics(struct http_call *call)
+void handle_get_topics(struct http_call *call)
 {
     struct topic_search search = {.call = call, .with_internal = api_flag(call, "internal")};
     const struct metadata_image *image;
@@ -179,16 +179,16 @@ void answer_topics(struct http_call *call)
         api_no_memory(call);
         return;
     }
-    api_list_cut(&search.list);
+    api_list_select_page(&search.list);
     api_list_open(call, &search.list);
-    json_put_number(&call->answer, "hidden_internal", search.hidden);
-    json_open(&call->answer, "topics", '[');
+    json_put_number(&call->response_body, "hidden_internal", search.hidden);
+    json_open(&call->response_body, "topics", '[');
     for (size_t i = 0; i < search.list.page_count; i++) {
-        json_open(&call->answer, NULL, '{');
+        json_open(&call->response_body, NULL, '{');
         put_topic(call, search.list.page[i].item);
-        json_close(&call->answer, '}');
+        json_close(&call->response_body, '}');
     }
-    json_close(&call->answer, ']');
+    json_close(&call->response_body, ']');
     api_list_end(call);
 }
 
@@ -264,13 +264,13 @@ static bool lacks_topic_id(const struct metadata_image *image, const void *id)
 /* The controller has created the topic, but this broker cannot describe it. */
 static void respond_accepted(struct http_call *call, struct str name)
 {
-    json_open(&call->answer, NULL, '{');
-    json_put_text(&call->answer, "name", name);
-    buf_append_text(&call->answer, "}\n");
+    json_open(&call->response_body, NULL, '{');
+    json_put_text(&call->response_body, "name", name);
+    buf_append_text(&call->response_body, "}\n");
     http_respond(call, 202, API_JSON);
 }
 
-void answer_create_topic(struct http_call *call)
+void handle_post_topic(struct http_call *call)
 {
     struct create_topics_request_creatable_topic topic;
     struct create_topics_request request;
@@ -292,7 +292,7 @@ void answer_create_topic(struct http_call *call)
     request.topics = &topic;
     request.topics_count = 1;
     request.timeout_ms = TIMEOUT_MS;
-    if (!ask_or_fail(call, API_CREATE_TOPICS, 7, &request, &response))
+    if (!local_client_send_or_fail(call, API_CREATE_TOPICS, 7, &request, &response))
         return;
     if (response.topics_count != 1) {
         http_problem(call, 500, NULL, NULL, "the broker's response has %d topics instead of one",
@@ -315,7 +315,7 @@ void answer_create_topic(struct http_call *call)
         respond_topic(call, made, 201);
 }
 
-void answer_delete_topic(struct http_call *call)
+void handle_delete_topic(struct http_call *call)
 {
     struct delete_topics_request request;
     struct delete_topics_response response;
@@ -330,7 +330,7 @@ void answer_delete_topic(struct http_call *call)
     request.topic_names = &call->values[0];
     request.topic_names_count = 1;
     request.timeout_ms = TIMEOUT_MS;
-    if (!ask_or_fail(call, API_DELETE_TOPICS, 5, &request, &response))
+    if (!local_client_send_or_fail(call, API_DELETE_TOPICS, 5, &request, &response))
         return;
     if (response.responses_count != 1) {
         http_problem(call, 500, NULL, NULL, "the broker's response has %d topics instead of one",

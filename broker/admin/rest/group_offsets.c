@@ -15,11 +15,11 @@
 #define GROUPS_AT_A_TIME 200 /* per request, because other requests wait for the coordinator */
 
 static bool keep_group(struct http_call *call, const struct offset_fetch_response_group *group,
-                       struct group_places *ret)
+                       struct group_lag *ret)
 {
     size_t count = 0;
 
-    *ret = (struct group_places){.error = group->error_code, .total = LAG_TOTAL_INIT};
+    *ret = (struct group_lag){.error = group->error_code, .total = LAG_TOTAL_INIT};
     for (int32_t i = 0; i < group->topics_count; i++)
         count += (size_t)group->topics[i].partitions_count;
     ret->at = arena_array(call->arena, count, sizeof *ret->at);
@@ -28,15 +28,14 @@ static bool keep_group(struct http_call *call, const struct offset_fetch_respons
 
         for (int32_t j = 0; j < topic->partitions_count; j++)
             ret->at[ret->count++] =
-                (struct group_place){.topic = topic->name,
-                                     .partition = topic->partitions[j].partition_index,
-                                     .offsets.committed = topic->partitions[j].committed_offset};
+                (struct partition_lag){.topic = topic->name,
+                                       .partition = topic->partitions[j].partition_index,
+                                       .offsets.committed = topic->partitions[j].committed_offset};
     }
     return ret->at != NULL;
 }
 
-bool group_places_list(struct http_call *call, const struct str *groups, int32_t count,
-                       struct group_places *ret)
+bool group_lag_list(struct http_call *call, const struct str *groups, int32_t count, struct group_lag *ret)
 {
     struct offset_fetch_request request;
     struct offset_fetch_response response;
@@ -54,10 +53,10 @@ bool group_places_list(struct http_call *call, const struct str *groups, int32_t
         request.groups[i].group_id = groups[i];
         request.groups[i].topics_count = -1; /* all topics */
     }
-    if (!ask_or_fail(call, API_OFFSET_FETCH, 9, &request, &response))
+    if (!local_client_send_or_fail(call, API_OFFSET_FETCH, 9, &request, &response))
         return false;
     for (int32_t i = 0; i < count; i++) /* the response has the order of the request */
-        ret[i] = (struct group_places){.error = KAFKA_UNKNOWN_SERVER_ERROR, .total = LAG_TOTAL_INIT};
+        ret[i] = (struct group_lag){.error = KAFKA_UNKNOWN_SERVER_ERROR, .total = LAG_TOTAL_INIT};
     for (int32_t i = 0; i < response.groups_count && i < count && kept; i++)
         kept = keep_group(call, &response.groups[i], &ret[i]);
     if (!kept)
@@ -66,28 +65,28 @@ bool group_places_list(struct http_call *call, const struct str *groups, int32_t
 }
 
 /* Collects the assignments of up to GROUPS_AT_A_TIME groups, which only the coordinator knows. */
-struct member_survey {
+struct member_snapshot {
     const struct metadata_image *image;
     struct arena *arena;
-    struct group_places *places;
+    struct group_lag *lags;
     struct partition_set assigned[GROUPS_AT_A_TIME];
     bool failed;
 };
 
-static void survey_group_members(void *arg, int32_t index, const struct group *group)
+static void snapshot_group_members(void *arg, int32_t index, const struct group *group)
 {
-    struct member_survey *survey = arg;
-    const struct group_places *places = &survey->places[index];
+    struct member_snapshot *snapshot = arg;
+    const struct group_lag *lags = &snapshot->lags[index];
 
-    if (places->error == KAFKA_NONE &&
-        !group_assigned_partitions(group, survey->image, survey->arena, &survey->assigned[index]))
-        survey->failed = true;
-    for (int32_t i = 0; i < places->count; i++) {
-        struct group_place *place = &places->at[i];
+    if (lags->error == KAFKA_NONE &&
+        !group_assigned_partitions(group, snapshot->image, snapshot->arena, &snapshot->assigned[index]))
+        snapshot->failed = true;
+    for (int32_t i = 0; i < lags->count; i++) {
+        struct partition_lag *entry = &lags->at[i];
 
-        place->is_left = i > 0 && str_equal(place->topic, place[-1].topic)
-                             ? place[-1].is_left
-                             : group_has_left(group, place->topic);
+        entry->is_left = i > 0 && str_equal(entry->topic, entry[-1].topic)
+                             ? entry[-1].is_left
+                             : group_has_unsubscribed(group, entry->topic);
     }
 }
 
@@ -111,22 +110,21 @@ static void drop_hidden_topics(const struct http_call *call, const struct metada
 }
 
 static bool add_member_partitions(struct http_call *call, const struct metadata_image *image,
-                                  const struct str *groups, int32_t count, struct group_places *places)
+                                  const struct str *groups, int32_t count, struct group_lag *lags)
 {
-    struct member_survey survey = {.image = image, .arena = call->arena, .places = places};
+    struct member_snapshot snapshot = {.image = image, .arena = call->arena, .lags = lags};
 
-    groups_survey_named(call->admin->api->groups, groups, count, survey_group_members, &survey);
-    for (int32_t i = 0; i < count && !survey.failed; i++) {
-        drop_hidden_topics(call, image, &survey.assigned[i]);
-        survey.failed = !group_places_add_assigned(&places[i], &survey.assigned[i], image, call->arena);
+    group_snapshot_named(call->admin->api->groups, groups, count, snapshot_group_members, &snapshot);
+    for (int32_t i = 0; i < count && !snapshot.failed; i++) {
+        drop_hidden_topics(call, image, &snapshot.assigned[i]);
+        snapshot.failed = !group_lag_add_assigned(&lags[i], &snapshot.assigned[i], image, call->arena);
     }
-    if (survey.failed)
+    if (snapshot.failed)
         api_no_memory(call);
-    return !survey.failed;
+    return !snapshot.failed;
 }
 
-bool group_places_read(struct http_call *call, const struct str *groups, int32_t count,
-                       struct group_places *ret)
+bool group_lag_read(struct http_call *call, const struct str *groups, int32_t count, struct group_lag *ret)
 {
     const struct metadata_image *image = api_image(call);
     struct leader_offsets offsets;
@@ -137,16 +135,16 @@ bool group_places_read(struct http_call *call, const struct str *groups, int32_t
     for (int32_t from = 0; from < count; from += GROUPS_AT_A_TIME) {
         int32_t some = count - from < GROUPS_AT_A_TIME ? count - from : GROUPS_AT_A_TIME;
 
-        if (!group_places_list(call, groups + from, some, ret + from) ||
+        if (!group_lag_list(call, groups + from, some, ret + from) ||
             !add_member_partitions(call, image, groups + from, some, ret + from))
             return false;
     }
     leader_offsets_begin(&offsets, call->admin->api);
     for (int32_t i = 0; i < count; i++)
-        group_places_measure(&ret[i], &offsets);
+        group_lag_measure(&ret[i], &offsets);
     leader_offsets_end(&offsets);
     deadline_us = clock_monotonic_us(call->admin->api->clock) + AGES_US_MAX;
     for (int32_t i = 0; i < count; i++)
-        group_places_sum(call->admin->api, &ret[i], deadline_us);
+        group_lag_sum(call->admin->api, &ret[i], deadline_us);
     return true;
 }

@@ -7,11 +7,9 @@
 
 /* Reads the committed offsets of several groups into the call's arena. Returns false, and ends the call,
  * if the request fails. */
-bool group_places_list(struct http_call *call, const struct str *groups, int32_t count,
-                       struct group_places *ret);
-/* Like group_places_list for any number of groups. Also adds the assigned partitions without a commit, and
+bool group_lag_list(struct http_call *call, const struct str *groups, int32_t count, struct group_lag *ret);
+/* Like group_lag_list for any number of groups. Also adds the assigned partitions without a commit, and
  * measures the lag. The lookups at other brokers are batched for all groups. */
-bool group_places_read(struct http_call *call, const struct str *groups, int32_t count,
-                       struct group_places *ret);
+bool group_lag_read(struct http_call *call, const struct str *groups, int32_t count, struct group_lag *ret);
 
 #endif

@@ -55,7 +55,7 @@ static bool read_consumer_group(struct http_call *call, struct group_view *view)
     message_init(&consumer_group_describe_request_schema, &request);
     request.group_ids = &view->name;
     request.group_ids_count = 1;
-    if (!ask_or_fail(call, API_CONSUMER_GROUP_DESCRIBE, 1, &request, &response))
+    if (!local_client_send_or_fail(call, API_CONSUMER_GROUP_DESCRIBE, 1, &request, &response))
         return false;
     group = response.groups;
     view->error = response.groups_count == 1 ? group->error_code : KAFKA_GROUP_ID_NOT_FOUND;
@@ -107,7 +107,7 @@ static bool read_classic_group(struct http_call *call, struct group_view *view)
     message_init(&describe_groups_request_schema, &request);
     request.groups = &view->name;
     request.groups_count = 1;
-    if (!ask_or_fail(call, API_DESCRIBE_GROUPS, 6, &request, &response))
+    if (!local_client_send_or_fail(call, API_DESCRIBE_GROUPS, 6, &request, &response))
         return false;
     group = response.groups;
     view->error = response.groups_count == 1 ? group->error_code : KAFKA_GROUP_ID_NOT_FOUND;
@@ -138,9 +138,9 @@ bool group_view_read(struct http_call *call, struct str group, struct str protoc
     return true;
 }
 
-static int compare_reading(const void *a, const void *b)
+static int compare_partition_owners(const void *a, const void *b)
 {
-    const struct group_reading *left = a, *right = b;
+    const struct partition_owner *left = a, *right = b;
 
     return left->part.partition != right->part.partition
                ? (left->part.partition > right->part.partition ? 1 : -1)
@@ -153,29 +153,29 @@ bool group_view_find_readers(struct http_call *call, struct group_view *view)
 
     for (int32_t i = 0; i < view->member_count; i++)
         count += (size_t)view->members[i].part_count;
-    view->readings = arena_array(call->arena, count, sizeof *view->readings);
-    if (view->readings == NULL) {
+    view->owners = arena_array(call->arena, count, sizeof *view->owners);
+    if (view->owners == NULL) {
         api_no_memory(call);
         return false;
     }
     for (int32_t i = 0; i < view->member_count; i++) {
         for (int32_t j = 0; j < view->members[i].part_count; j++)
-            view->readings[view->reading_count++] =
-                (struct group_reading){view->members[i].parts[j], &view->members[i]};
+            view->owners[view->owner_count++] =
+                (struct partition_owner){view->members[i].parts[j], &view->members[i]};
     }
     if (count > 1)
-        qsort(view->readings, count, sizeof *view->readings, compare_reading);
+        qsort(view->owners, count, sizeof *view->owners, compare_partition_owners);
     return true;
 }
 
 const struct member_view *group_view_reader(const struct group_view *view, struct str topic,
                                             int32_t partition)
 {
-    const struct group_reading wanted = {.part = {topic, partition}};
-    const struct group_reading *found =
-        view->reading_count == 0
+    const struct partition_owner wanted = {.part = {topic, partition}};
+    const struct partition_owner *found =
+        view->owner_count == 0
             ? NULL
-            : bsearch(&wanted, view->readings, view->reading_count, sizeof wanted, compare_reading);
+            : bsearch(&wanted, view->owners, view->owner_count, sizeof wanted, compare_partition_owners);
 
     return found == NULL ? NULL : found->member;
 }

@@ -17,7 +17,7 @@ struct member_view {
     int32_t part_count;
 };
 
-struct group_reading {
+struct partition_owner {
     struct member_part part;
     const struct member_view *member;
 };
@@ -31,8 +31,8 @@ struct group_view {
     struct str error_text;
     struct member_view *members;
     int32_t member_count;
-    struct group_reading *readings; /* sorted; set by group_view_find_readers */
-    size_t reading_count;
+    struct partition_owner *owners; /* sorted; set by group_view_find_readers */
+    size_t owner_count;
 };
 
 /* Tries both protocols if `protocol` is null. Returns false, and ends the call, if the request fails. */

@@ -6,7 +6,7 @@
 struct bookmark {
     struct uuid id;
     struct str topic; /* this string and the next point into `bytes` */
-    struct str places;
+    struct str positions;
     char bytes[];
 };
 
@@ -35,18 +35,19 @@ void bookmarks_free(struct bookmarks *bookmarks)
     free(bookmarks);
 }
 
-bool bookmarks_add(struct bookmarks *bookmarks, struct str topic, struct str places, struct uuid *ret_id)
+bool bookmarks_add(struct bookmarks *bookmarks, struct str topic, struct str positions, struct uuid *ret_id)
 {
-    struct bookmark *mark = malloc(sizeof *mark + topic.length + places.length);
+    struct bookmark *bookmark = malloc(sizeof *bookmark + topic.length + positions.length);
 
-    if (mark == NULL)
+    if (bookmark == NULL)
         return false;
-    mark->id = *ret_id = uuid_random();
-    mark->topic = str_of_bytes(memcpy(mark->bytes, topic.at, topic.length), topic.length);
-    mark->places = str_of_bytes(memcpy(mark->bytes + topic.length, places.at, places.length), places.length);
+    bookmark->id = *ret_id = uuid_random();
+    bookmark->topic = str_of_bytes(memcpy(bookmark->bytes, topic.at, topic.length), topic.length);
+    bookmark->positions = str_of_bytes(memcpy(bookmark->bytes + topic.length, positions.at, positions.length),
+                                       positions.length);
     pthread_mutex_lock(&bookmarks->lock);
     free(bookmarks->ring[bookmarks->next]);
-    bookmarks->ring[bookmarks->next] = mark;
+    bookmarks->ring[bookmarks->next] = bookmark;
     bookmarks->next = (bookmarks->next + 1) % BOOKMARKS_MAX;
     pthread_mutex_unlock(&bookmarks->lock);
     return true;
@@ -59,10 +60,10 @@ struct str bookmarks_find(struct bookmarks *bookmarks, struct str topic, const s
 
     pthread_mutex_lock(&bookmarks->lock);
     for (unsigned i = 0; i < BOOKMARKS_MAX; i++) {
-        const struct bookmark *mark = bookmarks->ring[i];
+        const struct bookmark *bookmark = bookmarks->ring[i];
 
-        if (mark != NULL && uuid_equal(&mark->id, id) && str_equal(mark->topic, topic))
-            copy = arena_str_dup(arena, mark->places);
+        if (bookmark != NULL && uuid_equal(&bookmark->id, id) && str_equal(bookmark->topic, topic))
+            copy = arena_str_dup(arena, bookmark->positions);
     }
     pthread_mutex_unlock(&bookmarks->lock);
     return copy == NULL ? str_null() : str_of(copy);

@@ -18,7 +18,7 @@ struct bookmarks *bookmarks_new(void);
 void bookmarks_free(struct bookmarks *bookmarks);
 
 /* Stores a copy of the positions. Returns false if out of memory. */
-bool bookmarks_add(struct bookmarks *bookmarks, struct str topic, struct str places, struct uuid *ret_id);
+bool bookmarks_add(struct bookmarks *bookmarks, struct str topic, struct str positions, struct uuid *ret_id);
 /* Returns a copy of the positions in the arena. Returns a null string if the id is unknown or belongs to
  * another topic, or if out of memory. */
 struct str bookmarks_find(struct bookmarks *bookmarks, struct str topic, const struct uuid *id,

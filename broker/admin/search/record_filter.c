@@ -179,7 +179,7 @@ static bool may_match(enum pst_status status, bool *is_certain)
     return status != PST_NOT_FOUND;
 }
 
-bool record_filter_fits(struct record_filter *filter, const struct record *record)
+bool record_filter_matches(struct record_filter *filter, const struct record *record)
 {
     bool is_certain = true;
 

@@ -32,6 +32,6 @@ bool record_filter_is_empty(const struct record_filter *filter);
 /* Returns whether the record matches. Key and value are searched as stored and, if that finds nothing,
  * with JSON escapes decoded. Also returns false, and increments `undecided`, if the test is impossible: a
  * path is applied to a value that is not JSON, or a size or time limit is exceeded. */
-bool record_filter_fits(struct record_filter *filter, const struct record *record);
+bool record_filter_matches(struct record_filter *filter, const struct record *record);
 
 #endif

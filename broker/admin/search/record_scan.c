@@ -172,12 +172,12 @@ static enum batch_state state_of_batch(const struct record_scan *scan, const str
 /* Tells the log of the damage. The log serves slices without reading them, so it may not know yet. */
 static enum pst_status report_scan_damage(const struct record_scan *scan)
 {
-    unsigned visit;
-    struct log *log = partition_enter_any(scan->partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_any_log(scan->partition, &pin);
 
     if (log != NULL) {
-        log_suspect(log, scan->offset, true);
-        partition_leave(scan->partition, visit);
+        log_report_damage(log, scan->offset, true);
+        partition_unpin_log(scan->partition, pin);
     }
     return PST_CORRUPT;
 }

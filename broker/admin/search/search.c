@@ -15,7 +15,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define TELL_US            1000000
+#define PROGRESS_US        1000000
 #define PAUSE_US           200000 /* between two polls for new records */
 #define INFLATED_MAX       (256u << 20)
 #define RESUME_BYTES_MAX   2048u /* must fit into a request's headers after URL escaping */
@@ -71,7 +71,7 @@ void search_put_record(const struct search *search, const struct search_source *
 static bool send_found(struct search *search, struct search_source *source,
                        const struct record_batch_info *batch, const struct record *record)
 {
-    search_put_record(search, source, batch, record, &search->call->answer);
+    search_put_record(search, source, batch, record, &search->call->response_body);
     return ++search->found < search->limit;
 }
 
@@ -91,7 +91,7 @@ static double share_done(const struct search *search)
 
 static void put_progress(const struct search *search)
 {
-    struct buf *to = &search->call->answer;
+    struct buf *to = &search->call->response_body;
 
     json_open(to, NULL, '{');
     json_open(to, "progress", '{');
@@ -136,7 +136,7 @@ static struct str resume_text(const struct search *search, struct buf *text)
 
 static void put_end(const struct search *search)
 {
-    struct buf *to = &search->call->answer;
+    struct buf *to = &search->call->response_body;
     struct buf resume;
 
     buf_init(&resume, BOOKMARK_BYTES_MAX);
@@ -173,7 +173,7 @@ static void check_access(struct search *search)
     }
     if (search->denied) {
         search->reason = "denied";
-        call->answer.length = 0;
+        call->response_body.length = 0;
     }
 }
 
@@ -211,7 +211,7 @@ static int32_t recheck_topic(struct search *search)
     return count;
 }
 
-bool search_goes_on(struct search *search)
+bool search_continues(struct search *search)
 {
     int64_t now = search_time_us(search);
 
@@ -224,9 +224,9 @@ bool search_goes_on(struct search *search)
         search->reason = "time";
     if (search->reason != NULL)
         return false;
-    if (now - search->told_us >= TELL_US) {
+    if (now - search->progress_us >= PROGRESS_US) {
         put_progress(search);
-        search->told_us = now;
+        search->progress_us = now;
     }
     if (!http_stream_send(search->call))
         search->reason = "stopped";
@@ -238,7 +238,7 @@ bool search_goes_on(struct search *search)
 static bool is_wanted(struct search *search, const struct record *record, int64_t from, int64_t end)
 {
     return record->offset >= from && record->offset < end && record->timestamp_ms <= search->until_ms &&
-           record_filter_fits(&search->filter, record);
+           record_filter_matches(&search->filter, record);
 }
 
 static void note_unread(struct search *search, struct search_source *source)
@@ -276,20 +276,20 @@ static bool read_batch(struct search *search, struct search_source *source, int6
 /* Retention may delete records during the search, which then continues at the log start offset. */
 static void skip_deleted(struct partition *partition, int64_t *offset)
 {
-    unsigned visit;
-    struct log *log = partition_enter_any(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
 
     if (log == NULL)
         return;
     if (log_offsets(log).start > *offset)
         *offset = log_offsets(log).start;
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
 }
 
 /* Returns false if the search ended while it waited. */
 static bool wait_for_quota(struct search *search)
 {
-    while (search->throttled && search_goes_on(search)) {
+    while (search->throttled && search_continues(search)) {
         int64_t wait_us = http_quota_read(search->call, 0) * 1000;
 
         search->throttled = wait_us > 0;
@@ -382,7 +382,7 @@ static void search_forward(struct search *search)
                 left = true;
             else if (!search->follow && search->reason == NULL)
                 source->low = source->high;
-            if (!search_goes_on(search))
+            if (!search_continues(search))
                 return;
         }
         if (search->follow && !left)
@@ -394,7 +394,7 @@ static void search_forward(struct search *search)
 static void stream_records(struct search *search)
 {
     search->began_us = search_time_us(search);
-    search->told_us = search->began_us;
+    search->progress_us = search->began_us;
     search->login_checked_us = search->began_us;
     http_stream_begin(search->call, "application/x-ndjson");
     if (search->newest && search->follow)

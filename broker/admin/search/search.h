@@ -51,7 +51,7 @@ struct search {
 
     /* private */
     int64_t began_us;
-    int64_t told_us;
+    int64_t progress_us;
     int64_t login_checked_us;
     bool throttled; /* by the user's quota */
     bool deleted;   /* the topic was deleted */
@@ -79,7 +79,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
                   search_fn fn);
 /* Called between two pieces: checks the permission and the limits, and sends the results so far. Returns
  * false if the search has ended. */
-bool search_goes_on(struct search *search);
+bool search_continues(struct search *search);
 
 /* Returns the time since the search started. */
 int64_t search_age_us(const struct search *search);

@@ -69,7 +69,7 @@ static void send_round(struct search *search)
         bool is_whole = one->source->from < one->source->high;
 
         if (is_whole)
-            buf_append_str(&search->call->answer, buf_view(&one->line));
+            buf_append_str(&search->call->response_body, buf_view(&one->line));
         sent += is_whole;
         buf_free(&one->line);
         if (is_whole && (one->source->returned < 0 || one->offset < one->source->returned))
@@ -104,7 +104,7 @@ static bool read_round(struct search *search, int64_t span)
 
         search->round->latest_ms = INT64_MIN;
         while (offset < source->high && search_piece(search, source, &offset, source->high, keep_newest)) {
-            if (!search_goes_on(search))
+            if (!search_continues(search))
                 return false;
         }
         source->from = source->high - source->low > span ? source->high - span : source->low;
@@ -157,7 +157,7 @@ void search_newest(struct search *search)
         was_full = round->count == round->limit;
         send_round(search);
         move_ends(search, was_full);
-        goes_on = goes_on && search_goes_on(search);
+        goes_on = goes_on && search_continues(search);
         span = wider_span(span);
     }
     if (search->reason == NULL)
@@ -168,16 +168,16 @@ void search_newest(struct search *search)
 void search_tail(struct search *search)
 {
     struct round *round = new_round(search);
-    bool looks_on = round != NULL;
+    bool continues = round != NULL;
 
-    for (int64_t span = first_span(search); looks_on; span = wider_span(span)) {
-        looks_on = read_round(search, span) && round->count < round->limit && is_more_left(search, span) &&
-                   search_age_us(search) < TAIL_US;
+    for (int64_t span = first_span(search); continues; span = wider_span(span)) {
+        continues = read_round(search, span) && round->count < round->limit && is_more_left(search, span) &&
+                    search_age_us(search) < TAIL_US;
         while (round->count > 0) {
             struct buf *line = &round->at[--round->count].line;
 
-            if (!looks_on) { /* otherwise the next round finds it again */
-                buf_append_str(&search->call->answer, buf_view(line));
+            if (!continues) { /* otherwise the next round finds it again */
+                buf_append_str(&search->call->response_body, buf_view(line));
                 search->found++;
                 search->limit++;
             }

@@ -8,121 +8,123 @@
 
 #include <stdlib.h>
 
-static int compare_group_places(const void *a, const void *b)
+static int compare_partition_lags(const void *a, const void *b)
 {
-    const struct group_place *left = a, *right = b;
+    const struct partition_lag *left = a, *right = b;
     int order = str_compare(left->topic, right->topic);
 
     return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
 }
 
-bool group_places_add_assigned(struct group_places *places, const struct partition_set *assigned,
-                               const struct metadata_image *image, struct arena *arena)
+bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *assigned,
+                            const struct metadata_image *image, struct arena *arena)
 {
-    size_t committed = (size_t)places->count, count = committed;
-    struct group_place *all;
+    size_t committed = (size_t)lags->count, count = committed;
+    struct partition_lag *all;
 
     if (committed > 1)
-        qsort(places->at, committed, sizeof *places->at, compare_group_places);
+        qsort(lags->at, committed, sizeof *lags->at, compare_partition_lags);
     if (assigned->count == 0)
         return true;
     all = arena_array(arena, committed + assigned->count, sizeof *all);
     if (all == NULL)
         return false;
     if (committed > 0)
-        memcpy(all, places->at, committed * sizeof *all);
+        memcpy(all, lags->at, committed * sizeof *all);
     for (size_t i = 0; i < assigned->count; i++) {
-        const struct group_place place = {
+        const struct partition_lag entry = {
             .topic = metadata_topic_name(metadata_topic_find_by_id(image, &assigned->items[i].topic_id)),
             .partition = assigned->items[i].partition,
             .offsets.committed = -1};
 
-        if (bsearch(&place, all, committed, sizeof *all, compare_group_places) == NULL)
-            all[count++] = place;
+        if (bsearch(&entry, all, committed, sizeof *all, compare_partition_lags) == NULL)
+            all[count++] = entry;
     }
     if (count > committed)
-        qsort(all, count, sizeof *all, compare_group_places);
-    places->at = all;
-    places->count = (int32_t)count;
+        qsort(all, count, sizeof *all, compare_partition_lags);
+    lags->at = all;
+    lags->count = (int32_t)count;
     return true;
 }
 
 /* A local follower may be far behind, so the offsets come from the leader if that is another broker. */
-static void measure_place(struct group_place *place, struct leader_offsets *offsets)
+static void measure_partition_range(struct partition_lag *entry, struct leader_offsets *offsets)
 {
     struct partition *partition;
-    bool is_asked;
+    bool is_remote;
     struct log *log;
-    unsigned visit;
+    unsigned pin;
 
-    place->offsets.start = -1;
-    place->offsets.end = -1;
-    is_asked =
-        leader_offsets_want(offsets, place->topic, place->partition, TIME_EARLIEST, &place->offsets.start) &&
-        leader_offsets_want(offsets, place->topic, place->partition, TIME_LATEST, &place->offsets.end);
-    if (is_asked ||
-        registry_find(offsets->api->registry, place->topic, place->partition, &partition) != PST_OK)
+    entry->offsets.start = -1;
+    entry->offsets.end = -1;
+    is_remote =
+        leader_offsets_want(offsets, entry->topic, entry->partition, TIME_EARLIEST, &entry->offsets.start) &&
+        leader_offsets_want(offsets, entry->topic, entry->partition, TIME_LATEST, &entry->offsets.end);
+    if (is_remote ||
+        registry_find(offsets->api->registry, entry->topic, entry->partition, &partition) != PST_OK)
         return;
-    log = partition_enter_any(partition, &visit);
+    log = partition_pin_any_log(partition, &pin);
     if (log != NULL) {
-        place->offsets.start = log_offsets(log).start;
-        place->offsets.end = log_offsets(log).high_watermark;
-        partition_leave(partition, visit);
+        entry->offsets.start = log_offsets(log).start;
+        entry->offsets.end = log_offsets(log).high_watermark;
+        partition_unpin_log(partition, pin);
     }
     partition_unref(partition);
 }
 
-void group_places_measure(struct group_places *places, struct leader_offsets *offsets)
+void group_lag_measure(struct group_lag *lags, struct leader_offsets *offsets)
 {
-    for (int32_t i = 0; i < places->count; i++)
-        measure_place(&places->at[i], offsets);
+    for (int32_t i = 0; i < lags->count; i++)
+        measure_partition_range(&lags->at[i], offsets);
 }
 
 /* Applications commit the last record's offset + 1, which is the offset of its transaction's marker. */
-static bool has_only_markers(const struct api_env *api, const struct group_place *place, int64_t deadline_us)
+static bool has_only_markers(const struct api_env *api, const struct partition_lag *entry,
+                             int64_t deadline_us)
 {
-    int64_t lag = consumer_lag(place->offsets);
+    int64_t lag = consumer_lag(entry->offsets);
     struct partition *partition;
     struct next_record next;
 
     if (lag <= 0 || lag > MARKERS_SKIPPED_MAX || clock_monotonic_us(api->clock) >= deadline_us ||
-        registry_find(api->registry, place->topic, place->partition, &partition) != PST_OK)
+        registry_find(api->registry, entry->topic, entry->partition, &partition) != PST_OK)
         return false;
-    next = record_find_next(partition, consumer_first_unread(place->offsets), place->offsets.end);
+    next = record_find_next(partition, consumer_first_unread(entry->offsets), entry->offsets.end);
     partition_unref(partition);
-    return next.offset == place->offsets.end;
+    return next.offset == entry->offsets.end;
 }
 
-static struct consumer_offsets without_markers(const struct group_place *place)
+static struct consumer_offsets without_markers(const struct partition_lag *entry)
 {
-    struct consumer_offsets offsets = place->offsets;
+    struct consumer_offsets offsets = entry->offsets;
 
-    if (place->has_only_markers)
+    if (entry->has_only_markers)
         offsets.committed = offsets.end;
     return offsets;
 }
 
-int64_t group_place_lag(const struct group_place *place)
+int64_t partition_lag_records(const struct partition_lag *entry)
 {
-    return consumer_lag(without_markers(place));
+    return consumer_lag(without_markers(entry));
 }
 
-void group_places_sum(const struct api_env *api, struct group_places *places, int64_t deadline_us)
+void group_lag_sum(const struct api_env *api, struct group_lag *lags, int64_t deadline_us)
 {
-    places->total = LAG_TOTAL_INIT;
-    places->total.unknown = places->error != KAFKA_NONE;
-    for (int32_t i = 0; i < places->count; i++) {
-        struct group_place *place = &places->at[i];
+    lags->total = LAG_TOTAL_INIT;
+    lags->total.unknown = lags->error != KAFKA_NONE;
+    for (int32_t i = 0; i < lags->count; i++) {
+        struct partition_lag *entry = &lags->at[i];
 
-        place->has_only_markers = has_only_markers(api, place, deadline_us);
-        if (!place->is_left)
-            lag_total_add(&places->total, without_markers(place));
+        entry->has_only_markers = has_only_markers(api, entry, deadline_us);
+        if (!entry->is_left)
+            lag_total_add(&lags->total, without_markers(entry));
     }
 }
 
-int64_t group_place_age_ms(const struct api_env *api, const struct group_place *place, int64_t deadline_us)
+int64_t partition_lag_age_ms(const struct api_env *api, const struct partition_lag *entry,
+                             int64_t deadline_us)
 {
-    int64_t lag = group_place_lag(place);
+    int64_t lag = partition_lag_records(entry);
     struct partition *partition;
     struct next_record next;
     int64_t now_ms;
@@ -130,9 +132,9 @@ int64_t group_place_age_ms(const struct api_env *api, const struct group_place *
     if (lag <= 0)
         return lag;
     if (clock_monotonic_us(api->clock) >= deadline_us ||
-        registry_find(api->registry, place->topic, place->partition, &partition) != PST_OK)
+        registry_find(api->registry, entry->topic, entry->partition, &partition) != PST_OK)
         return -1;
-    next = record_find_next(partition, consumer_first_unread(place->offsets), place->offsets.end);
+    next = record_find_next(partition, consumer_first_unread(entry->offsets), entry->offsets.end);
     partition_unref(partition);
     if (next.timestamp_ms < 0)
         return -1;
@@ -140,22 +142,21 @@ int64_t group_place_age_ms(const struct api_env *api, const struct group_place *
     return now_ms > next.timestamp_ms ? now_ms - next.timestamp_ms : 0; /* a producer's clock may be ahead */
 }
 
-struct group_age group_places_age(const struct api_env *api, const struct group_places *places,
-                                  int64_t deadline_us)
+struct group_age group_lag_age(const struct api_env *api, const struct group_lag *lags, int64_t deadline_us)
 {
     struct group_age age = {.oldest_ms = -1, .is_complete = true};
 
-    for (int32_t i = 0; i < places->count; i++) {
+    for (int32_t i = 0; i < lags->count; i++) {
         int64_t age_ms;
 
-        if (places->at[i].is_left || group_place_lag(&places->at[i]) <= 0)
+        if (lags->at[i].is_left || partition_lag_records(&lags->at[i]) <= 0)
             continue;
-        age_ms = group_place_age_ms(api, &places->at[i], deadline_us);
+        age_ms = partition_lag_age_ms(api, &lags->at[i], deadline_us);
         age.is_complete = age.is_complete && age_ms >= 0;
         if (age_ms > age.oldest_ms)
             age.oldest_ms = age_ms;
     }
-    if (places->total.records == 0 && places->total.unknown == 0)
+    if (lags->total.records == 0 && lags->total.unknown == 0)
         age.oldest_ms = 0;
     return age;
 }

@@ -36,13 +36,13 @@ static void check_local_replica(struct health_scan *scan, struct partition *part
 {
     bool is_damaged = (atomic_load(&partition->faults) & PARTITION_DAMAGED) != 0;
     bool is_online = false;
-    unsigned visit;
-    struct log *log = partition_enter_any(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
 
     if (log != NULL) {
         is_online = !log_is_offline(log);
         is_damaged = is_damaged || log_has_unchecked_damage(log);
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     }
     scan->report.counts[CHECK_DAMAGED] += is_damaged;
     if (is_leader && !is_online)
@@ -101,7 +101,7 @@ struct health_report health_checks_run(const struct api_env *api, struct series 
 
     check_dir_health(&scan);
     metadata_topic_each(image, check_topic_health, &scan);
-    for (unsigned i = 0; !metadata_is_alone(api->metadata) && i < metadata_broker_count(image); i++)
+    for (unsigned i = 0; !metadata_is_standalone(api->metadata) && i < metadata_broker_count(image); i++)
         counts[CHECK_BROKER_DOWN] += metadata_broker_at(image, i)->fenced;
     metadata_release(image);
     counts[CHECK_NO_CONTROLLER] = quorum_state_of(api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS;

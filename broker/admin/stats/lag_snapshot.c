@@ -19,15 +19,15 @@ static bool copy_topic(struct arena *arena, const struct offsets_topic *topic, s
 
     to->name = str_of_bytes(name, topic->name.length);
     to->advanced = topic->advanced;
-    to->places.at = arena_array(arena, topic->count, sizeof *to->places.at);
-    if (name == NULL || to->places.at == NULL)
+    to->lags.at = arena_array(arena, topic->count, sizeof *to->lags.at);
+    if (name == NULL || to->lags.at == NULL)
         return false;
     for (uint32_t i = 0; i < topic->count; i++) {
-        to->places.at[i].topic = to->name;
-        to->places.at[i].partition = topic->partitions[i].partition;
-        to->places.at[i].offsets.committed = topic->partitions[i].offset;
+        to->lags.at[i].topic = to->name;
+        to->lags.at[i].partition = topic->partitions[i].partition;
+        to->lags.at[i].offsets.committed = topic->partitions[i].offset;
     }
-    to->places.count = (int32_t)topic->count;
+    to->lags.count = (int32_t)topic->count;
     return true;
 }
 
@@ -43,14 +43,15 @@ static struct partition_set take_assigned_topic(struct partition_set *set)
     return first;
 }
 
-static struct seen_group *copy_group(const struct group_look *look, const struct group *group)
+static struct seen_group *copy_group(const struct lag_snapshot *snapshot, const struct group *group)
 {
-    struct arena *arena = look->arena;
+    struct arena *arena = snapshot->arena;
     size_t topics_max = group->offsets.count;
     struct seen_group *seen = arena_alloc_zero(arena, sizeof *seen);
     char *id = arena_str_dup(arena, group_id(group));
 
-    if (seen == NULL || id == NULL || !group_assigned_partitions(group, look->image, arena, &seen->assigned))
+    if (seen == NULL || id == NULL ||
+        !group_assigned_partitions(group, snapshot->image, arena, &seen->assigned))
         return NULL;
     for (struct partition_set rest = seen->assigned; rest.count > 0; take_assigned_topic(&rest))
         topics_max++;
@@ -64,7 +65,7 @@ static struct seen_group *copy_group(const struct group_look *look, const struct
     for (uint32_t i = 0; i < group->offsets.count; i++) {
         const struct offsets_topic *topic = &group->offsets.topics[i];
 
-        if (group_has_left(group, topic->name))
+        if (group_has_unsubscribed(group, topic->name))
             continue;
         if (!copy_topic(arena, topic, &seen->topics[seen->topic_count++]))
             return NULL;
@@ -72,84 +73,85 @@ static struct seen_group *copy_group(const struct group_look *look, const struct
     return seen;
 }
 
-static void look_at_group_of_shard(void *arg, const struct group *group)
+static void snapshot_group(void *arg, const struct group *group)
 {
-    struct group_look *look = arg;
-    struct seen_group *seen = look->failed ? NULL : copy_group(look, group);
+    struct lag_snapshot *snapshot = arg;
+    struct seen_group *seen = snapshot->failed ? NULL : copy_group(snapshot, group);
 
-    look->failed = seen == NULL;
+    snapshot->failed = seen == NULL;
     if (seen == NULL)
         return;
-    seen->next = look->first;
-    look->first = seen;
+    seen->next = snapshot->first;
+    snapshot->first = seen;
 }
 
 /* ---- measuring: after the commits were read, so that no lag is negative ---- */
 
 /* Returns false if out of memory. */
-static bool add_assigned_topics(const struct group_look *look, struct seen_group *group)
+static bool add_assigned_topics(const struct lag_snapshot *snapshot, struct seen_group *group)
 {
     for (struct partition_set rest = group->assigned; rest.count > 0;) {
         struct partition_set set = take_assigned_topic(&rest);
-        struct str name = metadata_topic_name(metadata_topic_find_by_id(look->image, &set.items[0].topic_id));
+        struct str name =
+            metadata_topic_name(metadata_topic_find_by_id(snapshot->image, &set.items[0].topic_id));
         uint32_t at = 0;
 
         while (at < group->topic_count && !str_equal(group->topics[at].name, name))
             at++;
         if (at == group->topic_count)
             group->topics[group->topic_count++] = (struct seen_group_topic){.name = name};
-        if (!group_places_add_assigned(&group->topics[at].places, &set, look->image, look->arena))
+        if (!group_lag_add_assigned(&group->topics[at].lags, &set, snapshot->image, snapshot->arena))
             return false;
     }
     return true;
 }
 
-static void measure_groups(const struct group_look *look)
+static void measure_groups(const struct lag_snapshot *snapshot)
 {
     struct leader_offsets offsets;
     int64_t deadline_us;
 
-    leader_offsets_begin(&offsets, look->api);
-    for (struct seen_group *group = look->first; group != NULL; group = group->next) {
+    leader_offsets_begin(&offsets, snapshot->api);
+    for (struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++)
-            group_places_measure(&group->topics[i].places, &offsets);
+            group_lag_measure(&group->topics[i].lags, &offsets);
     }
     leader_offsets_end(&offsets);
-    deadline_us = clock_monotonic_us(look->api->clock) + AGES_US_MAX;
-    for (struct seen_group *group = look->first; group != NULL; group = group->next) {
+    deadline_us = clock_monotonic_us(snapshot->api->clock) + AGES_US_MAX;
+    for (struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++)
-            group_places_sum(look->api, &group->topics[i].places, deadline_us);
+            group_lag_sum(snapshot->api, &group->topics[i].lags, deadline_us);
     }
 }
 
-struct group_look *group_look_new(const struct api_env *api)
+struct lag_snapshot *lag_snapshot_new(const struct api_env *api)
 {
-    struct group_look *look = calloc(1, sizeof *look);
+    struct lag_snapshot *snapshot = calloc(1, sizeof *snapshot);
 
-    if (look == NULL)
+    if (snapshot == NULL)
         return NULL;
-    look->api = api;
-    look->image = metadata_acquire(api->metadata);
-    look->arena = arena_new(GROUP_LOOK_BYTES_MAX);
-    look->failed = look->arena == NULL;
-    if (!look->failed)
-        groups_survey_all(look->api->groups, look_at_group_of_shard, look);
-    for (struct seen_group *group = look->first; group != NULL && !look->failed; group = group->next)
-        look->failed = !add_assigned_topics(look, group);
-    if (look->failed) {
+    snapshot->api = api;
+    snapshot->image = metadata_acquire(api->metadata);
+    snapshot->arena = arena_new(LAG_SNAPSHOT_BYTES_MAX);
+    snapshot->failed = snapshot->arena == NULL;
+    if (!snapshot->failed)
+        group_snapshot_all(snapshot->api->groups, snapshot_group, snapshot);
+    for (struct seen_group *group = snapshot->first; group != NULL && !snapshot->failed; group = group->next)
+        snapshot->failed = !add_assigned_topics(snapshot, group);
+    if (snapshot->failed) {
         LOG_WARN("http.metrics.groups", "reason=\"not enough memory for a snapshot of all groups\"");
-        group_look_free(look);
+        lag_snapshot_free(snapshot);
         return NULL;
     }
-    measure_groups(look);
-    return look;
+    measure_groups(snapshot);
+    return snapshot;
 }
 
-void group_look_free(struct group_look *look)
+void lag_snapshot_free(struct lag_snapshot *snapshot)
 {
-    if (look == NULL)
+    if (snapshot == NULL)
         return;
-    metadata_release(look->image);
-    arena_free(look->arena);
-    free(look);
+    metadata_release(snapshot->image);
+    arena_free(snapshot->arena);
+    free(snapshot);
 }

@@ -6,12 +6,12 @@
 
 #include "broker/admin/stats/group_lag.h"
 
-#define GROUP_LOOK_BYTES_MAX (256u << 20)
+#define LAG_SNAPSHOT_BYTES_MAX (256u << 20)
 
 struct seen_group_topic {
     struct str name;
     uint64_t advanced;
-    struct group_places places;
+    struct group_lag lags;
 };
 
 struct seen_group {
@@ -25,7 +25,7 @@ struct seen_group {
     struct partition_set assigned;
 };
 
-struct group_look {
+struct lag_snapshot {
     const struct api_env *api;
     const struct metadata_image *image;
     struct arena *arena; /* owns all data of the snapshot */
@@ -33,8 +33,8 @@ struct group_look {
     bool failed;
 };
 
-/* Returns NULL if out of memory, or if the groups do not fit into GROUP_LOOK_BYTES_MAX. */
-struct group_look *group_look_new(const struct api_env *api);
-void group_look_free(struct group_look *look); /* accepts NULL */
+/* Returns NULL if out of memory, or if the groups do not fit into LAG_SNAPSHOT_BYTES_MAX. */
+struct lag_snapshot *lag_snapshot_new(const struct api_env *api);
+void lag_snapshot_free(struct lag_snapshot *snapshot); /* accepts NULL */
 
 #endif

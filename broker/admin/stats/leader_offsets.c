@@ -13,16 +13,16 @@
 #include <semaphore.h>
 #include <stdlib.h>
 
-#define QUESTIONS_BYTES_MAX (256u << 20)
-#define CONSUMER            (-1) /* the replica id of a consumer, which sees up to the high watermark */
-#define VERSION             7
+#define LOOKUPS_BYTES_MAX (256u << 20)
+#define CONSUMER          (-1) /* the replica id of a consumer, which sees up to the high watermark */
+#define VERSION           7
 
-struct offset_question {
+struct offset_lookup {
     int32_t leader;
     int32_t partition;
     int64_t time_ms;
     struct str topic;
-    int64_t *answer;
+    int64_t *result;
 };
 
 /* One ListOffsets request, for one leader and one timestamp, because a request may name a partition only
@@ -30,7 +30,7 @@ struct offset_question {
 struct offsets_request {
     struct peer_request peer;
     struct list_offsets_request body;
-    const struct offset_question *questions; /* sorted; several groups may need the same offset */
+    const struct offset_lookup *lookups; /* sorted; several groups may need the same offset */
     size_t count;
     sem_t *done;
 };
@@ -39,58 +39,57 @@ void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *
 {
     offsets->api = api;
     offsets->image = api->peers == NULL ? NULL : metadata_acquire(api->metadata);
-    buf_init(&offsets->questions, QUESTIONS_BYTES_MAX);
+    buf_init(&offsets->lookups, LOOKUPS_BYTES_MAX);
 }
 
 bool leader_offsets_want(struct leader_offsets *offsets, struct str topic, int32_t partition, int64_t time_ms,
                          int64_t *ret)
 {
-    struct offset_question question = {
-        .partition = partition, .time_ms = time_ms, .topic = topic, .answer = ret};
+    struct offset_lookup lookup = {.partition = partition, .time_ms = time_ms, .topic = topic, .result = ret};
 
     if (offsets->image == NULL || !metadata_has_partition(offsets->image, topic, partition))
         return false;
-    question.leader = metadata_topic_find(offsets->image, topic)->partitions[partition]->leader;
-    if (question.leader == METADATA_NO_LEADER || question.leader == offsets->api->node_id)
+    lookup.leader = metadata_topic_find(offsets->image, topic)->partitions[partition]->leader;
+    if (lookup.leader == METADATA_NO_LEADER || lookup.leader == offsets->api->node_id)
         return false;
-    buf_append(&offsets->questions, &question, sizeof question);
+    buf_append(&offsets->lookups, &lookup, sizeof lookup);
     return true;
 }
 
-static int compare_asked_partitions(const void *left, const void *right)
+static int compare_lookup_partitions(const void *left, const void *right)
 {
-    const struct offset_question *a = left;
-    const struct offset_question *b = right;
+    const struct offset_lookup *a = left;
+    const struct offset_lookup *b = right;
     int order = str_compare(a->topic, b->topic);
 
     return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
 
-static int compare_questions(const void *left, const void *right)
+static int compare_lookups(const void *left, const void *right)
 {
-    const struct offset_question *a = left;
-    const struct offset_question *b = right;
+    const struct offset_lookup *a = left;
+    const struct offset_lookup *b = right;
 
     if (a->leader != b->leader)
         return a->leader < b->leader ? -1 : 1;
     if (a->time_ms != b->time_ms)
         return a->time_ms < b->time_ms ? -1 : 1;
-    return compare_asked_partitions(a, b);
+    return compare_lookup_partitions(a, b);
 }
 
-static void answer_questions(const struct offsets_request *request, struct str topic,
+static void complete_lookups(const struct offsets_request *request, struct str topic,
                              const struct list_offsets_response_partition_response *found)
 {
-    const struct offset_question key = {.topic = topic, .partition = found->partition_index};
-    const struct offset_question *at =
-        bsearch(&key, request->questions, request->count, sizeof key, compare_asked_partitions);
+    const struct offset_lookup key = {.topic = topic, .partition = found->partition_index};
+    const struct offset_lookup *at =
+        bsearch(&key, request->lookups, request->count, sizeof key, compare_lookup_partitions);
 
     if (at == NULL || found->error_code != KAFKA_NONE)
         return;
-    while (at > request->questions && compare_asked_partitions(at - 1, &key) == 0)
+    while (at > request->lookups && compare_lookup_partitions(at - 1, &key) == 0)
         at--;
-    for (; at < request->questions + request->count && compare_asked_partitions(at, &key) == 0; at++)
-        *at->answer = found->offset;
+    for (; at < request->lookups + request->count && compare_lookup_partitions(at, &key) == 0; at++)
+        *at->result = found->offset;
 }
 
 static void leader_listed_offsets(struct peer_request *peer, link_err_t error, const char *text,
@@ -102,14 +101,14 @@ static void leader_listed_offsets(struct peer_request *peer, link_err_t error, c
     (void)text; /* the peers module logs it */
     for (int32_t i = 0; error == LINK_ERR_NONE && i < response->topics_count; i++) {
         for (int32_t k = 0; k < response->topics[i].partitions_count; k++)
-            answer_questions(request, response->topics[i].name, &response->topics[i].partitions[k]);
+            complete_lookups(request, response->topics[i].name, &response->topics[i].partitions[k]);
     }
     sem_post(request->done);
 }
 
 /* Returns NULL if out of memory. */
-static struct offsets_request *
-make_offsets_request(struct arena *arena, const struct offset_question *questions, size_t count, sem_t *done)
+static struct offsets_request *make_offsets_request(struct arena *arena, const struct offset_lookup *lookups,
+                                                    size_t count, sem_t *done)
 {
     struct offsets_request *request = arena_alloc_zero(arena, sizeof *request);
     struct list_offsets_request_topic *topic = arena_array(arena, count, sizeof *topic);
@@ -122,52 +121,52 @@ make_offsets_request(struct arena *arena, const struct offset_question *question
                                                  .version_max = VERSION,
                                                  .body = &request->body,
                                                  .timeout_ms = LEADER_OFFSETS_MS,
-                                                 .answered = leader_listed_offsets},
-                                        .questions = questions,
+                                                 .on_response = leader_listed_offsets},
+                                        .lookups = lookups,
                                         .count = count,
                                         .done = done};
     message_init(&list_offsets_request_schema, &request->body);
     request->body.replica_id = CONSUMER;
     request->body.topics = topic;
     for (size_t i = 0; i < count; i++) {
-        if (i == 0 || !str_equal(questions[i].topic, topic->name)) {
+        if (i == 0 || !str_equal(lookups[i].topic, topic->name)) {
             topic = &request->body.topics[request->body.topics_count++];
             message_init(&list_offsets_request_topic_schema, topic);
-            topic->name = questions[i].topic;
+            topic->name = lookups[i].topic;
             topic->partitions = partition;
-        } else if (questions[i].partition == questions[i - 1].partition) {
+        } else if (lookups[i].partition == lookups[i - 1].partition) {
             continue;
         }
         message_init(&list_offsets_request_partition_schema, partition);
-        partition->partition_index = questions[i].partition;
-        partition->timestamp = questions[i].time_ms;
+        partition->partition_index = lookups[i].partition;
+        partition->timestamp = lookups[i].time_ms;
         partition++;
         topic->partitions_count++;
     }
     return request;
 }
 
-static void put_questions_to_leaders(struct peers *peers, struct offset_question *questions, size_t count)
+static void send_lookups_to_leaders(struct peers *peers, struct offset_lookup *lookups, size_t count)
 {
-    struct arena *arena = arena_new(QUESTIONS_BYTES_MAX);
+    struct arena *arena = arena_new(LOOKUPS_BYTES_MAX);
     unsigned under_way = 0;
     sem_t done;
 
     if (arena == NULL)
         return;
     sem_init(&done, 0, 0);
-    qsort(questions, count, sizeof *questions, compare_questions);
+    qsort(lookups, count, sizeof *lookups, compare_lookups);
     for (size_t from = 0, to = 0; from < count; from = to) {
-        const struct offset_question *first = &questions[from];
+        const struct offset_lookup *first = &lookups[from];
         struct offsets_request *request;
 
-        while (to < count && questions[to].leader == first->leader && questions[to].time_ms == first->time_ms)
+        while (to < count && lookups[to].leader == first->leader && lookups[to].time_ms == first->time_ms)
             to++;
         request = make_offsets_request(arena, first, to - from, &done);
         if (request == NULL)
             break;
         under_way++;
-        peers_ask(peers, first->leader, &request->peer);
+        peers_send(peers, first->leader, &request->peer);
     }
     while (under_way > 0)
         under_way -= sem_wait(&done) == 0; /* retries after a signal */
@@ -177,10 +176,10 @@ static void put_questions_to_leaders(struct peers *peers, struct offset_question
 
 void leader_offsets_end(struct leader_offsets *offsets)
 {
-    size_t count = offsets->questions.length / sizeof(struct offset_question);
+    size_t count = offsets->lookups.length / sizeof(struct offset_lookup);
 
     if (count > 0)
-        put_questions_to_leaders(offsets->api->peers, (void *)offsets->questions.at, count);
-    buf_free(&offsets->questions);
+        send_lookups_to_leaders(offsets->api->peers, (void *)offsets->lookups.at, count);
+    buf_free(&offsets->lookups);
     metadata_release(offsets->image);
 }

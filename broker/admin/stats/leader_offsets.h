@@ -19,7 +19,7 @@ struct leader_offsets {
 
     /* private */
     const struct metadata_image *image;
-    struct buf questions;
+    struct buf lookups;
 };
 
 void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api);

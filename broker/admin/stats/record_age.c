@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PLACES_KEPT 8192u /* 256 KB */
+#define CACHE_SLOTS 8192u /* 256 KB */
 #define WARMS_MAX   3
 
 struct batch_facts {
@@ -18,21 +18,21 @@ struct batch_facts {
 };
 
 /* The batch at an offset never changes, so an entry is never stale.  A new entry replaces the old one. */
-static struct kept_time {
-    struct hash128 place;
+static struct cached_batch {
+    struct hash128 key;
     struct batch_facts facts;
-} kept[PLACES_KEPT];
-static pthread_mutex_t kept_lock = PTHREAD_MUTEX_INITIALIZER;
+} cache[CACHE_SLOTS];
+static pthread_mutex_t cache_lock = PTHREAD_MUTEX_INITIALIZER;
 
-static struct hash128 hash_place(const struct partition *partition, int64_t offset)
+static struct hash128 hash_batch_position(const struct partition *partition, int64_t offset)
 {
     static const uint64_t no_secret[2];
-    uint8_t place[sizeof partition->topic_id.bytes + 12];
+    uint8_t key[sizeof partition->topic_id.bytes + 12];
 
-    memcpy(place, partition->topic_id.bytes, sizeof partition->topic_id.bytes);
-    store_be32(place + sizeof partition->topic_id.bytes, (uint32_t)partition->index);
-    store_be64(place + sizeof partition->topic_id.bytes + 4, (uint64_t)offset);
-    return siphash128(no_secret, str_of_bytes(place, sizeof place));
+    memcpy(key, partition->topic_id.bytes, sizeof partition->topic_id.bytes);
+    store_be32(key + sizeof partition->topic_id.bytes, (uint32_t)partition->index);
+    store_be64(key + sizeof partition->topic_id.bytes + 4, (uint64_t)offset);
+    return siphash128(no_secret, str_of_bytes(key, sizeof key));
 }
 
 static bool read_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
@@ -65,21 +65,21 @@ static bool read_batch_facts(struct partition *partition, int64_t offset, struct
 
 static bool find_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
 {
-    struct hash128 place = hash_place(partition, offset);
-    struct kept_time *slot = &kept[place.low % PLACES_KEPT];
+    struct hash128 key = hash_batch_position(partition, offset);
+    struct cached_batch *slot = &cache[key.low % CACHE_SLOTS];
     bool known;
 
-    pthread_mutex_lock(&kept_lock);
-    known = slot->place.low == place.low && slot->place.high == place.high;
+    pthread_mutex_lock(&cache_lock);
+    known = slot->key.low == key.low && slot->key.high == key.high;
     *ret = slot->facts;
-    pthread_mutex_unlock(&kept_lock);
+    pthread_mutex_unlock(&cache_lock);
     if (known)
         return true;
     if (!read_batch_facts(partition, offset, ret))
         return false;
-    pthread_mutex_lock(&kept_lock);
-    *slot = (struct kept_time){place, *ret};
-    pthread_mutex_unlock(&kept_lock);
+    pthread_mutex_lock(&cache_lock);
+    *slot = (struct cached_batch){key, *ret};
+    pthread_mutex_unlock(&cache_lock);
     return true;
 }
 

@@ -90,44 +90,44 @@ static struct str id_key(const struct uuid *id)
     return str_of_bytes(id->bytes, sizeof id->bytes);
 }
 
-struct topic_look {
+struct topic_sampler {
     struct series *series;
     struct seen_topics *to;
     double seconds;
     int64_t written; /* records written since the previous sample, without internal topics */
 };
 
-static bool look_at_topic(void *arg, const struct metadata_topic *topic)
+static bool sample_topic(void *arg, const struct metadata_topic *topic)
 {
-    struct topic_look *look = arg;
-    const struct hashmap *known = look->series->topics.by_id;
+    struct topic_sampler *sampler = arg;
+    const struct hashmap *known = sampler->series->topics.by_id;
     const struct seen_topic *before = known == NULL ? NULL : hashmap_get(known, id_key(&topic->id));
-    struct seen_topic *seen = &look->to->at[look->to->count];
+    struct seen_topic *seen = &sampler->to->at[sampler->to->count];
     int64_t grown;
 
-    if (look->to->count == look->to->capacity)
+    if (sampler->to->count == sampler->to->capacity)
         return false;
     seen->id = topic->id;
-    seen->end_total = topic_facts(look->series->admin->api->registry, topic).end_total;
+    seen->end_total = topic_facts(sampler->series->admin->api->registry, topic).end_total;
     /* a new topic started empty, but the first sample has no baseline */
     grown = seen->end_total - (before == NULL ? 0 : before->end_total);
     grown = grown < 0 ? 0 : grown; /* a partition's directory has failed */
-    seen->rate = known == NULL || look->seconds <= 0 ? NAN : (double)grown / look->seconds;
+    seen->rate = known == NULL || sampler->seconds <= 0 ? NAN : (double)grown / sampler->seconds;
     if (!topic->internal)
-        look->written += grown;
-    if (hashmap_put(look->to->by_id, id_key(&topic->id), seen) == PST_OK)
-        look->to->count++;
+        sampler->written += grown;
+    if (hashmap_put(sampler->to->by_id, id_key(&topic->id), seen) == PST_OK)
+        sampler->to->count++;
     return true;
 }
 
 /* Returns the records per second of all topics. */
-static double look_at_topics(struct series *series, double seconds)
+static double sample_topics(struct series *series, double seconds)
 {
     const struct metadata_image *image = metadata_acquire(series->admin->api->metadata);
     size_t count = metadata_topic_count(image);
     struct seen_topics topics = {
         .at = calloc(count + 1, sizeof *topics.at), .capacity = count, .by_id = hashmap_new()};
-    struct topic_look look = {.series = series, .to = &topics, .seconds = seconds};
+    struct topic_sampler sampler = {.series = series, .to = &topics, .seconds = seconds};
     bool first = series->topics.by_id == NULL;
     struct seen_topics before;
 
@@ -136,18 +136,18 @@ static double look_at_topics(struct series *series, double seconds)
         forget_topics(&topics);
         return NAN;
     }
-    metadata_topic_each(image, look_at_topic, &look);
+    metadata_topic_each(image, sample_topic, &sampler);
     metadata_release(image);
     pthread_mutex_lock(&series->lock);
     before = series->topics;
     series->topics = topics;
     pthread_mutex_unlock(&series->lock);
     forget_topics(&before);
-    return first || seconds <= 0 ? NAN : (double)look.written / seconds;
+    return first || seconds <= 0 ? NAN : (double)sampler.written / seconds;
 }
 
 /* Returns the 99th percentile of the sync times since the previous sample, in seconds. */
-static double look_at_flushes(struct series *series)
+static double sample_flushes(struct series *series)
 {
     const struct log_manager *logs = series->admin->api->logs;
     struct histogram total = {0};
@@ -171,10 +171,10 @@ static double look_at_flushes(struct series *series)
 }
 
 /* Samples the client traffic and the load of the event loops since the previous sample. */
-static void look_at_loops(struct series *series, double seconds, double values[SERIES_COUNT])
+static void sample_loops(struct series *series, double seconds, double values[SERIES_COUNT])
 {
-    struct network *network = series->admin->network;
-    unsigned count = network_loops(network);
+    struct socket_server *network = series->admin->network;
+    unsigned count = socket_server_loops(network);
     struct loop_counts total = {0};
     struct loop_traffic traffic = {0};
     const struct loop_counts *before = &series->loops;
@@ -186,7 +186,7 @@ static void look_at_loops(struct series *series, double seconds, double values[S
         total.busy_us += one.busy_us;
     }
     for (unsigned i = 0; i < network->listen.count; i++) {
-        struct loop_traffic one = network_traffic(network, i);
+        struct loop_traffic one = socket_server_traffic(network, i);
 
         traffic.received_bytes += one.received_bytes;
         traffic.sent_bytes += one.sent_bytes;
@@ -200,11 +200,11 @@ static void look_at_loops(struct series *series, double seconds, double values[S
     series->traffic = traffic;
 }
 
-static void look_at_produces(struct series *series, double values[SERIES_COUNT])
+static void sample_produces(struct series *series, double values[SERIES_COUNT])
 {
     const struct admin *admin = series->admin;
     struct duration_sums total =
-        api_loops_times(admin->api->loops, network_loops(admin->network), API_PRODUCE);
+        api_loops_times(admin->api->loops, socket_server_loops(admin->network), API_PRODUCE);
     struct duration_sums recent = total;
 
     for (unsigned i = 0; i <= DURATION_BOUNDS; i++)
@@ -215,7 +215,7 @@ static void look_at_produces(struct series *series, double values[SERIES_COUNT])
     values[SERIES_PRODUCE_P99] = duration_sums_quantile(&recent, 99);
 }
 
-static void look_at_errors(struct series *series, double seconds, double values[SERIES_COUNT])
+static void sample_errors(struct series *series, double seconds, double values[SERIES_COUNT])
 {
     uint64_t errors = request_errors_total(false);
     uint64_t broker_errors = request_errors_total(true);
@@ -234,7 +234,7 @@ static void push_step(struct series *series, const double values[SERIES_COUNT])
     series->steps++;
 }
 
-static void look_around(struct series *series)
+static void sample_all_series(struct series *series)
 {
     int64_t now_us = clock_monotonic_us(series->admin->api->clock);
     double seconds = (double)(now_us - series->seen_us) / 1e6;
@@ -243,14 +243,14 @@ static void look_around(struct series *series)
 
     for (unsigned i = 0; i < SERIES_COUNT; i++)
         values[i] = NAN;
-    lag_series_look(series->lags, series->admin->api);
-    values[SERIES_RECORDS] = look_at_topics(series, seconds);
-    look_at_loops(series, seconds, values);
-    look_at_produces(series, values);
-    look_at_errors(series, seconds, values);
-    values[SERIES_FLUSH_P99] = look_at_flushes(series);
+    lag_series_sample(series->lags, series->admin->api);
+    values[SERIES_RECORDS] = sample_topics(series, seconds);
+    sample_loops(series, seconds, values);
+    sample_produces(series, values);
+    sample_errors(series, seconds, values);
+    values[SERIES_FLUSH_P99] = sample_flushes(series);
     values[SERIES_FREE_BYTES] = (double)disks_of(series->admin->api->logs).free_bytes;
-    values[SERIES_CONNECTIONS] = network_connections(series->admin->network);
+    values[SERIES_CONNECTIONS] = socket_server_connections(series->admin->network);
     series->seen_us = now_us;
     if (first)
         return; /* rates need two samples */
@@ -271,7 +271,7 @@ static void *keep_series(void *arg)
     for (;;) {
         bool stopping;
 
-        look_around(series);
+        sample_all_series(series);
         next.tv_sec += SERIES_STEP_S;
         pthread_mutex_lock(&series->lock);
         while (!series->stopping && pthread_cond_timedwait(&series->changed, &series->lock, &next) == 0)

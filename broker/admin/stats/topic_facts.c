@@ -10,17 +10,17 @@ int32_t topic_each_log(struct registry *registry, const struct metadata_topic *t
     for (int32_t i = 0; i < topic->partition_count; i++) {
         struct partition *partition;
         struct log *log;
-        unsigned visit;
+        unsigned pin;
 
         if (registry_find(registry, metadata_topic_name(topic), i, &partition) != PST_OK) {
             /* otherwise another broker has it */
             missing += topic->partitions[i]->leader == METADATA_NO_LEADER;
             continue;
         }
-        log = partition_enter_any(partition, &visit);
+        log = partition_pin_any_log(partition, &pin);
         if (log != NULL) {
             fn(arg, log);
-            partition_leave(partition, visit);
+            partition_unpin_log(partition, pin);
         }
         missing += log == NULL;
         partition_unref(partition);
@@ -94,14 +94,14 @@ int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t ind
     int64_t offset, found_ms;
     int32_t epoch;
     struct log *log;
-    unsigned visit;
+    unsigned pin;
 
     if (registry_find(registry, topic, index, &partition) != PST_OK)
         return end_offset;
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     if (log != NULL) {
         status = log_find_time(log, time_ms, end_offset, &offset, &found_ms, &epoch);
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     }
     partition_unref(partition);
     return status == PST_OK ? offset : end_offset;

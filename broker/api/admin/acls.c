@@ -41,7 +41,7 @@ static bool find_one(void *arg, const struct acl *acl)
 {
     struct found_acls *found = arg;
 
-    if (acl_fits(acl, &found->filter)) {
+    if (acl_matches_filter(acl, &found->filter)) {
         if (found->acls != NULL)
             found->acls[found->count] = *acl;
         found->count++;
@@ -149,16 +149,16 @@ void api_handle_describe_acls(struct call *call)
 /* ---- creating ---- */
 
 struct acl_creation {
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct call *call;
     struct metadata_new_acl *acls;
     size_t count;
     struct create_acls_response response;
 };
 
-static void answer_creation(struct metadata_intent *intent)
+static void respond_acl_creation(struct metadata_op *op)
 {
-    struct acl_creation *creation = CONTAINER_OF(intent, struct acl_creation, intent);
+    struct acl_creation *creation = CONTAINER_OF(op, struct acl_creation, op);
 
     for (size_t i = 0; i < creation->count; i++) {
         const struct metadata_new_acl *acl = &creation->acls[i];
@@ -200,19 +200,19 @@ static void create_acls(struct call *call)
     message_init(&create_acls_response_schema, &creation->response);
     creation->response.results = results;
     creation->response.results_count = request->creations_count;
-    creation->intent.done = answer_creation;
+    creation->op.done = respond_acl_creation;
     creation->call = call;
     creation->acls = acls;
     creation->count = count;
     if (call->env->authorizer != NULL) {
-        metadata_create_acls(call->env->metadata, acls, (unsigned)count, call->arena, &creation->intent);
+        metadata_create_acls(call->env->metadata, acls, (unsigned)count, call->arena, &creation->op);
         return;
     }
     for (size_t i = 0; i < count; i++) {
         acls[i].error = KAFKA_SECURITY_DISABLED;
         acls[i].error_text = no_authorizer;
     }
-    answer_creation(&creation->intent);
+    respond_acl_creation(&creation->op);
 }
 
 void api_handle_create_acls(struct call *call)
@@ -236,7 +236,7 @@ void api_handle_create_acls(struct call *call)
 /* ---- deleting ---- */
 
 struct acls_deletion {
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct call *call;
     struct metadata_acl_deletion *filters;
     size_t count;
@@ -266,9 +266,9 @@ static bool fill_deleted(struct call *call, const struct metadata_acl_deletion *
     return true;
 }
 
-static void answer_deletion(struct metadata_intent *intent)
+static void respond_acl_deletion(struct metadata_op *op)
 {
-    struct acls_deletion *deletion = CONTAINER_OF(intent, struct acls_deletion, intent);
+    struct acls_deletion *deletion = CONTAINER_OF(op, struct acls_deletion, op);
     bool filled = true;
 
     for (size_t i = 0; i < deletion->count && filled; i++)
@@ -308,19 +308,19 @@ static void delete_acls(struct call *call)
     message_init(&delete_acls_response_schema, &deletion->response);
     deletion->response.filter_results = results;
     deletion->response.filter_results_count = request->filters_count;
-    deletion->intent.done = answer_deletion;
+    deletion->op.done = respond_acl_deletion;
     deletion->call = call;
     deletion->filters = filters;
     deletion->count = count;
     if (call->env->authorizer != NULL) {
-        metadata_delete_acls(call->env->metadata, filters, (unsigned)count, call->arena, &deletion->intent);
+        metadata_delete_acls(call->env->metadata, filters, (unsigned)count, call->arena, &deletion->op);
         return;
     }
     for (size_t i = 0; i < count; i++) {
         filters[i].error = KAFKA_SECURITY_DISABLED;
         filters[i].error_text = no_authorizer;
     }
-    answer_deletion(&deletion->intent);
+    respond_acl_deletion(&deletion->op);
 }
 
 void api_handle_delete_acls(struct call *call)

@@ -107,7 +107,7 @@ static bool is_incremental(const struct call *call)
 
 /* A request in progress, until the metadata or the controller has responded. */
 struct alteration {
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct call *call;
     struct metadata_altered_resource *resources;
     size_t count;
@@ -188,9 +188,9 @@ static struct alteration *read_alteration(struct call *call)
     return alteration;
 }
 
-static void respond_to_alteration(struct metadata_intent *intent)
+static void respond_to_alteration(struct metadata_op *op)
 {
-    const struct alteration *alteration = CONTAINER_OF(intent, struct alteration, intent);
+    const struct alteration *alteration = CONTAINER_OF(op, struct alteration, op);
     struct call *call = alteration->call;
 
     CALL_RESPONSE(incremental_alter_configs_response, incremental);
@@ -315,7 +315,7 @@ static void alteration_forwarded(struct forwarding *forwarding, int16_t error, c
         resource->error = error == KAFKA_NONE ? KAFKA_UNKNOWN_SERVER_ERROR : error;
         resource->error_text = kafka_error_text(resource->error);
     }
-    respond_to_alteration(&alteration->intent);
+    respond_to_alteration(&alteration->op);
 }
 
 void api_handle_alter_configs(struct call *call)
@@ -328,18 +328,18 @@ void api_handle_alter_configs(struct call *call)
     }
     alter_loggers(alteration);
     if (call->env->peers == NULL) {
-        alteration->intent.done = respond_to_alteration;
+        alteration->op.done = respond_to_alteration;
         metadata_alter_configs(call->env->metadata, alteration->resources, (unsigned)alteration->count,
-                               alteration->validate_only, call->arena, &alteration->intent);
+                               alteration->validate_only, call->arena, &alteration->op);
     } else if (drop_settled(alteration) == 0) {
-        respond_to_alteration(&alteration->intent);
+        respond_to_alteration(&alteration->op);
     } else {
         alteration->forwarding = (struct forwarding){.call = call,
                                                      .api_key = call->row->key,
                                                      .version = call->version,
                                                      .body = call->request,
                                                      .timeout_ms = FORWARD_TIMEOUT_MS,
-                                                     .answered = alteration_forwarded};
+                                                     .on_response = alteration_forwarded};
         forward_request(&alteration->forwarding);
     }
 }

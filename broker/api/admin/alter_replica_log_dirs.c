@@ -23,7 +23,7 @@ static bool move_topic(struct call *call, struct str path,
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         result->partitions[i].partition_index = topic->partitions[i];
         result->partitions[i].error_code =
-            replica_moves_begin(call->env->moves, topic->name, topic->partitions[i], path);
+            dir_moves_begin(call->env->moves, topic->name, topic->partitions[i], path);
         if (result->partitions[i].error_code == KAFKA_NONE)
             audit_change(call->principal, "partition.move.requested",
                          "topic=\"%.*s\" partition=%d dir=\"%s\"", STR_FORMAT(topic->name),

@@ -296,7 +296,7 @@ bool config_entry_of_kept(const struct config_sources *sources, const struct kep
         return false;
     ret->value = value;
     ret->config_source = SOURCE_GROUP;
-    ret->config_type = row->words == NULL ? TYPE_INT : TYPE_STRING;
+    ret->config_type = row->allowed_values == NULL ? TYPE_INT : TYPE_STRING;
     if (sources->synonyms)
         add_synonym(ret, ret->name, value, SOURCE_GROUP);
     return finish_entry(sources, ret);

@@ -89,7 +89,7 @@ static int32_t check_deletions(struct call *call, const struct metadata_image *i
     return left;
 }
 
-struct deletion {
+struct topic_deletion {
     struct sliced sliced;
     const struct metadata_image *image; /* from before the deletion */
     struct metadata_deleted_topic *topics;
@@ -113,18 +113,17 @@ static void count_deletion(struct call *call, const struct metadata_image *image
 
 static bool delete_some(struct call *call, struct sliced *sliced, uint32_t from, uint32_t to)
 {
-    struct deletion *deletion = CONTAINER_OF(sliced, struct deletion, sliced);
+    struct topic_deletion *deletion = CONTAINER_OF(sliced, struct topic_deletion, sliced);
 
     for (uint32_t i = from; i < to; i++)
         count_deletion(call, deletion->image, &deletion->topics[i]);
-    metadata_delete_topics(call->env->metadata, &deletion->topics[from], to - from, call->arena,
-                           &sliced->intent);
+    metadata_delete_topics(call->env->metadata, &deletion->topics[from], to - from, call->arena, &sliced->op);
     return true;
 }
 
 static bool add_deleted(struct call *call, struct sliced *sliced, uint32_t from, uint32_t to)
 {
-    struct deletion *deletion = CONTAINER_OF(sliced, struct deletion, sliced);
+    struct topic_deletion *deletion = CONTAINER_OF(sliced, struct topic_deletion, sliced);
 
     (void)call;
     for (uint32_t i = from; i < to; i++) {
@@ -143,7 +142,7 @@ static bool add_deleted(struct call *call, struct sliced *sliced, uint32_t from,
 
 static void end_deletion(struct call *call, struct sliced *sliced)
 {
-    call_respond(call, &CONTAINER_OF(sliced, struct deletion, sliced)->response);
+    call_respond(call, &CONTAINER_OF(sliced, struct topic_deletion, sliced)->response);
 }
 
 void api_handle_delete_topics(struct call *call)
@@ -151,7 +150,7 @@ void api_handle_delete_topics(struct call *call)
     const struct delete_topics_request *request = call->request;
     bool by_state = call->version >= 6;
     unsigned count = (unsigned)(by_state ? request->topics_count : request->topic_names_count);
-    struct deletion *deletion = arena_alloc_zero(call->arena, sizeof *deletion);
+    struct topic_deletion *deletion = arena_alloc_zero(call->arena, sizeof *deletion);
     int32_t left;
 
     if (deletion == NULL)

@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-struct placed {
+struct listed_replica {
     struct str topic; /* in the arena */
     int32_t partition;
     int64_t size_bytes;
@@ -20,9 +20,9 @@ struct placed {
     int64_t end_offset;
 };
 
-struct listing {
+struct replica_list {
     struct call *call;
-    struct placed *placed; /* malloc'ed */
+    struct listed_replica *replica; /* malloc'ed */
     size_t count;
     size_t capacity;
     bool failed;
@@ -44,68 +44,68 @@ static bool is_log_wanted(const struct describe_log_dirs_request *request, struc
     return false;
 }
 
-static void add_placed(struct listing *listing, const struct placed *placed)
+static void add_listed_replica(struct replica_list *list, const struct listed_replica *replica)
 {
     const char *topic;
 
-    if (listing->failed || !is_log_wanted(listing->call->request, placed->topic, placed->partition))
+    if (list->failed || !is_log_wanted(list->call->request, replica->topic, replica->partition))
         return;
-    if (listing->count == listing->capacity) {
-        size_t capacity = listing->capacity == 0 ? 64 : listing->capacity * 2;
-        struct placed *grown = realloc(listing->placed, capacity * sizeof *grown);
+    if (list->count == list->capacity) {
+        size_t capacity = list->capacity == 0 ? 64 : list->capacity * 2;
+        struct listed_replica *grown = realloc(list->replica, capacity * sizeof *grown);
 
         if (grown == NULL) {
-            listing->failed = true;
+            list->failed = true;
             return;
         }
-        listing->placed = grown;
-        listing->capacity = capacity;
+        list->replica = grown;
+        list->capacity = capacity;
     }
-    topic = arena_str_dup(listing->call->arena, placed->topic);
-    listing->failed |= topic == NULL;
-    listing->placed[listing->count] = *placed;
-    listing->placed[listing->count++].topic = str_of(topic);
+    topic = arena_str_dup(list->call->arena, replica->topic);
+    list->failed |= topic == NULL;
+    list->replica[list->count] = *replica;
+    list->replica[list->count++].topic = str_of(topic);
 }
 
 static void list_partition(struct partition *partition, void *arg)
 {
-    struct placed placed = {.topic = partition_topic(partition), .partition = partition->index};
-    unsigned visit;
-    const struct log *log = partition_enter_any(partition, &visit);
+    struct listed_replica replica = {.topic = partition_topic(partition), .partition = partition->index};
+    unsigned pin;
+    const struct log *log = partition_pin_any_log(partition, &pin);
 
     if (log == NULL)
         return;
-    placed.size_bytes = log_size_bytes(log);
-    placed.end_offset = log_offsets(log).end;
-    placed.dir = log_dir_of(log);
-    placed.is_mapped = log_is_mapped(log);
-    partition_leave(partition, visit);
-    add_placed(arg, &placed);
+    replica.size_bytes = log_size_bytes(log);
+    replica.end_offset = log_offsets(log).end;
+    replica.dir = log_dir_of(log);
+    replica.is_mapped = log_is_mapped(log);
+    partition_unpin_log(partition, pin);
+    add_listed_replica(arg, &replica);
 }
 
 /* Lists the future replica of a moving partition. Its lag is computed later, once both replicas are
  * listed. */
-static void list_move(const struct replica_move_state *state, void *arg)
+static void list_move(const struct dir_move_state *state, void *arg)
 {
-    struct placed placed = {.topic = state->topic,
-                            .partition = state->partition,
-                            .size_bytes = state->copied_bytes,
-                            .end_offset = state->copied_offset,
-                            .dir = state->to,
-                            .is_copy = true};
+    struct listed_replica replica = {.topic = state->topic,
+                                     .partition = state->partition,
+                                     .size_bytes = state->copied_bytes,
+                                     .end_offset = state->copied_offset,
+                                     .dir = state->to,
+                                     .is_copy = true};
 
-    add_placed(arg, &placed);
+    add_listed_replica(arg, &replica);
     if (!state->switching)
         return;
-    placed.dir = state->from;
-    placed.is_copy = false;
-    add_placed(arg, &placed);
+    replica.dir = state->from;
+    replica.is_copy = false;
+    add_listed_replica(arg, &replica);
 }
 
-static int by_place(const void *a, const void *b)
+static int compare_listed_replicas(const void *a, const void *b)
 {
-    const struct placed *left = a;
-    const struct placed *right = b;
+    const struct listed_replica *left = a;
+    const struct listed_replica *right = b;
     int order = str_compare(left->topic, right->topic);
 
     if (order == 0)
@@ -113,34 +113,34 @@ static int by_place(const void *a, const void *b)
     return order != 0 ? order : left->is_copy - right->is_copy;
 }
 
-static bool fill_dir_topics(const struct listing *listing, const struct log_dir *dir,
+static bool fill_dir_topics(const struct replica_list *list, const struct log_dir *dir,
                             struct describe_log_dirs_response_result *result)
 {
-    struct arena *arena = listing->call->arena;
+    struct arena *arena = list->call->arena;
     struct describe_log_dirs_response_partition *partitions =
-        arena_array(arena, listing->count, sizeof *partitions);
+        arena_array(arena, list->count, sizeof *partitions);
     struct describe_log_dirs_response_topic *topic = NULL;
 
-    result->topics = arena_array(arena, listing->count, sizeof *result->topics);
+    result->topics = arena_array(arena, list->count, sizeof *result->topics);
     if (partitions == NULL || result->topics == NULL)
         return false;
-    for (size_t i = 0; i < listing->count; i++) {
-        const struct placed *placed = &listing->placed[i];
+    for (size_t i = 0; i < list->count; i++) {
+        const struct listed_replica *replica = &list->replica[i];
 
-        if (placed->dir != dir || (i > 0 && by_place(placed - 1, placed) == 0))
+        if (replica->dir != dir || (i > 0 && compare_listed_replicas(replica - 1, replica) == 0))
             continue;
-        if (topic == NULL || !str_equal(topic->name, placed->topic)) {
+        if (topic == NULL || !str_equal(topic->name, replica->topic)) {
             topic = &result->topics[result->topics_count++];
-            topic->name = placed->topic;
+            topic->name = replica->topic;
             topic->partitions = partitions;
         }
-        partitions->partition_index = placed->partition;
-        partitions->partition_size = placed->size_bytes;
-        partitions->is_future_key = placed->is_copy;
-        partitions->is_mapped = placed->is_mapped;
-        if (placed->is_copy && i > 0 && placed[-1].partition == placed->partition &&
-            str_equal(placed[-1].topic, placed->topic) && placed[-1].end_offset > placed->end_offset)
-            partitions->offset_lag = placed[-1].end_offset - placed->end_offset;
+        partitions->partition_index = replica->partition;
+        partitions->partition_size = replica->size_bytes;
+        partitions->is_future_key = replica->is_copy;
+        partitions->is_mapped = replica->is_mapped;
+        if (replica->is_copy && i > 0 && replica[-1].partition == replica->partition &&
+            str_equal(replica[-1].topic, replica->topic) && replica[-1].end_offset > replica->end_offset)
+            partitions->offset_lag = replica[-1].end_offset - replica->end_offset;
         partitions++;
         topic->partitions_count++;
     }
@@ -150,16 +150,16 @@ static bool fill_dir_topics(const struct listing *listing, const struct log_dir 
 void api_handle_describe_log_dirs(struct call *call)
 {
     struct log_manager *logs = call->env->logs;
-    struct listing listing = {.call = call};
+    struct replica_list list = {.call = call};
     unsigned count = log_manager_dir_count(logs);
 
     CALL_RESPONSE(describe_log_dirs_response, response);
     response.results = arena_array(call->arena, count, sizeof *response.results);
-    replica_moves_list(call->env->moves, list_partition, list_move, &listing);
-    if (response.results == NULL || listing.failed)
+    dir_moves_list(call->env->moves, list_partition, list_move, &list);
+    if (response.results == NULL || list.failed)
         goto fail;
-    if (listing.count > 0)
-        qsort(listing.placed, listing.count, sizeof *listing.placed, by_place);
+    if (list.count > 0)
+        qsort(list.replica, list.count, sizeof *list.replica, compare_listed_replicas);
     response.results_count = (int32_t)count;
     for (unsigned i = 0; i < count; i++) {
         const struct log_dir *dir = log_manager_dir(logs, i);
@@ -174,14 +174,14 @@ void api_handle_describe_log_dirs(struct call *call)
         if (log_dir_space(dir, &result->total_bytes, &result->usable_bytes) != PST_OK)
             result->error_code = KAFKA_KAFKA_STORAGE_ERROR;
         result->is_cordoned = log_dir_is_cordoned(dir);
-        if (!fill_dir_topics(&listing, dir, result))
+        if (!fill_dir_topics(&list, dir, result))
             goto fail;
     }
-    free(listing.placed);
+    free(list.replica);
     call_respond(call, &response);
     return;
 
 fail:
-    free(listing.placed);
+    free(list.replica);
     call_fail(call, "out of memory");
 }

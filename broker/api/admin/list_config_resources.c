@@ -9,7 +9,7 @@
 
 typedef struct list_config_resources_response_config_resource config_resource;
 
-struct listing {
+struct resource_list {
     struct call *call;
     struct list_config_resources_response *response;
     int32_t room;
@@ -17,26 +17,26 @@ struct listing {
     bool failed;
 };
 
-static bool add_resource(struct listing *listing, struct str name)
+static bool add_resource(struct resource_list *list, struct str name)
 {
-    struct list_config_resources_response *response = listing->response;
+    struct list_config_resources_response *response = list->response;
     config_resource *grown;
 
-    if (response->config_resources_count == listing->room) {
-        int32_t room = listing->room == 0 ? 64 : 2 * listing->room;
+    if (response->config_resources_count == list->room) {
+        int32_t room = list->room == 0 ? 64 : 2 * list->room;
 
-        grown = arena_array(listing->call->arena, (size_t)room, sizeof *grown);
+        grown = arena_array(list->call->arena, (size_t)room, sizeof *grown);
         if (grown == NULL) {
-            listing->failed = true;
+            list->failed = true;
             return false;
         }
-        if (listing->room > 0)
-            memcpy(grown, response->config_resources, (size_t)listing->room * sizeof *grown);
+        if (list->room > 0)
+            memcpy(grown, response->config_resources, (size_t)list->room * sizeof *grown);
         response->config_resources = grown;
-        listing->room = room;
+        list->room = room;
     }
     response->config_resources[response->config_resources_count].resource_name = name;
-    response->config_resources[response->config_resources_count++].resource_type = (int8_t)listing->type;
+    response->config_resources[response->config_resources_count++].resource_type = (int8_t)list->type;
     return true;
 }
 
@@ -47,9 +47,9 @@ static bool add_topic_resource(void *arg, const struct metadata_topic *topic)
 
 static bool add_configs(void *arg, const struct metadata_configs *configs)
 {
-    struct listing *listing = arg;
+    struct resource_list *list = arg;
 
-    return configs->type != listing->type || add_resource(listing, configs->name);
+    return configs->type != list->type || add_resource(list, configs->name);
 }
 
 /* Returns the requested types as a bit set in *ret; each type is a power of two. Returns false if a type
@@ -83,25 +83,25 @@ void api_handle_list_config_resources(struct call *call)
     unsigned wanted;
 
     CALL_RESPONSE(list_config_resources_response, response);
-    struct listing listing = {.call = call, .response = &response, .failed = image == NULL};
+    struct resource_list list = {.call = call, .response = &response, .failed = image == NULL};
 
     if (!wanted_types(call, &wanted)) {
         response.error_code = KAFKA_UNSUPPORTED_VERSION;
         call_respond(call, &response);
         return;
     }
-    for (size_t i = 0; i < sizeof types / sizeof types[0] && !listing.failed; i++) {
-        listing.type = types[i];
+    for (size_t i = 0; i < sizeof types / sizeof types[0] && !list.failed; i++) {
+        list.type = types[i];
         if ((wanted & (unsigned)types[i]) == 0)
             continue;
         if (types[i] == METADATA_RESOURCE_TOPIC)
-            metadata_topic_each(image, add_topic_resource, &listing);
+            metadata_topic_each(image, add_topic_resource, &list);
         else if (types[i] == METADATA_RESOURCE_BROKER || types[i] == METADATA_RESOURCE_BROKER_LOGGER)
-            add_resource(&listing, str_of(arena_printf(call->arena, "%d", call->env->node_id)));
+            add_resource(&list, str_of(arena_printf(call->arena, "%d", call->env->node_id)));
         else
-            metadata_configs_each(image, add_configs, &listing);
+            metadata_configs_each(image, add_configs, &list);
     }
-    if (listing.failed)
+    if (list.failed)
         call_fail(call, "out of memory");
     else
         call_respond(call, &response);

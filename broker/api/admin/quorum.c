@@ -107,20 +107,20 @@ fail:
 /* ---- UpdateFeatures.  Thread: control ---- */
 
 struct feature_change {
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct call *call;
     struct update_features_response response; /* its results are sent only if the update succeeded */
 };
 
-static void answer_update_features(struct metadata_intent *intent)
+static void respond_update_features(struct metadata_op *op)
 {
-    struct feature_change *change = CONTAINER_OF(intent, struct feature_change, intent);
+    struct feature_change *change = CONTAINER_OF(op, struct feature_change, op);
     const struct update_features_request *request = change->call->request;
     struct update_features_response *response = &change->response;
 
-    response->error_code = intent->error;
-    response->error_message = intent->error == KAFKA_NONE ? str_null() : str_of(intent->error_text);
-    if (intent->error == KAFKA_NONE && change->call->version < 2) {
+    response->error_code = op->error;
+    response->error_message = op->error == KAFKA_NONE ? str_null() : str_of(op->error_text);
+    if (op->error == KAFKA_NONE && change->call->version < 2) {
         response->results_count = request->feature_updates_count;
         for (int32_t i = 0; i < request->feature_updates_count; i++) {
             response->results[i].feature = request->feature_updates[i].feature;
@@ -152,10 +152,10 @@ void api_handle_update_features(struct call *call)
             updates[i].type =
                 want->allow_downgrade ? METADATA_FEATURE_SAFE_DOWNGRADE : METADATA_FEATURE_UPGRADE;
     }
-    change->intent.done = answer_update_features;
+    change->op.done = respond_update_features;
     change->call = call;
     metadata_update_features(call->env->metadata, updates, (unsigned)count, request->validate_only,
-                             call->arena, &change->intent);
+                             call->arena, &change->op);
     return;
 
 fail:
@@ -165,17 +165,17 @@ fail:
 /* ---- UnregisterBroker.  Thread: control ---- */
 
 struct unregistration {
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct call *call;
 };
 
-static void answer_unregister_broker(struct metadata_intent *intent)
+static void respond_unregister_broker(struct metadata_op *op)
 {
-    struct call *call = CONTAINER_OF(intent, struct unregistration, intent)->call;
+    struct call *call = CONTAINER_OF(op, struct unregistration, op)->call;
 
     CALL_RESPONSE(unregister_broker_response, response);
-    response.error_code = intent->error;
-    response.error_message = intent->error == KAFKA_NONE ? STR_LITERAL("") : str_of(intent->error_text);
+    response.error_code = op->error;
+    response.error_message = op->error == KAFKA_NONE ? STR_LITERAL("") : str_of(op->error_text);
     call_respond(call, &response);
 }
 
@@ -188,7 +188,7 @@ void api_handle_unregister_broker(struct call *call)
         call_fail(call, "out of memory");
         return;
     }
-    unregistration->intent.done = answer_unregister_broker;
+    unregistration->op.done = respond_unregister_broker;
     unregistration->call = call;
-    metadata_unregister_broker(call->env->metadata, request->broker_id, call->arena, &unregistration->intent);
+    metadata_unregister_broker(call->env->metadata, request->broker_id, call->arena, &unregistration->op);
 }

@@ -233,7 +233,7 @@ static struct str entity_text(struct arena *arena, const struct alter_client_quo
 }
 
 struct quota_alteration {
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct call *call;
     struct metadata_altered_quota *quotas;
     const struct repeated *repeated; /* an entity that occurs more than once gets one result */
@@ -241,9 +241,9 @@ struct quota_alteration {
     struct alter_client_quotas_response response;
 };
 
-static void answer_alteration(struct metadata_intent *intent)
+static void respond_quota_alteration(struct metadata_op *op)
 {
-    struct quota_alteration *alteration = CONTAINER_OF(intent, struct quota_alteration, intent);
+    struct quota_alteration *alteration = CONTAINER_OF(op, struct quota_alteration, op);
     struct alter_client_quotas_response *response = &alteration->response;
     struct call *call = alteration->call;
 
@@ -301,13 +301,13 @@ void api_handle_alter_client_quotas(struct call *call)
             arena_printf(call->arena, "Ignoring duplicate entity ClientQuotaEntity(entries=%.*s)",
                          STR_FORMAT(entities[i]));
     }
-    alteration->intent.done = answer_alteration;
+    alteration->op.done = respond_quota_alteration;
     alteration->call = call;
     alteration->quotas = quotas;
     alteration->repeated = repeated;
     alteration->count = count;
     metadata_alter_quotas(call->env->metadata, quotas, (unsigned)count, request->validate_only, call->arena,
-                          &alteration->intent);
+                          &alteration->op);
     return;
 
 fail:

@@ -143,15 +143,15 @@ static unsigned collect_reassignments(const struct alter_partition_reassignments
     return count;
 }
 
-struct reassigning {
-    struct metadata_intent intent;
+struct reassignment_change {
+    struct metadata_op op;
     struct call *call;
     struct metadata_reassignment *wanted; /* in the order of the request */
 };
 
-static void answer_reassignments(struct metadata_intent *intent)
+static void respond_reassignments(struct metadata_op *op)
 {
-    const struct reassigning *reassigning = CONTAINER_OF(intent, struct reassigning, intent);
+    const struct reassignment_change *reassigning = CONTAINER_OF(op, struct reassignment_change, op);
     const struct metadata_reassignment *one = reassigning->wanted;
     struct call *call = reassigning->call;
     const struct alter_partition_reassignments_request *request = call->request;
@@ -190,7 +190,7 @@ void api_handle_alter_partition_reassignments(struct call *call)
 {
     const struct alter_partition_reassignments_request *request = call->request;
     unsigned count = collect_reassignments(request, NULL);
-    struct reassigning *reassigning = arena_alloc_zero(call->arena, sizeof *reassigning);
+    struct reassignment_change *reassigning = arena_alloc_zero(call->arena, sizeof *reassigning);
     struct metadata_reassignment *wanted = arena_array(call->arena, count, sizeof *wanted);
 
     if (reassigning == NULL || wanted == NULL) {
@@ -199,9 +199,9 @@ void api_handle_alter_partition_reassignments(struct call *call)
     }
     collect_reassignments(request, wanted);
     *reassigning =
-        (struct reassigning){.intent = {.done = answer_reassignments}, .call = call, .wanted = wanted};
+        (struct reassignment_change){.op = {.done = respond_reassignments}, .call = call, .wanted = wanted};
     metadata_reassign_partitions(call->env->metadata, wanted, count, request->allow_replication_factor_change,
-                                 call->arena, &reassigning->intent);
+                                 call->arena, &reassigning->op);
 }
 
 /* ---- ListPartitionReassignments ---- */
@@ -219,7 +219,7 @@ static bool is_reassignment_wanted(const struct list_partition_reassignments_req
     return request->topics_count < 0;
 }
 
-struct listing {
+struct reassignment_list {
     struct call *call;
     struct list_partition_reassignments_response *response;
     bool failed;
@@ -228,7 +228,7 @@ struct listing {
 /* Only a metadata log that came from a cluster can have a reassignment in progress. */
 static bool list_topic(void *arg, const struct metadata_topic *topic)
 {
-    struct listing *listing = arg;
+    struct reassignment_list *list = arg;
     struct list_partition_reassignments_response_ongoing_topic_reassignment *to = NULL;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
@@ -236,15 +236,15 @@ static bool list_topic(void *arg, const struct metadata_topic *topic)
         struct list_partition_reassignments_response_ongoing_partition_reassignment *part;
 
         if (p->adding_count + p->removing_count == 0 ||
-            !is_reassignment_wanted(listing->call->request, metadata_topic_name(topic), i))
+            !is_reassignment_wanted(list->call->request, metadata_topic_name(topic), i))
             continue;
         if (to == NULL) {
-            to = &listing->response->topics[listing->response->topics_count++];
+            to = &list->response->topics[list->response->topics_count++];
             to->name = metadata_topic_name(topic);
             to->partitions =
-                arena_array(listing->call->arena, (size_t)topic->partition_count, sizeof *to->partitions);
-            listing->failed = to->partitions == NULL;
-            if (listing->failed)
+                arena_array(list->call->arena, (size_t)topic->partition_count, sizeof *to->partitions);
+            list->failed = to->partitions == NULL;
+            if (list->failed)
                 return false;
         }
         part = &to->partitions[to->partitions_count++];
@@ -264,16 +264,16 @@ void api_handle_list_partition_reassignments(struct call *call)
     const struct metadata_image *image = call_image(call);
 
     CALL_RESPONSE(list_partition_reassignments_response, response);
-    struct listing listing = {call, &response, image == NULL};
+    struct reassignment_list list = {call, &response, image == NULL};
 
     response.error_message = str_null();
     if (image != NULL) {
         response.topics = arena_array(call->arena, metadata_topic_count(image), sizeof *response.topics);
-        listing.failed = response.topics == NULL;
+        list.failed = response.topics == NULL;
     }
-    if (!listing.failed)
-        metadata_topic_each(image, list_topic, &listing);
-    if (listing.failed)
+    if (!list.failed)
+        metadata_topic_each(image, list_topic, &list);
+    if (list.failed)
         call_fail(call, "out of memory");
     else
         call_respond(call, &response);

@@ -114,15 +114,15 @@ void api_handle_describe_user_scram_credentials(struct call *call)
 /* ---- altering.  Thread: control ---- */
 
 struct credential_alteration {
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct call *call;
     struct metadata_altered_credential *credentials;
     unsigned count;
 };
 
-static void answer_credential_alteration(struct metadata_intent *intent)
+static void respond_credential_alteration(struct metadata_op *op)
 {
-    struct credential_alteration *alteration = CONTAINER_OF(intent, struct credential_alteration, intent);
+    struct credential_alteration *alteration = CONTAINER_OF(op, struct credential_alteration, op);
     struct call *call = alteration->call;
 
     CALL_RESPONSE(alter_user_scram_credentials_response, response);
@@ -184,10 +184,10 @@ void api_handle_alter_user_scram_credentials(struct call *call)
             credential->error_text = "A user credential cannot be altered twice in the same request";
         }
     }
-    alteration->intent.done = answer_credential_alteration;
+    alteration->op.done = respond_credential_alteration;
     alteration->call = call;
     alteration->credentials = credentials;
-    metadata_alter_credentials(call->env->metadata, credentials, alteration->count, &alteration->intent);
+    metadata_alter_credentials(call->env->metadata, credentials, alteration->count, &alteration->op);
     return;
 
 fail:

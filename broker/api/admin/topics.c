@@ -98,7 +98,7 @@ static struct repeated *repeated_topics(struct call *call)
     return names == NULL ? NULL : repeated_find(call->arena, names, (uint32_t)request->topics_count);
 }
 
-struct creation {
+struct topic_creation {
     struct sliced sliced;
     const struct create_topics_request *request;
     const struct repeated *repeated;
@@ -106,7 +106,7 @@ struct creation {
     struct create_topics_response response;
 };
 
-static bool add_result(struct call *call, struct creation *creation, uint32_t index)
+static bool add_result(struct call *call, struct topic_creation *creation, uint32_t index)
 {
     const struct metadata_new_topic *topic = &creation->topics[index];
     struct create_topics_response_creatable_topic_result *result =
@@ -131,13 +131,13 @@ static bool add_result(struct call *call, struct creation *creation, uint32_t in
 
 static void check_creation(struct call *call, struct sliced *sliced)
 {
-    metadata_create_topics(call->env->metadata, CONTAINER_OF(sliced, struct creation, sliced)->topics,
-                           sliced->count, true, call->arena, &sliced->intent);
+    metadata_create_topics(call->env->metadata, CONTAINER_OF(sliced, struct topic_creation, sliced)->topics,
+                           sliced->count, true, call->arena, &sliced->op);
 }
 
 static bool create_some(struct call *call, struct sliced *sliced, uint32_t from, uint32_t to)
 {
-    struct creation *creation = CONTAINER_OF(sliced, struct creation, sliced);
+    struct topic_creation *creation = CONTAINER_OF(sliced, struct topic_creation, sliced);
 
     for (uint32_t i = from; i < to; i++) {
         struct metadata_new_topic *topic = &creation->topics[i];
@@ -147,13 +147,13 @@ static bool create_some(struct call *call, struct sliced *sliced, uint32_t from,
     if (creation->request->validate_only)
         return false;
     metadata_create_topics(call->env->metadata, &creation->topics[from], to - from, false, call->arena,
-                           &sliced->intent);
+                           &sliced->op);
     return true;
 }
 
 static bool add_created(struct call *call, struct sliced *sliced, uint32_t from, uint32_t to)
 {
-    struct creation *creation = CONTAINER_OF(sliced, struct creation, sliced);
+    struct topic_creation *creation = CONTAINER_OF(sliced, struct topic_creation, sliced);
 
     for (uint32_t i = from; i < to; i++) {
         if (creation->repeated[i].first == i && !add_result(call, creation, i))
@@ -164,7 +164,7 @@ static bool add_created(struct call *call, struct sliced *sliced, uint32_t from,
 
 static void end_creation(struct call *call, struct sliced *sliced)
 {
-    call_respond(call, &CONTAINER_OF(sliced, struct creation, sliced)->response);
+    call_respond(call, &CONTAINER_OF(sliced, struct topic_creation, sliced)->response);
 }
 
 void api_handle_create_topics(struct call *call)
@@ -172,7 +172,7 @@ void api_handle_create_topics(struct call *call)
     const struct create_topics_request *request = call->request;
     uint32_t count = (uint32_t)request->topics_count;
     enum acl_operation operation = call_operation(call);
-    struct creation *creation = arena_alloc_zero(call->arena, sizeof *creation);
+    struct topic_creation *creation = arena_alloc_zero(call->arena, sizeof *creation);
 
     if (creation == NULL)
         goto fail;
@@ -268,7 +268,7 @@ static bool prepare_more(struct call *call, const struct create_partitions_reque
     return true;
 }
 
-struct growth {
+struct partition_creation {
     struct sliced sliced;
     const struct metadata_image *image; /* from before the change */
     bool validate_only;
@@ -279,13 +279,14 @@ struct growth {
 
 static void check_growth(struct call *call, struct sliced *sliced)
 {
-    metadata_create_partitions(call->env->metadata, CONTAINER_OF(sliced, struct growth, sliced)->topics,
-                               sliced->count, true, call->arena, &sliced->intent);
+    metadata_create_partitions(call->env->metadata,
+                               CONTAINER_OF(sliced, struct partition_creation, sliced)->topics, sliced->count,
+                               true, call->arena, &sliced->op);
 }
 
 static bool grow_some(struct call *call, struct sliced *sliced, uint32_t from, uint32_t to)
 {
-    struct growth *growth = CONTAINER_OF(sliced, struct growth, sliced);
+    struct partition_creation *growth = CONTAINER_OF(sliced, struct partition_creation, sliced);
 
     for (uint32_t i = from; i < to; i++) {
         struct metadata_more_partitions *more = &growth->topics[i];
@@ -298,13 +299,13 @@ static bool grow_some(struct call *call, struct sliced *sliced, uint32_t from, u
     if (growth->validate_only)
         return false;
     metadata_create_partitions(call->env->metadata, &growth->topics[from], to - from, false, call->arena,
-                               &sliced->intent);
+                               &sliced->op);
     return true;
 }
 
 static bool add_grown(struct call *call, struct sliced *sliced, uint32_t from, uint32_t to)
 {
-    struct growth *growth = CONTAINER_OF(sliced, struct growth, sliced);
+    struct partition_creation *growth = CONTAINER_OF(sliced, struct partition_creation, sliced);
 
     (void)call;
     for (uint32_t i = from; i < to; i++) {
@@ -324,7 +325,7 @@ static bool add_grown(struct call *call, struct sliced *sliced, uint32_t from, u
 
 static void end_growth(struct call *call, struct sliced *sliced)
 {
-    call_respond(call, &CONTAINER_OF(sliced, struct growth, sliced)->response);
+    call_respond(call, &CONTAINER_OF(sliced, struct partition_creation, sliced)->response);
 }
 
 static const struct repeated *repeated_growth(struct call *call)
@@ -341,7 +342,7 @@ void api_handle_create_partitions(struct call *call)
 {
     const struct create_partitions_request *request = call->request;
     uint32_t count = (uint32_t)request->topics_count;
-    struct growth *growth = arena_alloc_zero(call->arena, sizeof *growth);
+    struct partition_creation *growth = arena_alloc_zero(call->arena, sizeof *growth);
 
     if (growth == NULL)
         goto fail;

@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-#define LOOK_AGAIN_MS 50 /* followers report their log start offsets when they fetch */
+#define POLL_INTERVAL_MS 50 /* followers report their log start offsets when they fetch */
 
 /* A partition whose log start offset this broker has advanced. */
 struct raised_start {
@@ -18,7 +18,7 @@ struct raised_start {
     struct delete_records_response_partition_result *result;
 };
 
-struct deletion {
+struct record_deletion {
     struct call *call;
     struct delete_records_response response;
     struct raised_start *awaited;
@@ -31,14 +31,14 @@ static int16_t delete_from(struct call *call, struct str topic,
                            const struct delete_records_request_partition *want, int64_t *ret_start)
 {
     struct partition *partition;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
     int16_t error;
 
     error = call_partition(call, ACL_DELETE, topic, want->partition_index, &partition);
     if (error != KAFKA_NONE)
         return error;
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     if (partition->internal)
         error = KAFKA_INVALID_TOPIC_EXCEPTION;
     else if (log == NULL)
@@ -50,7 +50,7 @@ static int16_t delete_from(struct call *call, struct str topic,
     else
         error = error_of_status(log_raise_start(log, want->offset, ret_start));
     if (log != NULL)
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     if (error == KAFKA_NONE) {
         partition_notify(partition);
         audit_change(call->principal, "records.deleted", "topic=\"%.*s\" partition=%d before_offset=%" PRId64,
@@ -74,14 +74,14 @@ static bool has_reached_start(struct call *call, const struct raised_start *rais
     result->low_watermark = -1;
     if (result->error_code != KAFKA_NONE)
         return true;
-    result->error_code = partition_start_everywhere(partition, &result->low_watermark);
+    result->error_code = partition_low_watermark(partition, &result->low_watermark);
     partition_unref(partition);
     return result->error_code != KAFKA_NONE || result->low_watermark >= raised->offset;
 }
 
-static void look_at_replicas(struct loop_timer *timer)
+static void poll_replica_starts(struct loop_timer *timer)
 {
-    struct deletion *deletion = CONTAINER_OF(timer, struct deletion, timer);
+    struct record_deletion *deletion = CONTAINER_OF(timer, struct record_deletion, timer);
     struct call *call = deletion->call;
     uint32_t left = 0;
 
@@ -91,7 +91,7 @@ static void look_at_replicas(struct loop_timer *timer)
     }
     deletion->awaited_count = left;
     if (left > 0 && clock_monotonic_us(call->env->clock) < deletion->deadline_us) {
-        loop_timer_start(call->loop, timer, LOOK_AGAIN_MS);
+        loop_timer_start(call->loop, timer, POLL_INTERVAL_MS);
         return;
     }
     for (uint32_t i = 0; i < left; i++)
@@ -102,7 +102,7 @@ static void look_at_replicas(struct loop_timer *timer)
 
 static void cancel_deletion(struct call *call)
 {
-    struct deletion *deletion = call->state;
+    struct record_deletion *deletion = call->state;
 
     loop_timer_stop(call->loop, &deletion->timer);
     call_discard(call);
@@ -110,16 +110,17 @@ static void cancel_deletion(struct call *call)
 
 static void await_replicas(struct call *call)
 {
-    struct deletion *deletion = call->state;
+    struct record_deletion *deletion = call->state;
 
-    loop_timer_init(&deletion->timer, look_at_replicas);
+    loop_timer_init(&deletion->timer, poll_replica_starts);
     call_set_cancel(call, cancel_deletion);
-    look_at_replicas(&deletion->timer);
+    poll_replica_starts(&deletion->timer);
 }
 
 /* ---- the request ---- */
 
-static void delete_from_topic(struct deletion *deletion, const struct delete_records_request_topic *topic,
+static void delete_from_topic(struct record_deletion *deletion,
+                              const struct delete_records_request_topic *topic,
                               struct delete_records_response_topic_result *result)
 {
     for (int32_t k = 0; k < topic->partitions_count; k++) {
@@ -134,7 +135,7 @@ static void delete_from_topic(struct deletion *deletion, const struct delete_rec
     }
 }
 
-static bool prepare_deletion(struct deletion *deletion, const struct delete_records_request *request)
+static bool prepare_deletion(struct record_deletion *deletion, const struct delete_records_request *request)
 {
     struct arena *arena = deletion->call->arena;
     struct delete_records_response *response = &deletion->response;
@@ -162,7 +163,7 @@ static bool prepare_deletion(struct deletion *deletion, const struct delete_reco
 void api_handle_delete_records(struct call *call)
 {
     const struct delete_records_request *request = call->request;
-    struct deletion *deletion = arena_alloc_zero(call->arena, sizeof *deletion);
+    struct record_deletion *deletion = arena_alloc_zero(call->arena, sizeof *deletion);
 
     if (deletion != NULL)
         deletion->call = call;

@@ -56,11 +56,11 @@ static void explain_no_partition(struct call *call, struct str topic,
     }
 }
 
-static void answer_producers(struct call *call, struct str topic, int32_t index,
-                             struct describe_producers_response_partition_response *ret)
+static void fill_partition_producers(struct call *call, struct str topic, int32_t index,
+                                     struct describe_producers_response_partition_response *ret)
 {
     struct partition *partition;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
 
     message_init(&describe_producers_response_partition_response_schema, ret);
@@ -70,10 +70,10 @@ static void answer_producers(struct call *call, struct str topic, int32_t index,
         explain_no_partition(call, topic, ret);
         return;
     }
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     ret->error_code = log == NULL ? KAFKA_KAFKA_STORAGE_ERROR : list_producers(call, log, ret);
     if (log != NULL)
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     partition_unref(partition);
 }
 
@@ -97,7 +97,7 @@ void api_handle_describe_producers(struct call *call)
             goto fail;
         result->partitions_count = topic->partition_indexes_count;
         for (int32_t k = 0; k < topic->partition_indexes_count; k++)
-            answer_producers(call, topic->name, topic->partition_indexes[k], &result->partitions[k]);
+            fill_partition_producers(call, topic->name, topic->partition_indexes[k], &result->partitions[k]);
     }
     call_respond(call, &response);
     return;

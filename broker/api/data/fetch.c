@@ -25,20 +25,20 @@
 
 /* Approximate overhead of a response apart from records: once per response, and per partition with
  * records. */
-#define ANSWER_BYTES              20
+#define RESPONSE_OVERHEAD_BYTES   20
 #define PART_BYTES                60
 
 struct fetch;
 
 /* One partition of a fetch. */
 struct fetch_part {
-    struct reader_part reading;
+    struct reader_part reader_part;
     struct fetch_part *next;
     struct fetch *fetch;
     const struct fetch_want *want;
     int16_t error;
-    bool noted;     /* the follower's position was recorded, or a preferred read replica was looked for */
-    int32_t nearer; /* the preferred read replica, in the consumer's rack; -1: this broker */
+    bool noted; /* the follower's position was recorded, or a preferred read replica was looked for */
+    int32_t preferred_replica; /* the preferred read replica, in the consumer's rack; -1: this broker */
     bool diverging;
     int32_t diverging_epoch;
     int64_t diverging_end_offset;
@@ -68,17 +68,17 @@ static int16_t check_divergence(struct fetch_part *part)
     int32_t last = part->want->last_fetched_epoch;
     int64_t end_offset;
     int32_t epoch;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
 
     if (last < 0 || part->fetch->call->version < 12)
         return KAFKA_NONE;
-    log = partition_enter(part->reading.partition, &visit);
+    log = partition_pin_log(part->reader_part.partition, &pin);
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;
-    log_epoch_end(log, last, partition_leader_epoch(part->reading.partition), &epoch, &end_offset);
-    part->reading.read.offsets = log_offsets(log);
-    partition_leave(part->reading.partition, visit);
+    log_epoch_end(log, last, partition_leader_epoch(part->reader_part.partition), &epoch, &end_offset);
+    part->reader_part.read.offsets = log_offsets(log);
+    partition_unpin_log(part->reader_part.partition, pin);
     if (epoch == NO_EPOCH)
         return KAFKA_OFFSET_OUT_OF_RANGE;
     part->diverging = epoch != last || end_offset < part->want->offset;
@@ -102,14 +102,14 @@ static int16_t note_replica(struct fetch_part *part)
     int16_t error = KAFKA_NONE;
 
     if (!part->noted)
-        error = partition_note_follower(part->reading.partition, &fetch, &diverging);
+        error = partition_handle_follower_fetch(part->reader_part.partition, &fetch, &diverging);
     if (error == KAFKA_UNKNOWN_LEADER_EPOCH &&
         want->leader_epoch < 0) /* it sent no epoch, so it is not a replica */
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     part->noted = true;
-    part->reading.held = copy_limits_wait_us(part->fetch->call->env->copy_limits, THROTTLED_AS_LEADER,
-                                             part->reading.partition) > 0 &&
-                         !partition_has_in_sync(part->reading.partition, part->fetch->replica_id);
+    part->reader_part.held = copy_limits_wait_us(part->fetch->call->env->copy_limits, THROTTLED_AS_LEADER,
+                                                 part->reader_part.partition) > 0 &&
+                             !partition_has_in_sync(part->reader_part.partition, part->fetch->replica_id);
     part->diverging = diverging.epoch != NO_EPOCH;
     part->diverging_epoch = diverging.epoch;
     part->diverging_end_offset = diverging.end_offset;
@@ -119,12 +119,12 @@ static int16_t note_replica(struct fetch_part *part)
 /* Consumers whose version supports preferred read replicas may fetch from followers. */
 static int16_t check_role(const struct fetch_part *part)
 {
-    int16_t error = partition_check_leader(part->reading.partition, part->want->leader_epoch);
+    int16_t error = partition_check_leader(part->reader_part.partition, part->want->leader_epoch);
     struct follow_position position;
 
     if (error != KAFKA_NOT_LEADER_OR_FOLLOWER || part->fetch->replica_id >= 0 ||
         part->fetch->call->version < VERSION_OF_REPLICA_CHOICE ||
-        !partition_follow_position(part->reading.partition, &position))
+        !partition_follow_position(part->reader_part.partition, &position))
         return error;
     return KAFKA_NONE;
 }
@@ -139,35 +139,36 @@ static bool is_in_rack(void *arg, int32_t broker_id)
 
 /* Returns true if the consumer is redirected to a replica in its own rack, which this broker is not in
  * (KIP-392). */
-static bool sends_elsewhere(struct fetch_part *part)
+static bool redirects_to_replica(struct fetch_part *part)
 {
     struct fetch *fetch = part->fetch;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
 
     if (part->noted || fetch->rack.length == 0 || is_in_rack(fetch, fetch->call->env->node_id))
         return false;
     part->noted = true;
-    part->nearer = partition_choose_replica(part->reading.partition, part->want->offset, is_in_rack, fetch);
-    if (part->nearer < 0)
+    part->preferred_replica =
+        partition_choose_replica(part->reader_part.partition, part->want->offset, is_in_rack, fetch);
+    if (part->preferred_replica < 0)
         return false;
-    log = partition_enter_any(part->reading.partition, &visit);
+    log = partition_pin_any_log(part->reader_part.partition, &pin);
     if (log != NULL) {
-        part->reading.read.offsets = log_offsets(log);
-        partition_leave(part->reading.partition, visit);
+        part->reader_part.read.offsets = log_offsets(log);
+        partition_unpin_log(part->reader_part.partition, pin);
     }
     return true;
 }
 
-static bool may_read(struct reader_part *reading)
+static bool may_read(struct reader_part *reader_part)
 {
-    struct fetch_part *part = CONTAINER_OF(reading, struct fetch_part, reading);
+    struct fetch_part *part = CONTAINER_OF(reader_part, struct fetch_part, reader_part);
 
     part->diverging = false;
     part->error = check_role(part);
     if (part->error == KAFKA_NONE)
         part->error = part->fetch->replica_id >= 0 ? note_replica(part) : check_divergence(part);
-    return part->error == KAFKA_NONE && !part->diverging && !sends_elsewhere(part);
+    return part->error == KAFKA_NONE && !part->diverging && !redirects_to_replica(part);
 }
 
 static int16_t error_of_read(enum pst_status status)
@@ -187,7 +188,7 @@ static int16_t find_partition(const struct fetch *fetch, enum acl_operation oper
                               struct fetch_part *part)
 {
     const struct fetch_want *want = part->want;
-    struct partition **ret = &part->reading.partition;
+    struct partition **ret = &part->reader_part.partition;
 
     return fetch->context.topic_ids
                ? call_partition_by_id(fetch->call, operation, &want->topic_id, want->partition, ret)
@@ -208,7 +209,7 @@ static void release_segment(void *owner)
 
 static bool fill_aborted(const struct fetch_part *part, struct fetch_response_partition_data *data)
 {
-    const struct log_fetch *read = &part->reading.read.fetch;
+    const struct log_fetch *read = &part->reader_part.read.fetch;
 
     if (part->fetch->reader.view != VIEW_LAST_STABLE) {
         data->aborted_transactions_count = -1;
@@ -233,8 +234,8 @@ static struct str name_of_wanted(const struct fetch_part *part)
     const struct metadata_image *image;
     const struct metadata_topic *topic;
 
-    if (part->reading.partition != NULL)
-        return partition_topic(part->reading.partition);
+    if (part->reader_part.partition != NULL)
+        return partition_topic(part->reader_part.partition);
     if (part->want->topic.length > 0)
         return part->want->topic;
     image = call_image(part->fetch->call);
@@ -251,7 +252,7 @@ static void fill_error(const struct fetch_part *part, struct fetch_response_part
         data->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
     data->high_watermark = -1;
     data->aborted_transactions_count =
-        part->reading.partition == NULL && part->error != KAFKA_NOT_LEADER_OR_FOLLOWER ? 0 : -1;
+        part->reader_part.partition == NULL && part->error != KAFKA_NOT_LEADER_OR_FOLLOWER ? 0 : -1;
     if (call->version >= 16 &&
         (part->error == KAFKA_NOT_LEADER_OR_FOLLOWER || part->error == KAFKA_FENCED_LEADER_EPOCH))
         leader_hints_find(&part->fetch->hints, name_of_wanted(part), part->want->partition,
@@ -304,7 +305,7 @@ static bool is_repeated_fetch(const struct fetch_part *part)
     static _Atomic uint32_t last_sent[1 << SLOT_BITS];
     const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
     uint64_t reader =
-        ((uintptr_t)part->fetch->call->session * odd + (uintptr_t)part->reading.partition) * odd;
+        ((uintptr_t)part->fetch->call->session * odd + (uintptr_t)part->reader_part.partition) * odd;
     _Atomic uint32_t *slot = &last_sent[reader >> (64 - SLOT_BITS)];
     uint32_t sent = (uint32_t)((reader + (uint64_t)part->want->offset) * odd >> 32);
     bool is_repeated = atomic_load_explicit(slot, memory_order_relaxed) == sent;
@@ -315,26 +316,26 @@ static bool is_repeated_fetch(const struct fetch_part *part)
 
 /* Has the log verify the first batch if the client appears stuck on it, or if a replica is repairing its
  * own damaged copy. */
-static void check_if_doubted(const struct fetch_part *part)
+static void verify_suspect_batch(const struct fetch_part *part)
 {
     const struct fetch *fetch = part->fetch;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
 
     if (fetch->call->env->peers == NULL ||
         !((fetch->is_from_broker && fetch->replica_id == REPAIR_REPLICA_ID) || is_repeated_fetch(part)))
         return;
-    log = partition_enter(part->reading.partition, &visit);
+    log = partition_pin_log(part->reader_part.partition, &pin);
     if (log == NULL)
         return;
-    log_suspect(log, part->want->offset, false);
-    partition_leave(part->reading.partition, visit);
+    log_report_damage(log, part->want->offset, false);
+    partition_unpin_log(part->reader_part.partition, pin);
 }
 
 static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_partition_data *data,
                                  struct response_slice *slices, unsigned *slice_count)
 {
-    struct partition_read *read = &part->reading.read;
+    struct partition_read *read = &part->reader_part.read;
 
     message_init(&fetch_response_partition_data_schema, data);
     data->partition_index = part->want->partition;
@@ -346,7 +347,7 @@ static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_
     data->high_watermark = read->offsets.high_watermark;
     data->last_stable_offset = read->offsets.last_stable;
     data->log_start_offset = read->offsets.start;
-    data->preferred_read_replica = part->nearer;
+    data->preferred_read_replica = part->preferred_replica;
     if (part->diverging) {
         data->diverging_epoch.epoch = part->diverging_epoch;
         data->diverging_epoch.end_offset = part->diverging_end_offset;
@@ -354,14 +355,14 @@ static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_
     if (read->fetch.slice.length_bytes > 0) {
         struct response_slice *slice = &slices[(*slice_count)++];
 
-        check_if_doubted(part);
+        verify_suspect_batch(part);
         take_slice(&read->fetch.slice, slice);
         data->records = (struct wire_records){NULL, slice->length_bytes, slice};
         if (part->fetch->replica_id >= 0)
             copy_limits_note(part->fetch->call->env->copy_limits, THROTTLED_AS_LEADER,
-                             part->reading.partition, slice->length_bytes);
+                             part->reader_part.partition, slice->length_bytes);
         else
-            atomic_fetch_add_explicit(&part->reading.partition->read_bytes, slice->length_bytes,
+            atomic_fetch_add_explicit(&part->reader_part.partition->read_bytes, slice->length_bytes,
                                       memory_order_relaxed);
     }
     return fill_aborted(part, data);
@@ -373,7 +374,7 @@ static bool same_topic(const struct fetch_want *a, const struct fetch_want *b)
 }
 
 /* Consecutive partitions of one topic share an entry in the response. */
-static bool fill_fetch_topics(struct fetch *fetch, const struct fetch_answer *answers,
+static bool fill_fetch_topics(struct fetch *fetch, const struct fetch_result *results,
                               struct fetch_response *response, struct response_slice *slices,
                               unsigned *slice_count)
 {
@@ -386,7 +387,7 @@ static bool fill_fetch_topics(struct fetch *fetch, const struct fetch_answer *an
     if (data == NULL || response->responses == NULL)
         return false;
     for (struct fetch_part *part = fetch->first; part != NULL; part = part->next) {
-        if (!(answers++)->send)
+        if (!(results++)->send)
             continue;
         if (topic == NULL || !same_topic(topic_want, part->want)) {
             topic = &response->responses[response->responses_count++];
@@ -407,14 +408,14 @@ static bool fill_fetch_topics(struct fetch *fetch, const struct fetch_answer *an
 static bool is_over_quota(const struct fetch *fetch)
 {
     struct throttle *throttle = &fetch->call->throttle;
-    int64_t bytes = ANSWER_BYTES;
+    int64_t bytes = RESPONSE_OVERHEAD_BYTES;
     int64_t checked;
     bool is_over;
 
     if (throttle->client == NULL)
         return false;
     for (const struct fetch_part *part = fetch->first; part != NULL; part = part->next) {
-        uint32_t length = part->reading.read.fetch.slice.length_bytes;
+        uint32_t length = part->reader_part.read.fetch.slice.length_bytes;
 
         bytes += length == 0 ? 0 : PART_BYTES + length;
     }
@@ -429,7 +430,7 @@ static bool is_over_quota(const struct fetch *fetch)
 }
 
 /* Sends an empty response. The session continues as if there had been nothing to read. */
-static void respond_later(struct fetch *fetch)
+static void respond_throttled_fetch(struct fetch *fetch)
 {
     CALL_RESPONSE(fetch_response, response);
     response.session_id = fetch->context.incremental ? fetch->context.session_id : 0;
@@ -440,59 +441,60 @@ static void respond_later(struct fetch *fetch)
 /* Returns true if the follower's next fetch must check the partition even if it does not change. */
 static bool has_more(const struct fetch_part *part)
 {
-    const struct log_fetch *read = &part->reading.read.fetch;
+    const struct log_fetch *read = &part->reader_part.read.fetch;
 
-    return part->error != KAFKA_NONE || part->diverging || part->reading.held ||
-           part->reading.status != PST_OK || read->slice.length_bytes > 0 || read->readable_bytes > 0 ||
-           !partition_has_in_sync(part->reading.partition, part->fetch->replica_id);
+    return part->error != KAFKA_NONE || part->diverging || part->reader_part.held ||
+           part->reader_part.status != PST_OK || read->slice.length_bytes > 0 || read->readable_bytes > 0 ||
+           !partition_has_in_sync(part->reader_part.partition, part->fetch->replica_id);
 }
 
-static struct fetch_answer answer_of(struct fetch_part *part)
+static struct fetch_result fetch_result_of(struct fetch_part *part)
 {
-    const struct partition_read *read = &part->reading.read;
+    const struct partition_read *read = &part->reader_part.read;
     bool has_records = read->fetch.slice.length_bytes > 0;
     bool is_replica = part->fetch->context.is_replica;
 
     if (part->error == KAFKA_NONE)
-        part->error = error_of_read(part->reading.status);
-    return (struct fetch_answer){
+        part->error = error_of_read(part->reader_part.status);
+    return (struct fetch_result){
         .want = part->want,
         .high_watermark = read->offsets.high_watermark,
         .log_start_offset = read->offsets.start,
         .has_records = has_records,
-        .must_send = has_records || part->error != KAFKA_NONE || part->diverging || part->nearer >= 0,
-        .partition = is_replica && part->error == KAFKA_NONE ? part->reading.partition : NULL,
+        .must_send =
+            has_records || part->error != KAFKA_NONE || part->diverging || part->preferred_replica >= 0,
+        .partition = is_replica && part->error == KAFKA_NONE ? part->reader_part.partition : NULL,
         .again = is_replica && has_more(part)};
 }
 
 static void respond_fetch(struct call *call)
 {
     struct fetch *fetch = call->state;
-    struct fetch_answer *answers = arena_array(call->arena, fetch->part_count, sizeof *answers);
+    struct fetch_result *results = arena_array(call->arena, fetch->part_count, sizeof *results);
     struct response_slice *slices = arena_array(call->arena, fetch->part_count, sizeof *slices);
-    struct fetch_answer *answer = answers;
+    struct fetch_result *result = results;
     unsigned slice_count = 0;
     int32_t session_id;
 
     CALL_RESPONSE(fetch_response, response);
     if (is_over_quota(fetch)) {
-        respond_later(fetch);
+        respond_throttled_fetch(fetch);
         return;
     }
-    if (answers == NULL || slices == NULL || fetch->out_of_memory)
+    if (results == NULL || slices == NULL || fetch->out_of_memory)
         goto fail;
-    call->faultless = true;
+    call->has_no_errors = true;
     for (struct fetch_part *part = fetch->first; part != NULL; part = part->next) {
-        *answer++ = answer_of(part);
-        call->faultless &= part->error == KAFKA_NONE;
+        *result++ = fetch_result_of(part);
+        call->has_no_errors &= part->error == KAFKA_NONE;
     }
-    session_id = fetch_session_end(call->env->fetch_sessions, &fetch->context, answers, fetch->part_count);
+    session_id = fetch_session_end(call->env->fetch_sessions, &fetch->context, results, fetch->part_count);
     if (session_id < 0) {
         response.error_code = (int16_t)-session_id;
-        call->faultless = false;
+        call->has_no_errors = false;
     } else {
         response.session_id = session_id;
-        if (!fill_fetch_topics(fetch, answers, &response, slices, &slice_count) ||
+        if (!fill_fetch_topics(fetch, results, &response, slices, &slice_count) ||
             !fill_endpoints(fetch, &response))
             goto fail;
     }
@@ -515,7 +517,7 @@ static void cancel(struct call *call)
     partition_reader_cancel(&fetch->reader);
 }
 
-static void reading_done(struct partition_reader *reader)
+static void fetch_read_done(struct partition_reader *reader)
 {
     struct fetch *fetch = CONTAINER_OF(reader, struct fetch, reader);
 
@@ -543,13 +545,13 @@ static bool add_fetch_parts(struct fetch *fetch, const struct fetch_want *wants,
         struct fetch_part *part = &parts[i];
 
         part->fetch = fetch;
-        part->nearer = -1;
+        part->preferred_replica = -1;
         part->want = &wants[i];
         part->error =
             fetch->refused ? KAFKA_TOPIC_AUTHORIZATION_FAILED : find_partition(fetch, operation, part);
-        part->reading.offset = part->want->offset;
-        part->reading.bytes_max = part->want->bytes_max;
-        partition_reader_add(&fetch->reader, &part->reading);
+        part->reader_part.offset = part->want->offset;
+        part->reader_part.bytes_max = part->want->bytes_max;
+        partition_reader_add(&fetch->reader, &part->reader_part);
         if (fetch->last == NULL)
             fetch->first = part;
         else
@@ -567,8 +569,8 @@ static void add_changed(struct partition_reader *reader)
     struct fetch_want *wants;
     unsigned count;
 
-    if (fetch_session_look_on(fetch->call->env->fetch_sessions, fetch->call->arena, &fetch->context, &wants,
-                              &count) != PST_OK ||
+    if (fetch_session_poll_changed(fetch->call->env->fetch_sessions, fetch->call->arena, &fetch->context,
+                                   &wants, &count) != PST_OK ||
         (count > 0 && !add_fetch_parts(fetch, wants, count)))
         fetch->out_of_memory = true;
 }
@@ -606,9 +608,9 @@ static void prepare_reader(struct fetch *fetch, const struct fetch_request *requ
                    : request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE
                                                                 : VIEW_HIGH_WATERMARK;
     reader->may_read = may_read;
-    reader->watch = fetch->context.watch;
+    reader->changes = fetch->context.changes;
     reader->add_changed = add_changed;
-    reader->done = reading_done;
+    reader->done = fetch_read_done;
 }
 
 void api_handle_fetch(struct call *call)
@@ -619,7 +621,7 @@ void api_handle_fetch(struct call *call)
     if (fetch == NULL || fetch_session_begin(call->env->fetch_sessions, request, call->version, call->arena,
                                              &fetch->context) != PST_OK) {
         if (fetch != NULL)
-            watch_unref(fetch->context.watch);
+            change_set_unref(fetch->context.changes);
         call_fail(call, "the Fetch exceeds the memory limit for one request");
         return;
     }

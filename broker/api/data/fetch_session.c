@@ -22,12 +22,12 @@
 struct session_partition {
     struct list link; /* in serving order */
     struct fetch_want want;
-    char *topic;              /* what want.topic points to */
-    char *key;                /* what the map's key points to */
-    int64_t high_watermark;   /* as last sent; -1: never sent */
-    int64_t log_start_offset; /* likewise */
-    struct watched watched;   /* only in a follower's session */
-    int32_t fetch_epoch;      /* session epoch of the last fetch that checked it */
+    char *topic;                 /* what want.topic points to */
+    char *key;                   /* what the map's key points to */
+    int64_t high_watermark;      /* as last sent; -1: never sent */
+    int64_t log_start_offset;    /* likewise */
+    struct change_entry watched; /* only in a follower's session */
+    int32_t fetch_epoch;         /* session epoch of the last fetch that checked it */
 };
 
 struct fetch_session {
@@ -37,7 +37,7 @@ struct fetch_session {
     bool topic_ids;
     bool is_privileged;
     int64_t used_ms;
-    struct watch *watch; /* NULL in a consumer's session, which checks all partitions */
+    struct change_set *changes; /* NULL in a consumer's session, which checks all partitions */
     struct list partitions;
     struct hashmap *by_key; /* topic or id, and partition -> struct session_partition */
     unsigned count;
@@ -79,7 +79,7 @@ static void partition_free(struct session_partition *partition)
 {
     if (partition == NULL)
         return;
-    watch_remove(&partition->watched);
+    change_set_remove(&partition->watched);
     free(partition->topic);
     free(partition);
 }
@@ -108,8 +108,8 @@ static bool session_put_partition(struct fetch_session *session, const struct fe
     if (partition != NULL) {
         partition->want = *want;
         partition->want.topic = str_of(partition->topic);
-        if (session->watch != NULL)
-            watch_again(&partition->watched);
+        if (session->changes != NULL)
+            change_set_requeue(&partition->watched);
         return true;
     }
     if (session->count >= FETCH_SESSION_PARTITIONS_MAX)
@@ -129,8 +129,8 @@ static bool session_put_partition(struct fetch_session *session, const struct fe
     partition->log_start_offset = -1;
     list_push_back(&session->partitions, &partition->link);
     session->count++;
-    if (session->watch != NULL)
-        watch_add(session->watch, &partition->watched, NULL);
+    if (session->changes != NULL)
+        change_set_add(session->changes, &partition->watched, NULL);
     return true;
 }
 
@@ -140,7 +140,7 @@ static void session_free(struct fetch_session *session)
         return;
     LIST_FOR_EACH (link, &session->partitions)
         partition_free(CONTAINER_OF(link, struct session_partition, link));
-    watch_unref(session->watch);
+    change_set_unref(session->changes);
     hashmap_free(session->by_key);
     free(session);
 }
@@ -156,8 +156,8 @@ static struct fetch_session *session_new(const struct fetch_context *context)
     session->topic_ids = context->topic_ids;
     session->is_privileged = context->is_privileged;
     session->by_key = hashmap_new();
-    session->watch = context->is_replica ? watch_new() : NULL;
-    if (session->by_key != NULL && (session->watch != NULL || !context->is_replica))
+    session->changes = context->is_replica ? change_set_new() : NULL;
+    if (session->by_key != NULL && (session->changes != NULL || !context->is_replica))
         return session;
     session_free(session);
     return NULL;
@@ -290,14 +290,14 @@ static enum pst_status wants_of_session(const struct fetch_session *session, str
 static enum pst_status wants_of_watch(const struct fetch_session *session, struct arena *arena,
                                       struct fetch_want **ret_wants, unsigned *ret_count)
 {
-    unsigned room = watch_count(session->watch);
-    struct watched *watched;
+    unsigned room = change_set_count(session->changes);
+    struct change_entry *watched;
 
     *ret_count = 0;
     *ret_wants = arena_array(arena, room, sizeof **ret_wants);
     if (*ret_wants == NULL)
         return PST_FULL;
-    while (*ret_count < room && (watched = watch_next(session->watch)) != NULL) {
+    while (*ret_count < room && (watched = change_set_next(session->changes)) != NULL) {
         struct session_partition *partition = CONTAINER_OF(watched, struct session_partition, watched);
         struct fetch_want *want = &(*ret_wants)[*ret_count];
 
@@ -346,21 +346,21 @@ static enum pst_status continue_session(struct fetch_sessions *sessions, const s
     context->incremental = true;
     context->session_id = session->id;
     context->session_epoch = session->epoch;
-    if (session->watch == NULL)
+    if (session->changes == NULL)
         return wants_of_session(session, arena, context);
-    context->watch = watch_ref(session->watch);
+    context->changes = change_set_ref(session->changes);
     return wants_of_watch(session, arena, &context->wants, &context->want_count);
 }
 
-enum pst_status fetch_session_look_on(struct fetch_sessions *sessions, struct arena *arena,
-                                      const struct fetch_context *context, struct fetch_want **ret_wants,
-                                      unsigned *ret_count)
+enum pst_status fetch_session_poll_changed(struct fetch_sessions *sessions, struct arena *arena,
+                                           const struct fetch_context *context, struct fetch_want **ret_wants,
+                                           unsigned *ret_count)
 {
     const struct fetch_session *session;
     enum pst_status status = PST_OK;
 
     *ret_count = 0;
-    if (watch_count(context->watch) == 0)
+    if (change_set_count(context->changes) == 0)
         return PST_OK;
     pthread_mutex_lock(&sessions->lock);
     session = hashmap_get(sessions->by_id, session_id_key(&context->session_id));
@@ -414,7 +414,7 @@ static void drop_dead_replicas(struct fetch_sessions *sessions)
 
         if (now_ms - session->used_ms < EVICTION_IDLE_MS)
             break;
-        if (session->watch != NULL)
+        if (session->changes != NULL)
             sessions_drop(sessions, session);
     }
 }
@@ -453,21 +453,21 @@ static int32_t unused_id(struct fetch_sessions *sessions)
 }
 
 /* Updates the watch, which determines what the follower's next fetch checks. */
-static void watch_answered(const struct fetch_session *session, struct session_partition *partition,
-                           const struct fetch_answer *answer)
+static void update_fetch_watch(const struct fetch_session *session, struct session_partition *partition,
+                               const struct fetch_result *result)
 {
-    if (session->watch == NULL)
+    if (session->changes == NULL)
         return;
-    if (answer->partition != NULL && !watch_covers(&partition->watched, answer->partition)) {
-        watch_remove(&partition->watched);
-        watch_add(session->watch, &partition->watched, answer->partition);
-    } else if (answer->again) {
-        watch_again(&partition->watched);
+    if (result->partition != NULL && !change_set_covers(&partition->watched, result->partition)) {
+        change_set_remove(&partition->watched);
+        change_set_add(session->changes, &partition->watched, result->partition);
+    } else if (result->again) {
+        change_set_requeue(&partition->watched);
     }
 }
 
 static int32_t create_session(struct fetch_sessions *sessions, const struct fetch_context *context,
-                              const struct fetch_answer *answers, unsigned count)
+                              const struct fetch_result *results, unsigned count)
 {
     struct fetch_session *session;
 
@@ -481,12 +481,12 @@ static int32_t create_session(struct fetch_sessions *sessions, const struct fetc
     for (unsigned i = 0; i < count; i++) {
         struct session_partition *partition;
 
-        if (!session_put_partition(session, answers[i].want))
+        if (!session_put_partition(session, results[i].want))
             goto fail;
         partition = CONTAINER_OF(session->partitions.previous, struct session_partition, link);
-        partition->high_watermark = answers[i].high_watermark;
-        partition->log_start_offset = answers[i].log_start_offset;
-        watch_answered(session, partition, &answers[i]);
+        partition->high_watermark = results[i].high_watermark;
+        partition->log_start_offset = results[i].log_start_offset;
+        update_fetch_watch(session, partition, &results[i]);
     }
     session->id = unused_id(sessions);
     session->epoch = 1;
@@ -505,40 +505,40 @@ fail:
 
 /* Omits a partition that has not changed. A partition that returned records moves to the back, so that
  * every partition gets its turn at the front. */
-static void filter_answer(struct fetch_session *session, struct fetch_answer *answer)
+static void filter_fetch_result(struct fetch_session *session, struct fetch_result *result)
 {
     char key[KEY_BYTES_MAX];
     struct session_partition *partition =
-        hashmap_get(session->by_key, want_key(answer->want, session->topic_ids, key));
+        hashmap_get(session->by_key, want_key(result->want, session->topic_ids, key));
 
     if (partition == NULL) {
-        answer->send = answer->must_send;
+        result->send = result->must_send;
         return;
     }
-    answer->send = answer->must_send || partition->high_watermark != answer->high_watermark ||
-                   partition->log_start_offset != answer->log_start_offset;
-    partition->high_watermark = answer->high_watermark;
-    partition->log_start_offset = answer->log_start_offset;
-    watch_answered(session, partition, answer);
-    if (answer->has_records) {
+    result->send = result->must_send || partition->high_watermark != result->high_watermark ||
+                   partition->log_start_offset != result->log_start_offset;
+    partition->high_watermark = result->high_watermark;
+    partition->log_start_offset = result->log_start_offset;
+    update_fetch_watch(session, partition, result);
+    if (result->has_records) {
         list_remove(&partition->link);
         list_push_back(&session->partitions, &partition->link);
     }
 }
 
 int32_t fetch_session_end(struct fetch_sessions *sessions, struct fetch_context *context,
-                          struct fetch_answer *answers, unsigned count)
+                          struct fetch_result *results, unsigned count)
 {
     struct fetch_session *session;
     int32_t id = NO_SESSION;
 
     for (unsigned i = 0; i < count; i++)
-        answers[i].send = true;
+        results[i].send = true;
     if (!context->incremental && !context->new_session)
         return NO_SESSION;
     pthread_mutex_lock(&sessions->lock);
     if (context->new_session) {
-        id = create_session(sessions, context, answers, count);
+        id = create_session(sessions, context, results, count);
     } else {
         session = hashmap_get(sessions->by_id, session_id_key(&context->session_id));
         if (session == NULL) {
@@ -547,7 +547,7 @@ int32_t fetch_session_end(struct fetch_sessions *sessions, struct fetch_context 
             id = -KAFKA_INVALID_FETCH_SESSION_EPOCH;
         } else {
             for (unsigned i = 0; i < count; i++)
-                filter_answer(session, &answers[i]);
+                filter_fetch_result(session, &results[i]);
             id = session->id;
         }
     }

@@ -52,12 +52,12 @@ struct fetch_context {
     int32_t session_epoch;    /* of the session after this request */
     struct fetch_want *wants; /* in the arena, in serving order */
     unsigned want_count;
-    struct watch
-        *watch; /* a follower's watch on its other partitions, or NULL; the caller owns this reference */
+    struct change_set
+        *changes; /* a follower's watch on its other partitions, or NULL; the caller owns this reference */
 };
 
 /* The result for one partition, before the session filters the response. */
-struct fetch_answer {
+struct fetch_result {
     const struct fetch_want *want;
     int64_t high_watermark;
     int64_t log_start_offset;
@@ -80,13 +80,13 @@ MUST_CHECK enum pst_status fetch_session_begin(struct fetch_sessions *sessions,
                                                struct arena *arena, struct fetch_context *context);
 /* Returns the partitions that have changed in context->watch meanwhile and that this fetch does not cover
  * yet. Returns PST_FULL if the arena's budget is exhausted. */
-MUST_CHECK enum pst_status fetch_session_look_on(struct fetch_sessions *sessions, struct arena *arena,
-                                                 const struct fetch_context *context,
-                                                 struct fetch_want **ret_wants, unsigned *ret_count);
+MUST_CHECK enum pst_status fetch_session_poll_changed(struct fetch_sessions *sessions, struct arena *arena,
+                                                      const struct fetch_context *context,
+                                                      struct fetch_want **ret_wants, unsigned *ret_count);
 /* Decides which partitions the response carries and remembers their state. Creates the session if the
  * client requested one and there is room. Returns the session id for the response (0: none), or a negated
  * error code if the session has disappeared or changed meanwhile. */
 int32_t fetch_session_end(struct fetch_sessions *sessions, struct fetch_context *context,
-                          struct fetch_answer *answers, unsigned count);
+                          struct fetch_result *results, unsigned count);
 
 #endif

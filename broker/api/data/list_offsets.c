@@ -50,23 +50,23 @@ static bool needs_disk(const struct list_offsets_request *request)
 /* The end of the log as the client may see it. A new leader learns only from its followers how far the
  * previous leader's high watermark had advanced; until then the end is uncertain, and "latest" could move
  * backwards. */
-struct horizon {
+struct visible_end {
     int64_t end_offset;
     bool is_uncertain;
 };
 
-static struct horizon find_horizon(const struct log_offsets *offsets, bool is_certain,
-                                   const struct list_offsets_request *request)
+static struct visible_end find_visible_end(const struct log_offsets *offsets, bool is_certain,
+                                           const struct list_offsets_request *request)
 {
     if (request->replica_id != CONSUMER)
-        return (struct horizon){.end_offset = offsets->end};
-    return (struct horizon){.end_offset = request->isolation_level == READ_COMMITTED
-                                              ? offsets->last_stable
-                                              : offsets->high_watermark,
-                            .is_uncertain = !is_certain};
+        return (struct visible_end){.end_offset = offsets->end};
+    return (struct visible_end){.end_offset = request->isolation_level == READ_COMMITTED
+                                                  ? offsets->last_stable
+                                                  : offsets->high_watermark,
+                                .is_uncertain = !is_certain};
 }
 
-static int16_t search(struct log *log, int64_t timestamp, const struct horizon *horizon,
+static int16_t search(struct log *log, int64_t timestamp, const struct visible_end *visible,
                       struct list_offsets_response_partition_response *ret)
 {
     enum pst_status status;
@@ -74,15 +74,15 @@ static int16_t search(struct log *log, int64_t timestamp, const struct horizon *
     if (timestamp == TIME_MAX_TIMESTAMP) {
         status = log_find_max_time(log, &ret->offset, &ret->timestamp, &ret->leader_epoch);
         /* a maximum that the consumer may not see yet hides the earlier records */
-        if (status == PST_OK && ret->offset >= horizon->end_offset)
+        if (status == PST_OK && ret->offset >= visible->end_offset)
             status = PST_NOT_FOUND;
     } else {
-        status = log_find_time(log, timestamp, horizon->end_offset, &ret->offset, &ret->timestamp,
+        status = log_find_time(log, timestamp, visible->end_offset, &ret->offset, &ret->timestamp,
                                &ret->leader_epoch);
     }
     if (status != PST_NOT_FOUND)
         return error_of_status(status);
-    if (horizon->is_uncertain)
+    if (visible->is_uncertain)
         return KAFKA_OFFSET_NOT_AVAILABLE;
     ret->offset = -1;
     ret->timestamp = -1;
@@ -96,13 +96,13 @@ static int16_t find_offset(struct partition *partition, struct log *log, int64_t
 {
     struct log_offsets offsets;
     bool is_certain = partition_leader_offsets(partition, log, &offsets);
-    struct horizon horizon = find_horizon(&offsets, is_certain, request);
+    struct visible_end visible = find_visible_end(&offsets, is_certain, request);
 
     switch (timestamp) {
     case TIME_LATEST:
-        if (horizon.is_uncertain)
+        if (visible.is_uncertain)
             return KAFKA_OFFSET_NOT_AVAILABLE;
-        ret->offset = horizon.end_offset;
+        ret->offset = visible.end_offset;
         return KAFKA_NONE;
     case TIME_EARLIEST:
     case TIME_EARLIEST_LOCAL:
@@ -116,7 +116,7 @@ static int16_t find_offset(struct partition *partition, struct log *log, int64_t
         ret->leader_epoch = -1;
         return KAFKA_NONE;
     default:
-        return search(log, timestamp, &horizon, ret);
+        return search(log, timestamp, &visible, ret);
     }
 }
 
@@ -124,15 +124,15 @@ static int16_t find_partition_offset(struct partition *partition, int64_t timest
                                      const struct list_offsets_request *request,
                                      struct list_offsets_response_partition_response *ret)
 {
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
     int16_t error;
 
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;
     ret->leader_epoch = partition_leader_epoch(partition);
     error = find_offset(partition, log, timestamp, request, ret);
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
     return error;
 }
 
@@ -161,9 +161,9 @@ static int16_t list_old_style(struct call *call, struct partition *partition,
     return KAFKA_NONE;
 }
 
-static void answer_partition_offset(struct call *call, const struct list_offsets_request *request,
-                                    const struct list_offsets_request_topic *topic, int32_t index,
-                                    bool repeated, struct list_offsets_response_partition_response *ret)
+static void fill_partition_offset(struct call *call, const struct list_offsets_request *request,
+                                  const struct list_offsets_request_topic *topic, int32_t index,
+                                  bool repeated, struct list_offsets_response_partition_response *ret)
 {
     const struct list_offsets_request_partition *want = &topic->partitions[index];
     struct partition *partition;
@@ -200,8 +200,8 @@ static void answer_partition_offset(struct call *call, const struct list_offsets
 }
 
 /* A partition that the request names twice gets one entry, with an error. */
-static bool answer_topic(struct call *call, const struct list_offsets_request_topic *topic,
-                         struct list_offsets_response_topic_response *ret)
+static bool fill_topic_offsets(struct call *call, const struct list_offsets_request_topic *topic,
+                               struct list_offsets_response_topic_response *ret)
 {
     size_t count = (size_t)topic->partitions_count;
     struct str *keys = arena_array(call->arena, count, sizeof *keys);
@@ -218,8 +218,8 @@ static bool answer_topic(struct call *call, const struct list_offsets_request_to
         return false;
     for (uint32_t i = 0; i < count; i++) {
         if (repeated[i].first == i)
-            answer_partition_offset(call, call->request, topic, (int32_t)i, repeated[i].count > 1,
-                                    &ret->partitions[ret->partitions_count++]);
+            fill_partition_offset(call, call->request, topic, (int32_t)i, repeated[i].count > 1,
+                                  &ret->partitions[ret->partitions_count++]);
     }
     return true;
 }
@@ -234,7 +234,7 @@ static void respond_offsets(struct call *call)
         goto fail;
     response.topics_count = request->topics_count;
     for (int32_t i = 0; i < request->topics_count; i++) {
-        if (!answer_topic(call, &request->topics[i], &response.topics[i]))
+        if (!fill_topic_offsets(call, &request->topics[i], &response.topics[i]))
             goto fail;
     }
     call_respond(call, &response);

@@ -5,15 +5,14 @@
 
 #include "msg/offset_for_leader_epoch.h"
 
-static int16_t
-answer_epoch_end(struct call *call, enum acl_operation operation, struct str topic,
-                 const struct offset_for_leader_epoch_request_offset_for_leader_partition *want,
-                 struct offset_for_leader_epoch_response_epoch_end_offset *ret)
+static int16_t fill_epoch_end(struct call *call, enum acl_operation operation, struct str topic,
+                              const struct offset_for_leader_epoch_request_offset_for_leader_partition *want,
+                              struct offset_for_leader_epoch_response_epoch_end_offset *ret)
 {
     struct partition *partition;
     int32_t epoch;
     int16_t error;
-    unsigned visit;
+    unsigned pin;
     struct log *log;
 
     error = call_partition(call, operation, topic, want->partition, &partition);
@@ -21,7 +20,7 @@ answer_epoch_end(struct call *call, enum acl_operation operation, struct str top
         return error;
     epoch = partition_leader_epoch(partition);
     error = partition_check_leader(partition, want->current_leader_epoch);
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     if (log == NULL)
         error = KAFKA_KAFKA_STORAGE_ERROR;
     else if (error == KAFKA_NONE)
@@ -33,7 +32,7 @@ answer_epoch_end(struct call *call, enum acl_operation operation, struct str top
         ret->end_offset = -1;
     }
     if (log != NULL)
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     partition_unref(partition);
     return error;
 }
@@ -63,7 +62,7 @@ void api_handle_offset_for_leader_epoch(struct call *call)
 
             message_init(&offset_for_leader_epoch_response_epoch_end_offset_schema, end);
             end->partition = topic->partitions[k].partition;
-            end->error_code = answer_epoch_end(call, operation, topic->topic, &topic->partitions[k], end);
+            end->error_code = fill_epoch_end(call, operation, topic->topic, &topic->partitions[k], end);
         }
     }
     call_respond(call, &response);

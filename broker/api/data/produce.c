@@ -26,8 +26,8 @@
 
 #define ACKS_ALL (-1)
 
-struct produce_promise {
-    struct partition_promise promise;
+struct produce_ack {
+    struct pending_ack ack;
     struct produce *produce;
     partition_produce_response *response;
     struct partition *partition;
@@ -72,34 +72,34 @@ void produce_set_error(partition_produce_response *response, int16_t error)
 static void finish_produce(struct call *call);
 
 /* Thread: a worker, or the loop if there was nothing to wait for. */
-static void promise_ended(struct partition_promise *ended, int16_t error)
+static void produce_ack_ended(struct pending_ack *ended, int16_t error)
 {
-    struct produce_promise *promise = CONTAINER_OF(ended, struct produce_promise, promise);
-    struct produce *produce = promise->produce;
+    struct produce_ack *ack = CONTAINER_OF(ended, struct produce_ack, ack);
+    struct produce *produce = ack->produce;
 
     if (error != KAFKA_NONE)
-        produce_set_error(promise->response, error);
-    partition_unref(promise->partition);
-    if (atomic_fetch_sub(&produce->promises_open, 1) == 1)
+        produce_set_error(ack->response, error);
+    partition_unref(ack->partition);
+    if (atomic_fetch_sub(&produce->acks_pending, 1) == 1)
         call_on_loop(produce->call, finish_produce);
 }
 
 /* Adds a pending ack and takes over the reference to the partition. Returns false, leaving the reference
  * with the caller, if memory runs out. */
-static bool await_safety(struct produce *produce, struct partition *partition,
-                         const struct partition_promise *wanted, partition_produce_response *response)
+static bool add_pending_ack(struct produce *produce, struct partition *partition,
+                            const struct pending_ack *wanted, partition_produce_response *response)
 {
     const struct clock *clock = produce->call->env->clock;
-    struct produce_promise *promise = arena_alloc_zero(produce->call->arena, sizeof *promise);
+    struct produce_ack *ack = arena_alloc_zero(produce->call->arena, sizeof *ack);
 
-    if (promise == NULL)
+    if (ack == NULL)
         return false;
-    *promise = (struct produce_promise){
-        .promise = *wanted, .produce = produce, .response = response, .partition = partition};
-    promise->promise.deadline_us = clock_monotonic_us(clock) + (int64_t)produce->timeout_ms * 1000;
-    promise->promise.done = promise_ended;
-    atomic_fetch_add(&produce->promises_open, 1);
-    partition_wait_safe(partition, &promise->promise);
+    *ack = (struct produce_ack){
+        .ack = *wanted, .produce = produce, .response = response, .partition = partition};
+    ack->ack.deadline_us = clock_monotonic_us(clock) + (int64_t)produce->timeout_ms * 1000;
+    ack->ack.done = produce_ack_ended;
+    atomic_fetch_add(&produce->acks_pending, 1);
+    partition_await_ack(partition, &ack->ack);
     return true;
 }
 
@@ -108,13 +108,13 @@ static bool await_safety(struct produce *produce, struct partition *partition,
 static void settle_produced(struct produce *produce, struct partition *partition,
                             const struct log_append *append, partition_produce_response *response)
 {
-    struct partition_promise wanted = partition_promise_of(append);
+    struct pending_ack wanted = pending_ack_of(append);
 
     wanted.replicated &= produce->acks == ACKS_ALL;
     produce_set_outcome(produce->call->arena, partition, append, response);
     free(append->bad);
-    if (response->error_code == KAFKA_NONE && produce->acks != 0 && partition_promise_is_open(&wanted)) {
-        if (await_safety(produce, partition, &wanted, response))
+    if (response->error_code == KAFKA_NONE && produce->acks != 0 && pending_ack_must_wait(&wanted)) {
+        if (add_pending_ack(produce, partition, &wanted, response))
             return;
         produce_set_error(response, KAFKA_UNKNOWN_SERVER_ERROR);
     }
@@ -169,7 +169,7 @@ static void append_delayed(struct call *call)
 
     produce->delayed = NULL;
     produce_append_delayed(produce, first);
-    produce_go_on(produce);
+    produce_continue(produce);
 }
 
 static void append_moved(struct call *call)
@@ -178,7 +178,7 @@ static void append_moved(struct call *call)
 
     produce->delayed = produce->moving;
     produce->moving = NULL;
-    produce_go_on(produce);
+    produce_continue(produce);
 }
 
 static void wait_for_move(struct call *call)
@@ -188,7 +188,7 @@ static void wait_for_move(struct call *call)
     call_after_move(call, partition_ref(produce->moving->partition), append_moved);
 }
 
-void produce_go_on(struct produce *produce)
+void produce_continue(struct produce *produce)
 {
     if (produce->unverified != NULL)
         produce_verify_txn(produce);
@@ -196,7 +196,7 @@ void produce_go_on(struct produce *produce)
         call_on_worker(produce->call, append_delayed);
     else if (produce->moving != NULL)
         call_on_loop(produce->call, wait_for_move);
-    else if (atomic_fetch_sub(&produce->promises_open, 1) == 1)
+    else if (atomic_fetch_sub(&produce->acks_pending, 1) == 1)
         call_on_loop(produce->call, finish_produce);
 }
 
@@ -224,7 +224,7 @@ static void append_partition(struct produce *produce, struct str topic,
         .size_bytes = (uint32_t)data->records.length,
     };
     struct partition *partition = NULL;
-    bool asks = false;
+    bool needs_verification = false;
     int16_t error = call_partition(call, ACL_WRITE, topic, data->index, &partition);
 
     if (error != KAFKA_NONE) {
@@ -235,11 +235,11 @@ static void append_partition(struct produce *produce, struct str topic,
     if (error == KAFKA_NONE)
         error = check_partition(call, partition, produce->acks);
     if (error == KAFKA_NONE)
-        error = produce_check_txn(call, partition, &append, &asks);
+        error = produce_check_txn(call, partition, &append, &needs_verification);
     if (error != KAFKA_NONE) {
         produce_set_error(response, error);
         partition_unref(partition);
-    } else if (asks) {
+    } else if (needs_verification) {
         append_later(produce, &produce->unverified, partition, &append, response);
     } else {
         produce_round_add(call_api_loop(call), produce, partition, &append, response);
@@ -307,14 +307,14 @@ static void finish_produce(struct call *call)
     struct produce *produce = call->state;
     struct produce *next = produce->next;
 
-    call->faultless = !has_error(&produce->response);
+    call->has_no_errors = !has_error(&produce->response);
     if (call->throttle.client != NULL)
         throttle_use(&call->throttle, QUOTA_PRODUCE, (int64_t)call->request_bytes);
     if (produce->acks != 0) {
-        if (!call->faultless)
+        if (!call->has_no_errors)
             produce_name_leaders(call, &produce->response);
         call_respond(call, &produce->response);
-    } else if (produce->failed || !call->faultless) {
+    } else if (produce->failed || !call->has_no_errors) {
         request_errors_note(API_PRODUCE, &produce_response_schema, call->version, &produce->response);
         call_fail(call,
                   "a Produce request with acks=0 failed; closing makes the client refresh its metadata");
@@ -322,7 +322,7 @@ static void finish_produce(struct call *call)
         call_end_silently(call);
     }
     if (next != NULL)
-        produce_go_on(next);
+        produce_continue(next);
 }
 
 static struct produce *produce_begin(struct call *call, const struct produce_request *request)
@@ -335,7 +335,7 @@ static struct produce *produce_begin(struct call *call, const struct produce_req
     produce->call = call;
     produce->acks = request->acks;
     produce->timeout_ms = request->timeout_ms > 0 ? request->timeout_ms : 0;
-    atomic_init(&produce->promises_open, 1);
+    atomic_init(&produce->acks_pending, 1);
     produce->response.responses =
         arena_array(call->arena, (size_t)request->topic_data_count, sizeof *produce->response.responses);
     if (produce->response.responses == NULL)
@@ -358,7 +358,7 @@ void produce_end_all(struct produce *first)
     for (struct produce *produce = first; produce != NULL; produce = next) {
         next = produce->next;
         produce->next = NULL;
-        if ((atomic_load(&produce->promises_open) > 1 || is_delayed(produce)) && !keep_names(produce)) {
+        if ((atomic_load(&produce->acks_pending) > 1 || is_delayed(produce)) && !keep_names(produce)) {
             /* Out of memory. The call fails, but only after the work in progress has finished. */
             produce->failed = true;
             produce->acks = 0;
@@ -367,12 +367,12 @@ void produce_end_all(struct produce *first)
             call_set_exclusive(produce->call);
             *end = produce;
             end = &produce->next;
-        } else if (atomic_fetch_sub(&produce->promises_open, 1) == 1) {
+        } else if (atomic_fetch_sub(&produce->acks_pending, 1) == 1) {
             finish_produce(produce->call);
         }
     }
     if (delayed != NULL)
-        produce_go_on(delayed);
+        produce_continue(delayed);
 }
 
 void api_handle_produce(struct call *call)

@@ -16,7 +16,7 @@ struct produce {
     struct produce *next;
     struct produce_response response;
     /* pending acks, plus 1 while the request is being processed; the thread that reaches 0 responds */
-    _Atomic unsigned promises_open;
+    _Atomic unsigned acks_pending;
     /* batches that open a transaction in their partition (produce_txn.c) */
     struct produce_delayed *unverified;
     struct produce_delayed *delayed; /* batches for a worker to append; newest first */
@@ -51,6 +51,6 @@ void produce_set_error(partition_produce_response *response, int16_t error);
 void produce_append_delayed(struct produce *produce, struct produce_delayed *first);
 /* Starts the request's next outstanding step, or responds if there is none. Any thread; the caller must
  * not touch the call afterwards. */
-void produce_go_on(struct produce *produce);
+void produce_continue(struct produce *produce);
 
 #endif

@@ -7,7 +7,7 @@
 #define GROUPS_MAX  8u  /* partitions that can have queued batches at a time */
 #define BATCHES_MAX 16u /* per partition: as many as the log appends under one lock */
 
-struct group {
+struct batch_group {
     struct partition *partition; /* each batch holds a reference */
     unsigned count;
     struct log_append appends[BATCHES_MAX];
@@ -18,8 +18,8 @@ struct group {
 struct produce_round {
     struct produce *first;
     struct produce *last;
-    bool put_off; /* a batch was deferred, and no later batch may overtake it */
-    struct group groups[GROUPS_MAX];
+    bool deferred; /* a batch was deferred, and no later batch may overtake it */
+    struct batch_group groups[GROUPS_MAX];
 };
 
 bool produce_round_join(struct api_loop *api_loop, struct produce *produce)
@@ -38,31 +38,31 @@ bool produce_round_join(struct api_loop *api_loop, struct produce *produce)
     return true;
 }
 
-static void append_group(struct produce_round *round, struct group *group)
+static void append_group(struct produce_round *round, struct batch_group *group)
 {
     unsigned count = group->count;
 
     if (count == 0)
         return;
     group->count = 0;
-    if (!round->put_off)
+    if (!round->deferred)
         partition_append(group->partition, group->appends, count);
     for (unsigned i = 0; i < count; i++) {
         struct log_append *append = &group->appends[i];
 
-        if (round->put_off)
+        if (round->deferred)
             append->outcome = APPEND_BLOCKS;
         produce_take_outcome(group->from[i], group->partition, append, group->responses[i]);
     }
-    round->put_off |= group->appends[count - 1].outcome == APPEND_BLOCKS ||
-                      group->appends[count - 1].outcome == APPEND_MOVING;
+    round->deferred |= group->appends[count - 1].outcome == APPEND_BLOCKS ||
+                       group->appends[count - 1].outcome == APPEND_MOVING;
 }
 
 void produce_round_add(struct api_loop *api_loop, struct produce *produce, struct partition *partition,
                        const struct log_append *append, partition_produce_response *response)
 {
     struct produce_round *round = api_loop->produces;
-    struct group *group = &round->groups[(unsigned)partition->index % GROUPS_MAX];
+    struct batch_group *group = &round->groups[(unsigned)partition->index % GROUPS_MAX];
 
     if (group->partition != partition || group->count == BATCHES_MAX)
         append_group(round, group);
@@ -81,7 +81,7 @@ static void append_all(struct call *any)
         append_group(round, &round->groups[i]);
     first = round->first;
     round->first = NULL;
-    round->put_off = false;
+    round->deferred = false;
     produce_end_all(first);
 }
 

@@ -48,14 +48,14 @@ int16_t produce_check_txns(const struct call *call, const struct produce_request
 }
 
 int16_t produce_check_txn(const struct call *call, struct partition *partition, struct log_append *append,
-                          bool *ret_asks)
+                          bool *ret_needs_verification)
 {
     struct record_batch_info batch;
     enum log_txn_state state;
     struct log *log;
-    unsigned visit;
+    unsigned pin;
 
-    *ret_asks = false;
+    *ret_needs_verification = false;
     if (!has_txn_batch(append->bytes, append->size_bytes, &batch))
         return KAFKA_NONE;
     append->txn_verified = call->version < VERSION_OF_ADDING &&
@@ -64,19 +64,19 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     /* The guard counts markers in this leader's log. After a truncation, the same count could mean
      * different markers. */
     append->leader_epoch = partition_leader_epoch(partition);
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (call->version < VERSION_OF_ADDING &&
         call->env->peers != NULL) /* a marker may overtake the coordinator's response */
         append->txn_guard = log_txn_guard(log, batch.producer_id);
     state = log_txn_of(log, batch.producer_id, batch.producer_epoch);
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
     switch (state) {
     case LOG_TXN_OPEN: /* a marker may still arrive first; the log then rejects the unverified batch */
         break;
     case LOG_TXN_NONE:
-        *ret_asks = !append->txn_verified;
+        *ret_needs_verification = !append->txn_verified;
         break;
     case LOG_TXN_FENCED:
         return KAFKA_INVALID_PRODUCER_EPOCH;
@@ -87,7 +87,7 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
 /* ---- verification by the coordinator ---- */
 
 struct verification {
-    struct txn_question question;
+    struct add_partitions_call txn_request;
     struct produce *produce;
 };
 
@@ -116,7 +116,7 @@ static bool refuse_unverified(const struct call *call, int16_t error, partition_
 
 /* Deleting a partition waits for all its references, so none may be held while a request to another broker
  * is in flight. */
-static void let_partitions_go(struct produce_delayed *first)
+static void unref_delayed_partitions(struct produce_delayed *first)
 {
     for (struct produce_delayed *d = first; d != NULL; d = d->next) {
         partition_unref(d->partition);
@@ -125,22 +125,22 @@ static void let_partitions_go(struct produce_delayed *first)
 }
 
 /* Keeps the log from accepting later batches of this producer before the retry of this one. */
-static void await(struct partition *partition, const struct log_append *append)
+static void expect_batch_retry(struct partition *partition, const struct log_append *append)
 {
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
 
     if (log == NULL)
         return;
     log_await(log, append);
-    partition_leave(partition, visit);
+    partition_unpin_log(partition, pin);
 }
 
 /* Sets the errors of the rejected batches and returns the others, which may be appended. */
 static struct produce_delayed *take_verified(struct produce *produce,
                                              const struct txn_partitions_wanted *wanted, int16_t error)
 {
-    struct produce_delayed *good = NULL;
+    struct produce_delayed *verified = NULL;
     struct produce_delayed *next;
     uint32_t at = 0;
 
@@ -155,35 +155,35 @@ static struct produce_delayed *take_verified(struct produce *produce,
         }
         if (own == KAFKA_NONE) {
             d->append.txn_verified = true;
-            d->next = good;
-            good = d;
+            d->next = verified;
+            verified = d;
         } else {
             if (refuse_unverified(produce->call, own, d->response))
-                await(d->partition, &d->append);
+                expect_batch_retry(d->partition, &d->append);
             partition_unref(d->partition);
         }
     }
     produce->unverified = NULL;
-    return good;
+    return verified;
 }
 
 /* Thread: the local coordinator's, the loop if there is no coordinator, or the peers' if the coordinator
  * is remote. In the last case a worker has to do the append. */
-static void produce_verified(struct txn_question *question, int16_t error)
+static void produce_verified(struct add_partitions_call *txn_request, int16_t error)
 {
-    struct produce *produce = CONTAINER_OF(question, struct verification, question)->produce;
-    struct produce_delayed *good = take_verified(produce, &question->wanted, error);
-    struct produce_delayed **end = &good;
+    struct produce *produce = CONTAINER_OF(txn_request, struct verification, txn_request)->produce;
+    struct produce_delayed *verified = take_verified(produce, &txn_request->wanted, error);
+    struct produce_delayed **end = &verified;
 
-    if (question->is_remote) {
+    if (txn_request->is_remote) {
         while (*end != NULL)
             end = &(*end)->next;
         *end = produce->delayed;
-        produce->delayed = good;
+        produce->delayed = verified;
     } else {
-        produce_append_delayed(produce, good);
+        produce_append_delayed(produce, verified);
     }
-    produce_go_on(produce);
+    produce_continue(produce);
 }
 
 static struct verification *verification_new(struct produce *produce)
@@ -200,7 +200,7 @@ static struct verification *verification_new(struct produce *produce)
     if (verification == NULL || txn_id == NULL ||
         !has_txn_batch(produce->unverified->append.bytes, produce->unverified->append.size_bytes, &batch))
         return NULL;
-    wanted = &verification->question.wanted;
+    wanted = &verification->txn_request.wanted;
     wanted->partitions = arena_array(arena, count, sizeof *wanted->partitions);
     if (wanted->partitions == NULL)
         return NULL;
@@ -218,7 +218,7 @@ static struct verification *verification_new(struct produce *produce)
     wanted->verify_only = produce->call->version < VERSION_OF_ADDING;
     wanted->version = wanted->verify_only ? 0 : TXN_VERSION_EPOCHS;
     verification->produce = produce;
-    verification->question.answered = produce_verified;
+    verification->txn_request.on_response = produce_verified;
     return verification;
 }
 
@@ -233,9 +233,9 @@ void produce_verify_txn(struct produce *produce)
         produce->unverified = NULL;
         produce->failed = true;
         produce->acks = 0;
-        produce_go_on(produce);
+        produce_continue(produce);
         return;
     }
-    let_partitions_go(produce->unverified);
-    txn_ask(produce->call->env->txn_desk, &verification->question);
+    unref_delayed_partitions(produce->unverified);
+    add_partitions_submit(produce->call->env->add_partitions_manager, &verification->txn_request);
 }

@@ -14,7 +14,7 @@ int16_t produce_check_txns(const struct call *call, const struct produce_request
 /* Sets the output flag if the batch must wait for verification by the coordinator. Returns KAFKA_NONE,
  * INVALID_PRODUCER_EPOCH or KAFKA_STORAGE_ERROR. */
 int16_t produce_check_txn(const struct call *call, struct partition *partition, struct log_append *append,
-                          bool *ret_asks);
+                          bool *ret_needs_verification);
 /* Has the coordinator verify produce->unverified. The batches are then appended or rejected, and the
  * request continues. Thread: the call's loop, which must not touch the call afterwards. */
 void produce_verify_txn(struct produce *produce);

@@ -85,12 +85,12 @@ static bool may_see_members(const struct call *call, const described_group *grou
     return true;
 }
 
-static void consumer_describe_answered(struct call_series *series, const void *response)
+static void on_consumer_describe_response(struct call_series *series, const void *response)
 {
     const struct consumer_group_describe_request *request = series->call->request;
     described_group *group = &((described_group *)series->response)[series->index];
 
-    if (!call_series_keep(series, &consumer_group_describe_response_described_group_schema,
+    if (!call_series_copy(series, &consumer_group_describe_response_described_group_schema,
                           series->call->version, response, group))
         consumer_describe_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
     else if (!may_see_members(series->call, group))
@@ -108,7 +108,7 @@ static void describe_end(struct call_series *series)
 }
 
 static const struct call_series_kind describe_series = {.prepare = consumer_describe_prepare,
-                                                        .answered = consumer_describe_answered,
+                                                        .on_response = on_consumer_describe_response,
                                                         .refused = consumer_describe_refused,
                                                         .end = describe_end};
 

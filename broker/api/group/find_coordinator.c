@@ -43,7 +43,7 @@ static const struct metadata_endpoint *find_endpoint(const struct call *call,
         *ret_text = STR_LITERAL("The coordinator's topic could not be created.");
         return NULL;
     }
-    *ret_id = metadata_is_alone(call->env->metadata)
+    *ret_id = metadata_is_standalone(call->env->metadata)
                   ? call->env->node_id
                   : topic->partitions[coordinator_partition_among(key, topic->partition_count)]->leader;
     broker = metadata_broker_find(image, *ret_id);
@@ -121,8 +121,8 @@ fail:
 
 #define CONFIGS_MAX 5
 
-struct creation {
-    struct metadata_intent intent;
+struct coordinator_topic_creation {
+    struct metadata_op op;
     struct call *call;
     struct metadata_new_topic topic;
     struct metadata_config configs[CONFIGS_MAX];
@@ -130,11 +130,12 @@ struct creation {
 
 /* Another request may have created the topic meanwhile, which is not an error. After any other failure,
  * such as too few brokers, the client retries. */
-static void answer_created_coordinator(struct metadata_intent *intent)
+static void on_coordinator_topic_created(struct metadata_op *op)
 {
-    const struct creation *creation = CONTAINER_OF(intent, struct creation, intent);
-    int16_t error = intent->error != KAFKA_NONE ? intent->error : creation->topic.error;
-    const char *text = intent->error != KAFKA_NONE ? intent->error_text : creation->topic.error_text;
+    const struct coordinator_topic_creation *creation =
+        CONTAINER_OF(op, struct coordinator_topic_creation, op);
+    int16_t error = op->error != KAFKA_NONE ? op->error : creation->topic.error;
+    const char *text = op->error != KAFKA_NONE ? op->error_text : creation->topic.error_text;
 
     if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)
         LOG_WARN("coordinator.topic", "topic=%.*s error=%s reason=\"%s\"", STR_FORMAT(creation->topic.name),
@@ -148,23 +149,23 @@ static void create_topic(struct call *call, struct str name, int64_t partition_c
                          const struct metadata_config *configs, unsigned config_count)
 {
     const char *segment = arena_printf(call->arena, "%lld", (long long)segment_bytes);
-    struct creation *creation = arena_alloc_zero(call->arena, sizeof *creation);
+    struct coordinator_topic_creation *creation = arena_alloc_zero(call->arena, sizeof *creation);
 
     if (segment == NULL || creation == NULL) {
         call_fail(call, "out of memory");
         return;
     }
-    creation->intent.done = answer_created_coordinator;
+    creation->op.done = on_coordinator_topic_created;
     creation->call = call;
     memcpy(creation->configs, configs, config_count * sizeof *configs);
     creation->configs[0] = (struct metadata_config){STR_LITERAL("segment.bytes"), str_of(segment)};
     creation->topic = (struct metadata_new_topic){
         .name = name,
         .partition_count = (int32_t)partition_count,
-        .replication_factor = metadata_is_alone(call->env->metadata) ? 1 : (int16_t)replication_factor,
+        .replication_factor = metadata_is_standalone(call->env->metadata) ? 1 : (int16_t)replication_factor,
         .configs = creation->configs,
         .config_count = (int32_t)config_count};
-    metadata_create_topics(call->env->metadata, &creation->topic, 1, false, call->arena, &creation->intent);
+    metadata_create_topics(call->env->metadata, &creation->topic, 1, false, call->arena, &creation->op);
 }
 
 static void create_offsets_topic(struct call *call)
@@ -184,7 +185,8 @@ static void create_offsets_topic(struct call *call)
 static void create_txn_topic(struct call *call)
 {
     const struct broker_options *options = call->env->options;
-    int64_t min_isr = metadata_is_alone(call->env->metadata) ? 1 : options->transaction_state_log_min_isr;
+    int64_t min_isr =
+        metadata_is_standalone(call->env->metadata) ? 1 : options->transaction_state_log_min_isr;
     const char *min_in_sync = arena_printf(call->arena, "%lld", (long long)min_isr);
     struct metadata_config configs[CONFIGS_MAX] = {
         {str_null(), str_null()},

@@ -35,14 +35,14 @@ static void describe_groups_refused(struct call_series *series, int16_t error)
     group->group_id = request->groups[series->index];
 }
 
-static void describe_groups_answered(struct call_series *series, const void *answer)
+static void on_describe_groups_response(struct call_series *series, const void *shard_response)
 {
     const struct describe_groups_request *request = series->call->request;
     struct describe_groups_response *response = series->response;
     described_group *group = &response->groups[series->index];
 
-    if (!call_series_keep(series, &describe_groups_response_described_group_schema, series->call->version,
-                          answer, group))
+    if (!call_series_copy(series, &describe_groups_response_described_group_schema, series->call->version,
+                          shard_response, group))
         describe_groups_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
     else if (request->include_authorized_operations && group->error_code == KAFKA_NONE)
         group->authorized_operations = call_operations(series->call, ACL_GROUP, group->group_id);
@@ -56,7 +56,7 @@ static void respond_groups(struct call_series *series)
 void api_handle_describe_groups(struct call *call)
 {
     static const struct call_series_kind kind = {.prepare = describe_groups_prepare,
-                                                 .answered = describe_groups_answered,
+                                                 .on_response = on_describe_groups_response,
                                                  .refused = describe_groups_refused,
                                                  .end = respond_groups};
     const struct describe_groups_request *request = call->request;
@@ -143,7 +143,7 @@ void api_handle_delete_groups(struct call *call)
 
 /* ---- ListGroups: queries every shard, then merges the lists ---- */
 
-struct listing {
+struct group_list_parts {
     struct list_groups_response *parts; /* one per shard */
     int16_t error;
 };
@@ -156,38 +156,39 @@ static void list_groups_prepare(struct call_series *series)
 
 static void list_groups_refused(struct call_series *series, int16_t error)
 {
-    struct listing *listing = series->response;
+    struct group_list_parts *list = series->response;
 
     if (error != KAFKA_NOT_COORDINATOR) /* other brokers list their own groups */
-        listing->error = error;
+        list->error = error;
 }
 
-static void list_groups_answered(struct call_series *series, const void *answer)
+static void on_list_groups_response(struct call_series *series, const void *shard_response)
 {
-    struct listing *listing = series->response;
+    struct group_list_parts *list = series->response;
 
-    if (!call_series_keep(series, &list_groups_response_schema, 5, answer, &listing->parts[series->index]))
-        listing->error = KAFKA_UNKNOWN_SERVER_ERROR;
+    if (!call_series_copy(series, &list_groups_response_schema, 5, shard_response,
+                          &list->parts[series->index]))
+        list->error = KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
 static void list_groups_end(struct call_series *series)
 {
-    struct listing *listing = series->response;
+    struct group_list_parts *list = series->response;
     struct call *call = series->call;
     enum acl_operation operation = call_operation(call);
     size_t count = 0;
 
     CALL_RESPONSE(list_groups_response, response);
-    response.error_code = listing->error;
-    for (int32_t i = 0; i < series->count && listing->error == KAFKA_NONE; i++)
-        count += (size_t)listing->parts[i].groups_count;
+    response.error_code = list->error;
+    for (int32_t i = 0; i < series->count && list->error == KAFKA_NONE; i++)
+        count += (size_t)list->parts[i].groups_count;
     response.groups = arena_array(call->arena, count, sizeof *response.groups);
     if (response.groups == NULL) {
         call_fail(call, "out of memory");
         return;
     }
-    for (int32_t i = 0; i < series->count && listing->error == KAFKA_NONE; i++) {
-        const struct list_groups_response *part = &listing->parts[i];
+    for (int32_t i = 0; i < series->count && list->error == KAFKA_NONE; i++) {
+        const struct list_groups_response *part = &list->parts[i];
 
         for (int32_t k = 0; k < part->groups_count; k++)
             if (call_may(call, operation, ACL_GROUP, part->groups[k].group_id))
@@ -199,16 +200,16 @@ static void list_groups_end(struct call_series *series)
 void api_handle_list_groups(struct call *call)
 {
     static const struct call_series_kind kind = {.prepare = list_groups_prepare,
-                                                 .answered = list_groups_answered,
+                                                 .on_response = on_list_groups_response,
                                                  .refused = list_groups_refused,
                                                  .end = list_groups_end};
     int32_t partitions = coordinator_partition_count(call->env->groups);
-    struct listing *listing = arena_alloc_zero(call->arena, sizeof *listing);
+    struct group_list_parts *list = arena_alloc_zero(call->arena, sizeof *list);
 
-    if (listing != NULL)
-        listing->parts = arena_array(call->arena, (size_t)partitions, sizeof *listing->parts);
-    if (listing == NULL || listing->parts == NULL)
+    if (list != NULL)
+        list->parts = arena_array(call->arena, (size_t)partitions, sizeof *list->parts);
+    if (list == NULL || list->parts == NULL)
         call_fail(call, "out of memory");
     else
-        group_series_begin(call, &kind, partitions, listing);
+        group_series_begin(call, &kind, partitions, list);
 }

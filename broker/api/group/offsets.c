@@ -59,10 +59,10 @@ static void refuse_commit(struct call *call, int16_t error)
         call_fail(call, "out of memory");
 }
 
-static void answer_commit(struct call *call, const void *answer)
+static void prepare_commit_response(struct call *call, const void *shard_response)
 {
     const struct offset_commit_request *request = call->request;
-    struct offset_commit_response response = *(const struct offset_commit_response *)answer;
+    struct offset_commit_response response = *(const struct offset_commit_response *)shard_response;
     struct offset_commit_response_topic *topics =
         arena_array(call->arena, (size_t)request->topics_count, sizeof *topics);
 
@@ -92,7 +92,7 @@ void api_handle_offset_commit(struct call *call)
     }
     *part = *request;
     part->topics_count = allowed;
-    group_call_in_part(call, request->group_id, offset_commit, part, answer_commit, refuse_commit);
+    group_call_in_part(call, request->group_id, offset_commit, part, prepare_commit_response, refuse_commit);
 }
 
 /* ---- OffsetDelete ---- */
@@ -117,10 +117,10 @@ static void log_deleted_offsets(const struct call *call, struct str group_id,
                      audit_escape(group_id, &group), audit_escape(topic->name, &name), deleted);
 }
 
-static void answer_delete(struct call *call, const void *answer)
+static void prepare_delete_response(struct call *call, const void *shard_response)
 {
     const struct offset_delete_request *request = call->request;
-    struct offset_delete_response response = *(const struct offset_delete_response *)answer;
+    struct offset_delete_response response = *(const struct offset_delete_response *)shard_response;
     struct offset_delete_response_topic *topics =
         arena_array(call->arena, (size_t)request->topics_count, sizeof *topics);
 
@@ -159,7 +159,7 @@ void api_handle_offset_delete(struct call *call)
     *part = *request;
     part->topics_count =
         call_sort_topics(call, ACL_READ, request->topics, request->topics_count, sizeof *request->topics);
-    group_call_in_part(call, request->group_id, offset_delete, part, answer_delete, refuse_delete);
+    group_call_in_part(call, request->group_id, offset_delete, part, prepare_delete_response, refuse_delete);
 }
 
 /* ---- OffsetFetch: one group before version 8, then several; the coordinator uses the newer form ---- */
@@ -236,13 +236,13 @@ static bool add_refused_topics(struct call *call, const wanted_group *wanted, in
 }
 
 /* If the request is for all topics, the ones that the principal may not describe are omitted. */
-static void fetch_answered(struct call_series *series, const void *response)
+static void on_offset_fetch_response(struct call_series *series, const void *response)
 {
     const struct offset_fetching *fetching = series->response;
     const wanted_group *wanted = &fetching->wanted[series->index];
     int32_t allowed = fetching->allowed.topics_count;
     fetched_group *group = &fetching->fetched[series->index];
-    bool kept = call_series_keep(series, &offset_fetch_response_group_schema, 9, response, group);
+    bool kept = call_series_copy(series, &offset_fetch_response_group_schema, 9, response, group);
 
     if (kept && wanted->topics_count < 0)
         group->topics_count = call_sort_topics(series->call, ACL_DESCRIBE, group->topics, group->topics_count,
@@ -333,8 +333,10 @@ static void fetch_end(struct call_series *series)
         call_fail(call, "out of memory");
 }
 
-static const struct call_series_kind fetch_series = {
-    .prepare = fetch_prepare, .answered = fetch_answered, .refused = fetch_refused, .end = fetch_end};
+static const struct call_series_kind fetch_series = {.prepare = fetch_prepare,
+                                                     .on_response = on_offset_fetch_response,
+                                                     .refused = fetch_refused,
+                                                     .end = fetch_end};
 
 static bool as_group(struct call *call, const struct offset_fetch_request *request, wanted_group *ret)
 {

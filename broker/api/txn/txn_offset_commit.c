@@ -26,8 +26,8 @@
 typedef struct txn_offset_commit_response_topic topic_result;
 
 struct txn_commit {
-    struct txn_question question; /* first to the transaction coordinator */
-    struct shard_request request; /* then to the group coordinator */
+    struct add_partitions_call txn_request; /* first to the transaction coordinator */
+    struct shard_request request;           /* then to the group coordinator */
     struct call *call;
     int32_t partition; /* the group's partition of __consumer_offsets */
     int32_t allowed;   /* number of topics that the principal may read; they come first */
@@ -102,9 +102,9 @@ static void refuse_txn_commit(const struct txn_commit *commit, int16_t error)
 
 /* ---- the group coordinator ---- */
 
-static void committed(struct shard_request *request, const void *answer)
+static void committed(struct shard_request *request, const void *shard_response)
 {
-    const struct offset_commit_response *from = answer;
+    const struct offset_commit_response *from = shard_response;
     const struct txn_commit *commit = CONTAINER_OF(request, struct txn_commit, request);
     struct txn_offset_commit_response response;
     int32_t at = 0;
@@ -170,15 +170,16 @@ static void commit_txn_offsets(struct txn_commit *commit)
     struct call *call = commit->call;
     int16_t error;
 
-    commit->in_txn = (struct offset_commit_in_txn){.commit = &commit->commit,
-                                                   .producer_id = commit->question.wanted.producer_id,
-                                                   .producer_epoch = commit->question.wanted.producer_epoch,
-                                                   .txn_guard = commit->txn_guard};
+    commit->in_txn =
+        (struct offset_commit_in_txn){.commit = &commit->commit,
+                                      .producer_id = commit->txn_request.wanted.producer_id,
+                                      .producer_epoch = commit->txn_request.wanted.producer_epoch,
+                                      .txn_guard = commit->txn_guard};
     commit->request = (struct shard_request){.run = offset_commit_in_txn,
                                              .body = &commit->in_txn,
                                              .version = call->version,
                                              .arena = call->arena,
-                                             .answered = committed,
+                                             .on_response = committed,
                                              .sent = commit_sent};
     error = coordinator_submit(call->env->groups, commit->partition, &commit->request);
     if (error != KAFKA_NONE)
@@ -188,9 +189,9 @@ static void commit_txn_offsets(struct txn_commit *commit)
 /* ---- the transaction coordinator ---- */
 
 /* Thread: the transaction coordinator's, or the peers'. */
-static void commit_verified(struct txn_question *question, int16_t error)
+static void commit_verified(struct add_partitions_call *txn_request, int16_t error)
 {
-    struct txn_commit *commit = CONTAINER_OF(question, struct txn_commit, question);
+    struct txn_commit *commit = CONTAINER_OF(txn_request, struct txn_commit, txn_request);
 
     if (error == KAFKA_NONE)
         error = commit->named.error;
@@ -208,17 +209,17 @@ static bool begin_guard(struct txn_commit *commit)
     struct partition *partition;
     bool is_open = false;
     struct log *log;
-    unsigned visit;
+    unsigned pin;
 
     if (commit->call->env->peers == NULL ||
         registry_find(commit->call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition,
                       &partition) != PST_OK)
         return false;
-    log = partition_enter(partition, &visit);
+    log = partition_pin_log(partition, &pin);
     if (log != NULL) {
         commit->txn_guard = log_txn_guard(log, request->producer_id);
         is_open = log_txn_of(log, request->producer_id, request->producer_epoch) == LOG_TXN_OPEN;
-        partition_leave(partition, visit);
+        partition_unpin_log(partition, pin);
     }
     partition_unref(partition);
     return is_open;
@@ -231,8 +232,8 @@ static void verify_commit(struct txn_commit *commit)
 
     commit->named =
         (struct txn_named_partition){.topic = STR_LITERAL(OFFSETS_TOPIC), .index = commit->partition};
-    commit->question.answered = commit_verified;
-    commit->question.wanted =
+    commit->txn_request.on_response = commit_verified;
+    commit->txn_request.wanted =
         (struct txn_partitions_wanted){.txn_id = request->transactional_id,
                                        .producer_id = request->producer_id,
                                        .producer_epoch = request->producer_epoch,
@@ -240,7 +241,7 @@ static void verify_commit(struct txn_commit *commit)
                                        .version = call->version < VERSION_OF_ADDING ? 0 : TXN_VERSION_EPOCHS,
                                        .partitions = &commit->named,
                                        .count = 1};
-    if (commit->question.wanted.verify_only &&
+    if (commit->txn_request.wanted.verify_only &&
         !OPTION_NOW(call->env->options, transaction_partition_verification_enable)) {
         commit_txn_offsets(commit);
         return;
@@ -249,7 +250,7 @@ static void verify_commit(struct txn_commit *commit)
         commit_txn_offsets(commit);
         return;
     }
-    txn_ask(call->env->txn_desk, &commit->question);
+    add_partitions_submit(call->env->add_partitions_manager, &commit->txn_request);
 }
 
 static bool has_some_partition(const struct txn_commit *commit, const struct metadata_image *image)

@@ -42,7 +42,7 @@ static int16_t check_written_partition(const struct metadata_topic *topic, int32
 
 /* If one partition is unknown or unauthorized, none is added. If `image` is NULL, every partition gets
  * `error`. */
-static void answer_partitions(struct call *call, const struct metadata_image *image, int16_t error)
+static void respond_add_partitions(struct call *call, const struct metadata_image *image, int16_t error)
 {
     const struct add_partitions_to_txn_request *request = call->request;
 
@@ -82,12 +82,12 @@ fail:
 
 static void refuse_partitions(struct call *call, int16_t error)
 {
-    answer_partitions(call, NULL, error_for(call, error));
+    respond_add_partitions(call, NULL, error_for(call, error));
 }
 
 static void partitions_added(struct call *call)
 {
-    answer_partitions(call, NULL, KAFKA_NONE);
+    respond_add_partitions(call, NULL, KAFKA_NONE);
 }
 
 static void refuse_some_partitions(struct call *call, const struct metadata_image *image)
@@ -96,7 +96,7 @@ static void refuse_some_partitions(struct call *call, const struct metadata_imag
     int16_t error =
         call_first_error(call, request->v3_and_below_transactional_id, KAFKA_OPERATION_NOT_ATTEMPTED);
 
-    answer_partitions(call, error == KAFKA_OPERATION_NOT_ATTEMPTED ? image : NULL, error);
+    respond_add_partitions(call, error == KAFKA_OPERATION_NOT_ATTEMPTED ? image : NULL, error);
 }
 
 static void add_partitions_for_client(struct call *call)
@@ -146,7 +146,7 @@ void api_handle_add_partitions_to_txn(struct call *call)
 
 /* ---- AddOffsetsToTxn ---- */
 
-static void answer_offsets(struct call *call, int16_t error)
+static void respond_add_offsets(struct call *call, int16_t error)
 {
     CALL_RESPONSE(add_offsets_to_txn_response, response);
 
@@ -156,7 +156,7 @@ static void answer_offsets(struct call *call, int16_t error)
 
 static void offsets_added(struct call *call)
 {
-    answer_offsets(call, KAFKA_NONE);
+    respond_add_offsets(call, KAFKA_NONE);
 }
 
 /* Clients send this request before they look for the group coordinator, so its topic may not exist yet.
@@ -181,7 +181,7 @@ void api_handle_add_offsets_to_txn(struct call *call)
         return;
     }
     if (error != KAFKA_NONE) {
-        answer_offsets(call, call_first_error(call, request->transactional_id, error));
+        respond_add_offsets(call, call_first_error(call, request->transactional_id, error));
         return;
     }
     partition->topic = STR_LITERAL(OFFSETS_TOPIC);
@@ -191,7 +191,7 @@ void api_handle_add_offsets_to_txn(struct call *call)
                                              .producer_epoch = request->producer_epoch,
                                              .partitions = partition,
                                              .count = 1};
-    txn_call(call, wanted->txn_id, txn_add_partitions, wanted, answer_offsets, offsets_added);
+    txn_call(call, wanted->txn_id, txn_add_partitions, wanted, respond_add_offsets, offsets_added);
 }
 
 /* ---- EndTxn ---- */

@@ -33,13 +33,13 @@ static void describe_txns_refused(struct call_series *series, int16_t error)
     txn->transactional_id = request->transactional_ids[series->index];
 }
 
-static void describe_txns_answered(struct call_series *series, const void *answer)
+static void on_describe_txns_response(struct call_series *series, const void *shard_response)
 {
     struct describe_transactions_response *response = series->response;
     described_txn *txn = &response->transaction_states[series->index];
 
-    if (call_series_keep(series, &describe_transactions_response_transaction_state_schema,
-                         series->call->version, answer, txn))
+    if (call_series_copy(series, &describe_transactions_response_transaction_state_schema,
+                         series->call->version, shard_response, txn))
         txn->topics_count =
             call_sort_topics(series->call, ACL_DESCRIBE, txn->topics, txn->topics_count, sizeof *txn->topics);
     else
@@ -54,7 +54,7 @@ static void respond_txns(struct call_series *series)
 void api_handle_describe_transactions(struct call *call)
 {
     static const struct call_series_kind kind = {.prepare = describe_txns_prepare,
-                                                 .answered = describe_txns_answered,
+                                                 .on_response = on_describe_txns_response,
                                                  .refused = describe_txns_refused,
                                                  .end = respond_txns};
     const struct describe_transactions_request *request = call->request;
@@ -76,7 +76,7 @@ void api_handle_describe_transactions(struct call *call)
 
 typedef struct list_transactions_response_transaction_state listed_txn;
 
-struct listing {
+struct txn_list_parts {
     struct list_transactions_response response;
     struct list_transactions_response *parts; /* one per shard */
     int32_t part_count;
@@ -91,18 +91,18 @@ static void list_txns_prepare(struct call_series *series)
 
 static void list_txns_refused(struct call_series *series, int16_t error)
 {
-    struct listing *listing = series->response;
+    struct txn_list_parts *list = series->response;
 
     if (error != KAFKA_NOT_COORDINATOR) /* other brokers list their own transactions */
-        listing->response.error_code = error;
+        list->response.error_code = error;
 }
 
-static void list_txns_answered(struct call_series *series, const void *answer)
+static void on_list_txns_response(struct call_series *series, const void *shard_response)
 {
-    struct listing *listing = series->response;
+    struct txn_list_parts *list = series->response;
 
-    if (!call_series_keep(series, &list_transactions_response_schema, series->call->version, answer,
-                          &listing->parts[series->index]))
+    if (!call_series_copy(series, &list_transactions_response_schema, series->call->version, shard_response,
+                          &list->parts[series->index]))
         list_txns_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 
@@ -114,23 +114,23 @@ static void free_pattern(void *pattern)
 /* Thread: a worker, because matching a pattern may be slow. */
 static void list_all(struct call *call)
 {
-    struct listing *listing = call->state;
-    struct list_transactions_response *response = &listing->response;
+    struct txn_list_parts *list = call->state;
+    struct list_transactions_response *response = &list->response;
     size_t count = 0;
 
-    for (int32_t i = 0; i < listing->part_count && response->error_code == KAFKA_NONE; i++)
-        count += (size_t)listing->parts[i].transaction_states_count;
+    for (int32_t i = 0; i < list->part_count && response->error_code == KAFKA_NONE; i++)
+        count += (size_t)list->parts[i].transaction_states_count;
     response->transaction_states = arena_array(call->arena, count, sizeof *response->transaction_states);
     if (response->transaction_states == NULL) {
         call_fail(call, "out of memory");
         return;
     }
-    for (int32_t i = 0; i < listing->part_count && response->error_code == KAFKA_NONE; i++) {
-        for (int32_t k = 0; k < listing->parts[i].transaction_states_count; k++) {
-            const listed_txn *txn = &listing->parts[i].transaction_states[k];
+    for (int32_t i = 0; i < list->part_count && response->error_code == KAFKA_NONE; i++) {
+        for (int32_t k = 0; k < list->parts[i].transaction_states_count; k++) {
+            const listed_txn *txn = &list->parts[i].transaction_states[k];
 
             if (call_may(call, ACL_DESCRIBE, ACL_TXN_ID, txn->transactional_id) &&
-                (listing->pattern == NULL || regex_match(listing->pattern, txn->transactional_id) == PST_OK))
+                (list->pattern == NULL || regex_match(list->pattern, txn->transactional_id) == PST_OK))
                 response->transaction_states[response->transaction_states_count++] = *txn;
         }
     }
@@ -139,10 +139,10 @@ static void list_all(struct call *call)
 
 static void list_txns_end(struct call_series *series)
 {
-    struct listing *listing = series->response;
+    struct txn_list_parts *list = series->response;
 
-    listing->part_count = series->count;
-    series->call->state = listing;
+    list->part_count = series->count;
+    series->call->state = list;
     call_on_worker(series->call, list_all);
 }
 
@@ -163,7 +163,7 @@ static bool fill_unknown_states(struct call *call, struct list_transactions_resp
 }
 
 /* Returns false if the call has already ended with an error. */
-static bool read_pattern(struct call *call, struct listing *listing)
+static bool read_pattern(struct call *call, struct txn_list_parts *list)
 {
     const struct list_transactions_request *request = call->request;
     char fault[REGEX_ERROR_BYTES];
@@ -171,15 +171,15 @@ static bool read_pattern(struct call *call, struct listing *listing)
 
     if (request->transactional_id_pattern.length == 0)
         return true;
-    status = regex_new(request->transactional_id_pattern, &listing->pattern, fault);
+    status = regex_new(request->transactional_id_pattern, &list->pattern, fault);
     if (status == PST_OK) {
-        if (arena_on_clear(call->arena, free_pattern, listing->pattern) == PST_OK)
+        if (arena_on_clear(call->arena, free_pattern, list->pattern) == PST_OK)
             return true;
-        regex_free(listing->pattern);
+        regex_free(list->pattern);
     }
     if (status == PST_INVALID) {
-        listing->response.error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
-        call_respond(call, &listing->response);
+        list->response.error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
+        call_respond(call, &list->response);
     } else {
         call_fail(call, "out of memory");
     }
@@ -189,18 +189,18 @@ static bool read_pattern(struct call *call, struct listing *listing)
 void api_handle_list_transactions(struct call *call)
 {
     static const struct call_series_kind kind = {.prepare = list_txns_prepare,
-                                                 .answered = list_txns_answered,
+                                                 .on_response = on_list_txns_response,
                                                  .refused = list_txns_refused,
                                                  .end = list_txns_end};
-    struct listing *listing = arena_alloc_zero(call->arena, sizeof *listing);
+    struct txn_list_parts *list = arena_alloc_zero(call->arena, sizeof *list);
     int32_t partitions = coordinator_partition_count(call->env->txns);
 
-    if (listing != NULL) {
-        message_init(&list_transactions_response_schema, &listing->response);
-        listing->parts = arena_array(call->arena, (size_t)partitions, sizeof *listing->parts);
+    if (list != NULL) {
+        message_init(&list_transactions_response_schema, &list->response);
+        list->parts = arena_array(call->arena, (size_t)partitions, sizeof *list->parts);
     }
-    if (listing == NULL || listing->parts == NULL || !fill_unknown_states(call, &listing->response))
+    if (list == NULL || list->parts == NULL || !fill_unknown_states(call, &list->response))
         call_fail(call, "out of memory");
-    else if (read_pattern(call, listing))
-        txn_series_begin(call, &kind, partitions, listing);
+    else if (read_pattern(call, list))
+        txn_series_begin(call, &kind, partitions, list);
 }

@@ -9,7 +9,7 @@
 
 #include "msg/add_partitions_to_txn.h"
 
-typedef struct add_partitions_to_txn_request_transaction asked_txn;
+typedef struct add_partitions_to_txn_request_transaction requested_txn;
 typedef struct add_partitions_to_txn_response_result txn_result;
 
 struct txns_batch;
@@ -30,21 +30,21 @@ struct txns_batch {
 
 /* ---- the response ---- */
 
-static bool fill_txn_result(struct arena *arena, const asked_txn *asked, const struct batched_txn *txn,
-                            txn_result *ret)
+static bool fill_txn_result(struct arena *arena, const requested_txn *requested,
+                            const struct batched_txn *txn, txn_result *ret)
 {
     const struct txn_named_partition *partition = txn->wanted.partitions;
 
-    ret->transactional_id = asked->transactional_id;
-    ret->topic_results = arena_array(arena, (size_t)asked->topics_count, sizeof *ret->topic_results);
+    ret->transactional_id = requested->transactional_id;
+    ret->topic_results = arena_array(arena, (size_t)requested->topics_count, sizeof *ret->topic_results);
     if (ret->topic_results == NULL)
         return false;
-    ret->topic_results_count = asked->topics_count;
-    for (int32_t i = 0; i < asked->topics_count; i++) {
+    ret->topic_results_count = requested->topics_count;
+    for (int32_t i = 0; i < requested->topics_count; i++) {
         struct add_partitions_to_txn_response_topic_result *topic = &ret->topic_results[i];
-        size_t count = (size_t)asked->topics[i].partitions_count;
+        size_t count = (size_t)requested->topics[i].partitions_count;
 
-        topic->name = asked->topics[i].name;
+        topic->name = requested->topics[i].name;
         topic->results_by_partition = arena_array(arena, count, sizeof *topic->results_by_partition);
         if (topic->results_by_partition == NULL)
             return false;
@@ -58,7 +58,7 @@ static bool fill_txn_result(struct arena *arena, const asked_txn *asked, const s
     return true;
 }
 
-static void answer_txns_batch(const struct txns_batch *batch)
+static void respond_txns_batch(const struct txns_batch *batch)
 {
     struct call *call = batch->call;
     const struct add_partitions_to_txn_request *request = call->request;
@@ -78,10 +78,10 @@ static void answer_txns_batch(const struct txns_batch *batch)
     call_respond(call, &response);
 }
 
-static void leave_txns_batch(struct txns_batch *batch)
+static void release_txns_batch(struct txns_batch *batch)
 {
     if (atomic_fetch_sub(&batch->open, 1) == 1)
-        answer_txns_batch(batch);
+        respond_txns_batch(batch);
 }
 
 /* ---- the shard requests ---- */
@@ -91,32 +91,32 @@ static void batched_txn_sent(struct shard_request *request, int16_t error)
     struct batched_txn *txn = CONTAINER_OF(request, struct batched_txn, request);
 
     txn->error = error;
-    leave_txns_batch(txn->batch);
+    release_txns_batch(txn->batch);
 }
 
 /* If one partition does not exist, none is added. Returns false if memory runs out. */
-static bool take_txn(struct call *call, const struct metadata_image *image, const asked_txn *asked,
+static bool take_txn(struct call *call, const struct metadata_image *image, const requested_txn *requested,
                      struct batched_txn *txn)
 {
     struct txn_partitions_wanted *wanted = &txn->wanted;
     uint32_t count = 0;
 
-    for (int32_t i = 0; i < asked->topics_count; i++)
-        count += (uint32_t)asked->topics[i].partitions_count;
+    for (int32_t i = 0; i < requested->topics_count; i++)
+        count += (uint32_t)requested->topics[i].partitions_count;
     wanted->partitions = arena_array(call->arena, count, sizeof *wanted->partitions);
     if (wanted->partitions == NULL)
         return false;
-    wanted->txn_id = asked->transactional_id;
-    wanted->producer_id = asked->producer_id;
-    wanted->producer_epoch = asked->producer_epoch;
+    wanted->txn_id = requested->transactional_id;
+    wanted->producer_id = requested->producer_id;
+    wanted->producer_epoch = requested->producer_epoch;
     wanted->version = TXN_VERSION_EPOCHS;
-    wanted->verify_only = asked->verify_only;
-    for (int32_t i = 0; i < asked->topics_count; i++) {
-        for (int32_t k = 0; k < asked->topics[i].partitions_count; k++) {
+    wanted->verify_only = requested->verify_only;
+    for (int32_t i = 0; i < requested->topics_count; i++) {
+        for (int32_t k = 0; k < requested->topics[i].partitions_count; k++) {
             struct txn_named_partition *partition = &wanted->partitions[wanted->count++];
 
-            partition->topic = asked->topics[i].name;
-            partition->index = asked->topics[i].partitions[k];
+            partition->topic = requested->topics[i].name;
+            partition->index = requested->topics[i].partitions[k];
             if (metadata_has_partition(image, partition->topic, partition->index))
                 continue;
             partition->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -164,7 +164,7 @@ void add_partitions_of_txns(struct call *call)
     atomic_init(&batch->open, (unsigned)batch->count + 1);
     for (int32_t i = 0; i < batch->count; i++)
         submit_txn(call->env->txns, &batch->txns[i]);
-    leave_txns_batch(batch);
+    release_txns_batch(batch);
     return;
 
 fail:

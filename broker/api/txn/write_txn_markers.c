@@ -20,7 +20,7 @@ typedef struct write_txn_markers_request_writable_txn_marker wanted_marker;
 typedef struct write_txn_markers_response_writable_txn_marker_partition_result marker_result;
 typedef struct write_txn_markers_response_writable_txn_marker_topic_result marked_topic;
 
-struct marking {
+struct marker_writes {
     struct call *call;
     struct write_txn_markers_response response;
     /* pending markers, plus 1 while they are being written; the thread that reaches 0 responds */
@@ -31,11 +31,11 @@ struct marking {
 /* A marker that waits for replication, or for the group coordinator, which writes the markers of its own
  * partitions. */
 struct sent_marker {
-    struct marking *marking;
+    struct marker_writes *writes;
     marker_result *result;
     struct txn_marker marker;
     struct partition *partition; /* referenced until the pending ack has ended */
-    struct partition_promise promise;
+    struct pending_ack ack;
     struct shard_request request;
 };
 
@@ -53,50 +53,50 @@ static void log_markers(const struct call *call, int64_t producer_id, const mark
     }
 }
 
-static void leave_marking(struct marking *marking)
+static void release_marker_writes(struct marker_writes *writes)
 {
-    const struct write_txn_markers_response *response = &marking->response;
+    const struct write_txn_markers_response *response = &writes->response;
 
-    if (atomic_fetch_sub(&marking->open, 1) != 1)
+    if (atomic_fetch_sub(&writes->open, 1) != 1)
         return;
-    if (marking->failed) {
-        call_fail(marking->call, "out of memory");
+    if (writes->failed) {
+        call_fail(writes->call, "out of memory");
         return;
     }
     for (int32_t i = 0; i < response->markers_count; i++)
         for (int32_t k = 0; k < response->markers[i].topics_count; k++)
-            log_markers(marking->call, response->markers[i].producer_id, &response->markers[i].topics[k]);
-    call_respond(marking->call, response);
+            log_markers(writes->call, response->markers[i].producer_id, &response->markers[i].topics[k]);
+    call_respond(writes->call, response);
 }
 
 /* ---- partitions ---- */
 
 /* Any thread. */
-static void marker_replicated(struct partition_promise *promise, int16_t error)
+static void marker_replicated(struct pending_ack *ack, int16_t error)
 {
-    struct sent_marker *sent = CONTAINER_OF(promise, struct sent_marker, promise);
+    struct sent_marker *sent = CONTAINER_OF(ack, struct sent_marker, ack);
 
     sent->result->error_code = error;
     partition_unref(sent->partition);
-    leave_marking(sent->marking);
+    release_marker_writes(sent->writes);
 }
 
-static void mark_log(struct sent_marker *sent, struct partition *partition)
+static void write_log_marker(struct sent_marker *sent, struct partition *partition)
 {
-    const struct call *call = sent->marking->call;
+    const struct call *call = sent->writes->call;
 
     sent->result->error_code =
-        error_of_append(marker_write(partition, &sent->marker, call->env->clock, &sent->promise));
-    if (sent->result->error_code != KAFKA_NONE || !partition_promise_is_open(&sent->promise))
+        error_of_append(marker_write(partition, &sent->marker, call->env->clock, &sent->ack));
+    if (sent->result->error_code != KAFKA_NONE || !pending_ack_must_wait(&sent->ack))
         return;
     sent->partition = partition_ref(partition);
-    sent->promise.done = marker_replicated;
-    atomic_fetch_add(&sent->marking->open, 1);
-    partition_wait_safe(partition, &sent->promise);
+    sent->ack.done = marker_replicated;
+    atomic_fetch_add(&sent->writes->open, 1);
+    partition_await_ack(partition, &sent->ack);
 }
 
 /* Thread: the group coordinator's. */
-static void group_marked(struct shard_request *request, int16_t error)
+static void group_marker_written(struct shard_request *request, int16_t error)
 {
     struct sent_marker *sent = CONTAINER_OF(request, struct sent_marker, request);
 
@@ -106,27 +106,27 @@ static void group_marked(struct shard_request *request, int16_t error)
                                        error == KAFKA_NOT_COORDINATOR
                                    ? KAFKA_NOT_LEADER_OR_FOLLOWER
                                    : error;
-    leave_marking(sent->marking);
+    release_marker_writes(sent->writes);
 }
 
-static void mark_group(struct sent_marker *sent)
+static void write_group_marker(struct sent_marker *sent)
 {
-    const struct call *call = sent->marking->call;
+    const struct call *call = sent->writes->call;
     int16_t error;
 
-    sent->request =
-        (struct shard_request){.run = offset_write_marker, .body = &sent->marker, .sent = group_marked};
-    atomic_fetch_add(&sent->marking->open, 1);
+    sent->request = (struct shard_request){
+        .run = offset_write_marker, .body = &sent->marker, .sent = group_marker_written};
+    atomic_fetch_add(&sent->writes->open, 1);
     error = coordinator_submit(call->env->groups, sent->result->partition_index, &sent->request);
     if (error != KAFKA_NONE)
-        group_marked(&sent->request, error);
+        group_marker_written(&sent->request, error);
 }
 
 /* Returns false if memory runs out. */
-static bool mark_partition(struct marking *marking, const struct txn_marker *marker, struct str topic,
-                           marker_result *result)
+static bool write_partition_marker(struct marker_writes *writes, const struct txn_marker *marker,
+                                   struct str topic, marker_result *result)
 {
-    struct call *call = marking->call;
+    struct call *call = writes->call;
     struct sent_marker *sent;
     struct partition *partition;
 
@@ -135,13 +135,13 @@ static bool mark_partition(struct marking *marking, const struct txn_marker *mar
         return true;
     sent = arena_alloc_zero(call->arena, sizeof *sent);
     if (sent != NULL) {
-        sent->marking = marking;
+        sent->writes = writes;
         sent->result = result;
         sent->marker = *marker;
         if (str_equal_text(topic, OFFSETS_TOPIC))
-            mark_group(sent);
+            write_group_marker(sent);
         else
-            mark_log(sent, partition);
+            write_log_marker(sent, partition);
     }
     partition_unref(partition);
     return sent != NULL;
@@ -149,10 +149,10 @@ static bool mark_partition(struct marking *marking, const struct txn_marker *mar
 
 /* ---- the request ---- */
 
-static bool mark_topics(struct marking *marking, const wanted_marker *wanted,
-                        struct write_txn_markers_response_writable_txn_marker_result *ret)
+static bool write_topic_markers(struct marker_writes *writes, const wanted_marker *wanted,
+                                struct write_txn_markers_response_writable_txn_marker_result *ret)
 {
-    struct arena *arena = marking->call->arena;
+    struct arena *arena = writes->call->arena;
     struct txn_marker marker = {.producer_id = wanted->producer_id,
                                 .producer_epoch = wanted->producer_epoch,
                                 .coordinator_epoch = wanted->coordinator_epoch,
@@ -175,7 +175,7 @@ static bool mark_topics(struct marking *marking, const wanted_marker *wanted,
         topic->partitions_count = count;
         for (int32_t k = 0; k < count; k++) {
             topic->partitions[k].partition_index = wanted->topics[i].partition_indexes[k];
-            if (!mark_partition(marking, &marker, topic->name, &topic->partitions[k]))
+            if (!write_partition_marker(writes, &marker, topic->name, &topic->partitions[k]))
                 return false;
         }
     }
@@ -185,20 +185,20 @@ static bool mark_topics(struct marking *marking, const wanted_marker *wanted,
 void api_handle_write_txn_markers(struct call *call)
 {
     const struct write_txn_markers_request *request = call->request;
-    struct marking *marking = arena_alloc_zero(call->arena, sizeof *marking);
+    struct marker_writes *writes = arena_alloc_zero(call->arena, sizeof *writes);
 
-    if (marking == NULL) {
+    if (writes == NULL) {
         call_fail(call, "out of memory");
         return;
     }
-    message_init(&write_txn_markers_response_schema, &marking->response);
-    marking->call = call;
-    atomic_init(&marking->open, 1);
-    marking->response.markers =
-        arena_array(call->arena, (size_t)request->markers_count, sizeof *marking->response.markers);
-    marking->failed = marking->response.markers == NULL;
-    marking->response.markers_count = marking->failed ? 0 : request->markers_count;
-    for (int32_t i = 0; i < marking->response.markers_count && !marking->failed; i++)
-        marking->failed = !mark_topics(marking, &request->markers[i], &marking->response.markers[i]);
-    leave_marking(marking);
+    message_init(&write_txn_markers_response_schema, &writes->response);
+    writes->call = call;
+    atomic_init(&writes->open, 1);
+    writes->response.markers =
+        arena_array(call->arena, (size_t)request->markers_count, sizeof *writes->response.markers);
+    writes->failed = writes->response.markers == NULL;
+    writes->response.markers_count = writes->failed ? 0 : request->markers_count;
+    for (int32_t i = 0; i < writes->response.markers_count && !writes->failed; i++)
+        writes->failed = !write_topic_markers(writes, &request->markers[i], &writes->response.markers[i]);
+    release_marker_writes(writes);
 }

@@ -126,7 +126,7 @@ static int16_t check_classic_commit(struct shard *shard, struct group *group,
         return KAFKA_REBALANCE_IN_PROGRESS;
     member = classic_member_find(group->classic, caller->member_id);
     if (member != NULL)
-        classic_expect(shard, member, member->session_timeout_ms);
+        classic_restart_session(shard, member, member->session_timeout_ms);
     return KAFKA_NONE;
 }
 
@@ -299,7 +299,7 @@ enum pst_status classic_replay(struct shard *shard, struct wire_reader *reader, 
     group = group_find(shard, key.group);
     if (group != NULL && group->protocol == &classic_protocol) {
         group_clear_members(shard, group, KAFKA_NONE);
-        group_drop_if_void(shard, group);
+        group_drop_if_unused(shard, group);
     }
     return PST_OK;
 }
@@ -313,7 +313,7 @@ static void classic_group_loaded(struct shard *shard, struct group *group)
     LIST_FOR_EACH (link, &group->classic->members) {
         struct classic_member *member = CONTAINER_OF(link, struct classic_member, link);
 
-        classic_expect(shard, member, member->session_timeout_ms);
+        classic_restart_session(shard, member, member->session_timeout_ms);
     }
     if (group->classic->member_count > (uint32_t)OPTION_NOW(shard->env->options, group_max_size))
         classic_rebalance(shard, group); /* the limit was lowered, so some members will be rejected */

@@ -37,10 +37,10 @@ void classic_leave(struct shard *shard, struct group *group, struct shard_reques
 void classic_refuse_join(struct shard *shard, struct shard_request *request, struct str member_id,
                          int16_t error);
 /* Responds to a JoinGroup with the generation. The leader also gets the list of members. */
-void classic_answer_join(struct shard *shard, const struct classic_member *member,
-                         struct shard_request *request);
-void classic_answer_sync(struct shard *shard, const struct classic_member *member,
-                         struct shard_request *request);
+void classic_respond_join(struct shard *shard, const struct classic_member *member,
+                          struct shard_request *request);
+void classic_respond_sync(struct shard *shard, const struct classic_member *member,
+                          struct shard_request *request);
 
 static inline struct str classic_assignment(const struct classic_member *member)
 {
@@ -58,11 +58,11 @@ void classic_drop_member(struct shard *shard, struct classic_member *member, int
 /* Clears the members' assignments; the leader of the next generation computes new ones. */
 void classic_clear_assignments(struct classic_group *classic);
 /* Responds to every waiting SyncGroup with the stored assignment, or with the error. */
-void classic_answer_syncs(struct shard *shard, struct group *group, int16_t error);
+void classic_respond_syncs(struct shard *shard, struct group *group, int16_t error);
 /* Restarts the member's session timer: the member is removed unless it sends a request within timeout_ms. */
-void classic_expect(struct shard *shard, struct classic_member *member, int64_t timeout_ms);
+void classic_restart_session(struct shard *shard, struct classic_member *member, int64_t timeout_ms);
 /* The member id becomes invalid unless a member joins with it within timeout_ms. */
-void classic_expect_pending(struct shard *shard, struct classic_pending *pending, int64_t timeout_ms);
+void classic_start_pending_timer(struct shard *shard, struct classic_pending *pending, int64_t timeout_ms);
 /* Discards the state of a group that has no members and never had a generation. */
 void classic_forget_if_unused(struct shard *shard, struct group *group);
 

@@ -27,7 +27,7 @@ void classic_refuse_join(struct shard *shard, struct shard_request *request, str
     response.member_id = member_id;
     if (request->version >= JOIN_VERSION_NULL_PROTOCOL)
         response.protocol_name = str_null();
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }
 
 static bool list_classic_members(const struct classic_group *classic, struct arena *arena,
@@ -48,8 +48,8 @@ static bool list_classic_members(const struct classic_group *classic, struct are
 }
 
 /* `leader` is the leader id that this member is told. */
-static void answer_classic_join(struct shard *shard, const struct classic_member *member,
-                                struct shard_request *request, struct str leader, bool skip_assignment)
+static void send_classic_join_response(struct shard *shard, const struct classic_member *member,
+                                       struct shard_request *request, struct str leader, bool skip_assignment)
 {
     const struct classic_group *classic = member->group->classic;
     struct join_group_response response;
@@ -64,13 +64,13 @@ static void answer_classic_join(struct shard *shard, const struct classic_member
     if (str_equal(leader, member->id) && !list_classic_members(classic, request->arena, &response))
         classic_refuse_join(shard, request, member->id, KAFKA_UNKNOWN_SERVER_ERROR);
     else
-        shard_answer(shard, request, &response);
+        shard_respond(shard, request, &response);
 }
 
-void classic_answer_join(struct shard *shard, const struct classic_member *member,
-                         struct shard_request *request)
+void classic_respond_join(struct shard *shard, const struct classic_member *member,
+                          struct shard_request *request)
 {
-    answer_classic_join(shard, member, request, member->group->classic->leader->id, false);
+    send_classic_join_response(shard, member, request, member->group->classic->leader->id, false);
 }
 
 /* ---- reading the member from the request ---- */
@@ -151,7 +151,7 @@ static void add_member(struct shard *shard, struct group *group, struct shard_re
     member->is_new = true;
     classic_member_wait_join(member, request);
     classic->joined_in_delay = true;
-    classic_expect(shard, member, NEW_MEMBER_JOIN_MS);
+    classic_restart_session(shard, member, NEW_MEMBER_JOIN_MS);
     LOG_DEBUG("group.member.new", "group=%s member=%.*s", group->id, STR_FORMAT(member->id));
     classic_rebalance(shard, group);
 }
@@ -175,7 +175,7 @@ static void hand_out_id(struct shard *shard, struct group *group, struct shard_r
         shard_refuse(shard, request, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
-    classic_expect_pending(shard, pending, join->session_timeout_ms);
+    classic_start_pending_timer(shard, pending, join->session_timeout_ms);
     classic_refuse_join(shard, request, member_id, KAFKA_MEMBER_ID_REQUIRED);
 }
 
@@ -185,7 +185,7 @@ static void return_to_stable(struct shard *shard, struct classic_member *member,
                              struct shard_request *request, struct str old_leader)
 {
     struct group *group = member->group;
-    bool leads = group->classic->leader == member;
+    bool is_leader = group->classic->leader == member;
 
     classic_write(shard, group);
     if (!shard_commit(shard)) { /* the record is too large with the new metadata: rebalance instead */
@@ -194,10 +194,10 @@ static void return_to_stable(struct shard *shard, struct classic_member *member,
     }
     classic_member_wait_join(member, NULL);
     if (request->version >= VERSION_SKIP_ASSIGNMENT)
-        answer_classic_join(shard, member, request, group->classic->leader->id, leads);
+        send_classic_join_response(shard, member, request, group->classic->leader->id, is_leader);
     /* An older client must not see itself as the leader, because no member waits for an assignment now. */
     else
-        answer_classic_join(shard, member, request, old_leader, false);
+        send_classic_join_response(shard, member, request, old_leader, false);
 }
 
 /* A restarted static member replaces its previous incarnation, which is fenced. */
@@ -206,7 +206,7 @@ static void replace_static_member(struct shard *shard, struct classic_member *ol
 {
     struct group *group = old->group;
     struct classic_group *classic = group->classic;
-    bool led = classic->leader == old;
+    bool was_leader = classic->leader == old;
     struct str old_leader = str_of(arena_str_dup(request->arena, classic->leader->id));
     struct classic_member *member = classic_member_add(group, spec);
 
@@ -217,10 +217,10 @@ static void replace_static_member(struct shard *shard, struct classic_member *ol
     }
     LOG_INFO("group.member.replaced", "group=%s instance=%.*s", group->id, STR_FORMAT(member->instance_id));
     classic_drop_member(shard, old, KAFKA_FENCED_INSTANCE_ID);
-    if (led)
+    if (was_leader)
         classic->leader = member;
     classic_member_wait_join(member, request);
-    classic_expect(shard, member, member->session_timeout_ms);
+    classic_restart_session(shard, member, member->session_timeout_ms);
     if (classic->state == CLASSIC_STABLE && shard_is_writable(shard) &&
         str_equal(classic_group_choose(classic), classic->protocol))
         return_to_stable(shard, member, request, old_leader);
@@ -297,7 +297,7 @@ static void join_known(struct shard *shard, struct group *group, struct shard_re
         (classic->state == CLASSIC_STABLE && classic->leader == member))
         rejoin(shard, member, request, spec);
     else
-        classic_answer_join(shard, member, request);
+        classic_respond_join(shard, member, request);
 }
 
 /* ---- the request ---- */
@@ -319,7 +319,7 @@ static bool is_classic_group_full(const struct shard *shard, const struct classi
 }
 
 /* Rejects a join because the group is full. An existing member is removed. */
-static void turn_away(struct shard *shard, struct group *group, struct shard_request *request)
+static void reject_join_group_full(struct shard *shard, struct group *group, struct shard_request *request)
 {
     const struct join_group_request *join = request->body;
     struct classic_member *member = classic_member_find(group->classic, join->member_id);
@@ -345,7 +345,7 @@ void classic_join(struct shard *shard, struct group *group, struct shard_request
     if (group->classic == NULL || !read_spec(request, &spec))
         shard_refuse(shard, request, KAFKA_UNKNOWN_SERVER_ERROR);
     else if (is_classic_group_full(shard, group->classic, join->member_id))
-        turn_away(shard, group, request);
+        reject_join_group_full(shard, group, request);
     else if (!classic_group_accepts(group->classic, join->protocol_type, spec.offers, spec.offer_count))
         classic_refuse_join(shard, request, join->member_id, KAFKA_INCONSISTENT_GROUP_PROTOCOL);
     else if (join->member_id.length == 0)

@@ -10,8 +10,8 @@
 
 /* ---- SyncGroup ---- */
 
-void classic_answer_sync(struct shard *shard, const struct classic_member *member,
-                         struct shard_request *request)
+void classic_respond_sync(struct shard *shard, const struct classic_member *member,
+                          struct shard_request *request)
 {
     const struct classic_group *classic = member->group->classic;
     struct sync_group_response response;
@@ -20,12 +20,12 @@ void classic_answer_sync(struct shard *shard, const struct classic_member *membe
     response.protocol_type = classic->protocol_type;
     response.protocol_name = classic->protocol;
     response.assignment = classic_assignment(member);
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }
 
-static bool contradicts(struct str said, struct str is)
+static bool contradicts(struct str claimed, struct str actual)
 {
-    return !str_is_null(said) && !str_is_null(is) && !str_equal(said, is);
+    return !str_is_null(claimed) && !str_is_null(actual) && !str_equal(claimed, actual);
 }
 
 static int16_t check_classic_sync(const struct classic_group *classic, const struct sync_group_request *sync)
@@ -50,7 +50,7 @@ static void take_assignment(struct shard *shard, struct group *group, const stru
 
     classic_clear_assignments(classic);
     if (!shard_is_writable(shard)) {
-        classic_answer_syncs(shard, group, KAFKA_COORDINATOR_NOT_AVAILABLE);
+        classic_respond_syncs(shard, group, KAFKA_COORDINATOR_NOT_AVAILABLE);
         classic_rebalance(shard, group);
         return;
     }
@@ -65,11 +65,11 @@ static void take_assignment(struct shard *shard, struct group *group, const stru
     classic_write(shard, group);
     if (shard_commit(shard)) {
         classic_set_state(shard, group, CLASSIC_STABLE);
-        classic_answer_syncs(shard, group, KAFKA_NONE);
+        classic_respond_syncs(shard, group, KAFKA_NONE);
         return;
     }
     LOG_ERROR("group.assignment.too.large", "group=%s members=%u", group->id, classic->member_count);
-    classic_answer_syncs(shard, group, KAFKA_UNKNOWN_SERVER_ERROR); /* the error that Kafka returns */
+    classic_respond_syncs(shard, group, KAFKA_UNKNOWN_SERVER_ERROR); /* the error that Kafka returns */
     classic_rebalance(shard, group);
 }
 
@@ -89,7 +89,7 @@ void classic_sync(struct shard *shard, struct group *group, struct shard_request
     if (classic->owed_syncs == 0)
         shard_timer_stop(shard, &classic->rebalance);
     if (classic->state == CLASSIC_STABLE) {
-        classic_answer_sync(shard, member, request);
+        classic_respond_sync(shard, member, request);
         return;
     }
     if (member->sync != NULL) /* resent on another connection */
@@ -116,11 +116,11 @@ void classic_heartbeat(struct shard *shard, struct group *group, struct shard_re
         return;
     }
     member = classic_member_find(classic, heartbeat->member_id);
-    classic_expect(shard, member, member->session_timeout_ms);
+    classic_restart_session(shard, member, member->session_timeout_ms);
     message_init(&heartbeat_response_schema, &response);
     if (classic->state == CLASSIC_PREPARING_REBALANCE)
         response.error_code = KAFKA_REBALANCE_IN_PROGRESS;
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }
 
 /* ---- LeaveGroup ---- */
@@ -183,7 +183,7 @@ void classic_leave(struct shard *shard, struct group *group, struct shard_reques
         response.members_count = count;
     else
         response.error_code = response.members[0].error_code;
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
     if (!removed)
         return;
     if (group->classic->state != CLASSIC_EMPTY)

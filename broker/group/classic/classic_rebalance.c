@@ -32,7 +32,7 @@ static void classic_session_expired(struct shard *shard, struct shard_timer *tim
     classic_rebalance(shard, group);
 }
 
-void classic_expect(struct shard *shard, struct classic_member *member, int64_t timeout_ms)
+void classic_restart_session(struct shard *shard, struct classic_member *member, int64_t timeout_ms)
 {
     member->session.expired = classic_session_expired;
     shard_timer_start(shard, &member->session, timeout_ms);
@@ -57,10 +57,10 @@ void classic_forget_if_unused(struct shard *shard, struct group *group)
         (classic->state != CLASSIC_EMPTY || classic->generation > 0 || classic->pending_count > 0))
         return;
     group_clear_members(shard, group, KAFKA_NONE);
-    group_drop_if_void(shard, group);
+    group_drop_if_unused(shard, group);
 }
 
-void classic_expect_pending(struct shard *shard, struct classic_pending *pending, int64_t timeout_ms)
+void classic_start_pending_timer(struct shard *shard, struct classic_pending *pending, int64_t timeout_ms)
 {
     pending->expiry.expired = pending_expired;
     shard_timer_start(shard, &pending->expiry, timeout_ms);
@@ -76,7 +76,7 @@ void classic_clear_assignments(struct classic_group *classic)
     }
 }
 
-void classic_answer_syncs(struct shard *shard, struct group *group, int16_t error)
+void classic_respond_syncs(struct shard *shard, struct group *group, int16_t error)
 {
     LIST_FOR_EACH (link, &group->classic->members) {
         struct classic_member *member = CONTAINER_OF(link, struct classic_member, link);
@@ -88,8 +88,8 @@ void classic_answer_syncs(struct shard *shard, struct group *group, int16_t erro
         if (error != KAFKA_NONE)
             shard_refuse(shard, sync, error);
         else
-            classic_answer_sync(shard, member, sync);
-        classic_expect(shard, member, member->session_timeout_ms);
+            classic_respond_sync(shard, member, sync);
+        classic_restart_session(shard, member, member->session_timeout_ms);
     }
 }
 
@@ -161,11 +161,11 @@ static void begin_generation(struct shard *shard, struct group *group)
         struct classic_member *member = CONTAINER_OF(link, struct classic_member, link);
 
         if (member->join != NULL)
-            classic_answer_join(shard, member, member->join);
+            classic_respond_join(shard, member, member->join);
         classic_member_wait_join(member, NULL);
         classic_member_owe_sync(member, true);
         member->is_new = false;
-        classic_expect(shard, member, member->session_timeout_ms);
+        classic_restart_session(shard, member, member->session_timeout_ms);
     }
 }
 
@@ -246,7 +246,7 @@ void classic_rebalance(struct shard *shard, struct group *group)
     }
     if (classic->state == CLASSIC_COMPLETING_REBALANCE) {
         classic_clear_assignments(classic);
-        classic_answer_syncs(shard, group, KAFKA_REBALANCE_IN_PROGRESS);
+        classic_respond_syncs(shard, group, KAFKA_REBALANCE_IN_PROGRESS);
     }
     LIST_FOR_EACH (owing, &classic->members)
         classic_member_owe_sync(CONTAINER_OF(owing, struct classic_member, link), false);

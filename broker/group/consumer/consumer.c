@@ -180,9 +180,9 @@ void consumer_remove_members(struct shard *shard, struct group *group, struct co
     for (uint32_t i = 0; i < count; i++) {
         const struct consumer_pattern *pattern = members[i]->pattern;
 
-        consumer_write_member_gone(shard, members[i]);
+        consumer_write_member_tombstones(shard, members[i]);
         if (pattern != NULL && pattern->member_count == 1)
-            consumer_write_pattern_gone(shard, consumer, pattern->text);
+            consumer_write_pattern_tombstone(shard, consumer, pattern->text);
         consumer_member_remove(shard, members[i]);
     }
     if (consumer_should_downgrade(shard, consumer))
@@ -194,8 +194,8 @@ void consumer_remove_members(struct shard *shard, struct group *group, struct co
 }
 
 /* Fences a member whose `timer` has expired. Retries later if the shard is not writable. */
-static void put_out(struct shard *shard, struct shard_timer *timer, struct consumer_member *member,
-                    const char *reason)
+static void fence_consumer_member(struct shard *shard, struct shard_timer *timer,
+                                  struct consumer_member *member, const char *reason)
 {
     if (!shard_is_writable(shard)) {
         shard_timer_start(shard, timer, UNWRITABLE_RETRY_MS);
@@ -209,17 +209,19 @@ static void put_out(struct shard *shard, struct shard_timer *timer, struct consu
 
 static void consumer_session_expired(struct shard *shard, struct shard_timer *timer)
 {
-    put_out(shard, timer, CONTAINER_OF(timer, struct consumer_member, session), "no heartbeat");
+    fence_consumer_member(shard, timer, CONTAINER_OF(timer, struct consumer_member, session), "no heartbeat");
 }
 
 static void rebalance_expired(struct shard *shard, struct shard_timer *timer)
 {
-    put_out(shard, timer, CONTAINER_OF(timer, struct consumer_member, rebalance), "too slow to rebalance");
+    fence_consumer_member(shard, timer, CONTAINER_OF(timer, struct consumer_member, rebalance),
+                          "too slow to rebalance");
 }
 
 static void sync_expired(struct shard *shard, struct shard_timer *timer)
 {
-    put_out(shard, timer, CONTAINER_OF(timer, struct consumer_member, sync), "did not fetch its assignment");
+    fence_consumer_member(shard, timer, CONTAINER_OF(timer, struct consumer_member, sync),
+                          "did not fetch its assignment");
 }
 
 struct consumer_group *consumer_begin(struct shard *shard, struct group *group)
@@ -335,7 +337,7 @@ void consumer_describe(struct shard *shard, struct shard_request *request)
         response.error_message = str_of(arena_printf(
             request->arena, group == NULL ? "Group %.*s not found." : "Group %.*s is not a consumer group.",
             STR_FORMAT(*id)));
-        shard_answer(shard, request, &response);
+        shard_respond(shard, request, &response);
         return;
     }
     consumer = group->consumer;
@@ -353,7 +355,7 @@ void consumer_describe(struct shard *shard, struct shard_request *request)
         if (!describe_assignment(shard, request->arena, CONSUMER_MEMBER(link), member))
             goto fail;
     }
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
     return;
 
 fail:

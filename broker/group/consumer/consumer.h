@@ -51,9 +51,10 @@ void consumer_write_current(struct shard *shard, const struct consumer_member *m
 void consumer_write_pattern(struct shard *shard, const struct consumer_group *consumer,
                             const struct consumer_pattern *pattern);
 /* These write tombstones. */
-void consumer_write_member_gone(struct shard *shard, const struct consumer_member *member);
-void consumer_write_pattern_gone(struct shard *shard, const struct consumer_group *consumer, struct str text);
-void consumer_write_old_metadata_gone(struct shard *shard, struct consumer_group *consumer);
+void consumer_write_member_tombstones(struct shard *shard, const struct consumer_member *member);
+void consumer_write_pattern_tombstone(struct shard *shard, const struct consumer_group *consumer,
+                                      struct str text);
+void consumer_write_old_metadata_tombstone(struct shard *shard, struct consumer_group *consumer);
 void consumer_write_tombstones(struct shard *shard, struct group *group);
 
 /* ---- shared by the files of this folder ---- */

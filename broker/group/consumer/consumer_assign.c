@@ -31,7 +31,7 @@ void consumer_update_epoch(struct shard *shard, struct consumer_group *consumer,
         consumer->metadata_hash = hash;
         consumer_write_group(shard, consumer);
     }
-    consumer_write_old_metadata_gone(shard, consumer);
+    consumer_write_old_metadata_tombstone(shard, consumer);
 }
 
 /* ---- the assignor's input ---- */

@@ -25,7 +25,7 @@ struct joining {
     const struct join_group_request *body;
     struct str id;
     bool is_new; /* the request has no member id */
-    struct embedded_subscription subscription;
+    struct classic_subscription subscription;
 };
 
 /* Returns true if the member shares an assignor with all classic members, which a later downgrade
@@ -119,7 +119,7 @@ static bool change_member(const struct joining *joining, struct consumer_member 
     return change.changed;
 }
 
-static void answer_join(const struct joining *joining, int32_t generation)
+static void respond_consumer_join(const struct joining *joining, int32_t generation)
 {
     struct join_group_response response;
 
@@ -128,7 +128,7 @@ static void answer_join(const struct joining *joining, int32_t generation)
     response.protocol_type = STR_LITERAL("consumer");
     response.protocol_name = joining->body->protocols[0].name;
     response.member_id = joining->id;
-    shard_answer(joining->shard, joining->request, &response);
+    shard_respond(joining->shard, joining->request, &response);
 }
 
 /* The last member that used the consumer protocol has returned as a classic member, so the group is
@@ -146,7 +146,7 @@ static bool join_classic_group(const struct joining *joining, struct consumer_me
     status = consumer_downgrade(joining->shard, joining->group);
     if (status == PST_UNSUPPORTED)
         return false;
-    answer_join(joining, generation);
+    respond_consumer_join(joining, generation);
     if (stale && status == PST_OK)
         classic_rebalance(joining->shard, joining->group);
     return true;
@@ -178,7 +178,7 @@ static void join_classic_member(const struct joining *joining, struct consumer_m
     shard_timer_stop(shard, &member->rebalance);
     shard_timer_start(shard, &member->sync, member->rebalance_timeout_ms);
     consumer_start_session(shard, member);
-    answer_join(joining, member->epoch);
+    respond_consumer_join(joining, member->epoch);
 }
 
 void consumer_classic_join(struct shard *shard, struct group *group, struct shard_request *request)
@@ -196,8 +196,9 @@ void consumer_classic_join(struct shard *shard, struct group *group, struct shar
         joining.id = str_of(new_id);
     }
     error = check_consumer_join(&joining, &member);
-    if (error == KAFKA_NONE && embedded_read_subscription(joining.body->protocols[0].metadata, shard->image,
-                                                          shard->scratch, &joining.subscription) != PST_OK)
+    if (error == KAFKA_NONE &&
+        consumer_protocol_read_subscription(joining.body->protocols[0].metadata, shard->image, shard->scratch,
+                                            &joining.subscription) != PST_OK)
         error = KAFKA_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
     if (error == KAFKA_NONE)
         join_classic_member(&joining, member);
@@ -248,7 +249,7 @@ static int16_t check_consumer_sync(struct shard *shard, const struct consumer_gr
 void consumer_classic_sync(struct shard *shard, struct group *group, struct shard_request *request)
 {
     const struct sync_group_request *sync = request->body;
-    struct embedded_subscription subscription;
+    struct classic_subscription subscription;
     struct sync_group_response response;
     struct consumer_member *member;
     int16_t error = check_consumer_sync(shard, group->consumer, sync, &member);
@@ -257,17 +258,17 @@ void consumer_classic_sync(struct shard *shard, struct group *group, struct shar
     if (error == KAFKA_NONE) {
         response.protocol_type = sync->protocol_type;
         response.protocol_name = sync->protocol_name;
-        if (embedded_read_subscription(member->offers[0].metadata, shard->image, shard->scratch,
-                                       &subscription) == PST_OK)
-            response.assignment = embedded_write_assignment(&member->assigned, subscription.version,
-                                                            shard->image, shard->scratch);
+        if (consumer_protocol_read_subscription(member->offers[0].metadata, shard->image, shard->scratch,
+                                                &subscription) == PST_OK)
+            response.assignment = consumer_protocol_write_assignment(&member->assigned, subscription.version,
+                                                                     shard->image, shard->scratch);
         if (response.assignment.length == 0)
             error = KAFKA_UNKNOWN_SERVER_ERROR;
     }
     if (error == KAFKA_NONE) {
         shard_timer_stop(shard, &member->sync);
         consumer_start_session(shard, member);
-        shard_answer(shard, request, &response);
+        shard_respond(shard, request, &response);
     } else {
         shard_refuse(shard, request, error);
     }
@@ -306,7 +307,7 @@ void consumer_classic_heartbeat(struct shard *shard, struct group *group, struct
         response.error_code = KAFKA_REBALANCE_IN_PROGRESS;
         expect_join(shard, member);
     }
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }
 
 /* ---- LeaveGroup ---- */
@@ -356,7 +357,7 @@ void consumer_classic_leave(struct shard *shard, struct group *group, struct sha
         response.members_count = count;
     else
         response.error_code = response.members[0].error_code;
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
     consumer_remove_members(shard, group, leaving, leaving_count);
     arena_clear(shard->scratch);
 }

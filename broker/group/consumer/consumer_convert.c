@@ -28,7 +28,7 @@ bool consumer_takes_classic_members(const struct shard *shard)
  * is freed before this is used. */
 struct converted {
     struct classic_member_spec spec;
-    struct embedded_subscription subscription;
+    struct classic_subscription subscription;
     struct partition_set assigned;
 };
 
@@ -58,10 +58,10 @@ static enum pst_status convert_member(const struct shard *shard, const struct cl
                                              .rebalance_timeout_ms = member->rebalance_timeout_ms,
                                              .offers = offers,
                                              .offer_count = member->offer_count};
-    status = embedded_read_subscription(metadata, shard->image, arena, &ret->subscription);
+    status = consumer_protocol_read_subscription(metadata, shard->image, arena, &ret->subscription);
     return status != PST_OK
                ? status
-               : embedded_read_assignment(member->assignment, shard->image, arena, &ret->assigned);
+               : consumer_protocol_read_assignment(member->assignment, shard->image, arena, &ret->assigned);
 }
 
 /* Returns an error if a member's subscription or assignment cannot be converted. */
@@ -171,7 +171,7 @@ static bool add_classic(struct shard *shard, struct group *group, const struct c
 
     if (member == NULL || classic_member_assign(member, assignment) != PST_OK)
         return false;
-    classic_expect(shard, member, member->session_timeout_ms);
+    classic_restart_session(shard, member, member->session_timeout_ms);
     return true;
 }
 
@@ -182,10 +182,11 @@ static bool describe_as_classic(const struct shard *shard, const struct consumer
 {
     struct arena *arena = shard->scratch;
     struct classic_offer *offers = arena_array(arena, (size_t)member->offer_count, sizeof *offers);
-    struct embedded_subscription subscription;
+    struct classic_subscription subscription;
 
     if (offers == NULL || member->offer_count == 0 ||
-        embedded_read_subscription(member->offers[0].metadata, shard->image, arena, &subscription) != PST_OK)
+        consumer_protocol_read_subscription(member->offers[0].metadata, shard->image, arena, &subscription) !=
+            PST_OK)
         return false;
     for (int32_t i = 0; i < member->offer_count; i++)
         offers[i] = (struct classic_offer){keep_member_text(arena, member->offers[i].name),
@@ -198,7 +199,8 @@ static bool describe_as_classic(const struct shard *shard, const struct consumer
                                          .rebalance_timeout_ms = member->rebalance_timeout_ms,
                                          .offers = offers,
                                          .offer_count = member->offer_count};
-    *assignment = embedded_write_assignment(&member->target, subscription.version, shard->image, arena);
+    *assignment =
+        consumer_protocol_write_assignment(&member->target, subscription.version, shard->image, arena);
     return !str_is_null(*assignment);
 }
 

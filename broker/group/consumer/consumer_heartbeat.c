@@ -34,11 +34,11 @@ static void refuse_member(struct heartbeat *heartbeat, int16_t error, const char
     message_init(&consumer_group_heartbeat_response_schema, &response);
     response.error_code = error;
     response.error_message = str_of(text);
-    shard_answer(heartbeat->shard, heartbeat->request, &response);
+    shard_respond(heartbeat->shard, heartbeat->request, &response);
 }
 
-static void answer_heartbeat(struct heartbeat *heartbeat, const struct consumer_member *member,
-                             bool with_assignment)
+static void respond_consumer_heartbeat(struct heartbeat *heartbeat, const struct consumer_member *member,
+                                       bool with_assignment)
 {
     struct shard *shard = heartbeat->shard;
     struct consumer_group_heartbeat_response_assignment assignment = {0};
@@ -64,7 +64,7 @@ static void answer_heartbeat(struct heartbeat *heartbeat, const struct consumer_
                 (response_topic){topics[i].topic_id, topics[i].partitions, topics[i].count};
         response.assignment = &assignment;
     }
-    shard_answer(shard, heartbeat->request, &response);
+    shard_respond(shard, heartbeat->request, &response);
 }
 
 /* ---- validating the request ---- */
@@ -78,7 +78,7 @@ static bool is_blank_id(struct str s)
 }
 
 /* Returns the error message for an invalid request, or NULL. */
-static const char *find_mistake(const heartbeat_request *body, int16_t version)
+static const char *validate_heartbeat_request(const heartbeat_request *body, int16_t version)
 {
     bool needs_id =
         version >= VERSION_OF_OWN_IDS || body->member_epoch > 0 || body->member_epoch == CONSUMER_EPOCH_LEFT;
@@ -214,7 +214,7 @@ static int16_t check_heartbeat(struct heartbeat *heartbeat, struct group *group)
 /* ---- updating the member ---- */
 
 /* Returns the consumer group, creating or upgrading it if necessary, or NULL if the shard has failed. */
-static struct group *enter_consumer_group(struct heartbeat *heartbeat)
+static struct group *get_consumer_group(struct heartbeat *heartbeat)
 {
     struct shard *shard = heartbeat->shard;
     struct group *group = group_get(shard, heartbeat->body->group_id);
@@ -281,7 +281,7 @@ static void serve_heartbeat(struct heartbeat *heartbeat)
 {
     const heartbeat_request *body = heartbeat->body;
     struct shard *shard = heartbeat->shard;
-    struct group *group = enter_consumer_group(heartbeat);
+    struct group *group = get_consumer_group(heartbeat);
     struct consumer_member *member;
     struct consumer_change change;
     bool is_new, is_whole, assigned_changed;
@@ -305,12 +305,13 @@ static void serve_heartbeat(struct heartbeat *heartbeat)
     /* A member sends every field if it does not know the outcome of its last request. */
     is_whole = body->rebalance_timeout_ms != -1 && body->topic_partitions_count >= 0 &&
                (body->subscribed_topic_names_count >= 0 || !str_is_null(body->subscribed_topic_regex));
-    answer_heartbeat(heartbeat, member, body->member_epoch == EPOCH_JOIN || is_whole || assigned_changed);
+    respond_consumer_heartbeat(heartbeat, member,
+                               body->member_epoch == EPOCH_JOIN || is_whole || assigned_changed);
 }
 
 /* Returns true if the heartbeat only keeps a stable member's session alive, so that nothing has to be
  * written. */
-static bool is_at_rest(const heartbeat_request *body, const struct consumer_member *member)
+static bool is_keepalive_heartbeat(const heartbeat_request *body, const struct consumer_member *member)
 {
     return member != NULL && body->member_epoch != EPOCH_JOIN && body->subscribed_topic_names_count < 0 &&
            str_is_null(body->subscribed_topic_regex) && member->state == CONSUMER_STABLE &&
@@ -328,7 +329,7 @@ static bool refuse_change(struct heartbeat *heartbeat, const struct group *group
     if (group != NULL && group->protocol == &consumer_protocol &&
         find_member(heartbeat, group->consumer, &member) != KAFKA_NONE)
         member = NULL;
-    if (is_at_rest(heartbeat->body, member))
+    if (is_keepalive_heartbeat(heartbeat->body, member))
         return false;
     if (member != NULL)
         consumer_start_session(heartbeat->shard, member);
@@ -339,7 +340,7 @@ static bool refuse_change(struct heartbeat *heartbeat, const struct group *group
 /* ---- leaving ---- */
 
 /* A static member that will return keeps its partitions until its session expires. */
-static void leave_for_a_while(struct shard *shard, struct consumer_member *member)
+static void leave_as_static_member(struct shard *shard, struct consumer_member *member)
 {
     static const struct partition_set nothing = {NULL, 0};
     struct partition_set kept = {arena_array(shard->scratch, member->assigned.count, sizeof *kept.items), 0};
@@ -377,13 +378,13 @@ static void leave_consumer_group(struct heartbeat *heartbeat)
         return;
     }
     if (body->member_epoch == CONSUMER_EPOCH_LEFT_STATIC && !str_is_null(body->instance_id))
-        leave_for_a_while(shard, member);
+        leave_as_static_member(shard, member);
     else
         consumer_remove_members(shard, group, &member, 1);
     message_init(&consumer_group_heartbeat_response_schema, &response);
     response.member_id = body->member_id;
     response.member_epoch = body->member_epoch;
-    shard_answer(shard, heartbeat->request, &response);
+    shard_respond(shard, heartbeat->request, &response);
 }
 
 /* ---- the request ---- */
@@ -391,7 +392,7 @@ static void leave_consumer_group(struct heartbeat *heartbeat)
 static void run_heartbeat(struct heartbeat *heartbeat)
 {
     const heartbeat_request *body = heartbeat->body;
-    const char *mistake = find_mistake(body, heartbeat->request->version);
+    const char *mistake = validate_heartbeat_request(body, heartbeat->request->version);
     struct group *group;
     int16_t error;
 

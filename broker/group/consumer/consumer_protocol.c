@@ -32,8 +32,8 @@ static void add_embedded_partitions(struct partition_set *set, const struct meta
         set->items[set->count++] = (struct owned_partition){topic->id, partitions[i], 0};
 }
 
-enum pst_status embedded_read_subscription(struct str bytes, const struct metadata_image *image,
-                                           struct arena *arena, struct embedded_subscription *ret)
+enum pst_status consumer_protocol_read_subscription(struct str bytes, const struct metadata_image *image,
+                                                    struct arena *arena, struct classic_subscription *ret)
 {
     struct consumer_protocol_subscription subscription;
     size_t total = 0;
@@ -58,8 +58,8 @@ enum pst_status embedded_read_subscription(struct str bytes, const struct metada
     return PST_OK;
 }
 
-enum pst_status embedded_read_assignment(struct str bytes, const struct metadata_image *image,
-                                         struct arena *arena, struct partition_set *ret)
+enum pst_status consumer_protocol_read_assignment(struct str bytes, const struct metadata_image *image,
+                                                  struct arena *arena, struct partition_set *ret)
 {
     struct consumer_protocol_assignment assignment;
     size_t total = 0;
@@ -87,8 +87,8 @@ enum pst_status embedded_read_assignment(struct str bytes, const struct metadata
     return PST_OK;
 }
 
-struct str embedded_write_assignment(const struct partition_set *set, int16_t version,
-                                     const struct metadata_image *image, struct arena *arena)
+struct str consumer_protocol_write_assignment(const struct partition_set *set, int16_t version,
+                                              const struct metadata_image *image, struct arena *arena)
 {
     struct consumer_protocol_assignment assignment = {.user_data = str_null()};
     int32_t count;

@@ -9,7 +9,7 @@
 
 struct metadata_image;
 
-struct embedded_subscription {
+struct classic_subscription {
     int16_t version;
     struct str *topics;
     int32_t topic_count;
@@ -19,14 +19,17 @@ struct embedded_subscription {
 
 /* Owned partitions of topics that are not in the image are left out. Returns PST_INVALID or PST_TRUNCATED
  * if the bytes are not a consumer's subscription, and PST_FULL if the arena's budget is exhausted. */
-MUST_CHECK enum pst_status embedded_read_subscription(struct str bytes, const struct metadata_image *image,
-                                                      struct arena *arena, struct embedded_subscription *ret);
+MUST_CHECK enum pst_status consumer_protocol_read_subscription(struct str bytes,
+                                                               const struct metadata_image *image,
+                                                               struct arena *arena,
+                                                               struct classic_subscription *ret);
 /* Returns PST_UNSUPPORTED if the assignment has user data, which only the clients' own assignor
  * understands. */
-MUST_CHECK enum pst_status embedded_read_assignment(struct str bytes, const struct metadata_image *image,
-                                                    struct arena *arena, struct partition_set *ret);
+MUST_CHECK enum pst_status consumer_protocol_read_assignment(struct str bytes,
+                                                             const struct metadata_image *image,
+                                                             struct arena *arena, struct partition_set *ret);
 /* `version` is that of the member's subscription. Returns a null string if memory runs out. */
-struct str embedded_write_assignment(const struct partition_set *set, int16_t version,
-                                     const struct metadata_image *image, struct arena *arena);
+struct str consumer_protocol_write_assignment(const struct partition_set *set, int16_t version,
+                                              const struct metadata_image *image, struct arena *arena);
 
 #endif

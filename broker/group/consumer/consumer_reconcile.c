@@ -8,22 +8,22 @@
 #include "broker/metadata/image/image.h"
 #include "protocol/error_codes.h"
 
-struct step {
+struct reconcile_step {
     struct partition_set keep;
-    struct partition_set let;
-    struct partition_set get;
+    struct partition_set revoke;
+    struct partition_set add;
     bool others_have_some; /* other members still own part of the target */
 };
 
-static bool step_init(struct step *step, const struct consumer_member *member, struct arena *arena)
+static bool step_init(struct reconcile_step *step, const struct consumer_member *member, struct arena *arena)
 {
     size_t assigned = member->assigned.count, target = member->target.count;
 
-    *step = (struct step){0};
+    *step = (struct reconcile_step){0};
     step->keep.items = arena_array(arena, assigned + target, sizeof *step->keep.items);
-    step->let.items = arena_array(arena, assigned + member->revoking.count, sizeof *step->let.items);
-    step->get.items = arena_array(arena, target, sizeof *step->get.items);
-    return step->keep.items != NULL && step->let.items != NULL && step->get.items != NULL;
+    step->revoke.items = arena_array(arena, assigned + member->revoking.count, sizeof *step->revoke.items);
+    step->add.items = arena_array(arena, target, sizeof *step->add.items);
+    return step->keep.items != NULL && step->revoke.items != NULL && step->add.items != NULL;
 }
 
 static void put_owned_partition(struct partition_set *set, const struct owned_partition *partition,
@@ -34,7 +34,7 @@ static void put_owned_partition(struct partition_set *set, const struct owned_pa
 }
 
 /* Caches the last lookup. Sets are sorted by topic, so the next lookup is usually the same. */
-struct subscription {
+struct subscription_cache {
     const struct shard *shard;
     const struct consumer_member *member;
     struct uuid topic_id;
@@ -42,7 +42,7 @@ struct subscription {
     bool subscribed;
 };
 
-static bool is_partition_subscribed(struct subscription *s, const struct owned_partition *partition)
+static bool is_partition_subscribed(struct subscription_cache *s, const struct owned_partition *partition)
 {
     if (!s->known || !uuid_equal(&s->topic_id, &partition->topic_id)) {
         const struct metadata_topic *topic =
@@ -57,10 +57,11 @@ static bool is_partition_subscribed(struct subscription *s, const struct owned_p
 
 /* Compares the member's assignment with its target. Topics that it does not subscribe to count as not in
  * the target. */
-static void compare_target(const struct shard *shard, const struct consumer_member *member, struct step *step)
+static void compare_target(const struct shard *shard, const struct consumer_member *member,
+                           struct reconcile_step *step)
 {
     const struct partition_set *assigned = &member->assigned, *target = &member->target;
-    struct subscription subscription = {.shard = shard, .member = member};
+    struct subscription_cache subscription = {.shard = shard, .member = member};
     size_t a = 0, t = 0;
 
     while (a < assigned->count || t < target->count) {
@@ -71,12 +72,12 @@ static void compare_target(const struct shard *shard, const struct consumer_memb
         bool wanted = order >= 0 && is_partition_subscribed(&subscription, item);
 
         if (order <= 0) {
-            put_owned_partition(wanted ? &step->keep : &step->let, item, item->epoch);
+            put_owned_partition(wanted ? &step->keep : &step->revoke, item, item->epoch);
         } else if (wanted) {
             const struct consumer_member *owner = consumer_owner(member->group->consumer, item);
 
             if (owner == NULL || owner == member)
-                put_owned_partition(&step->get, item, member->group->consumer->assignment_epoch);
+                put_owned_partition(&step->add, item, member->group->consumer->assignment_epoch);
             else
                 step->others_have_some = true;
         }
@@ -92,8 +93,9 @@ static bool has_some(const struct partition_set *owned, const struct partition_s
 }
 
 /* Sets the member's new state. Returns true if its assignment has changed. */
-static bool become(struct shard *shard, struct consumer_member *member, enum consumer_state state,
-                   int32_t epoch, const struct partition_set *assigned, const struct partition_set *revoking)
+static bool set_member_state(struct shard *shard, struct consumer_member *member, enum consumer_state state,
+                             int32_t epoch, const struct partition_set *assigned,
+                             const struct partition_set *revoking)
 {
     bool assigned_changed = !partition_set_equal(&member->assigned, assigned);
 
@@ -116,40 +118,41 @@ static bool become(struct shard *shard, struct consumer_member *member, enum con
 
 /* Moves the member towards the latest target. */
 static bool advance_member(struct shard *shard, struct consumer_member *member,
-                           const struct partition_set *owned, struct step *step)
+                           const struct partition_set *owned, struct reconcile_step *step)
 {
     static const struct partition_set nothing = {NULL, 0};
 
     compare_target(shard, member, step);
-    if (has_some(owned, &step->let))
-        return become(shard, member, CONSUMER_UNREVOKED, member->epoch, &step->keep, &step->let);
-    for (size_t i = 0; i < step->get.count; i++)
-        put_owned_partition(&step->keep, &step->get.items[i], step->get.items[i].epoch);
+    if (has_some(owned, &step->revoke))
+        return set_member_state(shard, member, CONSUMER_UNREVOKED, member->epoch, &step->keep, &step->revoke);
+    for (size_t i = 0; i < step->add.count; i++)
+        put_owned_partition(&step->keep, &step->add.items[i], step->add.items[i].epoch);
     partition_set_sort(&step->keep);
-    return become(shard, member, step->others_have_some ? CONSUMER_UNRELEASED : CONSUMER_STABLE,
-                  member->group->consumer->assignment_epoch, &step->keep, &nothing);
+    return set_member_state(shard, member, step->others_have_some ? CONSUMER_UNRELEASED : CONSUMER_STABLE,
+                            member->group->consumer->assignment_epoch, &step->keep, &nothing);
 }
 
 /* Without a newer target, revokes at once the topics that the member has just unsubscribed from. */
 static bool revoke_unsubscribed(struct shard *shard, struct consumer_member *member,
-                                const struct partition_set *owned, struct step *step)
+                                const struct partition_set *owned, struct reconcile_step *step)
 {
-    struct subscription subscription = {.shard = shard, .member = member};
+    struct subscription_cache subscription = {.shard = shard, .member = member};
 
     for (size_t i = 0; i < member->revoking.count; i++)
-        put_owned_partition(&step->let, &member->revoking.items[i], member->revoking.items[i].epoch);
+        put_owned_partition(&step->revoke, &member->revoking.items[i], member->revoking.items[i].epoch);
     for (size_t i = 0; i < member->assigned.count; i++) {
         const struct owned_partition *item = &member->assigned.items[i];
 
-        put_owned_partition(is_partition_subscribed(&subscription, item) ? &step->keep : &step->let, item,
+        put_owned_partition(is_partition_subscribed(&subscription, item) ? &step->keep : &step->revoke, item,
                             item->epoch);
     }
     if (step->keep.count == member->assigned.count)
         return false;
-    partition_set_sort(&step->let);
-    return has_some(owned, &step->let)
-               ? become(shard, member, CONSUMER_UNREVOKED, member->epoch, &step->keep, &step->let)
-               : become(shard, member, member->state, member->epoch, &step->keep, &member->revoking);
+    partition_set_sort(&step->revoke);
+    return has_some(owned, &step->revoke) ? set_member_state(shard, member, CONSUMER_UNREVOKED, member->epoch,
+                                                             &step->keep, &step->revoke)
+                                          : set_member_state(shard, member, member->state, member->epoch,
+                                                             &step->keep, &member->revoking);
 }
 
 bool consumer_reconcile(struct shard *shard, struct consumer_member *member,
@@ -158,7 +161,7 @@ bool consumer_reconcile(struct shard *shard, struct consumer_member *member,
     bool behind = member->epoch != member->group->consumer->assignment_epoch;
     bool may_advance = member->state == CONSUMER_UNREVOKED ? !has_some(owned, &member->revoking)
                                                            : behind || member->state != CONSUMER_STABLE;
-    struct step step;
+    struct reconcile_step step;
 
     if (!may_advance && !subscribed)
         return false;

@@ -19,7 +19,8 @@ typedef struct consumer_group_target_assignment_member_value_topic_partition tar
 /* All these records are written in version 0. */
 #define WRITE(shard, type, name, key, value)                                                                 \
     shard_write(shard, type, &name##_key_schema, key, &name##_value_schema, 0, value)
-#define WRITE_GONE(shard, type, name, key) shard_write(shard, type, &name##_key_schema, key, NULL, 0, NULL)
+#define WRITE_TOMBSTONE(shard, type, name, key)                                                              \
+    shard_write(shard, type, &name##_key_schema, key, NULL, 0, NULL)
 
 /* ---- writing ---- */
 
@@ -134,47 +135,48 @@ void consumer_write_pattern(struct shard *shard, const struct consumer_group *co
 
 /* ---- tombstones ---- */
 
-static void write_current_gone(struct shard *shard, const struct consumer_member *member)
+static void write_current_tombstone(struct shard *shard, const struct consumer_member *member)
 {
     struct consumer_group_current_member_assignment_key key = {group_id(member->group), member->id};
 
-    WRITE_GONE(shard, RECORD_CONSUMER_CURRENT, consumer_group_current_member_assignment, &key);
+    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_CURRENT, consumer_group_current_member_assignment, &key);
 }
 
-static void write_target_gone(struct shard *shard, const struct consumer_member *member)
+static void write_target_tombstone(struct shard *shard, const struct consumer_member *member)
 {
     struct consumer_group_target_assignment_member_key key = {group_id(member->group), member->id};
 
-    WRITE_GONE(shard, RECORD_CONSUMER_TARGET_MEMBER, consumer_group_target_assignment_member, &key);
+    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_TARGET_MEMBER, consumer_group_target_assignment_member, &key);
 }
 
-static void write_metadata_gone(struct shard *shard, const struct consumer_member *member)
+static void write_metadata_tombstone(struct shard *shard, const struct consumer_member *member)
 {
     struct consumer_group_member_metadata_key key = {group_id(member->group), member->id};
 
-    WRITE_GONE(shard, RECORD_CONSUMER_MEMBER, consumer_group_member_metadata, &key);
+    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_MEMBER, consumer_group_member_metadata, &key);
 }
 
-void consumer_write_member_gone(struct shard *shard, const struct consumer_member *member)
+void consumer_write_member_tombstones(struct shard *shard, const struct consumer_member *member)
 {
-    write_current_gone(shard, member);
-    write_target_gone(shard, member);
-    write_metadata_gone(shard, member);
+    write_current_tombstone(shard, member);
+    write_target_tombstone(shard, member);
+    write_metadata_tombstone(shard, member);
 }
 
-void consumer_write_pattern_gone(struct shard *shard, const struct consumer_group *consumer, struct str text)
+void consumer_write_pattern_tombstone(struct shard *shard, const struct consumer_group *consumer,
+                                      struct str text)
 {
     struct consumer_group_regular_expression_key key = {group_id(consumer->group), text};
 
-    WRITE_GONE(shard, RECORD_CONSUMER_REGEX, consumer_group_regular_expression, &key);
+    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_REGEX, consumer_group_regular_expression, &key);
 }
 
-void consumer_write_old_metadata_gone(struct shard *shard, struct consumer_group *consumer)
+void consumer_write_old_metadata_tombstone(struct shard *shard, struct consumer_group *consumer)
 {
     struct consumer_group_partition_metadata_key key = {group_id(consumer->group)};
 
     if (consumer->has_old_metadata)
-        WRITE_GONE(shard, RECORD_CONSUMER_PARTITIONS, consumer_group_partition_metadata, &key);
+        WRITE_TOMBSTONE(shard, RECORD_CONSUMER_PARTITIONS, consumer_group_partition_metadata, &key);
     consumer->has_old_metadata = false;
 }
 
@@ -189,16 +191,17 @@ void consumer_write_tombstones(struct shard *shard, struct group *group)
     void *pattern;
 
     LIST_FOR_EACH (current_link, &consumer->members)
-        write_current_gone(shard, CONSUMER_MEMBER(current_link));
+        write_current_tombstone(shard, CONSUMER_MEMBER(current_link));
     LIST_FOR_EACH (target_link, &consumer->members)
-        write_target_gone(shard, CONSUMER_MEMBER(target_link));
-    WRITE_GONE(shard, RECORD_CONSUMER_TARGET, consumer_group_target_assignment_metadata, &assignment_key);
+        write_target_tombstone(shard, CONSUMER_MEMBER(target_link));
+    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_TARGET, consumer_group_target_assignment_metadata,
+                    &assignment_key);
     LIST_FOR_EACH (member_link, &consumer->members)
-        write_metadata_gone(shard, CONSUMER_MEMBER(member_link));
+        write_metadata_tombstone(shard, CONSUMER_MEMBER(member_link));
     while (hashmap_next(consumer->patterns, &cursor, &text, &pattern))
-        consumer_write_pattern_gone(shard, consumer, text);
-    consumer_write_old_metadata_gone(shard, consumer);
-    WRITE_GONE(shard, RECORD_CONSUMER_GROUP, consumer_group_metadata, &key);
+        consumer_write_pattern_tombstone(shard, consumer, text);
+    consumer_write_old_metadata_tombstone(shard, consumer);
+    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_GROUP, consumer_group_metadata, &key);
 }
 
 /* ---- replay ---- */
@@ -387,7 +390,7 @@ static void replay_group_tombstone(struct shard *shard, enum group_record type, 
         group->consumer->assignment_ms = 0;
     } else {
         group_clear_members(shard, group, KAFKA_NONE);
-        group_drop_if_void(shard, group);
+        group_drop_if_unused(shard, group);
     }
 }
 

@@ -4,7 +4,7 @@
 
 void consumer_take_over(struct shard *shard, struct consumer_member *member, struct str id)
 {
-    consumer_write_member_gone(shard, member);
+    consumer_write_member_tombstones(shard, member);
     shard_timer_stop(shard, &member->rebalance);
     shard_timer_stop(shard, &member->sync);
     consumer_member_rename(shard, member, id);
@@ -48,5 +48,5 @@ void consumer_subscribe(struct shard *shard, struct consumer_member *member, str
     if (change->details_changed || change->changed)
         consumer_write_member(shard, member);
     if (last)
-        consumer_write_pattern_gone(shard, member->group->consumer, before);
+        consumer_write_pattern_tombstone(shard, member->group->consumer, before);
 }

@@ -54,7 +54,7 @@ void group_free(struct shard *shard, struct group *group, int16_t error)
     free(group);
 }
 
-bool group_drop_if_void(struct shard *shard, struct group *group)
+bool group_drop_if_unused(struct shard *shard, struct group *group)
 {
     if (group->protocol != group_table(shard)->default_protocol || group->classic != NULL ||
         !offsets_is_empty(&group->offsets) || !list_is_empty(&group->txns))

@@ -105,6 +105,6 @@ void group_clear_members(struct shard *shard, struct group *group, int16_t error
 /* Frees a group that has been removed from the table. */
 void group_free(struct shard *shard, struct group *group, int16_t error);
 /* Frees the group if it has no offsets, no members and no generation. Returns true if it did. */
-bool group_drop_if_void(struct shard *shard, struct group *group);
+bool group_drop_if_unused(struct shard *shard, struct group *group);
 
 #endif

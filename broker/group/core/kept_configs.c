@@ -28,9 +28,9 @@ const struct kept_config *kept_config_find(struct str name)
     return NULL;
 }
 
-static bool is_one_of(struct str value, const char *words)
+static bool is_one_of(struct str value, const char *allowed_values)
 {
-    for (const char *at = words + 1; *at != '\0'; at += strcspn(at, " ") + 1)
+    for (const char *at = allowed_values + 1; *at != '\0'; at += strcspn(at, " ") + 1)
         if (str_equal(value, str_of_bytes(at, strcspn(at, " "))))
             return true;
     return false;
@@ -41,17 +41,17 @@ enum pst_status kept_config_check(const struct kept_config *config, struct str v
     bool may_last = str_equal_text(str_of(config->name), "share.auto.offset.reset");
     int64_t number;
 
-    if (config->words == NULL) {
+    if (config->allowed_values == NULL) {
         if (str_parse_i64(value, &number) && number >= config->min && number <= config->max)
             return PST_OK;
         buf_printf(reason, "%s must be a number from %lld to %lld", config->name, (long long)config->min,
                    (long long)config->max);
         return PST_INVALID;
     }
-    if (is_one_of(value, config->words) || (may_last && value.length > strlen(BY_DURATION) &&
-                                            memcmp(value.at, BY_DURATION, strlen(BY_DURATION)) == 0))
+    if (is_one_of(value, config->allowed_values) || (may_last && value.length > strlen(BY_DURATION) &&
+                                                     memcmp(value.at, BY_DURATION, strlen(BY_DURATION)) == 0))
         return PST_OK;
-    buf_printf(reason, "%s must be one of:%s%s", config->name, config->words,
+    buf_printf(reason, "%s must be one of:%s%s", config->name, config->allowed_values,
                may_last ? BY_DURATION "PnDTnHnMn.nS" : "");
     return PST_INVALID;
 }

@@ -11,7 +11,7 @@
 
 struct kept_config {
     const char *name;
-    const char *words; /* the allowed values, surrounded by spaces; NULL for a number */
+    const char *allowed_values; /* the allowed values, surrounded by spaces; NULL for a number */
     int64_t min, max;
 };
 

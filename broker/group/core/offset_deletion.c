@@ -18,7 +18,8 @@
 
 /* Deletes an offset, in memory and in the log. Each tombstone is a separate operation, so any number of them
  * can be written in one go. */
-static void offset_forget(struct shard *shard, struct group *group, struct str topic, int32_t partition)
+static void delete_committed_offset(struct shard *shard, struct group *group, struct str topic,
+                                    int32_t partition)
 {
     struct offset_commit_key key = {.group = group_id(group), .topic = topic, .partition = partition};
 
@@ -30,18 +31,18 @@ static void offset_forget(struct shard *shard, struct group *group, struct str t
 
 /* Works backwards, so that a removal moves no other entries. The topic's name is freed with its last
  * offset. */
-static void forget_topic_offsets(struct shard *shard, struct group *group, uint32_t index)
+static void delete_topic_offsets(struct shard *shard, struct group *group, uint32_t index)
 {
     const struct offsets_topic *topic = &group->offsets.topics[index];
 
     for (uint32_t left = topic->count; left > 0; left--)
-        offset_forget(shard, group, topic->name, topic->partitions[left - 1].partition);
+        delete_committed_offset(shard, group, topic->name, topic->partitions[left - 1].partition);
 }
 
-static void forget_all(struct shard *shard, struct group *group)
+static void delete_all_group_offsets(struct shard *shard, struct group *group)
 {
     while (group->offsets.count > 0)
-        forget_topic_offsets(shard, group, group->offsets.count - 1);
+        delete_topic_offsets(shard, group, group->offsets.count - 1);
     while (!list_is_empty(&group->txns) && shard->failure == KAFKA_NONE) {
         const struct txn_offsets *txn = CONTAINER_OF(group->txns.next, struct txn_offsets, of_group);
         const struct offsets_topic *topic = &txn->offsets.topics[txn->offsets.count - 1];
@@ -50,18 +51,18 @@ static void forget_all(struct shard *shard, struct group *group)
         if (name == NULL)
             shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         else
-            offset_forget(shard, group, str_of_bytes(name, topic->name.length),
-                          topic->partitions[topic->count - 1].partition);
+            delete_committed_offset(shard, group, str_of_bytes(name, topic->name.length),
+                                    topic->partitions[topic->count - 1].partition);
         free(name);
     }
 }
 
-void group_forget(struct shard *shard, struct group *group)
+void group_delete_with_offsets(struct shard *shard, struct group *group)
 {
-    forget_all(shard, group);
+    delete_all_group_offsets(shard, group);
     group->protocol->write_tombstones(shard, group);
     group_clear_members(shard, group, KAFKA_UNKNOWN_MEMBER_ID);
-    group_drop_if_void(shard, group);
+    group_drop_if_unused(shard, group);
 }
 
 void offset_topics_deleted(struct shard *shard, const struct str *topics, uint32_t count)
@@ -77,20 +78,20 @@ void offset_topics_deleted(struct shard *shard, const struct str *topics, uint32
             const struct committed *open;
 
             if (topic != NULL)
-                forget_topic_offsets(shard, group, (uint32_t)(topic - group->offsets.topics));
+                delete_topic_offsets(shard, group, (uint32_t)(topic - group->offsets.topics));
             while ((open = txn_offsets_any(group, topics[i])) != NULL)
-                offset_forget(shard, group, topics[i], open->partition);
+                delete_committed_offset(shard, group, topics[i], open->partition);
         }
     }
 }
 
-static bool is_of_another(const struct metadata_topic *now, const struct committed *committed)
+static bool is_of_deleted_topic(const struct metadata_topic *now, const struct committed *committed)
 {
     return !uuid_is_zero(&committed->topic_id) &&
            (now == NULL || !uuid_equal(&now->id, &committed->topic_id));
 }
 
-static void forget_missed(struct shard *shard, struct group *group, struct offsets *offsets)
+static void delete_stale_offsets(struct shard *shard, struct group *group, struct offsets *offsets)
 {
     for (uint32_t i = offsets->count; i > 0; i--) {
         const struct offsets_topic *topic = &offsets->topics[i - 1];
@@ -99,10 +100,10 @@ static void forget_missed(struct shard *shard, struct group *group, struct offse
         for (uint32_t k = topic->count; k > 0; k--) {
             int32_t partition = topic->partitions[k - 1].partition;
 
-            if (!is_of_another(now, &topic->partitions[k - 1]))
+            if (!is_of_deleted_topic(now, &topic->partitions[k - 1]))
                 continue;
             if (offsets == &group->offsets)
-                offset_forget(shard, group, topic->name, partition);
+                delete_committed_offset(shard, group, topic->name, partition);
             /* In an open transaction. No tombstone is needed: after a restart, this code drops the offset
              * again. */
             else
@@ -111,7 +112,7 @@ static void forget_missed(struct shard *shard, struct group *group, struct offse
     }
 }
 
-void offset_topics_missed(struct shard *shard)
+void offset_delete_stale_topics(struct shard *shard)
 {
     size_t cursor = 0;
     void *value;
@@ -122,11 +123,11 @@ void offset_topics_missed(struct shard *shard)
         LIST_FOR_EACH (link, &group->txns) {
             struct txn_offsets *txn = CONTAINER_OF(link, struct txn_offsets, of_group);
 
-            forget_missed(shard, group, &txn->offsets);
+            delete_stale_offsets(shard, group, &txn->offsets);
             if (offsets_is_empty(&txn->offsets))
                 txn_offsets_free(txn);
         }
-        forget_missed(shard, group, &group->offsets);
+        delete_stale_offsets(shard, group, &group->offsets);
     }
 }
 
@@ -140,7 +141,7 @@ static int16_t delete_one(struct shard *shard, struct group *group, struct str t
         return KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
     if (offsets_find(&group->offsets, topic, partition) != NULL ||
         txn_offsets_are_open(group, topic, partition))
-        offset_forget(shard, group, topic, partition);
+        delete_committed_offset(shard, group, topic, partition);
     return KAFKA_NONE;
 }
 
@@ -174,7 +175,7 @@ void offset_delete(struct shard *shard, struct shard_request *request)
         topic->partitions_count = topic->partitions == NULL ? 0 : count;
     }
     response.topics_count = response.topics == NULL ? 0 : want->topics_count;
-    shard_answer(shard, request, &response);
+    shard_respond(shard, request, &response);
 }
 
 /* ---- expiry ---- */
@@ -206,7 +207,7 @@ static void expire_offsets(struct shard *shard, struct group *group)
         for (uint32_t k = topic->count; k > 0; k--) {
             if (is_offset_expired(group, &topic->partitions[k - 1], now_ms, retention_ms) &&
                 !txn_offsets_are_open(group, topic->name, topic->partitions[k - 1].partition)) {
-                offset_forget(shard, group, topic->name, topic->partitions[k - 1].partition);
+                delete_committed_offset(shard, group, topic->name, topic->partitions[k - 1].partition);
                 expired++;
             }
         }
@@ -221,7 +222,7 @@ static void expire_groups(struct shard *shard, struct shard_timer *timer)
     size_t count = shard_is_writable(shard) ? hashmap_count(group_table(shard)->groups) : 0;
     struct group **groups = calloc(count + 1, sizeof(struct group *)); /* deleting a group changes the map */
     size_t cursor = 0;
-    size_t forgotten = 0;
+    size_t deleted = 0;
     void *value;
 
     shard_timer_start(shard, timer, shard->env->options->offsets_retention_check_interval_ms);
@@ -233,13 +234,13 @@ static void expire_groups(struct shard *shard, struct shard_timer *timer)
         expire_offsets(shard, groups[i]);
         if (offsets_is_empty(&groups[i]->offsets) && list_is_empty(&groups[i]->txns) &&
             groups[i]->protocol->is_empty(groups[i])) {
-            group_forget(shard, groups[i]);
-            forgotten++;
+            group_delete_with_offsets(shard, groups[i]);
+            deleted++;
         }
     }
     free(groups);
-    if (forgotten > 0)
-        LOG_INFO("group.expired", "partition=%d groups=%zu", shard->partition, forgotten);
+    if (deleted > 0)
+        LOG_INFO("group.expired", "partition=%d groups=%zu", shard->partition, deleted);
 }
 
 void offset_expiry_start(struct shard *shard)

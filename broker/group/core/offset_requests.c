@@ -71,7 +71,7 @@ enum pst_status offset_replay(struct shard *shard, const struct record_batch_inf
         if (group != NULL) {
             txn_offsets_remove(group, key.topic, key.partition);
             offsets_remove(&group->offsets, key.topic, key.partition);
-            group_drop_if_void(shard, group);
+            group_drop_if_unused(shard, group);
         }
         return PST_OK;
     }
@@ -269,12 +269,12 @@ static void commit_group_offsets(struct shard *shard, struct shard_request *requ
         error = end_commit(shard, txn);
     if (error == KAFKA_NONE) {
         apply_commits(shard, group, commit, txn == NULL ? -1 : txn->producer_id, now_ms, &response);
-        shard_answer(shard, request, &response);
+        shard_respond(shard, request, &response);
     } else {
         shard_refuse(shard, request, error);
     }
     if (group != NULL)
-        group_drop_if_void(shard, group); /* if all its offsets were rejected */
+        group_drop_if_unused(shard, group); /* if all its offsets were rejected */
 }
 
 void offset_commit(struct shard *shard, struct shard_request *request)
@@ -397,7 +397,7 @@ void offset_fetch(struct shard *shard, struct shard_request *request)
     }
     response.topics_count = count;
     if (error == KAFKA_NONE)
-        shard_answer(shard, request, &response);
+        shard_respond(shard, request, &response);
     else
         shard_refuse(shard, request, error);
 }

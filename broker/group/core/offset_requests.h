@@ -53,10 +53,10 @@ bool offset_partition_exists(const struct shard *shard, struct str topic, int32_
 /* Body: struct offset_delete_request. Responds with an offset_delete_response. */
 void offset_delete(struct shard *shard, struct shard_request *request);
 /* Deletes an empty group with all its offsets, in memory and in the log. */
-void group_forget(struct shard *shard, struct group *group);
+void group_delete_with_offsets(struct shard *shard, struct group *group);
 /* Call this with the first image after a load. Deletes the offsets of topics that were deleted while the
  * broker was down or the shard was loading, so that a new topic with the same name does not inherit them. */
-void offset_topics_missed(struct shard *shard);
+void offset_delete_stale_topics(struct shard *shard);
 /* Deletes every group's offsets for these topics. */
 void offset_topics_deleted(struct shard *shard, const struct str *topics, uint32_t count);
 /* Starts the timer that deletes expired offsets, and groups with nothing left, every

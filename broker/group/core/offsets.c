@@ -18,7 +18,7 @@ void offsets_free(struct offsets *offsets)
 }
 
 /* Returns the topic's index, or the index at which to insert it if *ret_found is false. */
-static uint32_t topic_place(const struct offsets *offsets, struct str name, bool *ret_found)
+static uint32_t find_topic_position(const struct offsets *offsets, struct str name, bool *ret_found)
 {
     uint32_t from = 0;
     uint32_t to = offsets->count;
@@ -40,7 +40,7 @@ static uint32_t topic_place(const struct offsets *offsets, struct str name, bool
     return from;
 }
 
-static uint32_t partition_place(const struct offsets_topic *topic, int32_t partition, bool *ret_found)
+static uint32_t find_partition_position(const struct offsets_topic *topic, int32_t partition, bool *ret_found)
 {
     uint32_t from = 0;
     uint32_t to = topic->count;
@@ -60,7 +60,7 @@ static uint32_t partition_place(const struct offsets_topic *topic, int32_t parti
 struct offsets_topic *offsets_topic_find(const struct offsets *offsets, struct str name)
 {
     bool found;
-    uint32_t at = topic_place(offsets, name, &found);
+    uint32_t at = find_topic_position(offsets, name, &found);
 
     return found ? &offsets->topics[at] : NULL;
 }
@@ -69,7 +69,7 @@ const struct committed *offsets_find(const struct offsets *offsets, struct str n
 {
     const struct offsets_topic *topic = offsets_topic_find(offsets, name);
     bool found = false;
-    uint32_t at = topic == NULL ? 0 : partition_place(topic, partition, &found);
+    uint32_t at = topic == NULL ? 0 : find_partition_position(topic, partition, &found);
 
     return found ? &topic->partitions[at] : NULL;
 }
@@ -91,7 +91,7 @@ static void *make_offsets_room(void *array, uint32_t count, uint32_t *capacity, 
 static struct offsets_topic *topic_get(struct offsets *offsets, struct str name)
 {
     bool found;
-    uint32_t at = topic_place(offsets, name, &found);
+    uint32_t at = find_topic_position(offsets, name, &found);
     struct offsets_topic *topics;
     char *copy;
 
@@ -133,7 +133,7 @@ enum pst_status offsets_put(struct offsets *offsets, struct str name, const stru
         if (metadata == NULL)
             goto fail;
     }
-    at = partition_place(topic, committed->partition, &found);
+    at = find_partition_position(topic, committed->partition, &found);
     if (!found) {
         partitions = make_offsets_room(topic->partitions, topic->count, &topic->capacity, sizeof *partitions);
         if (partitions == NULL)
@@ -165,7 +165,7 @@ void offsets_remove(struct offsets *offsets, struct str name, int32_t partition)
 
     if (topic == NULL)
         return;
-    at = partition_place(topic, partition, &found);
+    at = find_partition_position(topic, partition, &found);
     if (!found)
         return;
     free((char *)topic->partitions[at].metadata.at);

@@ -29,7 +29,7 @@ enum pst_status txn_offsets_put(struct shard *shard, struct group *group, int64_
     return txn == NULL ? PST_NOMEM : offsets_put(&txn->offsets, topic, committed);
 }
 
-static enum pst_status bring_into_force(struct txn_offsets *txn)
+static enum pst_status apply_txn_offsets(struct txn_offsets *txn)
 {
     enum pst_status status = PST_OK;
 
@@ -58,9 +58,9 @@ enum pst_status txn_offsets_settle(struct shard *shard, int64_t producer_id, boo
         if (txn->producer_id != producer_id)
             continue;
         if (is_committed && status == PST_OK)
-            status = bring_into_force(txn);
+            status = apply_txn_offsets(txn);
         txn_offsets_free(txn);
-        group_drop_if_void(shard, group);
+        group_drop_if_unused(shard, group);
     }
     return status;
 }

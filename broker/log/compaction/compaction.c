@@ -37,7 +37,7 @@ static enum pst_status hold_segments(struct log *log, int64_t from, int64_t end,
 }
 
 /* Release segments as soon as they are done, because a referenced segment's files stay open. */
-static void let_go(struct segment **segments, unsigned count)
+static void unref_segments(struct segment **segments, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
         segment_unref(segments[i]);
@@ -48,7 +48,7 @@ static void let_go(struct segment **segments, unsigned count)
 static void release_segments(struct segment **segments, unsigned count)
 {
     if (segments != NULL)
-        let_go(segments, count);
+        unref_segments(segments, count);
     free(segments);
 }
 
@@ -62,69 +62,69 @@ static int64_t first_timestamp(const struct segment *segment)
 }
 
 /* Applies min.compaction.lag.ms and max.compaction.lag.ms to the timestamps of the dirty segments. */
-static void apply_lags(struct log *log, const struct log_config *config, struct log_dirt *dirt)
+static void apply_lags(struct log *log, const struct log_config *config, struct log_dirty_range *range)
 {
     int64_t now_ms = clock_wall_ms(log->env.clock);
     struct segment **segments;
     unsigned count;
 
     if ((config->min_compaction_lag_ms <= 0 && config->max_compaction_lag_ms == INT64_MAX) ||
-        hold_segments(log, dirt->first_dirty, dirt->end, &segments, &count) != PST_OK)
+        hold_segments(log, range->first_dirty, range->end, &segments, &count) != PST_OK)
         return;
     for (unsigned i = 0; i < count; i++) {
         int64_t first_ms = first_timestamp(segments[i]);
 
-        dirt->overdue |= first_ms > 0 && now_ms - first_ms > config->max_compaction_lag_ms;
+        range->overdue |= first_ms > 0 && now_ms - first_ms > config->max_compaction_lag_ms;
     }
     for (unsigned i = 0; i < count && config->min_compaction_lag_ms > 0; i++) {
         int64_t newest_ms = log_largest_timestamp(log, segments[i]);
 
         if (newest_ms <= now_ms - config->min_compaction_lag_ms)
             continue;
-        dirt->future = segment_claims_future(segments[i], newest_ms, now_ms, config->min_compaction_lag_ms);
-        dirt->end = segments[i]->base_offset;
+        range->future = segment_claims_future(segments[i], newest_ms, now_ms, config->min_compaction_lag_ms);
+        range->end = segments[i]->base_offset;
         break;
     }
     release_segments(segments, count);
 }
 
-void log_measure_dirt(struct log *log, struct log_dirt *ret)
+void log_measure_dirty_range(struct log *log, struct log_dirty_range *ret)
 {
     struct log_offsets offsets = log_offsets(log);
     struct log_config config;
-    struct log_dirt dirt = {.first_dirty = log->cleaned_offset};
+    struct log_dirty_range range = {.first_dirty = log->cleaned_offset};
     unsigned last;
 
     pthread_mutex_lock(&log->append_lock);
     config = log->config;
     pthread_mutex_unlock(&log->append_lock);
-    if (dirt.first_dirty < offsets.start || dirt.first_dirty > offsets.end)
-        dirt.first_dirty = offsets.start; /* never compacted, or the checkpoint is stale */
+    if (range.first_dirty < offsets.start || range.first_dirty > offsets.end)
+        range.first_dirty = offsets.start; /* never compacted, or the checkpoint is stale */
     pthread_mutex_lock(&log->state_lock);
     /* Never the active segment, and never past an open transaction. */
     last = log_segment_index(log, offsets.last_stable);
-    dirt.end = log->segments[last]->base_offset;
+    range.end = log->segments[last]->base_offset;
     pthread_mutex_unlock(&log->state_lock);
-    apply_lags(log, &config, &dirt);
+    apply_lags(log, &config, &range);
     pthread_mutex_lock(&log->state_lock);
     for (unsigned i = 0; i < log->segment_count; i++) {
         int64_t base = log->segments[i]->base_offset;
         int64_t end = i + 1 < log->segment_count ? log->segments[i + 1]->base_offset : offsets.end;
 
-        if (base < dirt.first_dirty)
-            dirt.clean_bytes += log->segments[i]->size_bytes;
-        if (end > dirt.first_dirty && base < dirt.end)
-            dirt.dirty_bytes += log->segments[i]->size_bytes;
+        if (base < range.first_dirty)
+            range.clean_bytes += log->segments[i]->size_bytes;
+        if (end > range.first_dirty && base < range.end)
+            range.dirty_bytes += log->segments[i]->size_bytes;
     }
     pthread_mutex_unlock(&log->state_lock);
-    *ret = dirt;
+    *ret = range;
 }
 
-double log_dirty_ratio(const struct log_dirt *dirt)
+double log_dirty_ratio(const struct log_dirty_range *range)
 {
-    return dirt->dirty_bytes == 0
+    return range->dirty_bytes == 0
                ? 0
-               : (double)dirt->dirty_bytes / (double)(dirt->clean_bytes + dirt->dirty_bytes);
+               : (double)range->dirty_bytes / (double)(range->clean_bytes + range->dirty_bytes);
 }
 
 bool log_is_compacted(struct log *log)
@@ -137,15 +137,15 @@ bool log_is_compacted(struct log *log)
     return compact;
 }
 
-bool log_wants_compaction(struct log *log, const struct log_dirt *dirt)
+bool log_wants_compaction(struct log *log, const struct log_dirty_range *range)
 {
     double ratio_min;
 
     pthread_mutex_lock(&log->append_lock);
     ratio_min = log->config.min_cleanable_ratio;
     pthread_mutex_unlock(&log->append_lock);
-    return log_is_compacted(log) && dirt->dirty_bytes > 0 &&
-           (dirt->overdue || log_dirty_ratio(dirt) > ratio_min);
+    return log_is_compacted(log) && range->dirty_bytes > 0 &&
+           (range->overdue || log_dirty_ratio(range) > ratio_min);
 }
 
 int64_t log_cleaned_offset(const struct log *log)
@@ -168,7 +168,7 @@ bool log_compaction_stopped(const struct log *log)
 struct round {
     struct log *log;
     const struct compaction_settings *settings;
-    const struct log_dirt *dirt;
+    const struct log_dirty_range *range;
     struct compaction_result *result;
     struct log_config config;
     struct segment_reader reader;
@@ -232,7 +232,7 @@ static enum pst_status next_batch(struct round *round, struct record_batch_info 
         return PST_AGAIN;
     status = segment_reader_next(&round->reader, info, bytes);
     if (status == PST_CORRUPT)
-        log_suspect(round->log, round->reader.segment->base_offset, true);
+        log_report_damage(round->log, round->reader.segment->base_offset, true);
     if (status != PST_OK)
         return status == PST_EOF ? status : explain_compaction(round, status);
     round->result->bytes_read += info->size_bytes;
@@ -251,7 +251,7 @@ static enum pst_status map_records(struct round *round, const uint8_t *bytes,
     if (status != PST_OK)
         return explain_compaction(round, status == PST_FULL ? PST_CORRUPT : status);
     while ((status = record_walker_next(walker, &record)) == PST_OK) {
-        if (!str_is_null(record.key) && record.offset >= round->dirt->first_dirty &&
+        if (!str_is_null(record.key) && record.offset >= round->range->first_dirty &&
             !key_map_put(round->keys, record.key, record.offset)) {
             status = PST_FULL;
             break;
@@ -286,7 +286,7 @@ static enum pst_status map_segment_keys(struct round *round, const struct segmen
 
     segment_reader_start(&round->reader, segment, 0, segment->size_bytes);
     while ((status = next_batch(round, &info, &bytes)) == PST_OK) {
-        if (info.last_offset < round->dirt->first_dirty)
+        if (info.last_offset < round->range->first_dirty)
             continue;
         status = map_batch(round, bytes, &info);
         if (status != PST_OK)
@@ -301,7 +301,7 @@ static enum pst_status map_segment_keys(struct round *round, const struct segmen
 /* Reads as many keys of the dirty part as fit into memory. */
 static enum pst_status map_keys(struct round *round)
 {
-    uint64_t records = (uint64_t)(round->dirt->end - round->dirt->first_dirty);
+    uint64_t records = (uint64_t)(round->range->end - round->range->first_dirty);
     uint64_t room = (uint64_t)((double)(round->settings->key_map_bytes / KEY_MAP_SLOT_BYTES) *
                                round->settings->key_map_load);
     struct segment **segments = NULL;
@@ -312,14 +312,14 @@ static enum pst_status map_keys(struct round *round)
         room = records;
     status = key_map_new(room > 0 ? room : 1, round->settings->key_map_load, &round->keys);
     if (status == PST_OK)
-        status = hold_segments(round->log, round->dirt->first_dirty, round->dirt->end, &segments, &count);
+        status = hold_segments(round->log, round->range->first_dirty, round->range->end, &segments, &count);
     for (unsigned i = 0; i < count && status == PST_OK; i++) {
         status = map_segment_keys(round, segments[i],
-                                  i + 1 < count ? segments[i + 1]->base_offset : round->dirt->end);
-        let_go(&segments[i], 1);
+                                  i + 1 < count ? segments[i + 1]->base_offset : round->range->end);
+        unref_segments(&segments[i], 1);
     }
     release_segments(segments, count);
-    if (status == PST_FULL && round->end > round->dirt->first_dirty)
+    if (status == PST_FULL && round->end > round->range->first_dirty)
         return PST_OK;
     if (status == PST_FULL)
         snprintf(round->result->text, sizeof round->result->text,
@@ -400,8 +400,8 @@ static enum pst_status clean_group(struct round *round, struct segment **sources
 {
     struct log *log = round->log;
     struct segment *cleaned = NULL;
-    enum pst_status status = segment_open_aside(log->env.files, log->path, sources[0]->base_offset,
-                                                CLEANED_FILE_SUFFIX, true, &cleaned);
+    enum pst_status status = segment_open_suffixed(log->env.files, log->path, sources[0]->base_offset,
+                                                   CLEANED_FILE_SUFFIX, true, &cleaned);
 
     buf_reset(&round->out);
     for (unsigned i = 0; i < count && status == PST_OK; i++)
@@ -445,10 +445,10 @@ static enum pst_status clean_segments(struct round *round)
     enum pst_status status = hold_segments(round->log, 0, round->end, &segments, &count);
 
     for (unsigned at = 0; at < count && status == PST_OK;) {
-        unsigned n = group_size(round, segments + at, count - at, round->dirt->end);
+        unsigned n = group_size(round, segments + at, count - at, round->range->end);
 
         status = clean_group(round, segments + at, n);
-        let_go(segments + at, n);
+        unref_segments(segments + at, n);
         round->result->segments_before += n;
         round->result->segments_after++;
         at += n;
@@ -462,7 +462,7 @@ static enum pst_status make_filter(struct round *round)
     struct batch_filter_settings settings = {
         .keys = round->keys,
         .keys_end = round->end,
-        .round_end = round->dirt->end,
+        .round_end = round->range->end,
         .now_ms = clock_wall_ms(round->log->env.clock),
         .delete_retention_ms = round->config.delete_retention_ms,
     };
@@ -479,12 +479,12 @@ static enum pst_status make_filter(struct round *round)
     return round->filter == NULL ? PST_NOMEM : PST_OK;
 }
 
-enum pst_status log_compact(struct log *log, const struct log_dirt *dirt,
+enum pst_status log_compact(struct log *log, const struct log_dirty_range *range,
                             const struct compaction_settings *settings, struct compaction_result *ret)
 {
-    unsigned cuts = log->cuts;
+    unsigned truncations = log->truncations;
     struct round round = {
-        .log = log, .settings = settings, .dirt = dirt, .result = ret, .end = dirt->first_dirty};
+        .log = log, .settings = settings, .range = range, .result = ret, .end = range->first_dirty};
     enum pst_status status;
 
     *ret = (struct compaction_result){0};
@@ -503,7 +503,8 @@ enum pst_status log_compact(struct log *log, const struct log_dirt *dirt,
     if (status == PST_OK)
         status = clean_segments(&round);
     pthread_mutex_lock(&log->append_lock);
-    if (log->cuts != cuts && status != PST_OFFLINE) /* the round may have read truncated records */
+    if (log->truncations != truncations &&
+        status != PST_OFFLINE) /* the round may have read truncated records */
         status = PST_AGAIN;
     if (status == PST_OK)
         atomic_store(&log->cleaned_offset, round.end);

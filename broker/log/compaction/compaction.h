@@ -11,7 +11,7 @@
 #include "broker/log/log.h"
 
 /* The part of a log that needs compaction, in offsets and bytes (Kafka's LogToClean). */
-struct log_dirt {
+struct log_dirty_range {
     int64_t first_dirty; /* the log is compacted below this offset */
     int64_t end;         /* base offset of the first segment that may not be compacted yet */
     int64_t clean_bytes;
@@ -23,11 +23,11 @@ struct log_dirt {
 
 bool log_is_compacted(struct log *log); /* cleanup.policy has "compact" */
 /* Blocks on the disk when a compaction lag is configured. */
-void log_measure_dirt(struct log *log, struct log_dirt *ret);
+void log_measure_dirty_range(struct log *log, struct log_dirty_range *ret);
 /* Returns the dirty share of the measured bytes, or 0 if nothing is dirty. */
-double log_dirty_ratio(const struct log_dirt *dirt);
+double log_dirty_ratio(const struct log_dirty_range *range);
 /* Whether the topic is compacted and its settings call for a round now. */
-bool log_wants_compaction(struct log *log, const struct log_dirt *dirt);
+bool log_wants_compaction(struct log *log, const struct log_dirty_range *range);
 
 struct compaction_settings {
     uint64_t key_map_bytes; /* memory for the dirty keys; the rest is left for another round */
@@ -52,7 +52,7 @@ struct compaction_result {
  * - PST_NOSPACE, PST_NOMEM: nothing is lost; retry later
  * - PST_CORRUPT, PST_FULL: a retry would fail the same way; see ret->text
  * - PST_OFFLINE: an I/O error has taken the log offline */
-MUST_CHECK enum pst_status log_compact(struct log *log, const struct log_dirt *dirt,
+MUST_CHECK enum pst_status log_compact(struct log *log, const struct log_dirty_range *range,
                                        const struct compaction_settings *settings,
                                        struct compaction_result *ret);
 /* Returns where the last round ended, or -1 if the log was never compacted. */

@@ -29,7 +29,7 @@ static int by_offset(const void *a, const void *b)
     return left->has_txns - right->has_txns;
 }
 
-static enum pst_status add_listed_segment(struct listing *listing, unsigned *capacity,
+static enum pst_status add_listed_segment(struct segment_listing *listing, unsigned *capacity,
                                           const struct listed_segment *entry)
 {
     if (listing->count == *capacity) {
@@ -59,7 +59,8 @@ const char *listing_unfinished_ending(const char *name)
     return "";
 }
 
-static enum pst_status note_name(struct listing *listing, unsigned *capacity, int dir_fd, const char *name)
+static enum pst_status note_name(struct segment_listing *listing, unsigned *capacity, int dir_fd,
+                                 const char *name)
 {
     struct listed_segment entry = {0};
     const char *suffix;
@@ -81,7 +82,7 @@ static enum pst_status note_name(struct listing *listing, unsigned *capacity, in
 }
 
 /* Merges each transaction index entry into the segment before it. */
-static void join_txns(struct listing *listing)
+static void join_txns(struct segment_listing *listing)
 {
     unsigned kept = 0;
 
@@ -98,14 +99,14 @@ static void join_txns(struct listing *listing)
     listing->count = kept;
 }
 
-enum pst_status listing_read(const char *dir_path, struct listing *ret)
+enum pst_status listing_read(const char *dir_path, struct segment_listing *ret)
 {
     DIR *dir = opendir(dir_path);
     enum pst_status status = PST_OK;
     const struct dirent *entry;
     unsigned capacity = 0;
 
-    *ret = (struct listing){0};
+    *ret = (struct segment_listing){0};
     if (dir == NULL)
         return pst_status_of_errno(errno);
     while (status == PST_OK && (entry = readdir(dir)) != NULL)
@@ -120,7 +121,7 @@ enum pst_status listing_read(const char *dir_path, struct listing *ret)
     return PST_OK;
 }
 
-int64_t listing_bytes_from(const struct listing *listing, int64_t offset)
+int64_t listing_bytes_from(const struct segment_listing *listing, int64_t offset)
 {
     int64_t bytes = 0;
 

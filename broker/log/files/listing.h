@@ -13,7 +13,7 @@ struct listed_segment {
     bool has_txns; /* the segment has a .txnindex */
 };
 
-struct listing {
+struct segment_listing {
     struct listed_segment *segments; /* sorted by base offset; the caller frees the array */
     unsigned count;
     bool left_over;     /* a deletion, compaction or write was interrupted */
@@ -21,13 +21,13 @@ struct listing {
 };
 
 /* Blocks. After PST_NOT_FOUND, PST_IO or PST_NOMEM there is nothing to free. */
-MUST_CHECK enum pst_status listing_read(const char *dir_path, struct listing *ret);
+MUST_CHECK enum pst_status listing_read(const char *dir_path, struct segment_listing *ret);
 
 /* Returns the suffix that marks a file as left over from an interrupted deletion, compaction or write
  * (".deleted", ".cleaned", ".swap" or ".tmp"), or "". */
 const char *listing_unfinished_ending(const char *name);
 
 /* Returns the total size of the segment that holds `offset` and all later segments. */
-int64_t listing_bytes_from(const struct listing *listing, int64_t offset);
+int64_t listing_bytes_from(const struct segment_listing *listing, int64_t offset);
 
 #endif

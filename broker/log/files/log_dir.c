@@ -34,7 +34,7 @@ struct log_dir {
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
     pthread_mutex_t syncs_lock;
-    struct histogram syncs;     /* since log_dir_tell_syncs; syncs_lock */
+    struct histogram syncs;     /* since log_dir_report_syncs; syncs_lock */
     struct histogram all_syncs; /* syncs_lock */
 };
 
@@ -105,7 +105,7 @@ static void explain_lock(char **ret_text, const char *path, int error)
         explain_log_dir(ret_text, path, "cannot write there", strerror(error));
 }
 
-static void look_at_file_system(struct log_dir *dir)
+static void detect_file_system(struct log_dir *dir)
 {
     /* These overwrite an allocated block in place. A copy-on-write file system would allocate again. */
     static const unsigned long mappable[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, 0x01021994 /* tmpfs */};
@@ -155,7 +155,7 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
         goto fail;
     }
     dir->has_meta = status == PST_OK;
-    look_at_file_system(dir);
+    detect_file_system(dir);
     *ret = dir;
     return PST_OK;
 
@@ -186,7 +186,7 @@ void log_dir_close(struct log_dir *dir)
     if (dir == NULL)
         return;
     if (dir->lock_fd >= 0) {
-        log_dir_tell_syncs(dir);
+        log_dir_report_syncs(dir);
         dir->files->close(dir->lock_fd);
     }
     pthread_mutex_destroy(&dir->syncs_lock);
@@ -376,7 +376,7 @@ void log_dir_syncs(struct log_dir *dir, struct histogram *ret)
     pthread_mutex_unlock(&dir->syncs_lock);
 }
 
-void log_dir_tell_syncs(struct log_dir *dir)
+void log_dir_report_syncs(struct log_dir *dir)
 {
     uint64_t half_us, most_us;
 
@@ -391,7 +391,7 @@ void log_dir_tell_syncs(struct log_dir *dir)
     pthread_mutex_unlock(&dir->syncs_lock);
 }
 
-char *log_dir_aside(const char *path, const char *ending)
+char *log_dir_unique_path(const char *path, const char *ending)
 {
     const char *slash = strrchr(path, '/');
     const char *name = slash == NULL ? path : slash + 1;
@@ -399,7 +399,7 @@ char *log_dir_aside(const char *path, const char *ending)
     struct uuid uuid = uuid_random();
     char hex[2 * sizeof uuid.bytes + 1];
     size_t topic_max;
-    char *aside;
+    char *new_path;
 
     BUG_ON(dash == NULL);
     for (size_t i = 0; i < sizeof uuid.bytes; i++)
@@ -407,8 +407,8 @@ char *log_dir_aside(const char *path, const char *ending)
     topic_max = NAME_MAX - strlen(dash) - 1 - strlen(hex) - strlen(ending);
     if ((size_t)(dash - name) < topic_max)
         topic_max = (size_t)(dash - name);
-    if (asprintf(&aside, "%.*s%.*s%s.%s%s", (int)(name - path), path, (int)topic_max, name, dash, hex,
+    if (asprintf(&new_path, "%.*s%.*s%s.%s%s", (int)(name - path), path, (int)topic_max, name, dash, hex,
                  ending) < 0)
         return NULL;
-    return aside;
+    return new_path;
 }

@@ -1,5 +1,5 @@
 /* One entry of log.dirs. It is locked against a second broker, identified by its meta.properties, and
- * either online or failed. A failed directory stays failed until the broker restarts (law 6).
+ * either online or failed. A failed directory stays failed until the broker restarts (invariant 6).
  *
  * Threads: the control thread opens and closes it; any thread may query its state and space. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_LOG_DIR_H
@@ -87,7 +87,7 @@ void log_dir_note_sync(struct log_dir *dir, int64_t duration_us);
 /* Copies the histogram of all syncs since the directory was opened. Any thread. */
 void log_dir_syncs(struct log_dir *dir, struct histogram *ret);
 /* Logs a summary of the syncs since the last call, if there were any. Any thread. */
-void log_dir_tell_syncs(struct log_dir *dir);
+void log_dir_report_syncs(struct log_dir *dir);
 
 /* Gets the size and free space of the file system, without the blocks reserved for root. Fails with
  * PST_IO. */
@@ -96,6 +96,6 @@ MUST_CHECK enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret
 
 /* Returns a unique malloc'ed path "…/topic-N.<32 hex><ending>" for a copy or a retired directory of the
  * partition at "…/topic-N". The topic is shortened if the name would be too long. */
-char *log_dir_aside(const char *path, const char *ending);
+char *log_dir_unique_path(const char *path, const char *ending);
 
 #endif

@@ -10,7 +10,7 @@
 
 #define FILE_BYTES_MAX 65536u
 
-struct found {
+struct meta_values {
     struct str version;
     struct str cluster_id;
     struct str node_id;
@@ -48,7 +48,7 @@ static bool split_property(struct str line, struct str *ret_name, struct str *re
     return true;
 }
 
-static void keep_meta_property(struct found *found, struct str name, struct str value)
+static void keep_meta_property(struct meta_values *found, struct str name, struct str value)
 {
     if (str_equal_text(name, "version"))
         found->version = value;
@@ -73,7 +73,7 @@ static bool parse_node_id(struct str text, int32_t *ret)
 }
 
 /* Returns NULL, or a description of the error. */
-static const char *fill_meta_properties(const struct found *found, struct meta_properties *properties)
+static const char *fill_meta_properties(const struct meta_values *found, struct meta_properties *properties)
 {
     struct str node_id = properties->version == 0 ? found->broker_id : found->node_id;
 
@@ -98,7 +98,7 @@ enum pst_status meta_properties_parse(struct str text, struct meta_properties *r
     struct meta_properties properties = {0};
     enum pst_status status = PST_CORRUPT;
     const char *reason = NULL;
-    struct found found = {0};
+    struct meta_values found = {0};
     struct str line, name, value;
     int64_t version;
 

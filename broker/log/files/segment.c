@@ -185,8 +185,8 @@ enum pst_status segment_open(const struct file_ops *files, const char *dir_path,
     return open_named(files, dir_path, base_offset, "", create ? O_CREAT : 0, now_ms, ret);
 }
 
-enum pst_status segment_open_aside(const struct file_ops *files, const char *dir_path, int64_t base_offset,
-                                   const char *ending, bool create, struct segment **ret)
+enum pst_status segment_open_suffixed(const struct file_ops *files, const char *dir_path, int64_t base_offset,
+                                      const char *ending, bool create, struct segment **ret)
 {
     return open_named(files, dir_path, base_offset, ending, create ? O_CREAT | O_TRUNC : 0, 0, ret);
 }
@@ -319,7 +319,7 @@ int64_t segment_find(const struct segment *segment, int64_t offset)
     return low == 0 ? 0 : load_be32(segment->offsets[low - 1].position.bytes);
 }
 
-int64_t segment_cut(const struct segment *segment, int64_t from, int64_t limit)
+int64_t segment_find_boundary(const struct segment *segment, int64_t from, int64_t limit)
 {
     uint32_t low = 0;
     uint32_t high = segment->offset_count;

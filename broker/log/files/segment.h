@@ -100,9 +100,9 @@ void segment_take_files(struct segment *segment, int to[SEGMENT_OPEN_FILES]);
 void segment_close_files(struct segment *segment);
 
 /* Like segment_open, for file names that end in `ending`. `create` starts with an empty file. */
-MUST_CHECK enum pst_status segment_open_aside(const struct file_ops *files, const char *dir_path,
-                                              int64_t base_offset, const char *ending, bool create,
-                                              struct segment **ret);
+MUST_CHECK enum pst_status segment_open_suffixed(const struct file_ops *files, const char *dir_path,
+                                                 int64_t base_offset, const char *ending, bool create,
+                                                 struct segment **ret);
 /* Changes the ending of all the segment's files, the .log last. A failure leaves a mix of both endings. */
 MUST_CHECK enum pst_status segment_rename(struct segment *segment, const char *ending);
 /* Unlinks the segment's files. Open descriptors stay readable. */
@@ -117,7 +117,7 @@ bool segment_index_is_full(const struct segment *segment, int64_t index_bytes_ma
 /* Returns the position from which to scan for `offset`: that of the last index entry at or below it, or 0. */
 int64_t segment_find(const struct segment *segment, int64_t offset);
 /* Returns the largest indexed position in (from, limit], or -1. */
-int64_t segment_cut(const struct segment *segment, int64_t from, int64_t limit);
+int64_t segment_find_boundary(const struct segment *segment, int64_t from, int64_t limit);
 /* Returns the offset from which to scan for a timestamp: that of the last time index entry below it, or
  * the base offset. */
 int64_t segment_find_time(const struct segment *segment, int64_t timestamp_ms);

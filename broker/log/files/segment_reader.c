@@ -90,7 +90,7 @@ enum pst_status segment_reader_next(struct segment_reader *reader, struct record
         status = PST_CORRUPT;
     if (status == PST_OK)
         status = fill_reader(reader, ret->size_bytes);
-    if (status == PST_OK && !record_batch_crc_fits(reader->buffer + reader->from, ret->size_bytes))
+    if (status == PST_OK && !record_batch_crc_matches(reader->buffer + reader->from, ret->size_bytes))
         status = PST_CORRUPT;
     if (status != PST_OK)
         return status;

@@ -68,35 +68,36 @@ static void cleaner_used_disk(void *arg, uint64_t bytes)
 /* ---- choosing ---- */
 
 /* Warns only once per log and run, because all logs are checked every few seconds. */
-static void tell_future(struct manager_log *entry, const struct log_dirt *dirt)
+static void warn_future_timestamps(struct manager_log *entry, const struct log_dirty_range *range)
 {
-    if (dirt->future && !atomic_exchange(&entry->future_told, true))
+    if (range->future && !atomic_exchange(&entry->future_warned, true))
         LOG_WARN("log.compaction.future",
                  "path=%s offset=%" PRId64
                  " reason=\"min.compaction.lag.ms counts from timestamps in the future\"",
-                 log_path(entry->log), dirt->end);
+                 log_path(entry->log), range->end);
 }
 
 /* Measures the log's dirty part, and returns true if it needs compaction. */
-static bool look_at_dirt(const struct cleaner *cleaner, struct manager_log *entry, struct log_dirt *dirt)
+static bool needs_compaction(const struct cleaner *cleaner, struct manager_log *entry,
+                             struct log_dirty_range *range)
 {
-    bool asks = false;
+    bool needed = false;
 
     if (log_is_compacted(entry->log) && !log_is_offline(entry->log)) {
         log_roll_overdue(entry->log);
-        log_measure_dirt(entry->log, dirt);
-        tell_future(entry, dirt);
-        asks = log_wants_compaction(entry->log, dirt);
+        log_measure_dirty_range(entry->log, range);
+        warn_future_timestamps(entry, range);
+        needed = log_wants_compaction(entry->log, range);
     }
-    if (!asks)
+    if (!needed)
         entry->dirty_since_ms = 0;
     else if (entry->dirty_since_ms == 0)
         entry->dirty_since_ms = clock_monotonic_us(cleaner->manager->env.clock) / 1000;
-    return asks;
+    return needed;
 }
 
 /* Returns the dirtiest log that needs compaction, held and marked as cleaning; NULL if there is none. */
-static struct manager_log *choose(struct cleaner *cleaner, struct log_dirt *ret_dirt)
+static struct manager_log *choose(struct cleaner *cleaner, struct log_dirty_range *ret_range)
 {
     struct log_manager *manager = cleaner->manager;
     struct manager_log *best = NULL;
@@ -106,7 +107,7 @@ static struct manager_log *choose(struct cleaner *cleaner, struct log_dirt *ret_
 
     for (size_t i = 0; entries != NULL && i < count && !cleaner->stopping; i++) {
         struct manager_log *entry = entries[i];
-        struct log_dirt dirt;
+        struct log_dirty_range range;
         bool free_now;
 
         pthread_mutex_lock(&manager->mutex);
@@ -114,11 +115,11 @@ static struct manager_log *choose(struct cleaner *cleaner, struct log_dirt *ret_
             entry->uncleanable = false;
         free_now = !entry->cleaning && !entry->uncleanable;
         pthread_mutex_unlock(&manager->mutex);
-        if (free_now && look_at_dirt(cleaner, entry, &dirt)) {
+        if (free_now && needs_compaction(cleaner, entry, &range)) {
             waiting++;
-            if (best == NULL || log_dirty_ratio(&dirt) > log_dirty_ratio(ret_dirt)) {
+            if (best == NULL || log_dirty_ratio(&range) > log_dirty_ratio(ret_range)) {
                 best = entry;
-                *ret_dirt = dirt;
+                *ret_range = range;
             }
         }
     }
@@ -157,7 +158,7 @@ static struct cleaner_settings settings_now(struct cleaner *cleaner)
 }
 
 /* Returns false after a failure that an immediate retry would repeat. */
-static bool compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirt *dirt)
+static bool compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirty_range *range)
 {
     struct cleaning cleaning = {cleaner, entry->log};
     struct cleaner_settings all = settings_now(cleaner);
@@ -169,7 +170,7 @@ static bool compact(struct cleaner *cleaner, struct manager_log *entry, const st
         .arg = &cleaning,
     };
     struct compaction_result result;
-    enum pst_status status = log_compact(entry->log, dirt, &settings, &result);
+    enum pst_status status = log_compact(entry->log, range, &settings, &result);
 
     switch (status) {
     case PST_OK:
@@ -205,11 +206,11 @@ static void run_cleaner(struct worker_job *job)
     struct cleaner_thread *thread = CONTAINER_OF(job, struct cleaner_thread, job);
     struct cleaner *cleaner = thread->cleaner;
     struct manager_log *entry;
-    struct log_dirt dirt;
+    struct log_dirty_range range;
     bool go_on = true;
 
-    while (go_on && !cleaner->stopping && (entry = choose(cleaner, &dirt)) != NULL) {
-        go_on = compact(cleaner, entry, &dirt);
+    while (go_on && !cleaner->stopping && (entry = choose(cleaner, &range)) != NULL) {
+        go_on = compact(cleaner, entry, &range);
         pthread_mutex_lock(&cleaner->manager->mutex);
         entry->cleaning = false;
         pthread_mutex_unlock(&cleaner->manager->mutex);

@@ -43,19 +43,19 @@ static void run_close(struct worker_job *job)
 }
 
 /* The shutdown state of one directory. */
-struct ending {
+struct dir_shutdown {
     struct manager_dir *dir;
     struct offset_checkpoint *ends; /* the recovery points to save once everything is durable */
     struct sync_batch *batch;       /* NULL: its logs are synced one by one */
     enum pst_status status;
 };
 
-static void begin_ending(const struct log_manager *manager, struct ending *ending, unsigned dir,
+static void begin_ending(const struct log_manager *manager, struct dir_shutdown *ending, unsigned dir,
                          struct manager_log *const *entries, size_t count)
 {
     unsigned unsettled = 0;
 
-    *ending = (struct ending){.dir = &manager->dirs[dir], .ends = offset_checkpoint_new()};
+    *ending = (struct dir_shutdown){.dir = &manager->dirs[dir], .ends = offset_checkpoint_new()};
     if (ending->ends == NULL)
         ending->status = PST_NOMEM;
     for (size_t i = 0; i < count && ending->status == PST_OK; i++) {
@@ -72,7 +72,7 @@ static void begin_ending(const struct log_manager *manager, struct ending *endin
 }
 
 /* Saves the recovery points last, because they must not exceed what is durable. */
-static enum pst_status end_dir(const struct log_manager *manager, struct ending *ending)
+static enum pst_status end_dir(const struct log_manager *manager, struct dir_shutdown *ending)
 {
     struct log_dir *dir = ending->dir->dir;
 
@@ -90,7 +90,7 @@ static enum pst_status end_dir(const struct log_manager *manager, struct ending 
     return ending->status;
 }
 
-static void close_all(const struct log_manager *manager, struct ending *endings, struct close_job *jobs,
+static void close_all(const struct log_manager *manager, struct dir_shutdown *endings, struct close_job *jobs,
                       struct manager_log **entries, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -111,7 +111,7 @@ void log_manager_close_logs(struct log_manager *manager)
     size_t count;
     struct manager_log **entries = log_manager_hold_all(manager, &count);
     struct close_job *jobs = calloc(count + 1, sizeof *jobs);
-    struct ending *endings = calloc(manager->dir_count, sizeof *endings);
+    struct dir_shutdown *endings = calloc(manager->dir_count, sizeof *endings);
 
     if (entries != NULL && jobs != NULL && endings != NULL) {
         for (unsigned i = 0; i < manager->dir_count; i++)

@@ -160,7 +160,7 @@ void log_manager_begin(struct log_manager *manager)
 }
 
 /* Whether the broker can start without a directory that fails with this status. */
-static bool is_bearable(enum pst_status status)
+static bool is_tolerable_dir_error(enum pst_status status)
 {
     return status == PST_IO || status == PST_DENIED || status == PST_NOSPACE || status == PST_NOT_FOUND ||
            status == PST_EXISTS; /* the path exists but is not a directory */
@@ -177,7 +177,7 @@ static enum pst_status lock_dirs(struct log_manager *manager, char **ret_text)
 
         status = log_dir_open(manager->env.files, path, &dir->dir, &text);
         /* continue with the other directories */
-        if (is_bearable(status) && manager->settings.dir_count > 1) {
+        if (is_tolerable_dir_error(status) && manager->settings.dir_count > 1) {
             log_manager_report(manager, NULL, text != NULL ? text : path);
             dir->dir = log_dir_new_failed(path);
             status = dir->dir == NULL ? PST_NOMEM : PST_OK;
@@ -209,7 +209,7 @@ static enum pst_status prepare_dirs(struct log_manager *manager, char **ret_text
         if (log_dir_is_offline(dir))
             continue;
         status = prepare_dir(manager, &manager->dirs[i], ret_text);
-        if (is_bearable(status) && manager->dir_count > 1) {
+        if (is_tolerable_dir_error(status) && manager->dir_count > 1) {
             log_dir_fail(dir, *ret_text != NULL ? *ret_text : pst_status_text(status));
             free(*ret_text);
             *ret_text = NULL;
@@ -236,8 +236,8 @@ enum pst_status log_manager_open_dirs(struct log_manager *manager, char **ret_te
     return status == PST_OK ? prepare_dirs(manager, ret_text) : status;
 }
 
-static void begin_anew(struct log_manager *manager, struct log_dir *dir, char *path, interrupted_move_fn *fn,
-                       void *arg)
+static void restart_move(struct log_manager *manager, struct log_dir *dir, char *path,
+                         interrupted_move_fn *fn, void *arg)
 {
     const char *name = strrchr(path, '/') + 1;
     const char *dot = strrchr(name, '.');
@@ -257,7 +257,7 @@ void log_manager_each_interrupted_move(struct log_manager *manager, interrupted_
         while ((move = manager->dirs[i].moves) != NULL) {
             manager->dirs[i].moves = move->next;
             if (fn != NULL)
-                begin_anew(manager, manager->dirs[i].dir, move->path, fn, arg);
+                restart_move(manager, manager->dirs[i].dir, move->path, fn, arg);
             free(move->path);
             free(move);
         }

@@ -31,7 +31,7 @@ static unsigned close_durable(struct log *log, struct end_sample synced, uint64_
 
     pthread_mutex_lock(&log->state_lock);
     durable_end = log->recovery_point;
-    if (synced.cuts == log->cuts && synced.end > durable_end)
+    if (synced.truncations == log->truncations && synced.end > durable_end)
         durable_end = synced.end;
     for (unsigned i = 0; i < log->segment_count && count < CLOSED_AT_ONCE; i++) {
         struct segment *segment = log->segments[i];
@@ -57,7 +57,7 @@ static struct end_sample sample_end(struct log *log)
     struct end_sample sample;
 
     pthread_mutex_lock(&log->state_lock);
-    sample = (struct end_sample){.end = log->end_offset, .cuts = log->cuts};
+    sample = (struct end_sample){.end = log->end_offset, .truncations = log->truncations};
     pthread_mutex_unlock(&log->state_lock);
     return sample;
 }
@@ -193,7 +193,7 @@ void log_manager_bound_files(void *arg)
     pthread_mutex_unlock(&manager->files.mutex);
 }
 
-void log_rest(struct log *log)
+void log_close_files_if_crowded(struct log *log)
 {
     if (open_files_count() > open_files_max() / 2)
         log_close_files(log, UINT64_MAX, UINT_MAX);

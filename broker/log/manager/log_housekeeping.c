@@ -50,7 +50,7 @@ struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *r
     while (entries != NULL && hashmap_next(manager->logs, &cursor, NULL, &value)) {
         struct manager_log *entry = value;
 
-        if (entry->aside)
+        if (entry->hidden)
             continue;
         entry->users++;
         entries[count++] = entry;
@@ -167,12 +167,12 @@ void log_manager_forget_deleted(struct log_manager *manager)
                            "a checkpoint could not be written; it is retried at the next interval");
 }
 
-void log_manager_renew_checkpoints(void *manager)
+void log_manager_rewrite_checkpoints(void *manager)
 {
     log_manager_forget_deleted(manager);
 }
 
-static void visit_logs(struct log_manager *manager, enum periodic kind)
+static void for_each_log(struct log_manager *manager, enum periodic kind)
 {
     size_t count;
     struct manager_log **entries = log_manager_hold_all(manager, &count);
@@ -196,12 +196,12 @@ static void run_periodic(struct worker_job *job)
     case PERIODIC_TICK:
         for (unsigned i = 0; i < manager->dir_count; i++)
             log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
-        visit_logs(manager, work->kind);
+        for_each_log(manager, work->kind);
         atomic_store(&manager->files.tolerated, 0); /* some files may be synced by now */
         log_manager_bound_files(manager);
         break;
     case PERIODIC_RETENTION:
-        visit_logs(manager, work->kind);
+        for_each_log(manager, work->kind);
         break;
     case PERIODIC_TRASH:
         if (trash_step(manager->env.trash, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
@@ -211,7 +211,7 @@ static void run_periodic(struct worker_job *job)
         break;
     case PERIODIC_SYNC_TIMES:
         for (unsigned i = 0; i < manager->dir_count; i++)
-            log_dir_tell_syncs(manager->dirs[i].dir);
+            log_dir_report_syncs(manager->dirs[i].dir);
         break;
     default:
         if (log_manager_write_checkpoints(manager, (enum checkpoint_kind)work->kind) != PST_OK)

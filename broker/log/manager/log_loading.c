@@ -23,8 +23,8 @@
 struct load_job {
     struct worker_job job;
     struct log_manager *manager;
-    struct opening *opening;   /* NULL at startup */
-    struct log_wanted *wanted; /* receives the outcome */
+    struct open_waiter *opening; /* NULL at startup */
+    struct log_wanted *wanted;   /* receives the outcome */
     unsigned dir;
     char *name;  /* directory name; NULL if the directory may not exist yet */
     bool is_new; /* the directory was just created */
@@ -69,16 +69,17 @@ static enum pst_status describe_opening(struct load_job *job, struct log_opening
 }
 
 static enum log_loss find_loss(const struct load_job *job, const struct log_opening *opening,
-                               int64_t cut_bytes)
+                               int64_t truncated_bytes)
 {
     const struct offset_checkpoint *sizes = job->manager->dirs[job->dir].sizes;
 
     if (!job->had_folder)
         return LOG_LOSS_FOLDER;
-    if (sizes != NULL && log_size_bytes(job->log) + cut_bytes <
+    if (sizes != NULL && log_size_bytes(job->log) + truncated_bytes <
                              offset_checkpoint_find(sizes, job->identity.topic, job->identity.partition))
         return LOG_LOSS_GAPS;
-    if (opening->high_watermark_checkpoint > log_offsets(job->log).end || (opening->clean && cut_bytes > 0))
+    if (opening->high_watermark_checkpoint > log_offsets(job->log).end ||
+        (opening->clean && truncated_bytes > 0))
         return LOG_LOSS_TAIL;
     return opening->clean && opening->high_watermark_checkpoint < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
 }
@@ -87,14 +88,14 @@ static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
 {
     struct log_manager *manager = job->manager;
     struct log_opening opening;
-    int64_t cut_bytes = 0;
+    int64_t truncated_bytes = 0;
     char *path;
 
     job->status = describe_opening(job, &opening, &path);
     if (job->status != PST_OK)
         return;
     opening.verified_bytes = verified_bytes;
-    opening.cut_bytes = &cut_bytes;
+    opening.truncated_bytes = &truncated_bytes;
     job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
                            &job->log, &job->text);
     free(path);
@@ -102,8 +103,8 @@ static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
         return;
     if (opening.high_watermark_checkpoint > log_offsets(job->log).end)
         atomic_store(&manager->high_watermarks_fell, true);
-    job->loss = find_loss(job, &opening, cut_bytes);
-    log_rest(job->log);
+    job->loss = find_loss(job, &opening, truncated_bytes);
+    log_close_files_if_crowded(job->log);
 }
 
 static void load_job_free(struct load_job *job)
@@ -116,9 +117,10 @@ static void load_job_free(struct load_job *job)
 /* ---- all logs, at startup ---- */
 
 /* Renames a directory that this broker no longer serves, to free its name for a new topic. */
-static void set_aside(struct log_manager *manager, struct log_dir *dir, const char *path, const char *reason)
+static void rename_to_stray(struct log_manager *manager, struct log_dir *dir, const char *path,
+                            const char *reason)
 {
-    char *to = log_dir_aside(path, "-stray");
+    char *to = log_dir_unique_path(path, "-stray");
     char text[1024];
 
     if (to != NULL && set_aside_rename(manager->env.files, path, to) == 0)
@@ -196,7 +198,7 @@ static bool is_ours(struct log_manager *manager, const struct log_resolver *reso
     if (resolution == LOG_RESOLVED)
         ours = true;
     else if (resolution != LOG_UNKNOWN)
-        set_aside(manager, dir, path, text);
+        rename_to_stray(manager, dir, path, text);
     free(path);
     return ours;
 }
@@ -238,7 +240,7 @@ static void run_steps(struct worker_job *job)
     pthread_mutex_unlock(&load->mutex);
 }
 
-static void tell_progress(const struct load *load, const struct log_resolver *resolver)
+static void report_load_progress(const struct load *load, const struct log_resolver *resolver)
 {
     struct log_progress progress = {.done = load->done,
                                     .total = load->count,
@@ -271,7 +273,7 @@ static void run_all(struct load *load, void (*step)(struct load *load, struct lo
         clock_gettime(CLOCK_MONOTONIC, &until);
         until.tv_sec += PROGRESS_S;
         if (pthread_cond_timedwait(&load->idle, &load->mutex, &until) == ETIMEDOUT)
-            tell_progress(load, resolver);
+            report_load_progress(load, resolver);
     }
     pthread_mutex_unlock(&load->mutex);
 }
@@ -280,7 +282,7 @@ static void run_all(struct load *load, void (*step)(struct load *load, struct lo
 static void measure_step(struct load *load, struct load_job *job)
 {
     struct log_opening opening;
-    struct listing listing;
+    struct segment_listing listing;
     char *path;
 
     if (load->manager->dirs[job->dir].clean || describe_opening(job, &opening, &path) != PST_OK)
@@ -364,15 +366,16 @@ static void keep_ours(struct load *load, const struct log_resolver *resolver)
     load->count = kept;
 }
 
-static void tell_load_failure(struct log_manager *manager, const struct log_resolver *resolver,
-                              const struct load_job *job)
+static void report_load_failure(struct log_manager *manager, const struct log_resolver *resolver,
+                                const struct load_job *job)
 {
     char *path;
 
     if (job->status == PST_EXISTS) { /* the directory has another topic id */
         if (asprintf(&path, "%s/%s", log_dir_path(manager->dirs[job->dir].dir), job->name) < 0)
             return;
-        set_aside(manager, manager->dirs[job->dir].dir, path, "it belongs to an earlier topic of that name");
+        rename_to_stray(manager, manager->dirs[job->dir].dir, path,
+                        "it belongs to an earlier topic of that name");
         free(path);
     } else if (resolver->failed != NULL) {
         resolver->failed(resolver->arg, &job->identity, job->status, job->text);
@@ -404,7 +407,7 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
         status = log_manager_write_checkpoints(manager, CHECKPOINT_HIGH_WATERMARK);
     for (unsigned i = 0; i < load.count; i++) {
         if (load.jobs[i]->status != PST_OK)
-            tell_load_failure(manager, resolver, load.jobs[i]);
+            report_load_failure(manager, resolver, load.jobs[i]);
         load_job_free(load.jobs[i]);
     }
     free(load.jobs);
@@ -416,26 +419,26 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
 /* ---- single logs, later ---- */
 
 /* Collects the finished jobs of one log_manager_open call. */
-struct opening {
+struct open_waiter {
     pthread_mutex_t mutex;
     pthread_cond_t finished;
     struct load_job *done;
 };
 
-static void opening_init(struct opening *opening)
+static void opening_init(struct open_waiter *opening)
 {
     pthread_mutex_init(&opening->mutex, NULL);
     pthread_cond_init(&opening->finished, NULL);
     opening->done = NULL;
 }
 
-static void opening_destroy(struct opening *opening)
+static void opening_destroy(struct open_waiter *opening)
 {
     pthread_cond_destroy(&opening->finished);
     pthread_mutex_destroy(&opening->mutex);
 }
 
-static struct load_job *wait_for_one(struct opening *opening)
+static struct load_job *wait_for_one(struct open_waiter *opening)
 {
     struct load_job *job;
 
@@ -451,7 +454,7 @@ static struct load_job *wait_for_one(struct opening *opening)
 static void run_open(struct worker_job *job)
 {
     struct load_job *load_job = CONTAINER_OF(job, struct load_job, job);
-    struct opening *opening = load_job->opening;
+    struct open_waiter *opening = load_job->opening;
 
     open_one(load_job, NULL);
     pthread_mutex_lock(&opening->mutex);
@@ -507,7 +510,7 @@ static unsigned choose_dir(const struct log_manager *manager, struct str topic,
 }
 
 /* Makes choose_dir count a log that is still being opened. */
-static void reserve_place(struct log_manager *manager, unsigned dir, int change)
+static void count_pending_log(struct log_manager *manager, unsigned dir, int change)
 {
     pthread_mutex_lock(&manager->mutex);
     manager->dirs[dir].partitions += (unsigned)change;
@@ -538,7 +541,7 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
                                        .directory = wanted->directory,
                                        .leader_epoch = wanted->leader_epoch,
                                        .config = *config}};
-    reserve_place(manager, dir, 1);
+    count_pending_log(manager, dir, 1);
     return job;
 }
 
@@ -563,7 +566,7 @@ static void keep_opened(struct log_manager *manager, struct load_job *opened)
         struct load_job *job = opened;
 
         opened = job->next;
-        reserve_place(manager, job->dir, -1);
+        count_pending_log(manager, job->dir, -1);
         if (job->status == PST_OK)
             job->status = log_manager_remember(manager, job->identity.topic, job->identity.partition,
                                                job->dir, job->log, job->loss);
@@ -620,7 +623,7 @@ void log_manager_open(struct log_manager *manager, struct str topic, const struc
     struct load_job *planned = NULL;
     struct load_job **last = &planned;
     unsigned under_way = 0;
-    struct opening opening;
+    struct open_waiter opening;
 
     log_manager_begin(manager);
     opening_init(&opening);

@@ -76,7 +76,7 @@ enum pst_status log_manager_new(const struct log_manager_settings *settings, str
     pthread_mutex_init(&manager->files.mutex, NULL);
     manager->env.make_room = log_manager_bound_files;
     manager->env.replicated |= settings->find_cluster_id != NULL;
-    manager->env.checkpoint = log_manager_renew_checkpoints;
+    manager->env.checkpoint = log_manager_rewrite_checkpoints;
     manager->env.arg = manager;
     manager->env.trash = trash_new(manager->env.clock, manager->env.files);
     manager->logs = hashmap_new();
@@ -145,7 +145,7 @@ void log_manager_set_broker_epoch(struct log_manager *manager, int64_t broker_ep
     atomic_store(&manager->broker_epoch, broker_epoch);
 }
 
-void log_manager_stay_alone(struct log_manager *manager)
+void log_manager_set_standalone(struct log_manager *manager)
 {
     manager->env.replicated = false;
 }
@@ -309,13 +309,13 @@ static struct manager_log *log_manager_take(struct log_manager *manager, struct 
     return entry;
 }
 
-struct manager_log *log_manager_set_aside(struct log_manager *manager, const struct log *log)
+struct manager_log *log_manager_hide(struct log_manager *manager, const struct log *log)
 {
     struct manager_log *entry;
 
     pthread_mutex_lock(&manager->mutex);
     entry = log_manager_entry(manager, log);
-    entry->aside = true;
+    entry->hidden = true;
     log_stop_compaction(entry->log);
     while (entry->users > 0)
         pthread_cond_wait(&manager->idle, &manager->mutex);
@@ -323,15 +323,14 @@ struct manager_log *log_manager_set_aside(struct log_manager *manager, const str
     return entry;
 }
 
-void log_manager_put_back(struct log_manager *manager, struct manager_log *entry, struct log *log,
-                          unsigned dir)
+void log_manager_unhide(struct log_manager *manager, struct manager_log *entry, struct log *log, unsigned dir)
 {
     pthread_mutex_lock(&manager->mutex);
     manager->dirs[entry->dir].partitions--;
     manager->dirs[dir].partitions++;
     entry->log = log;
     entry->dir = dir;
-    entry->aside = false;
+    entry->hidden = false;
     pthread_mutex_unlock(&manager->mutex);
 }
 
@@ -346,7 +345,7 @@ enum pst_status log_manager_delete(struct log_manager *manager, struct log *log)
 
 /* ---- closing ---- */
 
-void log_manager_hurry(struct log_manager *manager)
+void log_manager_begin_shutdown(struct log_manager *manager)
 {
     atomic_store(&manager->stopping, true);
 }
@@ -378,7 +377,7 @@ enum pst_status log_manager_close(struct log_manager *manager)
     enum pst_status status = PST_OK;
     enum pst_status checkpointed;
 
-    log_manager_hurry(manager);
+    log_manager_begin_shutdown(manager);
     cleaner_free(manager->cleaner);
     manager->cleaner = NULL;
     log_manager_settle(manager);

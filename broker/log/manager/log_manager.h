@@ -51,9 +51,9 @@ struct log_manager_settings {
 MUST_CHECK enum pst_status log_manager_new(const struct log_manager_settings *settings,
                                            struct log_manager **ret, char **ret_text);
 /* Declares the broker standalone, whatever the settings say. Call it before the first log is opened. */
-void log_manager_stay_alone(struct log_manager *manager);
+void log_manager_set_standalone(struct log_manager *manager);
 /* Announces the shutdown, so that long work on all logs ends early. Any thread. */
-void log_manager_hurry(struct log_manager *manager);
+void log_manager_begin_shutdown(struct log_manager *manager);
 /* Closes all logs in parallel, writes the checkpoints and, in each directory without errors, the
  * clean-shutdown marker, then frees the manager. If the start failed before any log was opened, the
  * directories stay as they were. Blocks. Returns PST_IO if a directory will need recovery. */

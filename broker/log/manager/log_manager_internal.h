@@ -40,12 +40,12 @@ struct manager_dir {
 /* A log's end offset at one moment.  It says nothing about records appended after a later truncation. */
 struct end_sample {
     int64_t end;
-    unsigned cuts; /* the log's count of truncations at that moment */
+    unsigned truncations; /* the log's count of truncations at that moment */
 };
 
 struct manager_log {
     struct log *log;
-    bool aside; /* switching directories, so jobs must skip it; mutex */
+    bool hidden; /* switching directories, so jobs must skip it; mutex */
     char *topic;
     size_t topic_length;
     int32_t partition;
@@ -59,7 +59,7 @@ struct manager_log {
     _Atomic int64_t start_there;    /* the destination's checkpoint has at least this log start */
     struct end_sample synced;       /* durable even if the recovery point is lower; files_bound's mutex */
     struct end_sample syncing;      /* becomes `synced` when the running sync ends; same mutex */
-    _Atomic bool future_told;       /* the cleaner has warned of timestamps in the future */
+    _Atomic bool future_warned;     /* the cleaner has warned of timestamps in the future */
     bool uncleanable;               /* compaction failed, and a retry would too; mutex */
     _Atomic int64_t dirty_since_ms; /* monotonic time since which it needs compaction; 0: it does not */
 };
@@ -131,9 +131,9 @@ MUST_CHECK enum pst_status log_manager_remember(struct log_manager *manager, str
 struct manager_log *log_manager_entry(struct log_manager *manager, const struct log *log);
 void log_manager_entry_free(struct manager_log *entry); /* accepts NULL */
 /* Between these two calls no job uses the log's entry. The second sets the entry's log and directory. */
-struct manager_log *log_manager_set_aside(struct log_manager *manager, const struct log *log);
-void log_manager_put_back(struct log_manager *manager, struct manager_log *entry, struct log *log,
-                          unsigned dir);
+struct manager_log *log_manager_hide(struct log_manager *manager, const struct log *log);
+void log_manager_unhide(struct log_manager *manager, struct manager_log *entry, struct log *log,
+                        unsigned dir);
 
 /* Removes an abandoned copy. It is renamed first, so that no start resumes the move. */
 void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, const char *path);
@@ -141,12 +141,12 @@ void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, 
 /* Closes the least recently used files if too many are open. The caller holds no lock of a log. Blocks. */
 void log_manager_bound_files(void *manager);
 /* log_manager_forget_deleted in the form that log_env needs. */
-void log_manager_renew_checkpoints(void *manager);
+void log_manager_rewrite_checkpoints(void *manager);
 /* Syncs the directory's whole file system. Returns false if each file has to be synced separately. After
  * an error that is permanent, because only a sync of each file shows which one failed. */
 bool log_manager_sync_dir(const struct log_manager *manager, struct manager_dir *dir);
 /* Closes the files of a newly opened log if many files are open. Blocks. */
-void log_rest(struct log *log);
+void log_close_files_if_crowded(struct log *log);
 
 /* Returns all current logs in a malloc'ed array, each held against deletion; NULL if out of memory. */
 struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count);

@@ -26,7 +26,7 @@ struct log_move {
     struct log *replacement;   /* the log in its new directory */
     bool log_gone;             /* the log was deleted; control thread */
     struct manager_log *entry; /* held until log_move_copy returns */
-    unsigned cuts;             /* the log's truncation count when this copy began */
+    unsigned truncations;      /* the log's truncation count when this copy began */
     unsigned from;
     unsigned to;
     char *old_path;
@@ -89,13 +89,13 @@ enum pst_status log_move_new(struct log_manager *manager, struct log *log, unsig
         return PST_NOMEM;
     move->manager = manager;
     move->log = log;
-    move->cuts = log->cuts;
+    move->truncations = log->truncations;
     move->to = dir;
     move->old_path = strdup(log_path(log));
     if (asprintf(&move->new_path, "%s/%s", log_dir_path(target(move)), name) < 0)
         move->new_path = NULL;
     if (move->new_path != NULL)
-        move->copy_path = log_dir_aside(move->new_path, FUTURE_DIR_SUFFIX);
+        move->copy_path = log_dir_unique_path(move->new_path, FUTURE_DIR_SUFFIX);
     if (move->old_path == NULL || move->copy_path == NULL) {
         move_free(move);
         return PST_NOMEM;
@@ -126,15 +126,15 @@ void log_move_forget(struct log_move *move)
 void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, const char *path)
 {
     const struct log_env *env = &manager->env;
-    char *aside;
+    char *trash_path;
 
-    if (asprintf(&aside, "%.*s" DELETED_DIR_SUFFIX, (int)(strlen(path) - strlen(FUTURE_DIR_SUFFIX)), path) <
-        0)
-        aside = NULL;
-    if (aside == NULL || env->files->rename(path, aside) != 0 ||
-        trash_add(env->trash, dir, aside, 0) != PST_OK)
+    if (asprintf(&trash_path, "%.*s" DELETED_DIR_SUFFIX, (int)(strlen(path) - strlen(FUTURE_DIR_SUFFIX)),
+                 path) < 0)
+        trash_path = NULL;
+    if (trash_path == NULL || env->files->rename(path, trash_path) != 0 ||
+        trash_add(env->trash, dir, trash_path, 0) != PST_OK)
         log_manager_report(manager, dir, "an unfinished copy stays until the next start");
-    free(aside);
+    free(trash_path);
 }
 
 void log_move_free(struct log_move *move, bool go_on_later)
@@ -367,14 +367,14 @@ static enum pst_status begin_copy_again(struct log_move *move)
 /* Copies what was added since the last pass. */
 static enum pst_status copy_pass(struct log_move *move)
 {
-    unsigned cuts = move->log->cuts;
-    enum pst_status status = cuts == move->cuts ? PST_OK : begin_copy_again(move);
+    unsigned truncations = move->log->truncations;
+    enum pst_status status = truncations == move->truncations ? PST_OK : begin_copy_again(move);
     struct part *parts;
     unsigned count;
 
     if (status != PST_OK)
         return write_failed(move, status);
-    move->cuts = cuts;
+    move->truncations = truncations;
     parts = list_parts(move->log, &count);
     if (parts == NULL)
         return PST_NOMEM;
@@ -447,7 +447,7 @@ static int64_t base_offset_of(const char *name)
     return name[0] >= '0' && name[0] <= '9' ? strtoll(name, NULL, 10) : INT64_MAX;
 }
 
-static bool is_passing(const char *name)
+static bool is_temporary_file(const char *name)
 {
     return name[0] == '.' || file_name_ends_with(name, DELETED_FILE_SUFFIX) ||
            file_name_ends_with(name, CLEANED_FILE_SUFFIX) || file_name_ends_with(name, SWAP_FILE_SUFFIX) ||
@@ -461,7 +461,7 @@ static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
     const struct dirent *entry;
 
     while (status == PST_OK && (entry = readdir(listing)) != NULL)
-        if (!is_passing(entry->d_name))
+        if (!is_temporary_file(entry->d_name))
             status = copy_named(move, entry->d_name, base_offset_of(entry->d_name) < active_base);
     if (listing != NULL)
         closedir(listing);
@@ -565,23 +565,24 @@ enum pst_status log_move_finish(struct log_move *move, const struct uuid *topic_
     *ret_text = NULL;
     /* no checkpoint may be written while the entry is hidden */
     pthread_mutex_lock(&manager->checkpoint_lock);
-    entry = log_manager_set_aside(manager, move->log);
+    entry = log_manager_hide(manager, move->log);
     status = log_pause(move->log);
     if (status == PST_OK) {
-        status = move->log->cuts == move->cuts ? open_copy(move, topic_id, leader_epoch, ret, ret_text)
-                                               : PST_AGAIN; /* truncated since the last pass */
+        status = move->log->truncations == move->truncations
+                     ? open_copy(move, topic_id, leader_epoch, ret, ret_text)
+                     : PST_AGAIN; /* truncated since the last pass */
         if (status == PST_OK)
-            log_succeed(*ret, move->log);
+            log_inherit_role(*ret, move->log);
         if (status == PST_OK)
             log_retire(move->log);
         else
             log_resume(move->log);
     }
     if (status == PST_OK) {
-        log_manager_put_back(manager, entry, *ret, move->to);
+        log_manager_unhide(manager, entry, *ret, move->to);
         move->replacement = *ret;
     } else {
-        log_manager_put_back(manager, entry, move->log, move->from);
+        log_manager_unhide(manager, entry, move->log, move->from);
     }
     pthread_mutex_unlock(&manager->checkpoint_lock);
     if (status != PST_OK && status != PST_AGAIN) /* PST_AGAIN is not an error */
@@ -590,23 +591,24 @@ enum pst_status log_move_finish(struct log_move *move, const struct uuid *topic_
     return status;
 }
 
-void log_move_leave(struct log_move *move)
+void log_move_remove_source(struct log_move *move)
 {
     const struct log_env *env = &move->manager->env;
     struct log_dir *old_dir = move->manager->dirs[move->from].dir;
     int64_t delete_delay_ms = config_of(move->log).file_delete_delay_ms;
     int64_t start = log_offsets(move->log).start;
-    char *aside = log_dir_aside(move->old_path, DELETED_DIR_SUFFIX);
+    char *trash_path = log_dir_unique_path(move->old_path, DELETED_DIR_SUFFIX);
 
     if (start > log_offsets(move->replacement).start && /* records were deleted during the switch */
         log_raise_start(move->replacement, start, &start) != PST_OK)
         log_manager_report(move->manager, target(move),
                            "records deleted during a move are visible again; repeat the deletion");
-    if (log_close(move->log) != PST_OK || aside == NULL || env->files->rename(move->old_path, aside) != 0 ||
+    if (log_close(move->log) != PST_OK || trash_path == NULL ||
+        env->files->rename(move->old_path, trash_path) != 0 ||
         file_sync_dir(env->files, log_dir_path(old_dir)) != PST_OK)
         log_dir_fail(old_dir, "renaming a moved partition's old directory failed");
-    else if (trash_add(env->trash, old_dir, aside, delete_delay_ms) != PST_OK)
+    else if (trash_add(env->trash, old_dir, trash_path, delete_delay_ms) != PST_OK)
         log_manager_report(move->manager, old_dir, "a moved partition's old files stay until the next start");
-    free(aside);
+    free(trash_path);
     move->log = move->replacement;
 }

@@ -28,13 +28,13 @@ void log_move_stop(struct log_move *move);
  * thread. */
 void log_move_forget(struct log_move *move);
 /* Pauses the log, copies the rest and opens the copy. *ret replaces the log, which only serves reads until
- * log_move_leave. A failure is logged, and the log continues where it was; *ret_text is NULL or a
+ * log_move_remove_source. A failure is logged, and the log continues where it was; *ret_text is NULL or a
  * malloc'ed message that names the file. Runs on the control thread; blocks. */
 MUST_CHECK enum pst_status log_move_finish(struct log_move *move, const struct uuid *topic_id,
                                            int32_t leader_epoch, struct log **ret, char **ret_text);
 /* Closes the old log and deletes its files. Call it on the control thread after a successful
  * log_move_finish, once the old log has no users. */
-void log_move_leave(struct log_move *move);
+void log_move_remove_source(struct log_move *move);
 /* Call this on the control thread after log_move_copy has returned. An unfinished copy is removed or, with
  * go_on_later, left for the next start to restart the move (log_manager_each_interrupted_move). */
 void log_move_free(struct log_move *move, bool go_on_later);

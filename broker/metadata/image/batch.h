@@ -8,19 +8,20 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define MD_REASON_MAX 1024u
+#define METADATA_REASON_MAX 1024u
 
 /* Receives batches in order, after their CRC and offsets were checked. `batch` is borrowed. Any status
  * other than PST_OK stops the reading with that status; the callback may explain it in `reason`
- * (MD_REASON_MAX bytes). */
-typedef enum pst_status (*md_batch_reader)(void *arg, const void *batch, const struct record_batch_info *info,
-                                           bool from_snapshot, char *reason);
+ * (METADATA_REASON_MAX bytes). */
+typedef enum pst_status (*metadata_batch_reader)(void *arg, const void *batch,
+                                                 const struct record_batch_info *info, bool from_snapshot,
+                                                 char *reason);
 
 /* Returns true if the batch at `at` is complete and its CRC matches. */
-static inline bool md_batch_is_good(const void *at, size_t left, struct record_batch_info *ret)
+static inline bool metadata_batch_is_intact(const void *at, size_t left, struct record_batch_info *ret)
 {
     return record_batch_read_header(at, left, ret) == PST_OK && ret->size_bytes <= left &&
-           ret->last_offset_delta >= 0 && record_batch_crc_fits(at, ret->size_bytes);
+           ret->last_offset_delta >= 0 && record_batch_crc_matches(at, ret->size_bytes);
 }
 
 #endif

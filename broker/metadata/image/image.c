@@ -12,11 +12,11 @@ struct metadata_image *image_new(void)
         return NULL;
     atomic_init(&image->references, 1);
     image->offset = -1;
-    shared_map_init(&image->topics_by_name, &topics_by_name_kind);
-    shared_map_init(&image->topics_by_id, &topics_by_id_kind);
-    shared_map_init(&image->configs, &configs_kind);
-    shared_map_init(&image->kept, &kept_kind);
-    shared_map_init(&image->acls, &acls_kind);
+    persistent_map_init(&image->topics_by_name, &topics_by_name_kind);
+    persistent_map_init(&image->topics_by_id, &topics_by_id_kind);
+    persistent_map_init(&image->configs, &configs_kind);
+    persistent_map_init(&image->opaque, &opaque_kind);
+    persistent_map_init(&image->acls, &acls_kind);
     return image;
 }
 
@@ -32,11 +32,11 @@ struct metadata_image *image_derive(const struct metadata_image *base)
     }
     memcpy(image, base, sizeof *image);
     atomic_init(&image->references, 1);
-    shared_map_copy(&image->topics_by_name, &base->topics_by_name);
-    shared_map_copy(&image->topics_by_id, &base->topics_by_id);
-    shared_map_copy(&image->configs, &base->configs);
-    shared_map_copy(&image->kept, &base->kept);
-    shared_map_copy(&image->acls, &base->acls);
+    persistent_map_copy(&image->topics_by_name, &base->topics_by_name);
+    persistent_map_copy(&image->topics_by_id, &base->topics_by_id);
+    persistent_map_copy(&image->configs, &base->configs);
+    persistent_map_copy(&image->opaque, &base->opaque);
+    persistent_map_copy(&image->acls, &base->acls);
     image->brokers = brokers;
     image->broker_capacity = base->broker_count + 1;
     for (unsigned i = 0; i < base->broker_count; i++) {
@@ -60,11 +60,11 @@ void metadata_release(const struct metadata_image *image)
 
     if (held == NULL || !entry_unref(&held->references))
         return;
-    shared_map_drop(&held->topics_by_name);
-    shared_map_drop(&held->topics_by_id);
-    shared_map_drop(&held->configs);
-    shared_map_drop(&held->kept);
-    shared_map_drop(&held->acls);
+    persistent_map_drop(&held->topics_by_name);
+    persistent_map_drop(&held->topics_by_id);
+    persistent_map_drop(&held->configs);
+    persistent_map_drop(&held->opaque);
+    persistent_map_drop(&held->acls);
     for (unsigned i = 0; i < held->broker_count; i++)
         broker_entry_unref(held->brokers[i]);
     free(held->brokers);
@@ -83,7 +83,7 @@ int32_t metadata_image_epoch(const struct metadata_image *image)
 
 const struct metadata_topic *metadata_topic_find(const struct metadata_image *image, struct str name)
 {
-    return shared_map_find(&image->topics_by_name, name);
+    return persistent_map_find(&image->topics_by_name, name);
 }
 
 bool metadata_has_partition(const struct metadata_image *image, struct str topic, int32_t partition)
@@ -96,7 +96,7 @@ bool metadata_has_partition(const struct metadata_image *image, struct str topic
 const struct metadata_topic *metadata_topic_find_by_id(const struct metadata_image *image,
                                                        const struct uuid *id)
 {
-    return shared_map_find(&image->topics_by_id, str_of_bytes(id->bytes, sizeof id->bytes));
+    return persistent_map_find(&image->topics_by_id, str_of_bytes(id->bytes, sizeof id->bytes));
 }
 
 size_t metadata_topic_count(const struct metadata_image *image)
@@ -126,7 +126,7 @@ void metadata_topic_each(const struct metadata_image *image,
 {
     struct each_topic each = {fn, arg};
 
-    shared_map_each(&image->topics_by_name, each_topic, &each);
+    persistent_map_each(&image->topics_by_name, each_topic, &each);
 }
 
 struct each_configs {
@@ -146,7 +146,7 @@ void metadata_configs_each(const struct metadata_image *image,
 {
     struct each_configs each = {fn, arg};
 
-    shared_map_each(&image->configs, each_configs, &each);
+    persistent_map_each(&image->configs, each_configs, &each);
 }
 
 struct topic_collector {
@@ -181,9 +181,9 @@ const struct metadata_topic **metadata_topics_sorted(const struct metadata_image
     return collector.topics;
 }
 
-bool image_each_kept(const struct metadata_image *image, bool (*fn)(void *arg, void *kept), void *arg)
+bool image_each_opaque(const struct metadata_image *image, bool (*fn)(void *arg, void *opaque), void *arg)
 {
-    return shared_map_each(&image->kept, fn, arg);
+    return persistent_map_each(&image->opaque, fn, arg);
 }
 
 const struct metadata_configs *metadata_configs_find(const struct metadata_image *image,
@@ -194,7 +194,7 @@ const struct metadata_configs *metadata_configs_find(const struct metadata_image
     const struct metadata_configs *configs = NULL;
 
     BUG_ON(key == NULL); /* the broker cannot work without a few hundred bytes */
-    configs = shared_map_find(&image->configs, str_of_bytes(key, length));
+    configs = persistent_map_find(&image->configs, str_of_bytes(key, length));
     free(key);
     return configs;
 }
@@ -206,7 +206,7 @@ struct str metadata_config_get(const struct metadata_configs *configs, struct st
 
     if (configs == NULL)
         return str_null();
-    at = configs_entry_place(configs, name, &there);
+    at = configs_entry_index(configs, name, &there);
     return there ? configs->configs[at].value : str_null();
 }
 
@@ -221,7 +221,7 @@ const struct metadata_broker *metadata_broker_at(const struct metadata_image *im
     return image->brokers[index];
 }
 
-unsigned image_broker_place(const struct metadata_image *image, int32_t id)
+unsigned image_broker_index(const struct metadata_image *image, int32_t id)
 {
     unsigned at = 0;
 
@@ -232,7 +232,7 @@ unsigned image_broker_place(const struct metadata_image *image, int32_t id)
 
 const struct metadata_broker *metadata_broker_find(const struct metadata_image *image, int32_t id)
 {
-    unsigned at = image_broker_place(image, id);
+    unsigned at = image_broker_index(image, id);
 
     return at < image->broker_count && image->brokers[at]->id == id ? image->brokers[at] : NULL;
 }
@@ -258,7 +258,7 @@ struct metadata_feature metadata_feature_at(const struct metadata_image *image, 
     return (struct metadata_feature){str_of(image->features[index].name), image->features[index].level};
 }
 
-unsigned image_feature_place(const struct metadata_image *image, struct str name, bool *ret_there)
+unsigned image_feature_index(const struct metadata_image *image, struct str name, bool *ret_there)
 {
     unsigned at = 0;
 
@@ -271,7 +271,7 @@ unsigned image_feature_place(const struct metadata_image *image, struct str name
 int16_t metadata_feature_level(const struct metadata_image *image, struct str name)
 {
     bool there;
-    unsigned at = image_feature_place(image, name, &there);
+    unsigned at = image_feature_index(image, name, &there);
 
     return there ? image->features[at].level : 0;
 }

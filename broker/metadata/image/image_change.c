@@ -15,11 +15,11 @@ enum pst_status image_change_begin(const struct metadata_image *base, struct ima
         .number = atomic_fetch_add_explicit(&numbers, 1, memory_order_relaxed) + 1,
         .topics = hashmap_new(),
         .configs = hashmap_new(),
-        .kept = hashmap_new(),
+        .opaque = hashmap_new(),
         .arena = arena_new(CHANGE_ARENA_BYTES),
     };
     metadata_hold(base);
-    if (ret->next == NULL || ret->topics == NULL || ret->configs == NULL || ret->kept == NULL ||
+    if (ret->next == NULL || ret->topics == NULL || ret->configs == NULL || ret->opaque == NULL ||
         ret->arena == NULL) {
         image_change_end(ret);
         return PST_NOMEM;
@@ -33,7 +33,7 @@ void image_change_end(struct image_change *change)
     metadata_release(change->base);
     hashmap_free(change->topics);
     hashmap_free(change->configs);
-    hashmap_free(change->kept);
+    hashmap_free(change->opaque);
     arena_free(change->arena);
     free(change->topic_changes);
     free(change->config_changes);
@@ -56,20 +56,20 @@ static bool touch_base_configs(void *arg, void *configs)
     return hashmap_put(change->configs, configs_entry_key(configs), change) == PST_OK;
 }
 
-static bool touch_base_kept(void *arg, void *kept)
+static bool touch_base_opaque(void *arg, void *opaque)
 {
     struct image_change *change = arg;
 
-    return hashmap_put(change->kept, ((const struct kept_record *)kept)->key, change) == PST_OK;
+    return hashmap_put(change->opaque, ((const struct opaque_record *)opaque)->key, change) == PST_OK;
 }
 
 enum pst_status image_change_clear(struct image_change *change)
 {
     struct metadata_image *empty = image_new();
 
-    if (empty == NULL || !shared_map_each(&change->base->topics_by_id, touch_base_topic, change) ||
-        !shared_map_each(&change->base->configs, touch_base_configs, change) ||
-        !shared_map_each(&change->base->kept, touch_base_kept, change)) {
+    if (empty == NULL || !persistent_map_each(&change->base->topics_by_id, touch_base_topic, change) ||
+        !persistent_map_each(&change->base->configs, touch_base_configs, change) ||
+        !persistent_map_each(&change->base->opaque, touch_base_opaque, change)) {
         metadata_release(empty);
         return PST_NOMEM;
     }
@@ -104,8 +104,8 @@ static enum pst_status list_topic_changes(struct image_change *change)
     if (change->topic_changes == NULL)
         return PST_NOMEM;
     while (hashmap_next(change->topics, &cursor, &key, &unused)) {
-        struct metadata_topic_change one = {shared_map_find(&change->base->topics_by_id, key),
-                                            shared_map_find(&change->next->topics_by_id, key)};
+        struct metadata_topic_change one = {persistent_map_find(&change->base->topics_by_id, key),
+                                            persistent_map_find(&change->next->topics_by_id, key)};
 
         if (one.before == one.after)
             continue;
@@ -145,11 +145,11 @@ static enum pst_status list_config_changes(struct image_change *change)
     if (change->config_changes == NULL)
         return PST_NOMEM;
     while (hashmap_next(change->configs, &cursor, &key, &unused)) {
-        const struct metadata_configs *configs = shared_map_find(&change->next->configs, key);
+        const struct metadata_configs *configs = persistent_map_find(&change->next->configs, key);
         struct metadata_config_resource one;
 
         if (configs == NULL)
-            configs = shared_map_find(&change->base->configs, key);
+            configs = persistent_map_find(&change->base->configs, key);
         if (configs == NULL)
             continue;
         one = (struct metadata_config_resource){configs->type, configs->name};
@@ -161,11 +161,11 @@ static enum pst_status list_config_changes(struct image_change *change)
     return PST_OK;
 }
 
-static struct str kept_value(const struct metadata_image *image, struct str key)
+static struct str opaque_value(const struct metadata_image *image, struct str key)
 {
-    const struct kept_record *kept = shared_map_find(&image->kept, key);
+    const struct opaque_record *opaque = persistent_map_find(&image->opaque, key);
 
-    return kept == NULL ? str_null() : kept->record;
+    return opaque == NULL ? str_null() : opaque->record;
 }
 
 static enum pst_status list_record_changes(struct image_change *change)
@@ -174,12 +174,12 @@ static enum pst_status list_record_changes(struct image_change *change)
     struct str key;
     void *unused;
 
-    change->record_changes = calloc(hashmap_count(change->kept) + 1, sizeof *change->record_changes);
+    change->record_changes = calloc(hashmap_count(change->opaque) + 1, sizeof *change->record_changes);
     if (change->record_changes == NULL)
         return PST_NOMEM;
-    while (hashmap_next(change->kept, &cursor, &key, &unused)) {
-        struct metadata_record_change one = {key, kept_value(change->base, key),
-                                             kept_value(change->next, key)};
+    while (hashmap_next(change->opaque, &cursor, &key, &unused)) {
+        struct metadata_record_change one = {key, opaque_value(change->base, key),
+                                             opaque_value(change->next, key)};
 
         if (!str_equal(one.before, one.after))
             change->record_changes[change->delta.record_count++] = one;
@@ -245,7 +245,7 @@ static enum pst_status own_topic(struct image_change *change, const struct uuid 
 {
     struct metadata_image *next = change->next;
     struct metadata_topic *topic =
-        shared_map_find(&next->topics_by_id, str_of_bytes(id->bytes, sizeof id->bytes));
+        persistent_map_find(&next->topics_by_id, str_of_bytes(id->bytes, sizeof id->bytes));
     enum pst_status status;
 
     if (topic == NULL) {
@@ -264,9 +264,9 @@ static enum pst_status own_topic(struct image_change *change, const struct uuid 
         return PST_NOMEM;
     status = touch_topic(change, id);
     if (status == PST_OK)
-        status = shared_map_put(&next->topics_by_id, topic);
+        status = persistent_map_put(&next->topics_by_id, topic);
     if (status == PST_OK)
-        status = shared_map_put(&next->topics_by_name, topic);
+        status = persistent_map_put(&next->topics_by_name, topic);
     *ret = topic;
     topic_entry_unref(topic);
     return status;
@@ -287,9 +287,9 @@ enum pst_status change_add_topic(struct image_change *change, struct str name, c
         return PST_NOMEM;
     status = touch_topic(change, id);
     if (status == PST_OK)
-        status = shared_map_put(&change->next->topics_by_id, topic);
+        status = persistent_map_put(&change->next->topics_by_id, topic);
     if (status == PST_OK)
-        status = shared_map_put(&change->next->topics_by_name, topic);
+        status = persistent_map_put(&change->next->topics_by_name, topic);
     topic_entry_unref(topic);
     return status;
 }
@@ -314,12 +314,12 @@ enum pst_status change_remove_topic(struct image_change *change, const struct uu
     if (configs != NULL) {
         status = touch_configs(change, configs_entry_key(configs));
         if (status == PST_OK)
-            status = shared_map_remove(&next->configs, configs_entry_key(configs));
+            status = persistent_map_remove(&next->configs, configs_entry_key(configs));
     }
     if (status == PST_OK)
-        status = shared_map_remove(&next->topics_by_id, topic_entry_id(topic));
+        status = persistent_map_remove(&next->topics_by_id, topic_entry_id(topic));
     if (status == PST_OK)
-        status = shared_map_remove(&next->topics_by_name, metadata_topic_name(topic));
+        status = persistent_map_remove(&next->topics_by_name, metadata_topic_name(topic));
     if (status == PST_OK) {
         for (int32_t i = 0; i < topic->partition_count; i++)
             next->partition_total -= topic->partitions[i] != NULL;
@@ -395,7 +395,7 @@ static enum pst_status own_configs(struct image_change *change, enum metadata_re
         return PST_NOMEM;
     status = touch_configs(change, configs_entry_key(configs));
     if (status == PST_OK)
-        status = shared_map_put(&change->next->configs, configs);
+        status = persistent_map_put(&change->next->configs, configs);
     *ret = configs;
     configs_entry_unref(configs);
     return status;
@@ -414,15 +414,15 @@ enum pst_status change_set_config(struct image_change *change, enum metadata_res
         return status;
     if (!str_is_null(value))
         return configs_entry_put(configs, config, value);
-    configs_entry_take(configs, config);
+    configs_entry_remove(configs, config);
     return configs->count > 0 ? PST_OK
-                              : shared_map_remove(&change->next->configs, configs_entry_key(configs));
+                              : persistent_map_remove(&change->next->configs, configs_entry_key(configs));
 }
 
 enum pst_status change_put_broker(struct image_change *change, struct metadata_broker *broker)
 {
     struct metadata_image *next = change->next;
-    unsigned at = image_broker_place(next, broker->id);
+    unsigned at = image_broker_index(next, broker->id);
 
     change->brokers_changed = true;
     if (at < next->broker_count && next->brokers[at]->id == broker->id) {
@@ -452,7 +452,7 @@ enum pst_status change_put_broker(struct image_change *change, struct metadata_b
 void change_remove_broker(struct image_change *change, int32_t id)
 {
     struct metadata_image *next = change->next;
-    unsigned at = image_broker_place(next, id);
+    unsigned at = image_broker_index(next, id);
 
     if (at == next->broker_count || next->brokers[at]->id != id)
         return;
@@ -466,7 +466,7 @@ enum pst_status change_set_feature(struct image_change *change, struct str name,
 {
     struct metadata_image *next = change->next;
     bool there;
-    unsigned at = image_feature_place(next, name, &there);
+    unsigned at = image_feature_index(next, name, &there);
 
     if (level == 0) {
         if (there) {
@@ -491,25 +491,25 @@ enum pst_status change_set_feature(struct image_change *change, struct str name,
     return PST_OK;
 }
 
-enum pst_status change_keep(struct image_change *change, struct str key, struct str record, bool told)
+enum pst_status change_put_opaque(struct image_change *change, struct str key, struct str record, bool notify)
 {
-    struct kept_record *kept = kept_entry_new(key, record);
+    struct opaque_record *opaque = opaque_entry_new(key, record);
     enum pst_status status;
 
-    if (kept == NULL)
+    if (opaque == NULL)
         return PST_NOMEM;
-    status = told ? hashmap_put(change->kept, key, change) : PST_OK;
+    status = notify ? hashmap_put(change->opaque, key, change) : PST_OK;
     if (status == PST_OK)
-        status = shared_map_put(&change->next->kept, kept);
-    kept_entry_unref(kept);
+        status = persistent_map_put(&change->next->opaque, opaque);
+    opaque_entry_unref(opaque);
     return status;
 }
 
-enum pst_status change_forget(struct image_change *change, struct str key)
+enum pst_status change_remove_opaque(struct image_change *change, struct str key)
 {
-    enum pst_status status = hashmap_put(change->kept, key, change);
+    enum pst_status status = hashmap_put(change->opaque, key, change);
 
     if (status == PST_OK)
-        status = shared_map_remove(&change->next->kept, key);
+        status = persistent_map_remove(&change->next->opaque, key);
     return status == PST_NOT_FOUND ? PST_OK : status;
 }

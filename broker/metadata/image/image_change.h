@@ -19,7 +19,7 @@ struct image_change {
     uint64_t number;         /* entries that carry this number may be modified in place */
     struct hashmap *topics;  /* ids of the touched topics */
     struct hashmap *configs; /* keys of the touched config resources */
-    struct hashmap *kept;    /* keys of the touched opaque records */
+    struct hashmap *opaque;  /* keys of the touched opaque records */
     bool brokers_changed;
     bool cleared;                /* rebuilt from a snapshot: a new entry may equal the old one */
     struct arena *arena;         /* decoded messages; cleared after each record */
@@ -57,8 +57,8 @@ void change_remove_broker(struct image_change *change, int32_t id);
 MUST_CHECK enum pst_status change_set_feature(struct image_change *change, struct str name, int16_t level);
 /* Stores an opaque record, which snapshots must preserve. With `notify`, the delta reports the change to
  * subscribers. */
-MUST_CHECK enum pst_status change_keep(struct image_change *change, struct str key, struct str record,
-                                       bool told);
-MUST_CHECK enum pst_status change_forget(struct image_change *change, struct str key);
+MUST_CHECK enum pst_status change_put_opaque(struct image_change *change, struct str key, struct str record,
+                                             bool notify);
+MUST_CHECK enum pst_status change_remove_opaque(struct image_change *change, struct str key);
 
 #endif

@@ -210,7 +210,7 @@ struct metadata_configs *configs_entry_new(enum metadata_resource type, struct s
     return configs;
 }
 
-unsigned configs_entry_place(const struct metadata_configs *configs, struct str name, bool *ret_there)
+unsigned configs_entry_index(const struct metadata_configs *configs, struct str name, bool *ret_there)
 {
     unsigned low = 0;
     unsigned high = configs->count;
@@ -232,7 +232,7 @@ enum pst_status configs_entry_put(struct metadata_configs *configs, struct str n
     struct metadata_config entry = {str_of_bytes(str_dup(name), name.length),
                                     str_of_bytes(str_dup(value), value.length)};
     bool there;
-    unsigned at = configs_entry_place(configs, name, &there);
+    unsigned at = configs_entry_index(configs, name, &there);
 
     if (entry.name.at == NULL || entry.value.at == NULL)
         goto nomem;
@@ -260,10 +260,10 @@ nomem:
     return PST_NOMEM;
 }
 
-void configs_entry_take(struct metadata_configs *configs, struct str name)
+void configs_entry_remove(struct metadata_configs *configs, struct str name)
 {
     bool there;
-    unsigned at = configs_entry_place(configs, name, &there);
+    unsigned at = configs_entry_index(configs, name, &there);
 
     if (!there)
         return;
@@ -312,33 +312,33 @@ void broker_entry_unref(struct metadata_broker *broker)
         free(broker);
 }
 
-struct kept_record *kept_entry_new(struct str key, struct str record)
+struct opaque_record *opaque_entry_new(struct str key, struct str record)
 {
-    struct kept_record *kept = malloc(sizeof *kept + key.length + record.length);
+    struct opaque_record *opaque = malloc(sizeof *opaque + key.length + record.length);
 
-    if (kept == NULL)
+    if (opaque == NULL)
         return NULL;
-    atomic_init(&kept->references, 1);
-    memcpy(kept + 1, key.at, key.length);
-    memcpy((char *)(kept + 1) + key.length, record.at, record.length);
-    kept->key = str_of_bytes(kept + 1, key.length);
-    kept->record = str_of_bytes((char *)(kept + 1) + key.length, record.length);
-    return kept;
+    atomic_init(&opaque->references, 1);
+    memcpy(opaque + 1, key.at, key.length);
+    memcpy((char *)(opaque + 1) + key.length, record.at, record.length);
+    opaque->key = str_of_bytes(opaque + 1, key.length);
+    opaque->record = str_of_bytes((char *)(opaque + 1) + key.length, record.length);
+    return opaque;
 }
 
-static void kept_entry_ref(void *value)
+static void opaque_entry_ref(void *value)
 {
-    struct kept_record *kept = value;
+    struct opaque_record *opaque = value;
 
-    atomic_fetch_add_explicit(&kept->references, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&opaque->references, 1, memory_order_relaxed);
 }
 
-void kept_entry_unref(void *value)
+void opaque_entry_unref(void *value)
 {
-    struct kept_record *kept = value;
+    struct opaque_record *opaque = value;
 
-    if (entry_unref(&kept->references))
-        free(kept);
+    if (entry_unref(&opaque->references))
+        free(opaque);
 }
 
 static struct str topic_entry_name(const void *value)
@@ -360,15 +360,15 @@ struct str configs_entry_key(const void *value)
     return str_of_bytes(configs->key, configs->key_length);
 }
 
-static struct str kept_entry_key(const void *value)
+static struct str opaque_entry_key(const void *value)
 {
-    return ((const struct kept_record *)value)->key;
+    return ((const struct opaque_record *)value)->key;
 }
 
 /* The key is the encoded ACL without its id, so that equal ACLs have equal keys. */
 static struct str acl_entry_key(const void *value)
 {
-    struct str record = ((const struct kept_record *)value)->record;
+    struct str record = ((const struct opaque_record *)value)->record;
     size_t at = 0;
 
     for (int varints = 0; varints < 3; at++) /* skip frame version, type and version */
@@ -377,8 +377,8 @@ static struct str acl_entry_key(const void *value)
     return str_of_bytes(record.at + at, record.length - at);
 }
 
-const struct shared_map_kind topics_by_name_kind = {topic_entry_name, topic_entry_ref, topic_entry_unref};
-const struct shared_map_kind topics_by_id_kind = {topic_entry_id, topic_entry_ref, topic_entry_unref};
-const struct shared_map_kind configs_kind = {configs_entry_key, configs_entry_ref, configs_entry_unref};
-const struct shared_map_kind kept_kind = {kept_entry_key, kept_entry_ref, kept_entry_unref};
-const struct shared_map_kind acls_kind = {acl_entry_key, kept_entry_ref, kept_entry_unref};
+const struct persistent_map_kind topics_by_name_kind = {topic_entry_name, topic_entry_ref, topic_entry_unref};
+const struct persistent_map_kind topics_by_id_kind = {topic_entry_id, topic_entry_ref, topic_entry_unref};
+const struct persistent_map_kind configs_kind = {configs_entry_key, configs_entry_ref, configs_entry_unref};
+const struct persistent_map_kind opaque_kind = {opaque_entry_key, opaque_entry_ref, opaque_entry_unref};
+const struct persistent_map_kind acls_kind = {acl_entry_key, opaque_entry_ref, opaque_entry_unref};

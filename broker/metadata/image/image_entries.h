@@ -9,7 +9,7 @@
 
 /* A record that the image stores in its encoded form (ACLs, SCRAM credentials, quotas, delegation tokens,
  * controllers), so that snapshots preserve it. */
-struct kept_record {
+struct opaque_record {
     _Atomic unsigned references;
     struct str key;    /* record type and identity */
     struct str record; /* the framed value */
@@ -19,11 +19,11 @@ struct kept_record {
 bool entry_unref(_Atomic unsigned *references);
 
 /* For each table, the functions that get an entry's key and count its references. */
-extern const struct shared_map_kind topics_by_name_kind;
-extern const struct shared_map_kind topics_by_id_kind;
-extern const struct shared_map_kind configs_kind;
-extern const struct shared_map_kind kept_kind;
-extern const struct shared_map_kind acls_kind; /* its entries are opaque records too */
+extern const struct persistent_map_kind topics_by_name_kind;
+extern const struct persistent_map_kind topics_by_id_kind;
+extern const struct persistent_map_kind configs_kind;
+extern const struct persistent_map_kind opaque_kind;
+extern const struct persistent_map_kind acls_kind; /* its entries are opaque records too */
 
 /* The `new` and `copy` functions return NULL if out of memory. `change` is the number of the change that
  * may modify the entry. */
@@ -43,16 +43,16 @@ struct metadata_configs *configs_entry_copy(const struct metadata_configs *from,
 void configs_entry_unref(void *configs);
 struct str configs_entry_key(const void *configs);
 /* Returns the index of the setting, or the index at which it would be inserted. */
-unsigned configs_entry_place(const struct metadata_configs *configs, struct str name, bool *ret_there);
+unsigned configs_entry_index(const struct metadata_configs *configs, struct str name, bool *ret_there);
 MUST_CHECK enum pst_status configs_entry_put(struct metadata_configs *configs, struct str name,
                                              struct str value);
-void configs_entry_take(struct metadata_configs *configs, struct str name);
+void configs_entry_remove(struct metadata_configs *configs, struct str name);
 
-/* Calls `fn` for every struct kept_record of the image, in no particular order. Stops and returns false as
+/* Calls `fn` for every struct opaque_record of the image, in no particular order. Stops and returns false as
  * soon as `fn` returns false. */
-bool image_each_kept(const struct metadata_image *image, bool (*fn)(void *arg, void *kept), void *arg);
-struct kept_record *kept_entry_new(struct str key, struct str record);
-void kept_entry_unref(void *kept);
+bool image_each_opaque(const struct metadata_image *image, bool (*fn)(void *arg, void *opaque), void *arg);
+struct opaque_record *opaque_entry_new(struct str key, struct str record);
+void opaque_entry_unref(void *opaque);
 
 /* partition_entry_new allocates a partition with arrays of these lengths and leaves the arrays for the
  * caller to fill. It returns NULL if out of memory. */

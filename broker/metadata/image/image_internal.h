@@ -17,11 +17,11 @@ struct metadata_image {
     int64_t offset;
     int32_t epoch;
     int64_t timestamp_ms; /* of the last record */
-    struct shared_map topics_by_name;
-    struct shared_map topics_by_id;
-    struct shared_map configs;
-    struct shared_map kept;
-    struct shared_map acls; /* the ACL records of `opaque`, keyed by their content */
+    struct persistent_map topics_by_name;
+    struct persistent_map topics_by_id;
+    struct persistent_map configs;
+    struct persistent_map opaque;
+    struct persistent_map acls; /* the ACL records of `opaque`, keyed by their content */
     size_t partition_total;
     unsigned broker_count;
     unsigned broker_capacity;
@@ -36,7 +36,7 @@ struct metadata_image *
 image_derive(const struct metadata_image *base); /* shares all entries; NULL if out of memory */
 
 /* Return the index of the broker or feature, or the index at which it would be inserted. */
-unsigned image_broker_place(const struct metadata_image *image, int32_t id);
-unsigned image_feature_place(const struct metadata_image *image, struct str name, bool *ret_there);
+unsigned image_broker_index(const struct metadata_image *image, int32_t id);
+unsigned image_feature_index(const struct metadata_image *image, struct str name, bool *ret_there);
 
 #endif

@@ -361,7 +361,7 @@ static enum pst_status apply_producer_ids(struct image_change *change, const voi
     const struct producer_ids_record *record = message;
 
     change->next->next_producer_id = record->next_producer_id;
-    return change_keep(change, STR_LITERAL("producer-ids"), value, false);
+    return change_put_opaque(change, STR_LITERAL("producer-ids"), value, false);
 }
 
 static enum pst_status apply_nothing(struct image_change *change, const void *message, struct str value)
@@ -535,8 +535,8 @@ static enum pst_status keep_by(struct image_change *change, struct buf *key, str
     enum pst_status status = key->status;
 
     if (status == PST_OK)
-        status =
-            keep ? change_keep(change, buf_view(key), value, true) : change_forget(change, buf_view(key));
+        status = keep ? change_put_opaque(change, buf_view(key), value, true)
+                      : change_remove_opaque(change, buf_view(key));
     buf_free(key);
     return status;
 }
@@ -545,23 +545,23 @@ static enum pst_status keep_by(struct image_change *change, struct buf *key, str
 static enum pst_status keep_ace(struct image_change *change, const struct uuid *id, struct str value,
                                 bool keep)
 {
-    struct shared_map *acls = &change->next->acls;
+    struct persistent_map *acls = &change->next->acls;
     char id_key[ACE_KEY_BYTES];
     struct str key = record_ace_key(id, id_key);
-    struct kept_record *kept = shared_map_find(&change->next->kept, key);
-    struct kept_record same = {.record = value};
+    struct opaque_record *opaque = persistent_map_find(&change->next->opaque, key);
+    struct opaque_record same = {.record = value};
     enum pst_status status = PST_OK;
 
-    if (kept != NULL)
-        status = shared_map_remove(acls, acls_kind.key_of(kept));
-    if (status == PST_OK && keep && shared_map_find(acls, acls_kind.key_of(&same)) != NULL) {
+    if (opaque != NULL)
+        status = persistent_map_remove(acls, acls_kind.key_of(opaque));
+    if (status == PST_OK && keep && persistent_map_find(acls, acls_kind.key_of(&same)) != NULL) {
         snprintf(change->text, sizeof change->text, "the same ACL is stored twice, with different ids");
         return PST_CORRUPT;
     }
     if (status == PST_OK)
-        status = keep ? change_keep(change, key, value, true) : change_forget(change, key);
+        status = keep ? change_put_opaque(change, key, value, true) : change_remove_opaque(change, key);
     if (status == PST_OK && keep)
-        status = shared_map_put(acls, shared_map_find(&change->next->kept, key));
+        status = persistent_map_put(acls, persistent_map_find(&change->next->opaque, key));
     return status;
 }
 

@@ -74,7 +74,7 @@ static enum pst_status replay_control(struct replay *replay, const struct record
         if (message_decode(&k_raft_version_record_schema, 0, &reader, NULL, &version) != PST_OK)
             return PST_CORRUPT;
         if (version.k_raft_version > 1) {
-            snprintf(reason, MD_REASON_MAX, "kraft.version %d is unknown to this version",
+            snprintf(reason, METADATA_REASON_MAX, "kraft.version %d is unknown to this version",
                      version.k_raft_version);
             return PST_UNSUPPORTED;
         }
@@ -83,7 +83,7 @@ static enum pst_status replay_control(struct replay *replay, const struct record
     case CONTROL_KRAFT_VOTERS:
         return replay->read_voters == NULL ? PST_OK : replay->read_voters(replay->arg, record->value, reason);
     default:
-        snprintf(reason, MD_REASON_MAX, "control record type %d is unknown to this version", type);
+        snprintf(reason, METADATA_REASON_MAX, "control record type %d is unknown to this version", type);
         return PST_UNSUPPORTED;
     }
 }
@@ -105,7 +105,7 @@ enum pst_status replay_batch(struct replay *replay, const void *batch, const str
             status = replay_record(replay, record.value);
         replay->timestamp_ms = record.timestamp_ms;
         if (status != PST_OK && reason[0] == '\0')
-            snprintf(reason, MD_REASON_MAX, "%s offset %lld: %s", from_snapshot ? "snapshot" : "log",
+            snprintf(reason, METADATA_REASON_MAX, "%s offset %lld: %s", from_snapshot ? "snapshot" : "log",
                      (long long)record.offset,
                      replay->change.text[0] != '\0' ? replay->change.text : pst_status_text(status));
     }

@@ -27,7 +27,7 @@ struct replay {
  * call image_change_end. */
 MUST_CHECK enum pst_status replay_from(struct replay *replay, const struct metadata_image *base);
 /* Applies one batch whose CRC was checked. After any failure the caller must abandon the change, and
- * `reason` (MD_REASON_MAX bytes) says why. PST_UNSUPPORTED means an unknown record type, version or
+ * `reason` (METADATA_REASON_MAX bytes) says why. PST_UNSUPPORTED means an unknown record type, version or
  * feature level. */
 MUST_CHECK enum pst_status replay_batch(struct replay *replay, const void *batch,
                                         const struct record_batch_info *info, bool from_snapshot,

@@ -39,7 +39,7 @@ static char *snapshot_path(const char *dir, struct snapshot_id id, const char *s
                : path;
 }
 
-enum pst_status snapshot_read(const char *bytes, size_t length, md_batch_reader reader, void *arg,
+enum pst_status snapshot_read(const char *bytes, size_t length, metadata_batch_reader reader, void *arg,
                               char *reason)
 {
     struct record_batch_info info = {0};
@@ -47,25 +47,25 @@ enum pst_status snapshot_read(const char *bytes, size_t length, md_batch_reader 
     size_t at = 0;
 
     while (at < length && status == PST_OK) {
-        if (!md_batch_is_good(bytes + at, length - at, &info)) {
-            snprintf(reason, MD_REASON_MAX, "snapshot: damaged at byte %zu", at);
+        if (!metadata_batch_is_intact(bytes + at, length - at, &info)) {
+            snprintf(reason, METADATA_REASON_MAX, "snapshot: damaged at byte %zu", at);
             return PST_CORRUPT;
         }
         status = reader(arg, bytes + at, &info, true, reason);
         at += info.size_bytes;
     }
     if (status == PST_OK && (length == 0 || (info.attributes & RECORD_BATCH_CONTROL) == 0)) {
-        snprintf(reason, MD_REASON_MAX, "snapshot: the footer is missing");
+        snprintf(reason, METADATA_REASON_MAX, "snapshot: the footer is missing");
         return PST_CORRUPT;
     }
     return status;
 }
 
-enum pst_status snapshot_file_read(const char *dir, struct snapshot_id id, md_batch_reader reader, void *arg,
-                                   char *reason)
+enum pst_status snapshot_file_read(const char *dir, struct snapshot_id id, metadata_batch_reader reader,
+                                   void *arg, char *reason)
 {
     char *path = snapshot_path(dir, id, "");
-    char why[MD_REASON_MAX] = "";
+    char why[METADATA_REASON_MAX] = "";
     enum pst_status status;
     char *bytes;
     size_t length;
@@ -78,7 +78,8 @@ enum pst_status snapshot_file_read(const char *dir, struct snapshot_id id, md_ba
         free(bytes);
     }
     if (status != PST_OK)
-        snprintf(reason, MD_REASON_MAX, "%s: %.900s", path, why[0] != '\0' ? why : pst_status_text(status));
+        snprintf(reason, METADATA_REASON_MAX, "%s: %.900s", path,
+                 why[0] != '\0' ? why : pst_status_text(status));
     free(path);
     return status;
 }

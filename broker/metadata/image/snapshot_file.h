@@ -24,10 +24,10 @@ static inline bool snapshot_is_newer(struct snapshot_id a, struct snapshot_id b)
 
 /* Passes all batches of an in-memory snapshot to the reader. Fails with PST_CORRUPT if the snapshot is
  * damaged or lacks its footer. */
-MUST_CHECK enum pst_status snapshot_read(const char *bytes, size_t length, md_batch_reader reader, void *arg,
-                                         char *reason);
-MUST_CHECK enum pst_status snapshot_file_read(const char *dir, struct snapshot_id id, md_batch_reader reader,
-                                              void *arg, char *reason);
+MUST_CHECK enum pst_status snapshot_read(const char *bytes, size_t length, metadata_batch_reader reader,
+                                         void *arg, char *reason);
+MUST_CHECK enum pst_status snapshot_file_read(const char *dir, struct snapshot_id id,
+                                              metadata_batch_reader reader, void *arg, char *reason);
 /* Writes NAME.part and renames it. With `durable`, syncs the file before the rename and the directory
  * after it. */
 MUST_CHECK enum pst_status snapshot_file_put(const struct file_ops *files, const char *dir,

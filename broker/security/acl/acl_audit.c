@@ -59,7 +59,7 @@ static const char *api_name(int16_t key)
     return api != NULL ? api->name : key == -1 ? "HTTP" : "unknown";
 }
 
-void acl_audit_refusal(const struct acl_action *action, const struct acl_verdict *verdict, unsigned repeated)
+void acl_audit_denial(const struct acl_action *action, const struct acl_verdict *verdict, unsigned repeated)
 {
     struct audit_text type, user, name;
     struct shown_entry entry;

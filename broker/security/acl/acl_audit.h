@@ -20,7 +20,7 @@ struct acl_action {
 bool acl_audit_is_due(const struct acl_action *action, uint64_t generation, int64_t now_s,
                       unsigned *ret_repeated);
 /* `verdict` is NULL if the rules could not be built. */
-void acl_audit_refusal(const struct acl_action *action, const struct acl_verdict *verdict, unsigned repeated);
+void acl_audit_denial(const struct acl_action *action, const struct acl_verdict *verdict, unsigned repeated);
 /* Logs that an ACL was created or deleted. */
 void acl_audit_entry(const struct principal *principal, bool created, const struct acl *acl);
 

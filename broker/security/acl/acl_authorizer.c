@@ -15,22 +15,22 @@
 
 /* The reader increments the count and then checks that the version is still current. Only then is the
  * control thread certain to see the count before it frees the rules. */
-static struct acl_edition *enter_edition(struct acl_authorizer *authorizer)
+static struct acl_version *pin_rules(struct acl_authorizer *authorizer)
 {
     for (;;) {
         unsigned current = atomic_load(&authorizer->current);
-        struct acl_edition *edition = &authorizer->editions[current];
+        struct acl_version *version = &authorizer->versions[current];
 
-        atomic_fetch_add(&edition->readers, 1);
+        atomic_fetch_add(&version->readers, 1);
         if (atomic_load(&authorizer->current) == current)
-            return edition;
-        atomic_fetch_sub(&edition->readers, 1);
+            return version;
+        atomic_fetch_sub(&version->readers, 1);
     }
 }
 
-static void leave_edition(struct acl_edition *edition)
+static void unpin_rules(struct acl_version *version)
 {
-    atomic_fetch_sub(&edition->readers, 1);
+    atomic_fetch_sub(&version->readers, 1);
 }
 
 static struct acl_authorizer *authorizer_of(const struct authorizer *base)
@@ -45,20 +45,19 @@ static uint32_t operations_on(const struct authorizer *base, const struct princi
                               enum acl_resource resource, struct str name)
 {
     struct acl_authorizer *authorizer = authorizer_of(base);
-    struct acl_question question = {atomic_load(&authorizer->generation), principal, (uint16_t)resource,
-                                    name};
-    struct hash128 hash = acl_cache_hash(authorizer->cache, &question);
-    struct acl_edition *edition;
+    struct acl_cache_key key = {atomic_load(&authorizer->generation), principal, (uint16_t)resource, name};
+    struct hash128 hash = acl_cache_hash(authorizer->cache, &key);
+    struct acl_version *version;
     uint16_t operations;
 
     if (str_is_null(name)) /* the request omitted an optional name */
         return 0;
     if (!acl_cache_get(authorizer->cache, &hash, &operations)) {
-        edition = enter_edition(authorizer);
-        operations = edition->rules == NULL
+        version = pin_rules(authorizer);
+        operations = version->rules == NULL
                          ? 0
-                         : (uint16_t)acl_rules_allowed(edition->rules, principal, resource, name);
-        leave_edition(edition);
+                         : (uint16_t)acl_rules_allowed(version->rules, principal, resource, name);
+        unpin_rules(version);
         acl_cache_put(authorizer->cache, &hash, operations);
     }
     return operations;
@@ -74,17 +73,17 @@ static bool allows_any(const struct authorizer *base, const struct principal *pr
                        enum acl_operation operation, enum acl_resource resource)
 {
     struct acl_authorizer *authorizer = authorizer_of(base);
-    struct acl_question question = {atomic_load(&authorizer->generation), principal,
-                                    (uint16_t)((unsigned)operation << 8 | resource), str_null()};
-    struct hash128 hash = acl_cache_hash(authorizer->cache, &question);
-    struct acl_edition *edition;
+    struct acl_cache_key key = {atomic_load(&authorizer->generation), principal,
+                                (uint16_t)((unsigned)operation << 8 | resource), str_null()};
+    struct hash128 hash = acl_cache_hash(authorizer->cache, &key);
+    struct acl_version *version;
     uint16_t allowed;
 
     if (!acl_cache_get(authorizer->cache, &hash, &allowed)) {
-        edition = enter_edition(authorizer);
+        version = pin_rules(authorizer);
         allowed =
-            edition->rules != NULL && acl_rules_allow_any(edition->rules, principal, operation, resource);
-        leave_edition(edition);
+            version->rules != NULL && acl_rules_allow_any(version->rules, principal, operation, resource);
+        unpin_rules(version);
         acl_cache_put(authorizer->cache, &hash, allowed);
     }
     return allowed != 0;
@@ -94,18 +93,18 @@ static void audit(const struct authorizer *base, int16_t api_key, const struct p
                   enum acl_operation operation, enum acl_resource resource, struct str name)
 {
     struct acl_action action = {api_key, principal, operation, resource, name};
-    struct acl_edition *edition;
+    struct acl_version *version;
     struct acl_verdict verdict;
     unsigned repeated;
 
     if (!acl_audit_is_due(&action, atomic_load(&authorizer_of(base)->generation),
                           clock_monotonic_us(&real_clock) / 1000000, &repeated))
         return;
-    edition = enter_edition(authorizer_of(base));
-    if (edition->rules != NULL)
-        acl_rules_explain(edition->rules, principal, operation, resource, name, &verdict);
-    acl_audit_refusal(&action, edition->rules == NULL ? NULL : &verdict, repeated);
-    leave_edition(edition);
+    version = pin_rules(authorizer_of(base));
+    if (version->rules != NULL)
+        acl_rules_explain(version->rules, principal, operation, resource, name, &verdict);
+    acl_audit_denial(&action, version->rules == NULL ? NULL : &verdict, repeated);
+    unpin_rules(version);
 }
 
 /* ---- following the metadata.  Thread: control ---- */
@@ -115,12 +114,12 @@ static void audit(const struct authorizer *base, int16_t api_key, const struct p
 static void publish_rules(struct acl_authorizer *authorizer, struct acl_rules *rules)
 {
     unsigned next = 1 - atomic_load(&authorizer->current);
-    struct acl_edition *edition = &authorizer->editions[next];
+    struct acl_version *version = &authorizer->versions[next];
 
-    while (atomic_load(&edition->readers) > 0)
+    while (atomic_load(&version->readers) > 0)
         sched_yield();
-    acl_rules_free(edition->rules);
-    edition->rules = rules;
+    acl_rules_free(version->rules);
+    version->rules = rules;
     atomic_store(&authorizer->current, next);
     atomic_fetch_add(&authorizer->generation, 1);
 }
@@ -181,7 +180,7 @@ static enum pst_status apply_records(struct acl_authorizer *authorizer, struct a
 void acl_authorizer_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
     struct acl_authorizer *authorizer = arg;
-    const struct acl_rules *old = authorizer->editions[atomic_load(&authorizer->current)].rules;
+    const struct acl_rules *old = authorizer->versions[atomic_load(&authorizer->current)].rules;
     struct acl_rules *rules;
 
     if (delta != NULL && !changes_entries(delta))
@@ -217,8 +216,8 @@ enum pst_status acl_authorizer_new(const struct broker_options *options, struct 
     authorizer->options = options;
     authorizer->cache = acl_cache_new();
     authorizer->scratch = arena_new(SCRATCH_BYTES);
-    authorizer->editions[0].rules = rules_without_entries(authorizer);
-    if (authorizer->cache == NULL || authorizer->scratch == NULL || authorizer->editions[0].rules == NULL) {
+    authorizer->versions[0].rules = rules_without_entries(authorizer);
+    if (authorizer->cache == NULL || authorizer->scratch == NULL || authorizer->versions[0].rules == NULL) {
         acl_authorizer_free(authorizer);
         return PST_NOMEM;
     }
@@ -230,8 +229,8 @@ void acl_authorizer_free(struct acl_authorizer *authorizer)
 {
     if (authorizer == NULL)
         return;
-    acl_rules_free(authorizer->editions[0].rules);
-    acl_rules_free(authorizer->editions[1].rules);
+    acl_rules_free(authorizer->versions[0].rules);
+    acl_rules_free(authorizer->versions[1].rules);
     acl_cache_free(authorizer->cache);
     arena_free(authorizer->scratch);
     free(authorizer);

@@ -11,7 +11,7 @@
 struct arena;
 
 /* A published version of the rules, and the number of threads that are reading it. */
-struct acl_edition {
+struct acl_version {
     struct acl_rules *rules; /* NULL after running out of memory: everything is denied */
     _Atomic unsigned readers;
 };
@@ -20,7 +20,7 @@ struct acl_edition {
 struct acl_authorizer {
     struct authorizer base;
     const struct broker_options *options;
-    struct acl_edition editions[2]; /* one is current; the next update replaces the other */
+    struct acl_version versions[2]; /* one is current; the next update replaces the other */
     _Atomic unsigned current;
     _Atomic uint64_t generation; /* invalidates the cache; incremented after new rules are published */
     struct acl_cache *cache;

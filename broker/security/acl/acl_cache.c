@@ -6,20 +6,20 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
-#define ANSWERS        (1u << 16) /* 1 MB */
-#define ANSWER_BITS    UINT64_C(0xffff)
+#define CACHE_SLOTS    (1u << 16) /* 1 MB */
+#define OPERATION_BITS UINT64_C(0xffff)
 #define TEXT_BYTES_MAX 256u
 
 /* Each half holds part of the key's hash. If two threads write a slot at once, the mixed halves match a
  * key with a probability of 1 in 2^48. */
-struct answer {
+struct acl_cache_slot {
     _Atomic uint64_t low;
     _Atomic uint64_t high; /* the low 16 bits are the operations */
 };
 
 struct acl_cache {
     uint64_t secret[2];
-    struct answer answers[ANSWERS];
+    struct acl_cache_slot slots[CACHE_SLOTS];
 };
 
 struct acl_cache *acl_cache_new(void)
@@ -41,7 +41,7 @@ void acl_cache_free(struct acl_cache *cache)
 }
 
 /* Writes a short string itself, and the hash of a long one. */
-static uint8_t *put_question_text(const struct acl_cache *cache, uint8_t *at, struct str text)
+static uint8_t *put_cache_key_string(const struct acl_cache *cache, uint8_t *at, struct str text)
 {
     struct hash128 hash;
 
@@ -55,35 +55,35 @@ static uint8_t *put_question_text(const struct acl_cache *cache, uint8_t *at, st
     return at + 2 + text.length;
 }
 
-struct hash128 acl_cache_hash(const struct acl_cache *cache, const struct acl_question *question)
+struct hash128 acl_cache_hash(const struct acl_cache *cache, const struct acl_cache_key *key)
 {
-    uint8_t bytes[sizeof question->generation + sizeof(uint16_t) + 4 * (sizeof(uint16_t) + TEXT_BYTES_MAX)];
+    uint8_t bytes[sizeof key->generation + sizeof(uint16_t) + 4 * (sizeof(uint16_t) + TEXT_BYTES_MAX)];
     uint8_t *at = bytes;
 
-    memcpy(at, &question->generation, sizeof question->generation);
-    at += sizeof question->generation;
-    store_be16(at, question->resource);
-    at = put_question_text(cache, at + sizeof(uint16_t), question->principal->type);
-    at = put_question_text(cache, at, question->principal->name);
-    at = put_question_text(cache, at, question->principal->host);
-    at = put_question_text(cache, at, question->name);
+    memcpy(at, &key->generation, sizeof key->generation);
+    at += sizeof key->generation;
+    store_be16(at, key->resource);
+    at = put_cache_key_string(cache, at + sizeof(uint16_t), key->principal->type);
+    at = put_cache_key_string(cache, at, key->principal->name);
+    at = put_cache_key_string(cache, at, key->principal->host);
+    at = put_cache_key_string(cache, at, key->name);
     return siphash128(cache->secret, str_of_bytes(bytes, (size_t)(at - bytes)));
 }
 
 bool acl_cache_get(const struct acl_cache *cache, const struct hash128 *hash, uint16_t *ret_operations)
 {
-    const struct answer *answer = &cache->answers[hash->low % ANSWERS];
-    uint64_t high = atomic_load_explicit(&answer->high, memory_order_relaxed);
+    const struct acl_cache_slot *slot = &cache->slots[hash->low % CACHE_SLOTS];
+    uint64_t high = atomic_load_explicit(&slot->high, memory_order_relaxed);
 
-    *ret_operations = (uint16_t)(high & ANSWER_BITS);
-    return atomic_load_explicit(&answer->low, memory_order_relaxed) == hash->low &&
-           ((high ^ hash->high) & ~ANSWER_BITS) == 0;
+    *ret_operations = (uint16_t)(high & OPERATION_BITS);
+    return atomic_load_explicit(&slot->low, memory_order_relaxed) == hash->low &&
+           ((high ^ hash->high) & ~OPERATION_BITS) == 0;
 }
 
 void acl_cache_put(struct acl_cache *cache, const struct hash128 *hash, uint16_t operations)
 {
-    struct answer *answer = &cache->answers[hash->low % ANSWERS];
+    struct acl_cache_slot *slot = &cache->slots[hash->low % CACHE_SLOTS];
 
-    atomic_store_explicit(&answer->low, hash->low, memory_order_relaxed);
-    atomic_store_explicit(&answer->high, (hash->high & ~ANSWER_BITS) | operations, memory_order_relaxed);
+    atomic_store_explicit(&slot->low, hash->low, memory_order_relaxed);
+    atomic_store_explicit(&slot->high, (hash->high & ~OPERATION_BITS) | operations, memory_order_relaxed);
 }

@@ -18,14 +18,14 @@ struct acl_cache *acl_cache_new(void); /* NULL if out of memory */
 void acl_cache_free(struct acl_cache *cache);
 
 /* Identifies a decision: a principal and a resource, under one generation of the rules. */
-struct acl_question {
+struct acl_cache_key {
     uint64_t generation;
     const struct principal *principal;
     uint16_t resource; /* the resource type, or another number that distinguishes keys */
     struct str name;
 };
 
-struct hash128 acl_cache_hash(const struct acl_cache *cache, const struct acl_question *question);
+struct hash128 acl_cache_hash(const struct acl_cache *cache, const struct acl_cache_key *key);
 /* Returns false on a cache miss. */
 bool acl_cache_get(const struct acl_cache *cache, const struct hash128 *hash, uint16_t *ret_operations);
 void acl_cache_put(struct acl_cache *cache, const struct hash128 *hash, uint16_t operations);

@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
-#define KEY_BYTES_MAX   (1u << 20)
-#define KEY_PLACE_BYTES (1 + sizeof(uint32_t)) /* the resource type and the length of the host */
+#define KEY_BYTES_MAX    (1u << 20)
+#define KEY_HEADER_BYTES (1 + sizeof(uint32_t)) /* the resource type and the length of the host */
 
 /* ---- grants ---- */
 
@@ -27,7 +27,7 @@ static struct str grant_name(const void *value)
     return ((const struct acl_grant *)value)->name;
 }
 
-static const struct shared_map_kind grant_kind = {grant_name, grant_ref, grant_unref};
+static const struct persistent_map_kind grant_kind = {grant_name, grant_ref, grant_unref};
 
 /* ---- grantees ---- */
 
@@ -42,8 +42,8 @@ static void grantee_unref(void *value)
 
     if (atomic_fetch_sub_explicit(&grantee->references, 1, memory_order_acq_rel) != 1)
         return;
-    shared_map_drop(&grantee->literals);
-    shared_map_drop(&grantee->prefixes);
+    persistent_map_drop(&grantee->literals);
+    persistent_map_drop(&grantee->prefixes);
     free(grantee->lengths);
     free(grantee);
 }
@@ -53,7 +53,7 @@ static struct str grantee_key(const void *value)
     return ((const struct acl_grantee *)value)->key;
 }
 
-static const struct shared_map_kind grantee_kind = {grantee_key, grantee_ref, grantee_unref};
+static const struct persistent_map_kind grantee_kind = {grantee_key, grantee_ref, grantee_unref};
 
 /* Writes a grantee's key, up to the principal at its end. */
 static void begin_key(struct buf *key, int resource, struct str host)
@@ -75,11 +75,11 @@ static struct acl_grantee *grantee_new(struct str key, struct str host, uint64_t
     atomic_init(&grantee->references, 1);
     grantee->owner = owner;
     grantee->key = str_of_bytes(copy, key.length);
-    grantee->host = str_of_bytes(copy + KEY_PLACE_BYTES, host.length);
+    grantee->host = str_of_bytes(copy + KEY_HEADER_BYTES, host.length);
     grantee->principal =
-        str_of_bytes(copy + KEY_PLACE_BYTES + host.length, key.length - KEY_PLACE_BYTES - host.length);
-    shared_map_init(&grantee->literals, &grant_kind);
-    shared_map_init(&grantee->prefixes, &grant_kind);
+        str_of_bytes(copy + KEY_HEADER_BYTES + host.length, key.length - KEY_HEADER_BYTES - host.length);
+    persistent_map_init(&grantee->literals, &grant_kind);
+    persistent_map_init(&grantee->prefixes, &grant_kind);
     return grantee;
 }
 
@@ -90,8 +90,8 @@ static struct acl_grantee *grantee_copy(const struct acl_grantee *from, uint64_t
 
     if (grantee == NULL)
         return NULL;
-    shared_map_copy(&grantee->literals, &from->literals);
-    shared_map_copy(&grantee->prefixes, &from->prefixes);
+    persistent_map_copy(&grantee->literals, &from->literals);
+    persistent_map_copy(&grantee->prefixes, &from->prefixes);
     if (lengths_bytes == 0)
         return grantee;
     grantee->lengths = malloc(lengths_bytes);
@@ -108,7 +108,7 @@ static struct acl_grantee *grantee_copy(const struct acl_grantee *from, uint64_t
 static enum pst_status own_grantee(struct acl_index *index, struct str key, struct str host,
                                    struct acl_grantee **ret)
 {
-    struct acl_grantee *grantee = shared_map_find(&index->grantees, key);
+    struct acl_grantee *grantee = persistent_map_find(&index->grantees, key);
     enum pst_status status;
 
     if (grantee != NULL && grantee->owner == index->number) {
@@ -118,7 +118,7 @@ static enum pst_status own_grantee(struct acl_index *index, struct str key, stru
     grantee = grantee == NULL ? grantee_new(key, host, index->number) : grantee_copy(grantee, index->number);
     if (grantee == NULL)
         return PST_NOMEM;
-    status = shared_map_put(&index->grantees, grantee);
+    status = persistent_map_put(&index->grantees, grantee);
     *ret = grantee;
     grantee_unref(grantee);
     return status;
@@ -149,7 +149,7 @@ static struct str acl_subnet_host(const void *value)
     return ((const struct acl_subnet *)value)->host;
 }
 
-static const struct shared_map_kind subnet_kind = {acl_subnet_host, acl_subnet_ref, acl_subnet_unref};
+static const struct persistent_map_kind subnet_kind = {acl_subnet_host, acl_subnet_ref, acl_subnet_unref};
 
 /* If the host is a subnet, adds `by` (1 or -1) to its count of ACLs. */
 static enum pst_status count_subnet(struct acl_index *index, struct str host, int by)
@@ -161,7 +161,7 @@ static enum pst_status count_subnet(struct acl_index *index, struct str host, in
 
     if (!subnet_parse(host, &range))
         return PST_OK;
-    old = shared_map_find(&index->subnets, host);
+    old = persistent_map_find(&index->subnets, host);
     subnet = malloc(sizeof *subnet + host.length);
     if (subnet == NULL)
         return PST_NOMEM;
@@ -170,8 +170,8 @@ static enum pst_status count_subnet(struct acl_index *index, struct str host, in
     subnet->range = range;
     memcpy(subnet + 1, host.at, host.length);
     subnet->host = str_of_bytes(subnet + 1, host.length);
-    status = subnet->entry_count == 0 ? shared_map_remove(&index->subnets, host)
-                                      : shared_map_put(&index->subnets, subnet);
+    status = subnet->entry_count == 0 ? persistent_map_remove(&index->subnets, host)
+                                      : persistent_map_put(&index->subnets, subnet);
     acl_subnet_unref(subnet);
     return status;
 }
@@ -184,21 +184,21 @@ void acl_index_init(struct acl_index *index, bool counts_all)
 
     *index = (struct acl_index){.counts_all = counts_all};
     index->number = atomic_fetch_add_explicit(&numbers, 1, memory_order_relaxed) + 1;
-    shared_map_init(&index->grantees, &grantee_kind);
-    shared_map_init(&index->subnets, &subnet_kind);
+    persistent_map_init(&index->grantees, &grantee_kind);
+    persistent_map_init(&index->subnets, &subnet_kind);
 }
 
 void acl_index_copy(struct acl_index *to, const struct acl_index *from)
 {
     acl_index_init(to, from->counts_all);
-    shared_map_copy(&to->grantees, &from->grantees);
-    shared_map_copy(&to->subnets, &from->subnets);
+    persistent_map_copy(&to->grantees, &from->grantees);
+    persistent_map_copy(&to->subnets, &from->subnets);
 }
 
 void acl_index_drop(struct acl_index *index)
 {
-    shared_map_drop(&index->grantees);
-    shared_map_drop(&index->subnets);
+    persistent_map_drop(&index->grantees);
+    persistent_map_drop(&index->subnets);
 }
 
 /* ---- changing ---- */
@@ -240,8 +240,8 @@ static uint16_t entry_bit(const struct acl *acl)
 /* Adds the ACL to the grant for its name if `by` is 1, or removes it if `by` is -1. */
 static enum pst_status change_grant(struct acl_grantee *grantee, const struct acl *acl, int by)
 {
-    struct shared_map *grants = acl->pattern == ACL_PREFIXED ? &grantee->prefixes : &grantee->literals;
-    const struct acl_grant *old = shared_map_find(grants, acl->name);
+    struct persistent_map *grants = acl->pattern == ACL_PREFIXED ? &grantee->prefixes : &grantee->literals;
+    const struct acl_grant *old = persistent_map_find(grants, acl->name);
     struct acl_grant *grant = malloc(sizeof *grant + acl->name.length);
     enum pst_status status = PST_OK;
 
@@ -261,8 +261,8 @@ static enum pst_status change_grant(struct acl_grantee *grantee, const struct ac
     if (acl->pattern == ACL_PREFIXED && (old == NULL || grant->entry_count == 0))
         status = count_length(grantee, acl->name.length, by);
     if (status == PST_OK)
-        status =
-            grant->entry_count == 0 ? shared_map_remove(grants, acl->name) : shared_map_put(grants, grant);
+        status = grant->entry_count == 0 ? persistent_map_remove(grants, acl->name)
+                                         : persistent_map_put(grants, grant);
     grant_unref(grant);
     return status;
 }
@@ -276,19 +276,19 @@ static enum pst_status change_grantee(struct acl_index *index, struct str key, s
     if (status == PST_OK)
         status = change_grant(grantee, acl, by);
     if (status == PST_OK && grantee->literals.count + grantee->prefixes.count == 0)
-        status = shared_map_remove(&index->grantees, key);
+        status = persistent_map_remove(&index->grantees, key);
     return status;
 }
 
 /* Whether adding (`by` is 1) or removing (-1) the ACL would change the index. */
 static bool is_change(const struct acl_index *index, struct str key, const struct acl *acl, int by)
 {
-    const struct acl_grantee *grantee = shared_map_find(&index->grantees, key);
+    const struct acl_grantee *grantee = persistent_map_find(&index->grantees, key);
     const struct acl_grant *grant = NULL;
 
     if (grantee != NULL)
-        grant = shared_map_find(acl->pattern == ACL_PREFIXED ? &grantee->prefixes : &grantee->literals,
-                                acl->name);
+        grant = persistent_map_find(acl->pattern == ACL_PREFIXED ? &grantee->prefixes : &grantee->literals,
+                                    acl->name);
     if (grant == NULL || entry_bit(acl) == 0)
         return by > 0 || grant != NULL;
     return (((acl->permission == ACL_ALLOW ? grant->allowed : grant->denied) & entry_bit(acl)) != 0) ==
@@ -334,7 +334,7 @@ enum pst_status acl_index_remove(struct acl_index *index, const struct acl *acl)
 static const struct acl_grantee *grantee_find(const struct acl_index *index, const struct buf *key)
 {
     BUG_ON(key->status != PST_OK); /* no decision is possible without these few hundred bytes */
-    return shared_map_find(&index->grantees, buf_view(key));
+    return persistent_map_find(&index->grantees, buf_view(key));
 }
 
 struct grantee_search {
@@ -386,7 +386,7 @@ const struct acl_grantee **acl_index_find(const struct acl_index *index, const s
     search_host(&search, principal->host);
     search_host(&search, STR_LITERAL(ACL_EVERYWHERE));
     if (index->subnets.count > 0 && subnet_of_address(principal->host, &search.address))
-        shared_map_each(&index->subnets, search_subnet, &search);
+        persistent_map_each(&index->subnets, search_subnet, &search);
     buf_free(&search.key);
     *ret_count = search.count;
     return search.found;
@@ -399,11 +399,11 @@ const struct acl_grant *acl_next_covering(const struct acl_grantee *grantee, str
     const struct acl_grant *grant = NULL;
 
     if (*cursor == BY_NAME) {
-        grant = shared_map_find(&grantee->literals, name);
+        grant = persistent_map_find(&grantee->literals, name);
         *cursor = BY_EVERY_NAME;
     }
     if (grant == NULL && *cursor == BY_EVERY_NAME) {
-        grant = shared_map_find(&grantee->literals, STR_LITERAL(ACL_EVERY_NAME));
+        grant = persistent_map_find(&grantee->literals, STR_LITERAL(ACL_EVERY_NAME));
         *cursor = BY_PREFIXES;
     }
     for (; grant == NULL && *cursor - BY_PREFIXES < grantee->length_count; ++*cursor) {
@@ -411,7 +411,7 @@ const struct acl_grant *acl_next_covering(const struct acl_grantee *grantee, str
 
         if (length > name.length)
             break;
-        grant = shared_map_find(&grantee->prefixes, str_of_bytes(name.at, length));
+        grant = persistent_map_find(&grantee->prefixes, str_of_bytes(name.at, length));
     }
     return grant;
 }

@@ -30,9 +30,9 @@ struct acl_prefix_length {
 /* The ACLs of one principal at one host for one resource type. Principal and host may be wildcards. */
 struct acl_grantee {
     _Atomic unsigned references;
-    uint64_t owner;             /* `number` of the index that may change this grantee */
-    struct shared_map literals; /* struct acl_grant, by name */
-    struct shared_map prefixes;
+    uint64_t owner;                 /* `number` of the index that may change this grantee */
+    struct persistent_map literals; /* struct acl_grant, by name */
+    struct persistent_map prefixes;
     struct acl_prefix_length *lengths; /* ascending */
     unsigned length_count;
     struct str host;
@@ -42,9 +42,9 @@ struct acl_grantee {
 
 struct acl_index {
     uint64_t number;
-    struct shared_map grantees;
-    struct shared_map subnets; /* the ACL hosts that are in CIDR notation */
-    bool counts_all;           /* also index each ACL for acl_index_covers */
+    struct persistent_map grantees;
+    struct persistent_map subnets; /* the ACL hosts that are in CIDR notation */
+    bool counts_all;               /* also index each ACL for acl_index_covers */
 };
 
 void acl_index_init(struct acl_index *index, bool counts_all);

@@ -120,28 +120,29 @@ uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal
 /* ---- explaining a decision ---- */
 
 /* Returns which of a grant's `operations` permits or forbids the requested one. */
-static int8_t deciding_operation(uint32_t operations, enum acl_operation asked)
+static int8_t deciding_operation(uint32_t operations, enum acl_operation requested)
 {
     int8_t operation = ACL_READ;
 
-    if ((operations & ACL_BIT(asked)) != 0)
-        return (int8_t)asked;
+    if ((operations & ACL_BIT(requested)) != 0)
+        return (int8_t)requested;
     if ((operations & ACL_BIT(ACL_ALL)) != 0)
         return ACL_ALL;
-    while ((all_allowed(operations & ACL_BIT(operation)) & ACL_BIT(asked)) == 0)
+    while ((all_allowed(operations & ACL_BIT(operation)) & ACL_BIT(requested)) == 0)
         operation++;
     return operation;
 }
 
-static void blame(const struct acl_grantee *grantee, const struct acl_grant *grant,
-                  enum acl_permission permission, enum acl_operation asked, struct acl_verdict *ret)
+static void set_deciding_acl(const struct acl_grantee *grantee, const struct acl_grant *grant,
+                             enum acl_permission permission, enum acl_operation requested,
+                             struct acl_verdict *ret)
 {
     ret->allowed = permission == ACL_ALLOW;
     ret->reason = ACL_BY_ENTRY;
     ret->entry.pattern = grant->pattern;
     ret->entry.permission = (int8_t)permission;
     ret->entry.operation =
-        deciding_operation(permission == ACL_ALLOW ? grant->allowed : grant->denied, asked);
+        deciding_operation(permission == ACL_ALLOW ? grant->allowed : grant->denied, requested);
     ret->entry.name = grant->name;
     ret->entry.principal = grantee->principal;
     ret->entry.host = grantee->host;
@@ -165,12 +166,12 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
     for (unsigned i = 0; i < count; i++) {
         for (unsigned cursor = 0; (grant = acl_next_covering(grantees[i], name, &cursor)) != NULL;) {
             if ((all_denied(grant->denied) & ACL_BIT(operation)) != 0) {
-                blame(grantees[i], grant, ACL_DENY, operation, ret);
+                set_deciding_acl(grantees[i], grant, ACL_DENY, operation, ret);
                 free(grantees);
                 return;
             }
             if (!ret->allowed && (all_allowed(grant->allowed) & ACL_BIT(operation)) != 0)
-                blame(grantees[i], grant, ACL_ALLOW, operation, ret);
+                set_deciding_acl(grantees[i], grant, ACL_ALLOW, operation, ret);
         }
     }
     free(grantees);
@@ -180,32 +181,32 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
 
 /* ---- deciding for any resource ---- */
 
-struct any_question {
+struct any_resource_query {
     const struct acl_grantee **grantees;
     unsigned count;
     uint32_t wanted; /* the operation itself and ACL_ALL: nothing is implied here */
 };
 
-static bool is_denied(const struct shared_map *grants, struct str name, uint32_t wanted)
+static bool is_denied(const struct persistent_map *grants, struct str name, uint32_t wanted)
 {
-    const struct acl_grant *grant = shared_map_find(grants, name);
+    const struct acl_grant *grant = persistent_map_find(grants, name);
 
     return grant != NULL && (grant->denied & wanted) != 0;
 }
 
 /* Whether a DENY cancels everything that the grant allows. */
-static bool is_overruled(const struct any_question *question, const struct acl_grant *grant)
+static bool is_overruled(const struct any_resource_query *query, const struct acl_grant *grant)
 {
     struct str name = grant->name;
 
-    for (unsigned i = 0; i < question->count; i++) {
-        const struct acl_grantee *grantee = question->grantees[i];
+    for (unsigned i = 0; i < query->count; i++) {
+        const struct acl_grantee *grantee = query->grantees[i];
 
-        if (grant->pattern == ACL_LITERAL && is_denied(&grantee->literals, name, question->wanted))
+        if (grant->pattern == ACL_LITERAL && is_denied(&grantee->literals, name, query->wanted))
             return true;
         for (unsigned k = 0; k < grantee->length_count && grantee->lengths[k].length <= name.length; k++) {
             if (is_denied(&grantee->prefixes, str_of_bytes(name.at, grantee->lengths[k].length),
-                          question->wanted))
+                          query->wanted))
                 return true;
         }
     }
@@ -215,41 +216,41 @@ static bool is_overruled(const struct any_question *question, const struct acl_g
 /* Returns true to continue the search. */
 static bool gives_nothing(void *arg, void *value)
 {
-    const struct any_question *question = arg;
+    const struct any_resource_query *query = arg;
     const struct acl_grant *grant = value;
 
-    return (grant->allowed & question->wanted) == 0 || is_overruled(question, grant);
+    return (grant->allowed & query->wanted) == 0 || is_overruled(query, grant);
 }
 
-static bool gives_any(struct any_question *question)
+static bool gives_any(struct any_resource_query *query)
 {
     bool found = false;
 
-    for (unsigned i = 0; i < question->count; i++) {
+    for (unsigned i = 0; i < query->count; i++) {
         const struct acl_grant *grant =
-            shared_map_find(&question->grantees[i]->literals, STR_LITERAL(ACL_EVERY_NAME));
+            persistent_map_find(&query->grantees[i]->literals, STR_LITERAL(ACL_EVERY_NAME));
 
-        if (grant != NULL && (grant->denied & question->wanted) != 0)
+        if (grant != NULL && (grant->denied & query->wanted) != 0)
             return false;
-        found |= grant != NULL && (grant->allowed & question->wanted) != 0;
+        found |= grant != NULL && (grant->allowed & query->wanted) != 0;
     }
-    for (unsigned i = 0; i < question->count && !found; i++)
-        found = !shared_map_each(&question->grantees[i]->literals, gives_nothing, question) ||
-                !shared_map_each(&question->grantees[i]->prefixes, gives_nothing, question);
+    for (unsigned i = 0; i < query->count && !found; i++)
+        found = !persistent_map_each(&query->grantees[i]->literals, gives_nothing, query) ||
+                !persistent_map_each(&query->grantees[i]->prefixes, gives_nothing, query);
     return found;
 }
 
 bool acl_rules_allow_any(const struct acl_rules *rules, const struct principal *principal,
                          enum acl_operation operation, enum acl_resource resource)
 {
-    struct any_question question = {.wanted = ACL_BIT(operation) | ACL_BIT(ACL_ALL)};
+    struct any_resource_query query = {.wanted = ACL_BIT(operation) | ACL_BIT(ACL_ALL)};
     bool found;
 
     /* Kafka first checks a resource with this name, which handles super users and open rules. */
     if ((acl_rules_allowed(rules, principal, resource, STR_LITERAL("hardcode")) & ACL_BIT(operation)) != 0)
         return true;
-    question.grantees = acl_index_find(&rules->index, principal, resource, &question.count);
-    found = gives_any(&question);
-    free(question.grantees);
+    query.grantees = acl_index_find(&rules->index, principal, resource, &query.count);
+    found = gives_any(&query);
+    free(query.grantees);
     return found;
 }

@@ -21,7 +21,7 @@
 #define FILE_REFRESH_MS    1000
 #define PAUSE_MS_MIN       100 /* overrides smaller settings */
 
-struct miss {
+struct jwks_miss {
     uint64_t hash;
     int64_t until_us; /* 0 if the slot is free */
 };
@@ -35,7 +35,7 @@ struct jwks_source {
     int64_t retry_ms_max;
     pthread_mutex_t lock; /* a leaf lock; guards the next two fields */
     struct jwks *keys;    /* NULL if the file cannot be read */
-    struct miss misses[MISSES_MAX];
+    struct jwks_miss misses[MISSES_MAX];
     int miss_fd;  /* readable when a token has named an unknown key */
     int stop_fd;  /* readable when the thread must stop */
     bool running; /* the thread has been started */
@@ -73,17 +73,17 @@ static bool note_miss(struct jwks_source *source, struct str key_id)
 {
     int64_t now_us = clock_monotonic_us(&real_clock);
     uint64_t hash = str_hash(key_id);
-    struct miss *oldest = &source->misses[0];
+    struct jwks_miss *oldest = &source->misses[0];
 
     for (unsigned i = 0; i < MISSES_MAX; i++) {
-        struct miss *miss = &source->misses[i];
+        struct jwks_miss *miss = &source->misses[i];
 
         if (miss->until_us > now_us && miss->hash == hash)
             return false;
         if (miss->until_us < oldest->until_us)
             oldest = miss;
     }
-    *oldest = (struct miss){hash, now_us + MISS_INTERVAL_US};
+    *oldest = (struct jwks_miss){hash, now_us + MISS_INTERVAL_US};
     return true;
 }
 

@@ -115,7 +115,7 @@ const struct login_mechanism *logins_find(const struct listener_logins *logins, 
 
 static struct principal *principal_of(struct str user, struct str host)
 {
-    return login_may_be_called(user) ? principal_new(STR_LITERAL("User"), user, host) : NULL;
+    return is_valid_user_name(user) ? principal_new(STR_LITERAL("User"), user, host) : NULL;
 }
 
 /* Higher is better.  In order of weight, a listener authenticates its clients, is not SSL (so that adding a

@@ -26,8 +26,8 @@ struct listener_logins {
     bool needed; /* clients must authenticate before other requests */
     struct login_mechanism mechanisms[LOGIN_MECHANISMS_MAX];
     unsigned mechanism_count;
-    int64_t frame_bytes_max; /* applies until the client has authenticated */
-    int64_t refusal_ms;      /* the delay before the response to a failed authentication */
+    int64_t frame_bytes_max;  /* applies until the client has authenticated */
+    int64_t failure_delay_ms; /* the delay before the response to a failed authentication */
 };
 
 /* Opens neither files nor sockets. Borrows `listeners` and `options` only during the call. On PST_INVALID,
@@ -48,7 +48,7 @@ const struct listener_logins *logins_of_listener(const struct logins *logins, un
 const struct login_mechanism *logins_find(const struct listener_logins *logins, struct str name);
 
 /* Whether this is a valid user name. "*" is not, because it is the wildcard in ACLs. */
-static inline bool login_may_be_called(struct str user)
+static inline bool is_valid_user_name(struct str user)
 {
     return !str_equal_text(user, "*");
 }

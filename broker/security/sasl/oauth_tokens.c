@@ -267,7 +267,7 @@ static bool check_signature(const struct oauth_signed *tokens, const struct jwt 
 }
 
 /* A token's aud claim must contain an expected audience, and must be absent if none is expected. */
-static bool is_for_us(const struct oauth_signed *tokens, const json_t *audience)
+static bool has_expected_audience(const struct oauth_signed *tokens, const json_t *audience)
 {
     struct str wanted = str_items(str_of(tokens->audience));
     bool found = false;
@@ -306,7 +306,7 @@ static bool check_times(const struct oauth_signed *tokens, const json_t *claims,
 }
 
 /* The scope is not used, but Kafka refuses a token whose scope is blank or repeats an item. */
-static bool has_good_scope(const json_t *scope)
+static bool has_valid_scope(const json_t *scope)
 {
     json_t *seen;
     bool good = true;
@@ -331,7 +331,7 @@ static bool check_signed_claims(const struct oauth_signed *tokens, const json_t 
     const json_t *audience = jwt_member(claims, "aud");
     struct str issuer = jwt_member_string(claims, "iss");
 
-    if (!is_for_us(tokens, audience))
+    if (!has_expected_audience(tokens, audience))
         return refuse_grant(
             grant, arena, "the token's audience is %.*s, but sasl.oauthbearer.expected.audience is %s",
             STR_FORMAT(
@@ -343,7 +343,7 @@ static bool check_signed_claims(const struct oauth_signed *tokens, const json_t 
                             STR_FORMAT(quote_claim(issuer)), tokens->issuer);
     if (!check_times(tokens, claims, now_ms, arena, grant))
         return false;
-    if (!has_good_scope(jwt_member(claims, tokens->scope_claim)))
+    if (!has_valid_scope(jwt_member(claims, tokens->scope_claim)))
         return refuse_grant(grant, arena, "the token's claim %s has a blank or repeated item",
                             tokens->scope_claim);
     return grant_user(trim_claim(jwt_member_string(claims, tokens->user_claim)), tokens->user_claim, arena,

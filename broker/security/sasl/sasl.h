@@ -16,16 +16,16 @@
     "Authentication failed: Client requested an authorization id that is different from username"
 
 enum sasl_outcome {
-    SASL_GOES_ON, /* the client must send another token */
-    SASL_DONE,    /* the client has authenticated as `user` */
+    SASL_CONTINUE, /* the client must send another token */
+    SASL_DONE,     /* the client has authenticated as `user` */
     SASL_REFUSED,
-    SASL_BROKEN, /* out of memory */
+    SASL_NOMEM, /* out of memory */
 };
 
 struct sasl_step {
     /* The step appends its token for the client. With SASL_REFUSED it appends the error message, or
      * nothing for the default message. */
-    struct buf *answer;
+    struct buf *response;
     int64_t now_ms; /* wall-clock time */
     /* With SASL_DONE, the authenticated user. With SASL_REFUSED, the claimed name or null. Valid as long
      * as the exchange and the token. */

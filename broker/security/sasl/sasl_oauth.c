@@ -122,9 +122,9 @@ static enum sasl_outcome refuse_token(struct oauth_exchange *exchange, struct st
             : arena_printf(exchange->arena, "{\"status\":\"insufficient_scope\", \"scope\":\"%.*s\"}",
                            STR_FORMAT(missing_scope));
     if (exchange->problem == NULL)
-        return SASL_BROKEN;
-    buf_append_text(step->answer, exchange->problem);
-    return SASL_GOES_ON;
+        return SASL_NOMEM;
+    buf_append_text(step->response, exchange->problem);
+    return SASL_CONTINUE;
 }
 
 static enum sasl_outcome oauth_step(struct sasl_exchange *base, struct str text, struct sasl_step *step)
@@ -136,7 +136,7 @@ static enum sasl_outcome oauth_step(struct sasl_exchange *base, struct str text,
 
     if (exchange->problem != NULL) {
         if (text.length == 1 && text.at[0] == SEPARATOR)
-            buf_append_text(step->answer, exchange->problem);
+            buf_append_text(step->response, exchange->problem);
         step->reason = exchange->refusal;
         return SASL_REFUSED;
     }
@@ -150,7 +150,7 @@ static enum sasl_outcome oauth_step(struct sasl_exchange *base, struct str text,
     }
     if (!str_is_null(message.as_user) && !str_equal(message.as_user, grant.user)) {
         buf_printf(
-            step->answer,
+            step->response,
             "Authentication failed: Client requested an authorization id (%.*s) that is different from "
             "the token's principal name (%.*s)",
             STR_FORMAT(message.as_user), STR_FORMAT(grant.user));

@@ -29,13 +29,13 @@ static bool digest_password(const struct sasl_plain *plain, struct str password,
 
 bool sasl_plain_check(const struct sasl_mechanism *mechanism, struct str user, struct str password)
 {
-    static const uint8_t nobodys[DIGEST_BYTES];
+    static const uint8_t dummy_digest[DIGEST_BYTES];
     const struct sasl_plain *plain = CONTAINER_OF(mechanism, const struct sasl_plain, base);
     const uint8_t *expected = hashmap_get(plain->digests, user);
     uint8_t digest[DIGEST_BYTES];
 
     return digest_password(plain, password, digest) &&
-           CRYPTO_memcmp(digest, expected == NULL ? nobodys : expected, sizeof digest) == 0;
+           CRYPTO_memcmp(digest, expected == NULL ? dummy_digest : expected, sizeof digest) == 0;
 }
 
 /* Returns the number of parts, or PART_COUNT + 1 if there are too many. */
@@ -65,16 +65,16 @@ static enum sasl_outcome plain_step(struct sasl_exchange *exchange, struct str t
     /* In a malformed token the second part may be the password. */
     step->user = count == PART_COUNT ? parts[1] : str_null();
     if (count != PART_COUNT)
-        buf_printf(step->answer, "Invalid SASL/PLAIN response: expected %d tokens, got %u", PART_COUNT,
+        buf_printf(step->response, "Invalid SASL/PLAIN response: expected %d tokens, got %u", PART_COUNT,
                    count);
     else if (parts[1].length == 0)
-        buf_append_text(step->answer, "Authentication failed: username not specified");
+        buf_append_text(step->response, "Authentication failed: username not specified");
     else if (parts[2].length == 0)
-        buf_append_text(step->answer, "Authentication failed: password not specified");
+        buf_append_text(step->response, "Authentication failed: password not specified");
     else if (!sasl_plain_check(&plain->base, parts[1], parts[2]))
-        buf_append_text(step->answer, "Authentication failed: Invalid username or password");
+        buf_append_text(step->response, "Authentication failed: Invalid username or password");
     else if (parts[0].length > 0 && !str_equal(parts[0], parts[1]))
-        buf_append_text(step->answer, SASL_OTHER_USER);
+        buf_append_text(step->response, SASL_OTHER_USER);
     else
         return SASL_DONE;
     return SASL_REFUSED;
@@ -103,7 +103,7 @@ static void plain_free(struct sasl_mechanism *mechanism)
     free(plain);
 }
 
-static enum pst_status add_account(struct sasl_plain *plain, struct str user, struct str password)
+static enum pst_status add_plain_user(struct sasl_plain *plain, struct str user, struct str password)
 {
     uint8_t *digest = malloc(DIGEST_BYTES);
     enum pst_status status = PST_NOMEM;
@@ -133,8 +133,8 @@ enum pst_status sasl_plain_new(const struct jaas_module *accounts, struct sasl_m
         struct str name = accounts->options[i].name;
 
         if (name.length > prefix && memcmp(name.at, USER_PREFIX, prefix) == 0)
-            status = add_account(plain, str_of_bytes(name.at + prefix, name.length - prefix),
-                                 accounts->options[i].value);
+            status = add_plain_user(plain, str_of_bytes(name.at + prefix, name.length - prefix),
+                                    accounts->options[i].value);
     }
     if (status == PST_OK)
         *ret = &plain->base;

@@ -20,7 +20,7 @@ struct scram_exchange {
 
 static enum sasl_outcome outcome_of(enum pst_status status, enum sasl_outcome good)
 {
-    return status == PST_OK ? good : status == PST_NOMEM ? SASL_BROKEN : SASL_REFUSED;
+    return status == PST_OK ? good : status == PST_NOMEM ? SASL_NOMEM : SASL_REFUSED;
 }
 
 /* Refuses an unknown user at this step, as Kafka does. Delegation tokens are not supported. */
@@ -28,7 +28,7 @@ static enum sasl_outcome challenge(struct scram_exchange *exchange, struct str t
 {
     const struct sasl_scram *scram = exchange->scram;
     struct scram_server *server = &exchange->server;
-    struct scram_account account;
+    struct scram_stored_credential credential;
     enum pst_status status = scram_server_begin(server, scram->kind, token);
 
     exchange->challenged = true;
@@ -37,19 +37,20 @@ static enum sasl_outcome challenge(struct scram_exchange *exchange, struct str t
         return outcome_of(status, SASL_REFUSED);
     }
     step->user = server->user;
-    if (server->with_token || !scram_accounts_find(scram->accounts, scram->kind, server->user, &account)) {
+    if (server->with_token || !scram_accounts_find(scram->accounts, scram->kind, server->user, &credential)) {
         step->reason = server->with_token ? "delegation tokens are not supported"
                                           : "the user has no password for this mechanism";
         return SASL_REFUSED;
     }
     if (server->as_other_user) {
-        buf_append_text(step->answer, SASL_OTHER_USER);
+        buf_append_text(step->response, SASL_OTHER_USER);
         return SASL_REFUSED;
     }
-    status = scram_server_challenge(server, &account.keys, str_of_bytes(account.salt, account.salt_bytes),
-                                    account.iterations, str_null(), step->answer);
-    OPENSSL_cleanse(&account, sizeof account);
-    return outcome_of(status, SASL_GOES_ON);
+    status =
+        scram_server_challenge(server, &credential.keys, str_of_bytes(credential.salt, credential.salt_bytes),
+                               credential.iterations, str_null(), step->response);
+    OPENSSL_cleanse(&credential, sizeof credential);
+    return outcome_of(status, SASL_CONTINUE);
 }
 
 static enum sasl_outcome scram_step(struct sasl_exchange *base, struct str token, struct sasl_step *step)
@@ -60,7 +61,7 @@ static enum sasl_outcome scram_step(struct sasl_exchange *base, struct str token
     if (!exchange->challenged)
         return challenge(exchange, token, step);
     step->user = exchange->server.user;
-    status = scram_server_verify(&exchange->server, token, step->answer);
+    status = scram_server_verify(&exchange->server, token, step->response);
     if (exchange->server.repeated_nonce)
         step->reason = "the client repeats its nonce, as librdkafka 2.0.2 and its kcat do: upgrade "
                        "librdkafka, or use PLAIN over TLS";

@@ -75,8 +75,8 @@ static const struct metadata_image *newest_image(struct scram_accounts *accounts
 }
 
 /* Validates the lengths, because other brokers also write these records. */
-static bool read_account(const struct user_scram_credential_record *record, enum scram_mechanism mechanism,
-                         struct scram_account *ret)
+static bool read_stored_credential(const struct user_scram_credential_record *record,
+                                   enum scram_mechanism mechanism, struct scram_stored_credential *ret)
 {
     unsigned key_bytes = scram_key_bytes(mechanism);
 
@@ -93,7 +93,7 @@ static bool read_account(const struct user_scram_credential_record *record, enum
 }
 
 bool scram_accounts_find(struct scram_accounts *accounts, enum scram_mechanism mechanism, struct str user,
-                         struct scram_account *ret)
+                         struct scram_stored_credential *ret)
 {
     const struct metadata_image *image = newest_image(accounts);
     struct arena *arena = arena_new(RECORD_MEMORY_BYTES);
@@ -102,7 +102,7 @@ bool scram_accounts_find(struct scram_accounts *accounts, enum scram_mechanism m
 
     if (image != NULL && arena != NULL)
         record = metadata_credential_find(image, user, (int8_t)mechanism, arena);
-    found = record != NULL && read_account(record, mechanism, ret);
+    found = record != NULL && read_stored_credential(record, mechanism, ret);
     arena_free(arena);
     metadata_release(image);
     return found;
@@ -111,18 +111,19 @@ bool scram_accounts_find(struct scram_accounts *accounts, enum scram_mechanism m
 /* ---- checking a cleartext password ---- */
 
 /* Binds a password to the stored key that it was checked against. */
-static bool make_proof(const struct scram_accounts *accounts, const struct scram_account *account,
-                       struct str password, uint8_t proof[PROOF_BYTES])
+static bool make_proof(const struct scram_accounts *accounts,
+                       const struct scram_stored_credential *credential, struct str password,
+                       uint8_t proof[PROOF_BYTES])
 {
     uint8_t inner[PROOF_BYTES];
 
     return HMAC(EVP_sha256(), accounts->proof_key, PROOF_BYTES, (const uint8_t *)password.at, password.length,
                 inner, NULL) != NULL &&
-           HMAC(EVP_sha256(), inner, PROOF_BYTES, account->keys.stored, sizeof account->keys.stored, proof,
-                NULL) != NULL;
+           HMAC(EVP_sha256(), inner, PROOF_BYTES, credential->keys.stored, sizeof credential->keys.stored,
+                proof, NULL) != NULL;
 }
 
-static bool was_right(struct scram_accounts *accounts, const uint8_t proof[PROOF_BYTES])
+static bool is_proof_cached(struct scram_accounts *accounts, const uint8_t proof[PROOF_BYTES])
 {
     bool was;
 
@@ -132,22 +133,22 @@ static bool was_right(struct scram_accounts *accounts, const uint8_t proof[PROOF
     return was;
 }
 
-static void note_right(struct scram_accounts *accounts, const uint8_t proof[PROOF_BYTES])
+static void cache_proof(struct scram_accounts *accounts, const uint8_t proof[PROOF_BYTES])
 {
     pthread_mutex_lock(&accounts->proofs_lock);
     memcpy(accounts->proofs[proof[0]], proof, PROOF_BYTES);
     pthread_mutex_unlock(&accounts->proofs_lock);
 }
 
-static bool is_password(const struct scram_account *account, enum scram_mechanism mechanism,
+static bool is_password(const struct scram_stored_credential *credential, enum scram_mechanism mechanism,
                         struct str password)
 {
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
     struct scram_keys keys;
-    bool is = scram_salt_password(mechanism, password, str_of_bytes(account->salt, account->salt_bytes),
-                                  account->iterations, salted) &&
+    bool is = scram_salt_password(mechanism, password, str_of_bytes(credential->salt, credential->salt_bytes),
+                                  credential->iterations, salted) &&
               scram_make_keys(mechanism, salted, &keys) &&
-              CRYPTO_memcmp(keys.stored, account->keys.stored, scram_key_bytes(mechanism)) == 0;
+              CRYPTO_memcmp(keys.stored, credential->keys.stored, scram_key_bytes(mechanism)) == 0;
 
     OPENSSL_cleanse(salted, sizeof salted);
     return is;
@@ -157,25 +158,25 @@ bool scram_accounts_check(struct scram_accounts *accounts, unsigned mechanisms, 
                           struct str password)
 {
     /* An unknown user is checked against a dummy, so that the refusal takes as long. */
-    static const struct scram_account nobody = {.iterations = SCRAM_ITERATIONS_MIN};
+    static const struct scram_stored_credential dummy = {.iterations = SCRAM_ITERATIONS_MIN};
     uint8_t proof[PROOF_BYTES];
     bool exists = false;
 
     for (int i = SCRAM_SHA_512; i >= SCRAM_SHA_256; i--) {
-        struct scram_account account = {.iterations = 0};
+        struct scram_stored_credential credential = {.iterations = 0};
 
         if ((mechanisms & 1u << i) == 0 ||
-            !scram_accounts_find(accounts, (enum scram_mechanism)i, user, &account))
+            !scram_accounts_find(accounts, (enum scram_mechanism)i, user, &credential))
             continue;
         exists = true;
-        if (!make_proof(accounts, &account, password, proof))
+        if (!make_proof(accounts, &credential, password, proof))
             return false;
-        if (was_right(accounts, proof))
+        if (is_proof_cached(accounts, proof))
             return true;
-        if (is_password(&account, (enum scram_mechanism)i, password)) {
-            note_right(accounts, proof);
+        if (is_password(&credential, (enum scram_mechanism)i, password)) {
+            cache_proof(accounts, proof);
             return true;
         }
     }
-    return !exists && is_password(&nobody, SCRAM_SHA_512, password);
+    return !exists && is_password(&dummy, SCRAM_SHA_512, password);
 }

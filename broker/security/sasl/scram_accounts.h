@@ -10,7 +10,7 @@
 
 struct scram_accounts;
 
-struct scram_account {
+struct scram_stored_credential {
     struct scram_keys keys;
     int32_t iterations;
     size_t salt_bytes;
@@ -22,7 +22,7 @@ void scram_accounts_free(struct scram_accounts *accounts);
 void scram_accounts_follow(struct scram_accounts *accounts, const struct metadata_image *image);
 /* Returns false if the user has no usable credential for the mechanism. */
 bool scram_accounts_find(struct scram_accounts *accounts, enum scram_mechanism mechanism, struct str user,
-                         struct scram_account *ret);
+                         struct scram_stored_credential *ret);
 
 /* Whether this is the user's password for one of `mechanisms` (bits 1 << enum scram_mechanism). Hashing
  * takes milliseconds, even for an unknown user, unless an earlier success with the same credential is

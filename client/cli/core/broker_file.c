@@ -54,7 +54,7 @@ bool broker_file_read(const struct out_dir *dir, const char *name, struct broker
         properties_each(buf_view(&ret->text), note_broker_setting, ret) != PST_OK)
         error = ENOMEM;
     if (error != 0)
-        cli_complain(dir->cli, "%s/%s.properties: %s", dir->path, name, strerror(error));
+        cli_error(dir->cli, "%s/%s.properties: %s", dir->path, name, strerror(error));
     return error == 0;
 }
 

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-void cli_complain(const struct cli *cli, const char *format, ...)
+void cli_error(const struct cli *cli, const char *format, ...)
 {
     va_list arguments;
 
@@ -21,22 +21,22 @@ void cli_complain(const struct cli *cli, const char *format, ...)
     fputc('\n', stderr);
 }
 
-void cli_remark(const struct cli *cli, const char *text)
+void cli_hint(const struct cli *cli, const char *text)
 {
     if (!cli->quiet && !cli->json && isatty(STDERR_FILENO) == 1)
-        cli_complain(cli, "%s", text);
+        cli_error(cli, "%s", text);
 }
 
-bool cli_confirm(const struct cli *cli, const char *question)
+bool cli_confirm(const struct cli *cli, const char *prompt)
 {
     char reply[16];
 
     if (isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1)
         return true;
-    cli_printf(stderr, "penstock %s: %s [y/N] ", cli->command, question);
+    cli_printf(stderr, "penstock %s: %s [y/N] ", cli->command, prompt);
     if (fgets(reply, sizeof reply, stdin) != NULL && (reply[0] == 'y' || reply[0] == 'Y'))
         return true;
-    cli_complain(cli, "nothing was changed");
+    cli_error(cli, "nothing was changed");
     return false;
 }
 
@@ -66,7 +66,7 @@ static const char *advice_for(pst_err_t code)
     }
 }
 
-void cli_complain_code(const struct cli *cli, pst_err_t code, const char *text, const char *format, ...)
+void cli_report_code(const struct cli *cli, pst_err_t code, const char *text, const char *format, ...)
 {
     va_list arguments;
 
@@ -78,9 +78,9 @@ void cli_complain_code(const struct cli *cli, pst_err_t code, const char *text, 
     fputs(advice_for(code), stderr);
 }
 
-void cli_complain_error(const struct cli *cli, const char *what, const struct pst_error *error)
+void cli_report_error(const struct cli *cli, const char *what, const struct pst_error *error)
 {
-    cli_complain_code(cli, error->code, error->text, "%s", what);
+    cli_report_code(cli, error->code, error->text, "%s", what);
 }
 
 int cli_usage(const struct cli *cli, const char *format, ...)
@@ -104,8 +104,8 @@ bool cli_number(const struct cli *cli, const char *name, const char *text, int64
         *ret = number;
         return true;
     }
-    cli_complain(cli, "%s %s: expected a whole number from %lld to %lld", name, text, (long long)min,
-                 (long long)max);
+    cli_error(cli, "%s %s: expected a whole number from %lld to %lld", name, text, (long long)min,
+              (long long)max);
     return false;
 }
 
@@ -116,19 +116,19 @@ bool cli_partition_count(const struct cli *cli, const char *topic, int32_t *ret_
     pst_err_t code;
 
     if (pst_describe_topics(cli->client, &topic, 1, CLI_TIMEOUT_MS, &topics, &error) != 0) {
-        cli_complain_error(cli, topic, &error);
+        cli_report_error(cli, topic, &error);
         return false;
     }
     code = topics->count == 0 ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : topics->topics[0].code;
     if (code == 0)
         *ret_count = (int32_t)topics->topics[0].partition_count;
     else
-        cli_complain_code(cli, code, NULL, "%s", topic);
+        cli_report_code(cli, code, NULL, "%s", topic);
     pst_result_free(topics);
     return code == 0;
 }
 
-void cli_tell_done(const struct cli *cli, const char *done, const char *kind, const char *name)
+void cli_print_done(const struct cli *cli, const char *done, const char *kind, const char *name)
 {
     if (cli->quiet)
         return;

@@ -98,9 +98,9 @@ void cli_forget_settings(struct cli *cli);
  * reports when brokers become unreachable. Returns false after printing an error. */
 bool cli_connect(struct cli *cli);
 /* Returns whether the client authenticates as this user. */
-bool cli_logs_in_as(const struct cli *cli, const char *user);
+bool cli_authenticates_as(const struct cli *cli, const char *user);
 /* Returns whether a missing topic would be auto-created; true if the broker's setting cannot be read. */
-bool cli_makes_topics(const struct cli *cli);
+bool cli_auto_creates_topics(const struct cli *cli);
 /* Fetches the topic's partition count. Returns false after printing an error. */
 bool cli_partition_count(const struct cli *cli, const char *topic, int32_t *ret_count);
 void cli_disconnect(struct cli *cli);
@@ -108,18 +108,18 @@ void cli_disconnect(struct cli *cli);
 void cli_end(struct cli *cli);
 
 /* Prints "penstock COMMAND: ..." on stderr as one line, with control characters escaped. */
-void cli_complain(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void cli_error(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Prints a hint if stderr is a terminal, except with -q or -J. */
-void cli_remark(const struct cli *cli, const char *text);
+void cli_hint(const struct cli *cli, const char *text);
 /* Prints "penstock COMMAND: orders 1: TEXT (NAME)", followed by advice for some error codes. `format`
  * names the subject. If `text` is NULL, the code's standard text is used. */
-void cli_complain_code(const struct cli *cli, pst_err_t code, const char *text, const char *format, ...)
+void cli_report_code(const struct cli *cli, pst_err_t code, const char *text, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 /* The same for a failed library call. */
-void cli_complain_error(const struct cli *cli, const char *what, const struct pst_error *error);
+void cli_report_error(const struct cli *cli, const char *what, const struct pst_error *error);
 /* Asks at a terminal before a risky step.  True if the reply is yes, or if standard input or standard error
  * is not a terminal. */
-bool cli_confirm(const struct cli *cli, const char *question);
+bool cli_confirm(const struct cli *cli, const char *prompt);
 /* Prints an error about the command line, and returns CLI_USAGE. */
 int cli_usage(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
@@ -129,7 +129,7 @@ bool cli_number(const struct cli *cli, const char *name, const char *text, int64
 
 /* Reports a completed action as "created orders" or {"topic":"orders","outcome":"created"}. Prints nothing
  * with -q. */
-void cli_tell_done(const struct cli *cli, const char *done, const char *kind, const char *name);
+void cli_print_done(const struct cli *cli, const char *done, const char *kind, const char *name);
 
 /* A progress bar, shown only on a terminal and without -q. */
 struct cli_progress {

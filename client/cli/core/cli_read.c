@@ -15,7 +15,7 @@ static bool set_broker(const struct cli *cli, const char *from, const char *addr
 
     if (pst_config_set(cli->config, "bootstrap.servers", address, &error) == 0)
         return true;
-    cli_complain(cli, "%s: %s", from, error.text);
+    cli_error(cli, "%s: %s", from, error.text);
     return false;
 }
 
@@ -106,7 +106,7 @@ static int take_common(struct cli *cli, const struct cli_flag *flag, const char 
 }
 
 /* The state of one pass over the command line. */
-struct reading {
+struct flag_parser {
     struct cli *cli;
     void *arg;
     int argc;
@@ -122,10 +122,10 @@ static const char *const rounds[] = {"q", "F", "bXJth"};
 
 /* Parses one flag. `rest` is the remainder of its argument, or NULL or "" if there is none. Sets *ret_used
  * if the flag takes a value. Returns the same codes as take_common. */
-static int read_option(struct reading *reading, char letter, struct str name, const char *rest,
+static int read_option(struct flag_parser *parser, char letter, struct str name, const char *rest,
                        bool *ret_used)
 {
-    const struct cli_syntax *syntax = reading->cli->syntax;
+    const struct cli_syntax *syntax = parser->cli->syntax;
     const struct cli_flag *option = find_flag(syntax->flags, syntax->flag_count, letter, name);
     bool is_common = option == NULL;
     const char *value = rest;
@@ -133,23 +133,23 @@ static int read_option(struct reading *reading, char letter, struct str name, co
     if (is_common)
         option = find_flag(common_flags, COMMON_FLAG_COUNT, letter, name);
     if (option == NULL || (letter == '\0' && option->value == NULL && rest != NULL))
-        return cli_usage(reading->cli, "unknown option '%s'", reading->argv[reading->at]);
+        return cli_usage(parser->cli, "unknown option '%s'", parser->argv[parser->at]);
     *ret_used = option->value != NULL;
     if (*ret_used && (value == NULL || (letter != '\0' && value[0] == '\0'))) {
-        if (reading->at + 1 == reading->argc)
-            return cli_usage(reading->cli, "option '%s' needs a value", reading->argv[reading->at]);
-        value = reading->argv[++reading->at];
+        if (parser->at + 1 == parser->argc)
+            return cli_usage(parser->cli, "option '%s' needs a value", parser->argv[parser->at]);
+        value = parser->argv[++parser->at];
     }
-    if (is_common ? strchr(reading->round, option->letter) == NULL : reading->round != LAST_ROUND)
+    if (is_common ? strchr(parser->round, option->letter) == NULL : parser->round != LAST_ROUND)
         return CLI_OK;
     if (is_common)
-        return take_common(reading->cli, option, value);
-    reading->cli->given |= UINT64_C(1) << (option - syntax->flags);
-    return cli_flag_apply(reading->cli, option, *ret_used ? value : NULL, reading->arg) ? CLI_OK : CLI_USAGE;
+        return take_common(parser->cli, option, value);
+    parser->cli->given |= UINT64_C(1) << (option - syntax->flags);
+    return cli_flag_apply(parser->cli, option, *ret_used ? value : NULL, parser->arg) ? CLI_OK : CLI_USAGE;
 }
 
 /* Parses "--name", "--name=value", "-n", "-nVALUE" or "-abc". */
-static int read_argument(struct reading *reading, const char *word)
+static int read_argument(struct flag_parser *parser, const char *word)
 {
     int result = CLI_OK;
     bool used = false;
@@ -157,28 +157,28 @@ static int read_argument(struct reading *reading, const char *word)
     if (word[1] == '-') {
         size_t length = strcspn(word + 2, "=");
 
-        return read_option(reading, '\0', str_of_bytes(word + 2, length),
+        return read_option(parser, '\0', str_of_bytes(word + 2, length),
                            word[2 + length] == '=' ? word + 3 + length : NULL, &used);
     }
     for (const char *at = word + 1; *at != '\0' && !used && result == CLI_OK; at++)
-        result = read_option(reading, *at, str_of(""), at + 1, &used);
+        result = read_option(parser, *at, str_of(""), at + 1, &used);
     return result;
 }
 
-static int read_words(struct reading *reading, const char *round)
+static int read_words(struct flag_parser *parser, const char *round)
 {
-    struct cli *cli = reading->cli;
+    struct cli *cli = parser->cli;
     bool literal = false;
     int result = CLI_OK;
 
-    reading->round = round;
-    for (reading->at = 1; reading->at < reading->argc && result == CLI_OK; reading->at++) {
-        char *word = reading->argv[reading->at];
+    parser->round = round;
+    for (parser->at = 1; parser->at < parser->argc && result == CLI_OK; parser->at++) {
+        char *word = parser->argv[parser->at];
 
         if (strcmp(word, "--") == 0 && !literal)
             literal = true;
         else if (!literal && word[0] == '-' && word[1] != '\0')
-            result = read_argument(reading, word);
+            result = read_argument(parser, word);
         else if (round == LAST_ROUND)
             cli->argv[cli->argc++] = word;
     }
@@ -188,7 +188,7 @@ static int read_words(struct reading *reading, const char *round)
 int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg)
 {
     const char *broker = getenv("PENSTOCK_BROKER");
-    struct reading reading = {.cli = cli, .arg = arg, .argc = argc, .argv = argv};
+    struct flag_parser parser = {.cli = cli, .arg = arg, .argc = argc, .argv = argv};
     int result = CLI_OK;
 
     *cli = (struct cli){.command = syntax->command,
@@ -201,7 +201,7 @@ int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **
         !set_broker(cli, "PENSTOCK_BROKER", broker != NULL ? broker : DEFAULT_BROKER))
         return CLI_USAGE;
     for (size_t i = 0; i < sizeof rounds / sizeof rounds[0] && result == CLI_OK; i++)
-        result = read_words(&reading, rounds[i]);
+        result = read_words(&parser, rounds[i]);
     if (result == CLI_HELP)
         print_command_help(syntax);
     return result;

@@ -31,7 +31,7 @@ bool cli_has_setting(const struct cli *cli, const char *key)
     return false;
 }
 
-bool cli_logs_in_as(const struct cli *cli, const char *user)
+bool cli_authenticates_as(const struct cli *cli, const char *user)
 {
     struct str jaas = str_of(pst_config_get(cli->config, "sasl.jaas.config"));
     struct jaas_module module;
@@ -67,7 +67,7 @@ bool cli_set(const struct cli *cli, const char *key, const char *value)
 
     if (pst_config_set(cli->config, key, value, &error) == 0)
         return true;
-    cli_complain(cli, "%s", error.text);
+    cli_error(cli, "%s", error.text);
     return false;
 }
 
@@ -86,13 +86,13 @@ bool cli_set_pair(struct cli *cli, const char *pair)
     bool set;
 
     if (equals == NULL || equals == pair) {
-        cli_complain(cli, "-X %s: expected KEY=VALUE", pair);
+        cli_error(cli, "-X %s: expected KEY=VALUE", pair);
         return false;
     }
     key = str_dup(str_of_bytes(pair, (size_t)(equals - pair)));
     set = key != NULL && pst_config_set(cli->config, key, equals + 1, &error) == 0;
     if (!set)
-        cli_complain(cli, "-X: %s", key == NULL ? "out of memory" : error.text); /* the value may be secret */
+        cli_error(cli, "-X: %s", key == NULL ? "out of memory" : error.text); /* the value may be secret */
     else
         set = remember_key(cli, key);
     free(key);
@@ -102,7 +102,7 @@ bool cli_set_pair(struct cli *cli, const char *pair)
 /* ---- files ---- */
 
 /* Returns whether the key matters only to Java applications. */
-static bool is_of_programs(const char *key)
+static bool is_java_only_setting(const char *key)
 {
     static const char *const beginnings[] = {"key.serializer",
                                              "key.deserializer",
@@ -136,7 +136,7 @@ static bool is_of_programs(const char *key)
     return false;
 }
 
-struct loading {
+struct settings_loader {
     struct cli *cli;
     const char *path;
     bool failed;
@@ -145,12 +145,12 @@ struct loading {
 /* Like Java's clients, ignores unknown keys and trims the value. */
 static enum pst_status load_client_setting(void *arg, const char *key, const char *value, unsigned line)
 {
-    struct loading *loading = arg;
+    struct settings_loader *loading = arg;
     struct cli *cli = loading->cli;
     struct pst_error error;
     char *text;
 
-    if (is_of_programs(key))
+    if (is_java_only_setting(key))
         return PST_OK;
     text = str_dup(option_trim(str_of(value)));
     if (text == NULL)
@@ -158,10 +158,10 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
     if (pst_config_set(cli->config, key, text, &error) == 0) {
         loading->failed |= !remember_key(cli, key);
     } else if (pst_config_get(cli->config, key) != NULL) {
-        cli_complain(cli, "%s:%u: %s", loading->path, line, error.text);
+        cli_error(cli, "%s:%u: %s", loading->path, line, error.text);
         loading->failed = true;
     } else if (!cli->quiet) {
-        cli_complain(cli, "%s:%u: %s; ignored", loading->path, line, error.text);
+        cli_error(cli, "%s:%u: %s; ignored", loading->path, line, error.text);
     }
     explicit_bzero(text, strlen(text));
     free(text);
@@ -170,18 +170,18 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
 
 bool cli_load_settings(struct cli *cli, const char *path)
 {
-    struct loading loading = {cli, path, false};
+    struct settings_loader loading = {cli, path, false};
     enum pst_status status;
     size_t length;
     char *text;
 
     status = file_read_all(path, FILE_BYTES_MAX, &text, &length);
     if (status != PST_OK) {
-        cli_complain(cli, "-F %s: %s", path, pst_status_text(status));
+        cli_error(cli, "-F %s: %s", path, pst_status_text(status));
         return false;
     }
     if (length >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
-        cli_complain(cli, "-F %s: the file is UTF-16; save it as UTF-8", path);
+        cli_error(cli, "-F %s: the file is UTF-16; save it as UTF-8", path);
         loading.failed = true;
     } else {
         status = properties_each(str_of_bytes(text, length), load_client_setting, &loading);
@@ -189,6 +189,6 @@ bool cli_load_settings(struct cli *cli, const char *path)
     explicit_bzero(text, length);
     free(text);
     if (status != PST_OK)
-        cli_complain(cli, "-F %s: %s", path, pst_status_text(status));
+        cli_error(cli, "-F %s: %s", path, pst_status_text(status));
     return status == PST_OK && !loading.failed;
 }

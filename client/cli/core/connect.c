@@ -18,8 +18,8 @@ struct cli_watcher {
     bool ended; /* guarded by `lock` */
 };
 
-#define WATCH_US   200000
-#define TROUBLE_US 1000000 /* a restarting broker is back within this time */
+#define WATCH_US       200000
+#define ERROR_DELAY_US 1000000 /* a restarting broker is back within this time */
 
 /* Returns whether the client or the broker rejected the other, so that retrying cannot help. */
 static bool is_refusal(pst_err_t code)
@@ -39,25 +39,25 @@ static void *watch(void *arg)
 {
     struct cli_watcher *watcher = arg;
     int64_t since_us = 0; /* when the error began; 0 if there is none */
-    bool told = false;
+    bool reported = false;
 
     pthread_mutex_lock(&watcher->lock);
     while (wait_a_little(watcher)) {
-        struct pst_error trouble;
-        pst_err_t code = pst_client_trouble(watcher->cli->client, &trouble);
+        struct pst_error client_error;
+        pst_err_t code = pst_client_trouble(watcher->cli->client, &client_error);
 
         if (is_refusal(code))
             continue; /* the waiting call returns and reports this error */
         if (code == PST_ERR_NONE) {
-            if (told)
-                cli_complain(watcher->cli, "the broker is back");
-            told = false;
+            if (reported)
+                cli_error(watcher->cli, "the broker is back");
+            reported = false;
             since_us = 0;
         } else if (since_us == 0) {
             since_us = cli_now_us();
-        } else if (!told && cli_now_us() - since_us >= TROUBLE_US) {
-            cli_complain(watcher->cli, "%s; retrying", trouble.text);
-            told = true;
+        } else if (!reported && cli_now_us() - since_us >= ERROR_DELAY_US) {
+            cli_error(watcher->cli, "%s; retrying", client_error.text);
+            reported = true;
         }
     }
     pthread_mutex_unlock(&watcher->lock);
@@ -114,10 +114,10 @@ static int64_t connect_ms(const struct cli *cli)
 bool cli_connect(struct cli *cli)
 {
     const struct pst_api_versions *versions;
-    struct pst_error error, trouble;
+    struct pst_error error, client_error;
 
     if (pst_client_new(cli->config, &cli->client, &error) != 0) {
-        cli_complain(cli, "%s", error.text);
+        cli_error(cli, "%s", error.text);
         return false;
     }
     if (!cli->quiet)
@@ -127,9 +127,9 @@ bool cli_connect(struct cli *cli)
         return true;
     }
     stop_watcher(cli);
-    if (pst_client_trouble(cli->client, &trouble) != 0)
-        error = trouble;
-    cli_complain(cli, "%s", error.text);
+    if (pst_client_trouble(cli->client, &client_error) != 0)
+        error = client_error;
+    cli_error(cli, "%s", error.text);
     if (is_refusal(error.code))
         fputs("For details, run penstock doctor with the same settings.\n", stderr);
     else
@@ -147,7 +147,7 @@ void cli_disconnect(struct cli *cli)
     cli->client = NULL;
 }
 
-bool cli_makes_topics(const struct cli *cli)
+bool cli_auto_creates_topics(const struct cli *cli)
 {
     const struct pst_cluster *cluster;
     const struct pst_configs *configs;

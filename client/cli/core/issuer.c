@@ -75,19 +75,19 @@ static bool add_hosts(X509 *to, const char *hosts)
     return added;
 }
 
-static bool add_extensions(X509 *to, X509 *signer, const struct identity_wish *wish)
+static bool add_extensions(X509 *to, X509 *signer, const struct identity_spec *spec)
 {
-    bool authority = wish->use == IDENTITY_AUTHORITY;
+    bool is_ca = spec->use == IDENTITY_CA;
 
     return add_text(to, signer, NID_basic_constraints,
-                    authority ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE") &&
+                    is_ca ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE") &&
            add_text(to, signer, NID_key_usage,
-                    authority ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
+                    is_ca ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
            add_text(to, signer, NID_subject_key_identifier, "hash") &&
            add_text(to, signer, NID_authority_key_identifier, "keyid:always") &&
-           (authority || add_text(to, signer, NID_ext_key_usage,
-                                  wish->use == IDENTITY_BROKER ? "serverAuth,clientAuth" : "clientAuth")) &&
-           (wish->hosts == NULL || add_hosts(to, wish->hosts));
+           (is_ca || add_text(to, signer, NID_ext_key_usage,
+                              spec->use == IDENTITY_BROKER ? "serverAuth,clientAuth" : "clientAuth")) &&
+           (spec->hosts == NULL || add_hosts(to, spec->hosts));
 }
 
 /* ---- certificates ---- */
@@ -102,7 +102,7 @@ static bool set_serial(X509 *certificate)
     return set;
 }
 
-static bool fill(const struct identity_wish *wish, const struct identity *signer, const struct identity *made)
+static bool fill(const struct identity_spec *spec, const struct identity *signer, const struct identity *made)
 {
     X509 *certificate = made->certificate;
     X509_NAME *name = X509_get_subject_name(certificate);
@@ -110,20 +110,20 @@ static bool fill(const struct identity_wish *wish, const struct identity *signer
     return made->key != NULL && certificate != NULL && X509_set_version(certificate, X509_VERSION_3) == 1 &&
            set_serial(certificate) &&
            X509_gmtime_adj(X509_getm_notBefore(certificate), -EARLIER_SECONDS) != NULL &&
-           X509_time_adj_ex(X509_getm_notAfter(certificate), wish->days, 0, NULL) != NULL &&
-           X509_NAME_add_entry_by_NID(name, NID_commonName, MBSTRING_UTF8, (const unsigned char *)wish->name,
+           X509_time_adj_ex(X509_getm_notAfter(certificate), spec->days, 0, NULL) != NULL &&
+           X509_NAME_add_entry_by_NID(name, NID_commonName, MBSTRING_UTF8, (const unsigned char *)spec->name,
                                       -1, -1, 0) == 1 &&
            X509_set_issuer_name(certificate, X509_get_subject_name(signer->certificate)) == 1 &&
            X509_set_pubkey(certificate, made->key) == 1 &&
-           add_extensions(certificate, signer->certificate, wish) &&
+           add_extensions(certificate, signer->certificate, spec) &&
            X509_sign(certificate, signer->key, EVP_sha256()) > 0;
 }
 
-bool issuer_issue(const struct identity_wish *wish, const struct identity *signer, struct identity *ret)
+bool issuer_issue(const struct identity_spec *spec, const struct identity *signer, struct identity *ret)
 {
     struct identity made = {.key = EVP_EC_gen("P-256"), .certificate = X509_new()};
 
-    if (!fill(wish, signer == NULL ? &made : signer, &made)) {
+    if (!fill(spec, signer == NULL ? &made : signer, &made)) {
         identity_free(&made);
         return false;
     }

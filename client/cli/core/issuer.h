@@ -16,12 +16,12 @@ struct identity {
 };
 
 enum identity_use {
-    IDENTITY_AUTHORITY,
+    IDENTITY_CA,
     IDENTITY_BROKER, /* also valid as a client of other brokers */
     IDENTITY_CLIENT,
 };
 
-struct identity_wish {
+struct identity_spec {
     enum identity_use use;
     const char *name;  /* the subject's CN */
     const char *hosts; /* a broker's host names and addresses, separated by commas */
@@ -29,7 +29,7 @@ struct identity_wish {
 };
 
 /* Creates a key and a certificate. `signer` is NULL for a CA, which signs itself. */
-bool issuer_issue(const struct identity_wish *wish, const struct identity *signer, struct identity *ret);
+bool issuer_issue(const struct identity_spec *spec, const struct identity *signer, struct identity *ret);
 /* Reads the PEM that issuer_write_certificate and issuer_write_key produce. */
 bool issuer_load(FILE *certificate, FILE *key, struct identity *ret);
 /* Appends the host names and addresses of the file's first certificate, separated by commas. Returns false

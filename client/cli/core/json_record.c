@@ -194,7 +194,7 @@ static bool read_partition(struct json_reader *reader, int32_t *ret)
     return true;
 }
 
-static bool read_member(struct record_parser *parser, struct str name)
+static bool read_record_field(struct record_parser *parser, struct str name)
 {
     struct pst_record *record = &parser->it->record;
     struct json_reader *reader = &parser->reader;
@@ -231,7 +231,7 @@ bool json_record_read(struct json_record *it, char *line, size_t length)
     it->record = (struct pst_record)PST_RECORD_INIT;
     json_enter(reader, '{');
     while (json_more(reader, '}') && json_name(reader, &name))
-        if (!read_member(&parser, name))
+        if (!read_record_field(&parser, name))
             failed = name;
     free(parser.copy);
     if (json_end(reader) && (parser.seen & (FIELD_VALUE | FIELD_VALUE_BYTES)) != 0)

@@ -38,7 +38,7 @@ static ssize_t read_pieces(struct lines *lines)
 
 static enum lines_result fail_lines(const struct lines *lines, const char *reason)
 {
-    cli_complain(lines->cli, "%s: %s", lines->name, reason);
+    cli_error(lines->cli, "%s: %s", lines->name, reason);
     return LINES_FAILED;
 }
 

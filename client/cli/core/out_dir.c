@@ -23,7 +23,7 @@ static bool create_out_dir(const struct cli *cli, const char *path)
     made = mkdir(path, 0755) == 0 || errno == EEXIST;
     umask(mask);
     if (!made)
-        cli_complain(cli, "%s: %s", path, strerror(errno));
+        cli_error(cli, "%s: %s", path, strerror(errno));
     ownership_end(&ownership);
     return made;
 }
@@ -41,7 +41,7 @@ bool out_dir_open(struct out_dir *dir, const struct cli *cli, const char *path, 
     errno = exists ? ENOTDIR : ENOENT;
     if (exists && S_ISDIR(dir->info.st_mode) && realpath(path, dir->path) != NULL)
         return true;
-    cli_complain(cli, "%s: %s", path, strerror(errno));
+    cli_error(cli, "%s: %s", path, strerror(errno));
     out_dir_close(dir);
     return false;
 }
@@ -154,7 +154,7 @@ bool out_dir_write(const struct out_dir *dir, const char *name, const char *suff
            (dir->replace ? renameat(dir->fd, fresh, dir->fd, file)
                          : linkat(dir->fd, fresh, dir->fd, file, 0)) == 0;
     if (!done)
-        cli_complain(dir->cli, "%s/%s: %s", dir->path, file, strerror(errno));
+        cli_error(dir->cli, "%s/%s: %s", dir->path, file, strerror(errno));
     if (fd >= 0) {
         close(fd);
         unlinkat(dir->fd, fresh, 0);
@@ -169,7 +169,7 @@ bool out_dir_check_name(const struct cli *cli, const char *name)
     if (length > 0 && name[length] == '\0' && length <= NAME_LENGTH_MAX && name[0] != '.' &&
         strcmp(name, "ca") != 0 && strcmp(name, "ca-key") != 0)
         return true;
-    cli_complain(cli, "the name '%s' must be up to %u letters, digits, dots and dashes, and not ca", name,
-                 NAME_LENGTH_MAX);
+    cli_error(cli, "the name '%s' must be up to %u letters, digits, dots and dashes, and not ca", name,
+              NAME_LENGTH_MAX);
     return false;
 }

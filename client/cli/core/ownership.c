@@ -48,12 +48,12 @@ int ownership_open(const struct cli *cli, const char *path, struct stat *ret, bo
         }
     }
     if (error != 0 || fstat(fd, ret) != 0)
-        cli_complain(cli, "%s: %s", path, strerror(error != 0 ? error : errno));
+        cli_error(cli, "%s: %s", path, strerror(error != 0 ? error : errno));
     else if (geteuid() == 0 && link_owner != 0 && link_owner != ret->st_uid)
-        cli_complain(cli,
-                     "%s: one user's symbolic link leads to another user's files; if that is intended, "
-                     "give the real path",
-                     path);
+        cli_error(cli,
+                  "%s: one user's symbolic link leads to another user's files; if that is intended, "
+                  "give the real path",
+                  path);
     else
         return fd;
     if (fd >= 0)
@@ -100,13 +100,13 @@ bool ownership_begin(const struct cli *cli, const char *path, struct ownership *
     if (owner.st_uid == 0)
         return true;
     if (!switch_to_owner(&owner, ret))
-        cli_complain(cli, "%s: cannot act as its owner, user %u: %s", path, (unsigned)owner.st_uid,
-                     strerror(errno));
+        cli_error(cli, "%s: cannot act as its owner, user %u: %s", path, (unsigned)owner.st_uid,
+                  strerror(errno));
     else if (stat(path, &reached) != 0 && errno == EACCES)
-        cli_complain(cli,
-                     "%s: the command acts as the owner, user %u, who cannot enter a parent directory; "
-                     "move the directory or change its owner",
-                     path, (unsigned)owner.st_uid);
+        cli_error(cli,
+                  "%s: the command acts as the owner, user %u, who cannot enter a parent directory; "
+                  "move the directory or change its owner",
+                  path, (unsigned)owner.st_uid);
     else
         return true;
     ownership_end(ret);

@@ -29,7 +29,7 @@ static char *read_first_line(const struct cli *cli, FILE *in, const char *name)
     if (result == LINES_END)
         password = strdup("");
     else if (result == LINES_MORE && memchr(line, '\0', length) != NULL)
-        cli_complain(cli, "%s: the password contains a NUL byte; save the file as UTF-8", name);
+        cli_error(cli, "%s: the password contains a NUL byte; save the file as UTF-8", name);
     else if (result == LINES_MORE)
         password = strndup(line, length);
     if (lines.line != NULL)
@@ -49,7 +49,7 @@ static void show_again(int signal_number)
     raise(signal_number);
 }
 
-static char *ask_silently(const struct cli *cli, const char *question)
+static char *prompt_without_echo(const struct cli *cli, const char *prompt)
 {
     static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
     struct sigaction ending = {.sa_handler = show_again}, before[sizeof signals / sizeof signals[0]];
@@ -62,7 +62,7 @@ static char *ask_silently(const struct cli *cli, const char *question)
     silent = shown;
     silent.c_lflag &= ~(tcflag_t)ECHO;
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
-    fputs(question, stderr); /* only now, because TCSAFLUSH discards earlier input */
+    fputs(prompt, stderr); /* only now, because TCSAFLUSH discards earlier input */
     line = read_first_line(cli, stdin, "the terminal");
     tcsetattr(STDIN_FILENO, TCSADRAIN, &shown);
     fputc('\n', stderr);
@@ -71,19 +71,19 @@ static char *ask_silently(const struct cli *cli, const char *question)
     return line;
 }
 
-static char *ask_twice(const struct cli *cli, const char *user)
+static char *prompt_twice(const struct cli *cli, const char *user)
 {
-    char question[128];
+    char prompt[128];
     char *first, *second;
 
-    snprintf(question, sizeof question, "New password of %.60s: ", user);
-    first = ask_silently(cli, question);
-    second = first == NULL || first[0] == '\0' ? NULL : ask_silently(cli, "Once more: ");
+    snprintf(prompt, sizeof prompt, "New password of %.60s: ", user);
+    first = prompt_without_echo(cli, prompt);
+    second = first == NULL || first[0] == '\0' ? NULL : prompt_without_echo(cli, "Once more: ");
     if (second != NULL && strcmp(first, second) == 0) {
         password_free(second);
         return first;
     }
-    cli_complain(cli, second == NULL ? "no password was given" : "the two passwords are different");
+    cli_error(cli, second == NULL ? "no password was given" : "the two passwords are different");
     password_free(first);
     password_free(second);
     return NULL;
@@ -97,7 +97,7 @@ static char *read_file(const struct cli *cli, const char *path)
     char *line = in == NULL ? NULL : read_first_line(cli, in, path);
 
     if (in == NULL)
-        cli_complain(cli, "--password-file %s: %s", path, strerror(errno));
+        cli_error(cli, "--password-file %s: %s", path, strerror(errno));
     if (in != NULL)
         fclose(in);
     return line;
@@ -109,18 +109,18 @@ static bool is_usable(const struct cli *cli, const char *password)
     size_t length = strlen(password);
 
     if (length == 0)
-        cli_complain(
+        cli_error(
             cli,
             "no password, or an empty one: type it at a terminal, or give it on standard input, in " VARIABLE
             " or with --password-file");
     else if ((unsigned char)password[0] <= ' ' || (unsigned char)password[length - 1] <= ' ')
-        cli_complain(cli, "the password begins or ends with a blank, which clients would remove");
+        cli_error(cli, "the password begins or ends with a blank, which clients would remove");
     else
         return true;
     return false;
 }
 
-char *password_ask_new(const struct cli *cli, const char *user, const char *path)
+char *password_read_new(const struct cli *cli, const char *user, const char *path)
 {
     const char *variable = getenv(VARIABLE);
     char *password;
@@ -130,7 +130,7 @@ char *password_ask_new(const struct cli *cli, const char *user, const char *path
     } else if (variable != NULL) {
         password = strdup(variable);
     } else if (isatty(STDIN_FILENO) == 1) {
-        password = ask_twice(cli, user);
+        password = prompt_twice(cli, user);
     } else {
         password = read_first_line(cli, stdin, "standard input");
     }

@@ -7,7 +7,7 @@
 /* Reads a new password for `user` from the first available source: the first line of `path`,
  * PENSTOCK_PASSWORD, two prompts without echo at a terminal, or the first line of standard input. The
  * caller frees the result with password_free. Returns NULL after printing an error. */
-char *password_ask_new(const struct cli *cli, const char *user, const char *path);
+char *password_read_new(const struct cli *cli, const char *user, const char *path);
 #define PASSWORD_GENERATED_LENGTH 32u
 /* Generates random letters and digits. */
 void password_generate(char password[PASSWORD_GENERATED_LENGTH + 1]);

@@ -15,8 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ANSWER_BYTES_MAX 65536u
-#define ARENA_BYTES      (1u << 20)
+#define RESPONSE_BYTES_MAX 65536u
+#define ARENA_BYTES        (1u << 20)
 
 static bool port_wait(int fd, short events)
 {
@@ -99,8 +99,8 @@ static bool port_call(struct transport *transport, const struct request_header *
     uint32_t length;
     bool done;
 
-    buf_init(&body, ANSWER_BYTES_MAX);
-    buf_init(&frame, ANSWER_BYTES_MAX);
+    buf_init(&body, RESPONSE_BYTES_MAX);
+    buf_init(&frame, RESPONSE_BYTES_MAX);
     request_header_encode(header, &body);
     done = message_encode(api->request, header->api_version, request, &body) == PST_OK;
     buf_put_be32(&frame, (uint32_t)body.length);
@@ -110,7 +110,7 @@ static bool port_call(struct transport *transport, const struct request_header *
     buf_free(&body);
     buf_free(&frame);
     length = load_be32(prefix);
-    if (!done || length > ANSWER_BYTES_MAX)
+    if (!done || length > RESPONSE_BYTES_MAX)
         return false;
     bytes = arena_alloc(arena, length + 1);
     if (bytes == NULL || !port_receive(transport, bytes, length))
@@ -124,8 +124,8 @@ static bool port_call(struct transport *transport, const struct request_header *
 /* ---- probes ---- */
 
 /* A listener without SASL rejects the handshake as out of place. Authentication is not continued. */
-static void ask_for_login(struct transport *transport, const char *mechanism, struct arena *arena,
-                          struct port_manners *ret)
+static void probe_sasl(struct transport *transport, const char *mechanism, struct arena *arena,
+                       struct port_traits *ret)
 {
     const struct request_header header = {API_SASL_HANDSHAKE, 1, 2, STR_LITERAL("penstock-doctor")};
     struct sasl_handshake_request request = {.mechanism = str_of(mechanism)};
@@ -135,9 +135,9 @@ static void ask_for_login(struct transport *transport, const char *mechanism, st
     if (!port_call(transport, &header, &request, arena, &response))
         return;
     ret->takes_mechanism = response.error_code == KAFKA_NONE;
-    ret->login = response.error_code == KAFKA_NONE || response.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM
-                     ? PORT_WITH_LOGIN
-                     : PORT_WITHOUT_LOGIN;
+    ret->sasl = response.error_code == KAFKA_NONE || response.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM
+                    ? PORT_WITH_SASL
+                    : PORT_WITHOUT_SASL;
     for (int32_t i = 0; i < response.mechanisms_count && length < sizeof ret->mechanisms; i++)
         length += (size_t)snprintf(ret->mechanisms + length, sizeof ret->mechanisms - length, "%s%.*s",
                                    i == 0 ? "" : ", ", STR_FORMAT(response.mechanisms[i]));
@@ -169,17 +169,18 @@ static bool encrypt_port(int fd, struct transport *ret)
     return result == 0;
 }
 
-void port_ask(const struct addrinfo *address, bool encrypted, const char *mechanism, struct port_manners *ret)
+void port_probe(const struct addrinfo *address, bool encrypted, const char *mechanism,
+                struct port_traits *ret)
 {
     const struct request_header header = {API_API_VERSIONS, 0, 1, STR_LITERAL("penstock-doctor")};
     struct api_versions_request request;
     struct api_versions_response response;
     struct transport transport;
     struct arena *arena;
-    bool answers;
+    bool responds;
     int fd;
 
-    *ret = (struct port_manners){.speaks = false};
+    *ret = (struct port_traits){.speaks = false};
     arena = arena_new(ARENA_BYTES);
     fd = arena == NULL ? -1 : port_connect(address);
     if (fd < 0) {
@@ -190,10 +191,10 @@ void port_ask(const struct addrinfo *address, bool encrypted, const char *mechan
     if (encrypted)
         ret->speaks = encrypt_port(fd, &transport);
     message_init(&api_versions_request_schema, &request);
-    answers = ret->speaks == encrypted && port_call(&transport, &header, &request, arena, &response);
-    ret->speaks = ret->speaks || answers;
-    if (answers)
-        ask_for_login(&transport, mechanism, arena, ret);
+    responds = ret->speaks == encrypted && port_call(&transport, &header, &request, arena, &response);
+    ret->speaks = ret->speaks || responds;
+    if (responds)
+        probe_sasl(&transport, mechanism, arena, ret);
     transport_close(&transport);
     arena_free(arena);
 }

@@ -10,21 +10,21 @@
 /* Returns a connected non-blocking socket, or -1 with errno set. */
 int port_connect(const struct addrinfo *address);
 
-enum port_login {
-    PORT_LOGIN_UNKNOWN, /* the port did not respond; it may require a client certificate */
-    PORT_WITHOUT_LOGIN,
-    PORT_WITH_LOGIN,
+enum port_sasl {
+    PORT_SASL_UNKNOWN, /* the port did not respond; it may require a client certificate */
+    PORT_WITHOUT_SASL,
+    PORT_WITH_SASL,
 };
 
-struct port_manners {
+struct port_traits {
     bool speaks; /* with `encrypted`, the port speaks TLS; without, it responds to Kafka requests */
-    enum port_login login;
+    enum port_sasl sasl;
     bool takes_mechanism;
     char mechanisms[160]; /* "SCRAM-SHA-256, PLAIN" */
 };
 
 /* Probes the port with TLS or in plain text, and finds out whether it requires SASL. Blocks. */
-void port_ask(const struct addrinfo *address, bool encrypted, const char *mechanism,
-              struct port_manners *ret);
+void port_probe(const struct addrinfo *address, bool encrypted, const char *mechanism,
+                struct port_traits *ret);
 
 #endif

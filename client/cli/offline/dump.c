@@ -108,13 +108,13 @@ static bool dump_file(struct dump *dump, const char *path, dump_file_fn show)
 
     dump->path = path;
     if (file == NULL || fstat(fileno(file), &info) != 0) {
-        cli_complain(&dump->cli, "%s: %s", path, strerror(errno));
+        cli_error(&dump->cli, "%s: %s", path, strerror(errno));
     } else {
         print_file(dump, &info);
         dump->file_count++;
         shown = show(dump, file);
         if (shown && ferror(file)) {
-            cli_complain(&dump->cli, "%s: %s", path, strerror(errno));
+            cli_error(&dump->cli, "%s: %s", path, strerror(errno));
             shown = false;
         }
     }
@@ -145,7 +145,7 @@ static bool dump_directory(struct dump *dump, const char *path, unsigned depth)
     bool shown = true;
 
     if (count < 0) {
-        cli_complain(&dump->cli, "%s: %s", path, strerror(errno));
+        cli_error(&dump->cli, "%s: %s", path, strerror(errno));
         return false;
     }
     dump->next_offset = 0;
@@ -168,16 +168,16 @@ static bool dump_path(struct dump *dump, const char *path, unsigned depth)
     dump_file_fn show = kind_of(path);
 
     if (stat(path, &info) != 0) {
-        cli_complain(&dump->cli, "%s: %s", path, strerror(errno));
+        cli_error(&dump->cli, "%s: %s", path, strerror(errno));
         return false;
     }
     if (S_ISDIR(info.st_mode))
         return dump_directory(dump, path, depth + 1);
     if (show == NULL) {
-        cli_complain(&dump->cli,
-                     "%s: not a file of a data directory (.log .index .timeindex .txnindex .snapshot "
-                     ".checkpoint meta.properties partition.metadata)",
-                     path);
+        cli_error(&dump->cli,
+                  "%s: not a file of a data directory (.log .index .timeindex .txnindex .snapshot "
+                  ".checkpoint meta.properties partition.metadata)",
+                  path);
         return false;
     }
     return dump_file(dump, path, show);
@@ -239,14 +239,14 @@ static int run_dump(struct dump *dump)
         shown = dump_path(dump, dump->cli.argv[i], 0) && shown;
     cli_progress_end(&dump->progress);
     if (shown && dump->file_count == 0) {
-        cli_complain(&dump->cli, "found no segment, index or checkpoint files");
+        cli_error(&dump->cli, "found no segment, index or checkpoint files");
         shown = false;
     }
     if (dump->verify && shown)
         print_verdict(dump);
     if (dump->problem_count > 0)
-        cli_complain(&dump->cli, "%llu problems in %llu files", (unsigned long long)dump->problem_count,
-                     (unsigned long long)dump->file_count);
+        cli_error(&dump->cli, "%llu problems in %llu files", (unsigned long long)dump->problem_count,
+                  (unsigned long long)dump->file_count);
     return shown && dump->problem_count == 0 ? CLI_OK : CLI_FAILED;
 }
 

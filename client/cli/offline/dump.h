@@ -41,8 +41,8 @@ int64_t base_offset_of(const char *path);
 
 /* Checks that an index entry points to a batch that can hold its offset. `log` is the segment file;
  * nothing is checked if it is NULL. */
-void verify_place(struct dump *dump, FILE *log, int64_t entry_position, int64_t offset,
-                  int64_t batch_position);
+void verify_index_entry(struct dump *dump, FILE *log, int64_t entry_position, int64_t offset,
+                        int64_t batch_position);
 FILE *verify_open_segment(const struct dump *dump);
 /* Parses a text file with the broker's own parser, and reports a problem if that fails. */
 bool verify_text(struct dump *dump, FILE *file);

@@ -66,7 +66,7 @@ bool dump_offset_index(struct dump *dump, FILE *file)
         if (offset <= last_offset || (last_offset >= 0 && file_position <= last_file_position))
             dump_problem(dump, position - OFFSET_ENTRY_BYTES, "offset %lld at %u follows offset %lld at %u",
                          (long long)offset, file_position, (long long)last_offset, last_file_position);
-        verify_place(dump, log, position - OFFSET_ENTRY_BYTES, offset, file_position);
+        verify_index_entry(dump, log, position - OFFSET_ENTRY_BYTES, offset, file_position);
         last_offset = offset;
         last_file_position = file_position;
         if (!dump->problems && dump->cli.json) {
@@ -198,7 +198,7 @@ bool dump_producer_snapshot(struct dump *dump, FILE *file)
     if (has_memory)
         check_snapshot(dump, bytes, fread(bytes, 1, SNAPSHOT_BYTES_MAX, file), arena);
     else
-        cli_complain(&dump->cli, "out of memory");
+        cli_error(&dump->cli, "out of memory");
     arena_free(arena);
     free(bytes);
     return has_memory;

@@ -8,7 +8,7 @@
 /* The limit on one decompressed batch, far above what any broker accepts. */
 #define INFLATED_MAX ((size_t)1 << 30)
 
-struct scan {
+struct batch_scan {
     struct dump *dump;
     FILE *file;
     int64_t position; /* of the current batch */
@@ -19,7 +19,7 @@ struct scan {
     int64_t shown;
 };
 
-static void print_batch_text(const struct scan *scan, const struct record_batch_info *info)
+static void print_batch_text(const struct batch_scan *scan, const struct record_batch_info *info)
 {
     printf("batch offset %lld-%lld  records %d  position %lld  size %u  time %lld  codec %s  epoch %d",
            (long long)info->base_offset, (long long)info->last_offset, info->record_count,
@@ -35,7 +35,7 @@ static void print_batch_text(const struct scan *scan, const struct record_batch_
            info->attributes & RECORD_BATCH_DELETE_HORIZON ? "  delete-horizon" : "");
 }
 
-static void print_batch_json(const struct scan *scan, const struct record_batch_info *info)
+static void print_batch_json(const struct batch_scan *scan, const struct record_batch_info *info)
 {
     struct buf *json = json_line_begin();
 
@@ -59,7 +59,7 @@ static void print_batch_json(const struct scan *scan, const struct record_batch_
     json_line_end(stdout);
 }
 
-static void walk_records(struct scan *scan, const struct record_batch_info *info)
+static void walk_records(struct batch_scan *scan, const struct record_batch_info *info)
 {
     struct record_walker *walker;
     struct record record;
@@ -79,11 +79,11 @@ static void walk_records(struct scan *scan, const struct record_batch_info *info
     record_walker_close(walker);
 }
 
-static void show_batch(struct scan *scan, const struct record_batch_info *info)
+static void show_batch(struct batch_scan *scan, const struct record_batch_info *info)
 {
     struct dump *dump = scan->dump;
 
-    if (!record_batch_crc_fits(scan->bytes, info->size_bytes)) {
+    if (!record_batch_crc_matches(scan->bytes, info->size_bytes)) {
         dump_problem(dump, scan->position, "batch of offset %lld: the CRC does not match",
                      (long long)info->base_offset);
         return;
@@ -103,7 +103,7 @@ static void show_batch(struct scan *scan, const struct record_batch_info *info)
 }
 
 /* Returns whether the file has only zeros from the current position on. */
-static bool is_prepared_space(struct scan *scan)
+static bool is_preallocated_space(struct batch_scan *scan)
 {
     uint8_t block[65536];
     size_t length;
@@ -121,11 +121,11 @@ static bool is_prepared_space(struct scan *scan)
 
 /* Reports what follows the last batch: space that a running or killed broker preallocated, or a torn
  * batch. */
-static void show_tail(struct scan *scan, const char *why)
+static void show_tail(struct batch_scan *scan, const char *why)
 {
     int64_t left = scan->file_bytes - scan->position;
 
-    if (left > 0 && is_prepared_space(scan)) {
+    if (left > 0 && is_preallocated_space(scan)) {
         if (!scan->dump->problems && !scan->dump->cli.json)
             printf("%lld bytes of preallocated space\n", (long long)left);
     } else if (left > 0) {
@@ -134,7 +134,7 @@ static void show_tail(struct scan *scan, const char *why)
 }
 
 /* Reads the batch at the current position. Returns NULL on success, or else the reason. */
-static const char *read_dump_batch(struct scan *scan, struct record_batch_info *ret)
+static const char *read_dump_batch(struct batch_scan *scan, struct record_batch_info *ret)
 {
     uint8_t header[RECORD_BATCH_HEADER_BYTES];
     enum pst_status status;
@@ -165,14 +165,14 @@ static const char *read_dump_batch(struct scan *scan, struct record_batch_info *
 
 bool dump_batches(struct dump *dump, FILE *file)
 {
-    struct scan scan = {.dump = dump, .file = file};
+    struct batch_scan scan = {.dump = dump, .file = file};
     bool is_segment = strcmp(dump->path + strlen(dump->path) - strlen(".log"), ".log") == 0;
     struct record_batch_info info;
     const char *why = NULL;
 
     if (fseeko(file, 0, SEEK_END) != 0 || (scan.file_bytes = ftello(file)) < 0 ||
         fseeko(file, 0, SEEK_SET) != 0) {
-        cli_complain(&dump->cli, "%s: cannot be read", dump->path);
+        cli_error(&dump->cli, "%s: cannot be read", dump->path);
         return false;
     }
     if (is_segment && dump->verify) { /* the name gives the base offset, and segments must not overlap */

@@ -42,7 +42,7 @@ static bool check_outcomes(const struct cli *cli, const struct offline_user *use
         missing += credentials[i].error == KAFKA_RESOURCE_NOT_FOUND;
         if (credentials[i].error != KAFKA_NONE &&
             (credentials[i].error != KAFKA_RESOURCE_NOT_FOUND || missing == count)) {
-            cli_complain_code(cli, credentials[i].error, credentials[i].error_text, "%s", user->name);
+            cli_report_code(cli, credentials[i].error, credentials[i].error_text, "%s", user->name);
             return false;
         }
     }
@@ -94,11 +94,11 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
     ownership_end(&ownership);
     explicit_bzero(secrets, sizeof secrets);
     if (status == PST_BUSY)
-        cli_complain(cli,
-                     "%s is in use; stop the broker, or change its users with penstock users, without --data",
-                     user->data);
+        cli_error(cli,
+                  "%s is in use; stop the broker, or change its users with penstock users, without --data",
+                  user->data);
     else if (status != PST_OK)
-        cli_complain(cli, "%s: %.*s", user->data, STR_FORMAT(buf_view(&reason)));
+        cli_error(cli, "%s: %.*s", user->data, STR_FORMAT(buf_view(&reason)));
     buf_free(&reason);
     return status == PST_OK && check_outcomes(cli, user, credentials, count);
 }

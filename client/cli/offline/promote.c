@@ -55,11 +55,11 @@ static bool has_file(const char *directory, const char *name)
 static bool may_promote(const struct cli *cli, const char *directory)
 {
     if (!has_file(directory, META_PROPERTIES_FILE)) {
-        cli_complain(cli, "%s is not a broker's data directory", directory);
+        cli_error(cli, "%s is not a broker's data directory", directory);
         return false;
     }
     if (!has_file(directory, METADATA_DIR_NAME)) {
-        cli_complain(
+        cli_error(
             cli, "%s does not hold the metadata: give the entry of log.dirs that contains " METADATA_DIR_NAME,
             directory);
         return false;
@@ -70,13 +70,13 @@ static bool may_promote(const struct cli *cli, const char *directory)
 /* The caller holds the directory's lock. */
 static bool is_ready(const struct cli *cli, const char *directory, const struct meta_properties *meta)
 {
-    if (!metadata_was_alone(directory, meta->node_id)) {
-        cli_complain(cli, "%s already belongs to a broker that uses controllers", directory);
+    if (!metadata_was_standalone(directory, meta->node_id)) {
+        cli_error(cli, "%s already belongs to a broker that uses controllers", directory);
         return false;
     }
     if (!has_file(directory, CLEAN_SHUTDOWN_FILE)) {
-        cli_complain(cli, "%s: the last stop was not clean; start the broker standalone and stop it again",
-                     directory);
+        cli_error(cli, "%s: the last stop was not clean; start the broker standalone and stop it again",
+                  directory);
         return false;
     }
     return true;
@@ -90,9 +90,9 @@ static bool open_promoted(struct promotion *promotion, const char *directory)
     enum pst_status status = log_dir_open(&posix_files, directory, &promotion->dir, &text);
 
     if (status == PST_BUSY)
-        cli_complain(promotion->cli, "%s is in use by a running broker; stop it first", directory);
+        cli_error(promotion->cli, "%s is in use by a running broker; stop it first", directory);
     else if (status != PST_OK)
-        cli_complain(promotion->cli, "%s", text != NULL ? text : pst_status_text(status));
+        cli_error(promotion->cli, "%s", text != NULL ? text : pst_status_text(status));
     free(text);
     return status == PST_OK && is_ready(promotion->cli, directory, log_dir_meta(promotion->dir));
 }
@@ -115,8 +115,8 @@ static bool read_promoted(struct promotion *promotion, const char *directory)
     else if (text != NULL)
         buf_append_text(&reason, text);
     if (status != PST_OK)
-        cli_complain(promotion->cli, "%s: %.*s", promotion->log,
-                     STR_FORMAT(reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status))));
+        cli_error(promotion->cli, "%s: %.*s", promotion->log,
+                  STR_FORMAT(reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status))));
     buf_free(&reason);
     free(text);
     return status == PST_OK;
@@ -129,7 +129,7 @@ static bool write_promoted(const struct promotion *promotion, const char *direct
     enum pst_status status = file_replace(&posix_files, promotion->file, buf_view(&promotion->bootstrap));
 
     if (status != PST_OK) {
-        cli_complain(promotion->cli, "%s: %s", promotion->file, pst_status_text(status));
+        cli_error(promotion->cli, "%s: %s", promotion->file, pst_status_text(status));
         return false;
     }
     if (ownership_move_to_parent(&promotion->ownership, directory, METADATA_DIR_NAME,
@@ -139,15 +139,15 @@ static bool write_promoted(const struct promotion *promotion, const char *direct
             incarnation_forget(&posix_files, promotion->log);
         return true;
     }
-    cli_complain(promotion->cli, "%s cannot be moved to %s: %s; nothing was changed", promotion->log,
-                 promotion->kept, strerror(errno));
+    cli_error(promotion->cli, "%s cannot be moved to %s: %s; nothing was changed", promotion->log,
+              promotion->kept, strerror(errno));
     (void)unlink(promotion->file);
     return false;
 }
 
 /* ---- printing ---- */
 
-static void tell_steps(const struct promotion *promotion, bool dry_run)
+static void print_promotion_steps(const struct promotion *promotion, bool dry_run)
 {
     const struct meta_properties *meta = log_dir_meta(promotion->dir);
     const char *controllers = promotion->controllers != NULL ? promotion->controllers : "HOST:PORT,...";
@@ -177,7 +177,7 @@ static void tell_steps(const struct promotion *promotion, bool dry_run)
            promotion->kept, promotion->log);
 }
 
-static void tell_json(const struct promotion *promotion, bool dry_run)
+static void print_promotion_json(const struct promotion *promotion, bool dry_run)
 {
     const struct meta_properties *meta = log_dir_meta(promotion->dir);
     struct buf *json = json_line_begin();
@@ -202,7 +202,7 @@ int promote_directory(const struct cli *cli, const char *directory, const char *
         return CLI_FAILED;
     path = realpath(directory, NULL);
     if (path == NULL) {
-        cli_complain(cli, "%s: %s", directory, strerror(errno));
+        cli_error(cli, "%s: %s", directory, strerror(errno));
         ownership_end(&promotion.ownership);
         return CLI_FAILED;
     }
@@ -215,9 +215,9 @@ int promote_directory(const struct cli *cli, const char *directory, const char *
         open_promoted(&promotion, path) && read_promoted(&promotion, path) &&
         (dry_run || write_promoted(&promotion, path))) {
         if (cli->json)
-            tell_json(&promotion, dry_run);
+            print_promotion_json(&promotion, dry_run);
         else if (!cli->quiet)
-            tell_steps(&promotion, dry_run);
+            print_promotion_steps(&promotion, dry_run);
         code = CLI_OK;
     }
     metadata_release(promotion.image);

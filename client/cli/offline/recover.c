@@ -48,7 +48,7 @@ struct notes {
     bool listening;
     char *lines[NOTES_MAX];
     unsigned count;
-    int64_t cut_bytes;
+    int64_t truncated_bytes;
 };
 
 /* Global, because file_ops take no context argument. Partitions are checked one at a time. */
@@ -68,7 +68,7 @@ struct recover {
     uint64_t partitions;
     uint64_t changed;
     uint64_t refused;
-    int64_t cut_bytes;
+    int64_t truncated_bytes;
     uint64_t bytes; /* checked so far */
     uint64_t bytes_total;
     struct cli_progress progress;
@@ -186,7 +186,7 @@ static int dry_ftruncate(int fd, off_t length)
     } else if (info.st_size > length) {
         note_repair("cut %s from %lld to %lld bytes", name_of(path), (long long)info.st_size,
                     (long long)length);
-        notes.cut_bytes += notes.listening ? (int64_t)info.st_size - (int64_t)length : 0;
+        notes.truncated_bytes += notes.listening ? (int64_t)info.st_size - (int64_t)length : 0;
     }
     return 0;
 }
@@ -213,7 +213,7 @@ static int dry_unlink(const char *path)
 {
     if (path_ends_with(path, ".log")) {
         note_repair("drop %s with %lld bytes", name_of(path), (long long)linked_size(path));
-        notes.cut_bytes += notes.listening ? linked_size(path) : 0;
+        notes.truncated_bytes += notes.listening ? linked_size(path) : 0;
     } else if (is_link(path) && path_ends_with(path, ".snapshot")) {
         note_repair("remove %s", name_of(path));
     }
@@ -256,7 +256,7 @@ static char *join_path(const char *directory, const char *name)
 
 /* Creates a scratch directory with links to all files of the partition, and returns its path. *ret_bytes
  * is the size of the segments. Returns NULL after printing an error. */
-static char *make_picture(struct recover *recover, const char *name, uint64_t *ret_bytes)
+static char *mirror_partition(struct recover *recover, const char *name, uint64_t *ret_bytes)
 {
     char *from = join_path(recover->directory, name);
     char *to = join_path(recover->scratch, name);
@@ -277,7 +277,7 @@ static char *make_picture(struct recover *recover, const char *name, uint64_t *r
         free(link);
     }
     if (!made)
-        cli_complain(&recover->cli, "%s: %s", from == NULL ? name : from, strerror(errno));
+        cli_error(&recover->cli, "%s: %s", from == NULL ? name : from, strerror(errno));
     if (listing != NULL)
         closedir(listing);
     free(from);
@@ -378,7 +378,7 @@ static void print_json(const char *name, const char *outcome, const char *reason
 
     json_put_text(json, "partition", str_of(name));
     json_put_text(json, "outcome", str_of(outcome));
-    json_put_number(json, "cutBytes", notes.cut_bytes);
+    json_put_number(json, "cutBytes", notes.truncated_bytes);
     json_open(json, "actions", '[');
     for (unsigned i = 0; i < notes.count; i++)
         json_put_text(json, NULL, str_of(notes.lines[i]));
@@ -407,10 +407,10 @@ static const char *real_reason(const struct recover *recover, const char *text, 
     return strncmp(text, recover->scratch, length) == 0 && text[length] == '/' ? text + length + 1 : text;
 }
 
-static bool look_at(struct recover *recover, const char *name, struct str topic, int32_t partition)
+static bool dry_run_partition(struct recover *recover, const char *name, struct str topic, int32_t partition)
 {
     uint64_t bytes;
-    char *path = make_picture(recover, name, &bytes);
+    char *path = mirror_partition(recover, name, &bytes);
     const char *reason = NULL;
     char *text = NULL;
     enum pst_status status;
@@ -432,7 +432,7 @@ static bool look_at(struct recover *recover, const char *name, struct str topic,
     recover->partitions++;
     recover->refused += reason != NULL;
     recover->changed += reason == NULL && notes.count > 0;
-    recover->cut_bytes += notes.cut_bytes;
+    recover->truncated_bytes += notes.truncated_bytes;
     recover->bytes += bytes;
     cli_progress_show(&recover->progress, recover->partitions, recover->bytes, recover->bytes,
                       recover->bytes_total);
@@ -456,8 +456,8 @@ static struct offset_checkpoint *load_recover_checkpoint(const struct recover *r
     if (status == PST_OK)
         return checkpoint;
     if (status != PST_NOT_FOUND)
-        cli_complain(&recover->cli, "%s/%s: %s; a start would check all segments", recover->directory, name,
-                     reason != NULL ? reason : pst_status_text(status));
+        cli_error(&recover->cli, "%s/%s: %s; a start would check all segments", recover->directory, name,
+                  reason != NULL ? reason : pst_status_text(status));
     return offset_checkpoint_new();
 }
 
@@ -469,8 +469,8 @@ static bool is_in_use(const struct recover *recover)
     bool used = fd >= 0 && fcntl(fd, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
 
     if (used)
-        cli_complain(&recover->cli, "%s: in use by a running broker (process %d); stop it first",
-                     recover->directory, whole.l_pid);
+        cli_error(&recover->cli, "%s: in use by a running broker (process %d); stop it first",
+                  recover->directory, whole.l_pid);
     if (fd >= 0)
         close(fd);
     free(path);
@@ -496,9 +496,9 @@ static uint64_t bytes_to_recover(const char *directory, const char *partition)
     return bytes;
 }
 
-static bool look_at_all(struct recover *recover, struct dirent **names, int count)
+static bool dry_run_partitions(struct recover *recover, struct dirent **names, int count)
 {
-    bool looked = true;
+    bool checked = true;
     unsigned partitions = 0;
     struct str topic;
     int32_t partition;
@@ -511,13 +511,13 @@ static bool look_at_all(struct recover *recover, struct dirent **names, int coun
             cli_printf(stdout, "%s: remove (marked for deletion)\n", names[i]->d_name);
         if (!log_dir_name_parse(str_of(names[i]->d_name), &topic, &partition))
             continue;
-        looked = look_at(recover, names[i]->d_name, topic, partition) && looked;
+        checked = dry_run_partition(recover, names[i]->d_name, topic, partition) && checked;
         partitions++;
     }
     if (partitions > 0)
-        return looked;
-    cli_complain(&recover->cli, "%s has no partitions; expected a data directory (log.dirs)",
-                 recover->directory);
+        return checked;
+    cli_error(&recover->cli, "%s has no partitions; expected a data directory (log.dirs)",
+              recover->directory);
     return false;
 }
 
@@ -530,16 +530,16 @@ static int metadata_first(const struct dirent **left, const struct dirent **righ
     return order != 0 ? order : strcmp((*left)->d_name, (*right)->d_name);
 }
 
-static bool look_at_directory(struct recover *recover, const char *path)
+static bool dry_run_directory(struct recover *recover, const char *path)
 {
     char *real = realpath(path, NULL);
     struct dirent **names = NULL;
     int count = real == NULL ? -1 : scandir(real, &names, NULL, metadata_first);
-    bool looked = false;
+    bool checked = false;
 
     recover->directory = real;
     if (count < 0) {
-        cli_complain(&recover->cli, "%s: %s", path, strerror(errno));
+        cli_error(&recover->cli, "%s: %s", path, strerror(errno));
         goto out;
     }
     if (is_in_use(recover))
@@ -548,7 +548,7 @@ static bool look_at_directory(struct recover *recover, const char *path)
     recover->recovery_points = load_recover_checkpoint(recover, CHECKPOINT_RECOVERY_POINT_FILE);
     recover->start_offsets = load_recover_checkpoint(recover, CHECKPOINT_LOG_START_FILE);
     if (recover->recovery_points != NULL && recover->start_offsets != NULL)
-        looked = look_at_all(recover, names, count);
+        checked = dry_run_partitions(recover, names, count);
     offset_checkpoint_free(recover->recovery_points);
     offset_checkpoint_free(recover->start_offsets);
 
@@ -557,7 +557,7 @@ out:
         free(names[i]);
     free(names);
     free(real);
-    return looked;
+    return checked;
 }
 
 static bool make_scratch(struct recover *recover)
@@ -570,14 +570,14 @@ static bool make_scratch(struct recover *recover)
     if (recover->scratch != NULL && mkdtemp(recover->scratch) != NULL &&
         workers_new("recover", 1, &recover->workers) == PST_OK)
         return true;
-    cli_complain(&recover->cli, "%s: %s", recover->scratch == NULL ? "TMPDIR" : recover->scratch,
-                 strerror(errno));
+    cli_error(&recover->cli, "%s: %s", recover->scratch == NULL ? "TMPDIR" : recover->scratch,
+              strerror(errno));
     return false;
 }
 
 static int run_recover(struct recover *recover)
 {
-    bool looked = true;
+    bool checked = true;
 
     if (!recover->dry_run)
         return cli_usage(
@@ -594,15 +594,15 @@ static int run_recover(struct recover *recover)
     logger_set_level_of(0, LOGGER_ERROR - 1); /* the notes replace recovery's log messages */
     cli_progress_start(&recover->progress, &recover->cli);
     for (int i = 0; i < recover->cli.argc; i++)
-        looked = look_at_directory(recover, recover->cli.argv[i]) && looked;
+        checked = dry_run_directory(recover, recover->cli.argv[i]) && checked;
     cli_progress_end(&recover->progress);
     if (recover->partitions > 0 && !recover->cli.json && !recover->cli.quiet)
         printf("%llu partitions: %llu unchanged, %llu to repair, %llu to refuse; %lld bytes to truncate\n",
                (unsigned long long)recover->partitions,
                (unsigned long long)(recover->partitions - recover->changed - recover->refused),
                (unsigned long long)recover->changed, (unsigned long long)recover->refused,
-               (long long)recover->cut_bytes);
-    return looked && recover->refused == 0 && recover->cut_bytes == 0 ? CLI_OK : CLI_FAILED;
+               (long long)recover->truncated_bytes);
+    return checked && recover->refused == 0 && recover->truncated_bytes == 0 ? CLI_OK : CLI_FAILED;
 }
 
 static const struct cli_syntax syntax = {

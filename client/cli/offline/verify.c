@@ -22,8 +22,8 @@ FILE *verify_open_segment(const struct dump *dump)
     return fopen(path, "rb");
 }
 
-void verify_place(struct dump *dump, FILE *log, int64_t entry_position, int64_t offset,
-                  int64_t batch_position)
+void verify_index_entry(struct dump *dump, FILE *log, int64_t entry_position, int64_t offset,
+                        int64_t batch_position)
 {
     uint8_t header[RECORD_BATCH_HEADER_BYTES];
     struct record_batch_info info;

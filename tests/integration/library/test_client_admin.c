@@ -255,7 +255,7 @@ static void a_partitions_producers_are_listed(void **state)
 
 /* ---- the cluster ---- */
 
-static void the_cluster_tells_its_brokers_versions_and_directories(void **state)
+static void the_cluster_reports_its_brokers_versions_and_directories(void **state)
 {
     struct pst_client *client = client_open(*state, NULL);
     const char *topic = topic_make(client, 1, NULL);
@@ -314,7 +314,7 @@ static enum proxy_verdict break_first(struct proxy_frame *frame, void *arg)
 {
     _Atomic int *left = arg;
 
-    if (frame->api_key != API_LIST_OFFSETS || !frame->is_answer || *left == 0)
+    if (frame->api_key != API_LIST_OFFSETS || !frame->is_response || *left == 0)
         return PROXY_PASS;
     --*left;
     return PROXY_BREAK;
@@ -353,7 +353,7 @@ int main(int argc, char **argv)
         TEST(offsets_are_found_at_the_ends_and_by_time),
         TEST(records_are_deleted_from_the_front),
         TEST(a_partitions_producers_are_listed),
-        TEST(the_cluster_tells_its_brokers_versions_and_directories),
+        TEST(the_cluster_reports_its_brokers_versions_and_directories),
         TEST(calls_that_make_no_sense_are_refused_here),
         TEST(a_broken_connection_is_tried_again_until_the_time_is_up),
     };

@@ -37,7 +37,7 @@ static void rewrite(struct proxy_frame *frame, const struct message_schema *sche
     struct buf out;
 
     buf_init(&out, (size_t)1 << 26);
-    if (frame->is_answer)
+    if (frame->is_response)
         assert_int_equal(response_header_decode(frame->api_key, frame->api_version, &reader, &correlation_id),
                          PST_OK);
     else
@@ -60,29 +60,29 @@ static void rewrite(struct proxy_frame *frame, const struct message_schema *sche
 /* Adds a broker in another rack, which has every second partition. */
 static void add_broker(void *message, struct arena *arena, void *arg)
 {
-    struct metadata_response *answer = message;
+    struct metadata_response *response = message;
     struct metadata_response_broker *brokers = arena_array(arena, 2, sizeof *brokers);
 
     (void)arg;
-    assert_int_equal(answer->brokers_count, 1);
-    brokers[0] = brokers[1] = answer->brokers[0];
+    assert_int_equal(response->brokers_count, 1);
+    brokers[0] = brokers[1] = response->brokers[0];
     brokers[0].rack = STR_LITERAL("east");
     brokers[1].rack = STR_LITERAL("west");
     brokers[1].node_id = OTHER_BROKER;
-    answer->brokers = brokers;
-    answer->brokers_count = 2;
-    for (int32_t t = 0; t < answer->topics_count; t++)
-        for (int32_t p = 0; p < answer->topics[t].partitions_count; p++)
-            if (answer->topics[t].partitions[p].partition_index % 2 == 1)
-                answer->topics[t].partitions[p].replica_nodes[0] = OTHER_BROKER;
+    response->brokers = brokers;
+    response->brokers_count = 2;
+    for (int32_t t = 0; t < response->topics_count; t++)
+        for (int32_t p = 0; p < response->topics[t].partitions_count; p++)
+            if (response->topics[t].partitions[p].partition_index % 2 == 1)
+                response->topics[t].partitions[p].replica_nodes[0] = OTHER_BROKER;
 }
 
-static enum proxy_verdict tell_of_racks(struct proxy_frame *frame, void *arg)
+static enum proxy_verdict report_racks(struct proxy_frame *frame, void *arg)
 {
-    struct metadata_response answer;
+    struct metadata_response response;
 
-    if (frame->is_answer && frame->api_key == API_METADATA)
-        rewrite(frame, &metadata_response_schema, &answer, add_broker, arg);
+    if (frame->is_response && frame->api_key == API_METADATA)
+        rewrite(frame, &metadata_response_schema, &response, add_broker, arg);
     return PROXY_PASS;
 }
 
@@ -121,7 +121,7 @@ static void members_are_given_what_is_in_their_rack(void **state)
     struct stage *stage = *state;
 
     stage_needs_own(stage);
-    proxy_set_hook(stage->proxy, tell_of_racks, NULL);
+    proxy_set_hook(stage->proxy, report_racks, NULL);
     for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
         struct pst_client *client = client_open(stage, NULL), *members[2];
         const char *topic = topic_make(client, 8, NULL);
@@ -149,24 +149,24 @@ static void members_are_given_what_is_in_their_rack(void **state)
 /* Only odd partitions keep their leader. */
 static void take_leaders(void *message, struct arena *arena, void *arg)
 {
-    const struct metadata_response *answer = message;
+    const struct metadata_response *response = message;
 
     (void)arena;
     (void)arg;
-    for (int32_t t = 0; t < answer->topics_count; t++)
-        for (int32_t p = 0; p < answer->topics[t].partitions_count; p++)
-            if (answer->topics[t].partitions[p].partition_index % 2 == 0) {
-                answer->topics[t].partitions[p].error_code = KAFKA_LEADER_NOT_AVAILABLE;
-                answer->topics[t].partitions[p].leader_id = -1;
+    for (int32_t t = 0; t < response->topics_count; t++)
+        for (int32_t p = 0; p < response->topics[t].partitions_count; p++)
+            if (response->topics[t].partitions[p].partition_index % 2 == 0) {
+                response->topics[t].partitions[p].error_code = KAFKA_LEADER_NOT_AVAILABLE;
+                response->topics[t].partitions[p].leader_id = -1;
             }
 }
 
 static enum proxy_verdict hide_leaders(struct proxy_frame *frame, void *arg)
 {
-    struct metadata_response answer;
+    struct metadata_response response;
 
-    if (frame->is_answer && frame->api_key == API_METADATA)
-        rewrite(frame, &metadata_response_schema, &answer, take_leaders, arg);
+    if (frame->is_response && frame->api_key == API_METADATA)
+        rewrite(frame, &metadata_response_schema, &response, take_leaders, arg);
     return PROXY_PASS;
 }
 
@@ -247,7 +247,7 @@ static void a_deleted_topic_goes_from_its_group(void **state)
     pst_client_free(client);
 }
 
-static void the_reader_of_a_deleted_topic_is_told(void **state)
+static void a_consumer_reports_a_deleted_topic(void **state)
 {
     struct pst_client *client = client_open(*state, "metadata.max.age.ms=20", NULL);
     struct pst_assignment assignment = {topic_make(client, 1, NULL), 0, 0};
@@ -265,7 +265,7 @@ static void the_reader_of_a_deleted_topic_is_told(void **state)
     pst_client_free(client);
 }
 
-static void a_producer_is_told_of_a_deleted_topic_and_goes_on_when_it_is_made_again(void **state)
+static void a_producer_reports_a_deleted_topic_and_resumes_when_it_is_recreated(void **state)
 {
     struct pst_client *client = client_open(*state, "metadata.max.age.ms=20", "max.block.ms=300", NULL);
     struct pst_new_topic again = {
@@ -297,11 +297,11 @@ static enum proxy_verdict count_metadata(struct proxy_frame *frame, void *arg)
 {
     _Atomic unsigned *count = arg;
 
-    *count += frame->is_answer && frame->api_key == API_METADATA;
+    *count += frame->is_response && frame->api_key == API_METADATA;
     return PROXY_PASS;
 }
 
-static void a_missing_topic_is_asked_for_ever_more_rarely(void **state)
+static void a_missing_topic_is_polled_with_growing_intervals(void **state)
 {
     struct stage *stage = *state;
     struct pst_client *client = client_open(stage, "retry.backoff.ms=1", "retry.backoff.max.ms=1", NULL);
@@ -333,13 +333,13 @@ struct election {
 
 static void raise_epochs(void *message, struct arena *arena, void *arg)
 {
-    const struct metadata_response *answer = message;
+    const struct metadata_response *response = message;
     struct election *election = arg;
 
     (void)arena;
-    for (int32_t t = 0; t < answer->topics_count; t++)
-        for (int32_t p = 0; p < answer->topics[t].partitions_count; p++)
-            answer->topics[t].partitions[p].leader_epoch += election->epochs;
+    for (int32_t t = 0; t < response->topics_count; t++)
+        for (int32_t p = 0; p < response->topics[t].partitions_count; p++)
+            response->topics[t].partitions[p].leader_epoch += election->epochs;
 }
 
 /* The real broker does not know the new epochs, so requests must not contain them. */
@@ -359,15 +359,15 @@ DEFINE_LOWER(lower_fetch, fetch_request)
 DEFINE_LOWER(lower_list_offsets, list_offsets_request)
 DEFINE_LOWER(lower_offset_for_leader_epoch, offset_for_leader_epoch_request)
 
-static void cut_log(void *message, struct arena *arena, void *arg)
+static void truncate_log(void *message, struct arena *arena, void *arg)
 {
-    const struct offset_for_leader_epoch_response *answer = message;
+    const struct offset_for_leader_epoch_response *response = message;
     struct election *election = arg;
 
     (void)arena;
-    for (int32_t t = 0; t < answer->topics_count; t++)
-        for (int32_t p = 0; p < answer->topics[t].partitions_count; p++) {
-            struct offset_for_leader_epoch_response_epoch_end_offset *of = &answer->topics[t].partitions[p];
+    for (int32_t t = 0; t < response->topics_count; t++)
+        for (int32_t p = 0; p < response->topics[t].partitions_count; p++) {
+            struct offset_for_leader_epoch_response_epoch_end_offset *of = &response->topics[t].partitions[p];
 
             assert_int_equal(of->error_code, 0);
             if (of->end_offset > election->end)
@@ -383,21 +383,21 @@ static enum proxy_verdict elect(struct proxy_frame *frame, void *arg)
     union {
         struct metadata_response metadata;
         struct fetch_request fetch;
-        struct list_offsets_request places;
+        struct list_offsets_request list_offsets;
         struct offset_for_leader_epoch_request asked;
         struct offset_for_leader_epoch_response ended;
     } message;
 
-    if (frame->is_answer && frame->api_key == API_METADATA) {
+    if (frame->is_response && frame->api_key == API_METADATA) {
         rewrite(frame, &metadata_response_schema, &message, raise_epochs, arg);
-    } else if (!frame->is_answer && frame->api_key == API_FETCH) {
+    } else if (!frame->is_response && frame->api_key == API_FETCH) {
         rewrite(frame, &fetch_request_schema, &message, lower_fetch, arg);
-    } else if (!frame->is_answer && frame->api_key == API_LIST_OFFSETS) {
+    } else if (!frame->is_response && frame->api_key == API_LIST_OFFSETS) {
         rewrite(frame, &list_offsets_request_schema, &message, lower_list_offsets, arg);
-    } else if (!frame->is_answer && frame->api_key == API_OFFSET_FOR_LEADER_EPOCH) {
+    } else if (!frame->is_response && frame->api_key == API_OFFSET_FOR_LEADER_EPOCH) {
         rewrite(frame, &offset_for_leader_epoch_request_schema, &message, lower_offset_for_leader_epoch, arg);
-    } else if (frame->is_answer && frame->api_key == API_OFFSET_FOR_LEADER_EPOCH) {
-        rewrite(frame, &offset_for_leader_epoch_response_schema, &message, cut_log, arg);
+    } else if (frame->is_response && frame->api_key == API_OFFSET_FOR_LEADER_EPOCH) {
+        rewrite(frame, &offset_for_leader_epoch_response_schema, &message, truncate_log, arg);
         election->checks++;
     }
     return PROXY_PASS;
@@ -461,7 +461,7 @@ static void a_new_leader_with_the_same_log_is_read_on(void **state)
     stop_reading(&reader);
 }
 
-static void a_truncated_log_is_told_when_nothing_is_to_be_reset(void **state)
+static void a_truncated_log_is_reported_without_a_reset_policy(void **state)
 {
     struct pst_message message;
     struct pst_error error;
@@ -555,12 +555,12 @@ static void a_committed_offset_is_checked_before_it_is_used(void **state)
     }
 
 DEFINE_SPOIL(spoil_fetch, fetch_response, responses)
-DEFINE_SPOIL(spoil_places, list_offsets_response, topics)
+DEFINE_SPOIL(spoil_list_offsets, list_offsets_response, topics)
 
 struct spoiling {
     _Atomic unsigned count; /* per API */
     _Atomic unsigned fetches;
-    _Atomic unsigned places;
+    _Atomic unsigned list_offsets;
 };
 
 static enum proxy_verdict spoil(struct proxy_frame *frame, void *arg)
@@ -568,17 +568,17 @@ static enum proxy_verdict spoil(struct proxy_frame *frame, void *arg)
     struct spoiling *spoiling = arg;
     union {
         struct fetch_response fetch;
-        struct list_offsets_response places;
+        struct list_offsets_response list_offsets;
     } message;
 
-    if (frame->is_answer && frame->api_key == API_FETCH && spoiling->fetches < spoiling->count)
+    if (frame->is_response && frame->api_key == API_FETCH && spoiling->fetches < spoiling->count)
         rewrite(frame, &fetch_response_schema, &message, spoil_fetch, &spoiling->fetches);
-    if (frame->is_answer && frame->api_key == API_LIST_OFFSETS && spoiling->places < spoiling->count)
-        rewrite(frame, &list_offsets_response_schema, &message, spoil_places, &spoiling->places);
+    if (frame->is_response && frame->api_key == API_LIST_OFFSETS && spoiling->list_offsets < spoiling->count)
+        rewrite(frame, &list_offsets_response_schema, &message, spoil_list_offsets, &spoiling->list_offsets);
     return PROXY_PASS;
 }
 
-static void errors_that_say_nothing_pass_and_are_told_when_they_last(void **state)
+static void unspecific_errors_are_retried_and_reported_if_they_persist(void **state)
 {
     struct stage *stage = *state;
     struct pst_client *client = client_open(stage, "retry.backoff.ms=5", "retry.backoff.max.ms=5", NULL);
@@ -595,7 +595,7 @@ static void errors_that_say_nothing_pass_and_are_told_when_they_last(void **stat
     MUST(pst_consumer_assign(consumer, &assignment, 1, &error));
     expect_values(consumer, 0, RECORDS, VALUE_BYTES, 0);
     assert_int_equal(spoiling.fetches, 2);
-    assert_int_equal(spoiling.places, 2);
+    assert_int_equal(spoiling.list_offsets, 2);
     spoiling.count = 20;
     MUST_FAIL(PST_ERR_BROKER_UNKNOWN, pst_consumer_poll(consumer, STAGE_WAIT_MS, &message, &error));
     put_all(client, assignment.topic, 0, RECORDS, RECORDS, VALUE_BYTES);
@@ -612,16 +612,16 @@ int main(int argc, char **argv)
         TEST(members_are_given_what_is_in_their_rack),
         TEST(records_without_a_key_go_where_there_is_a_leader),
         TEST(a_deleted_topic_goes_from_its_group),
-        TEST(the_reader_of_a_deleted_topic_is_told),
-        TEST(a_producer_is_told_of_a_deleted_topic_and_goes_on_when_it_is_made_again),
-        TEST(a_missing_topic_is_asked_for_ever_more_rarely),
+        TEST(a_consumer_reports_a_deleted_topic),
+        TEST(a_producer_reports_a_deleted_topic_and_resumes_when_it_is_recreated),
+        TEST(a_missing_topic_is_polled_with_growing_intervals),
         TEST(a_new_leader_with_the_same_log_is_read_on),
-        TEST(a_truncated_log_is_told_when_nothing_is_to_be_reset),
+        TEST(a_truncated_log_is_reported_without_a_reset_policy),
         TEST(a_truncated_log_is_read_from_where_it_differs),
         TEST(a_leader_that_knows_no_epoch_means_a_reset),
         TEST(records_that_were_not_given_out_are_fetched_again),
         TEST(a_committed_offset_is_checked_before_it_is_used),
-        TEST(errors_that_say_nothing_pass_and_are_told_when_they_last),
+        TEST(unspecific_errors_are_retried_and_reported_if_they_persist),
     };
 
     if (argc > 1)

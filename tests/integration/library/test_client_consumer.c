@@ -73,7 +73,7 @@ static void every_start_gives_the_records_from_there_on(void **state)
 
 static void a_seek_drops_what_was_fetched_ahead(void **state)
 {
-    static const int64_t places[] = {500, 3, 999, 0, 420, 421, 10};
+    static const int64_t list_offsets[] = {500, 3, 999, 0, 420, 421, 10};
     struct pst_client *client = client_open(*state, "max.partition.fetch.bytes=5000", NULL);
     const char *topic = topic_make(client, 1, NULL);
     struct pst_consumer *consumer;
@@ -82,11 +82,11 @@ static void a_seek_drops_what_was_fetched_ahead(void **state)
 
     put_all(client, topic, 0, 0, 1000, VALUE_BYTES);
     consumer = consumer_open(client, topic, 0, 0);
-    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
-        MUST(pst_consumer_seek(consumer, topic, 0, places[i], &error));
+    for (size_t i = 0; i < sizeof list_offsets / sizeof list_offsets[0]; i++) {
+        MUST(pst_consumer_seek(consumer, topic, 0, list_offsets[i], &error));
         MUST(pst_consumer_position(consumer, topic, 0, &position, &error));
-        assert_int_equal(position, places[i]);
-        expect_next(consumer, places[i]);
+        assert_int_equal(position, list_offsets[i]);
+        expect_next(consumer, list_offsets[i]);
     }
     MUST_FAIL(PST_ERR_UNKNOWN_PARTITION, pst_consumer_seek(consumer, topic, 1, 0, &error));
     MUST_FAIL(PST_ERR_UNKNOWN_PARTITION, pst_consumer_seek(consumer, "other", 0, 0, &error));
@@ -280,7 +280,7 @@ static void an_offset_outside_the_log_is_reset_as_configured(void **state)
     pst_client_free(client);
 }
 
-static void the_end_is_told_once_each_time_it_is_reached(void **state)
+static void the_end_is_reported_once_each_time_it_is_reached(void **state)
 {
     struct pst_client *client = client_open(*state, "enable.partition.eof=true", NULL);
     const char *topic = topic_make(client, 1, NULL);
@@ -335,7 +335,7 @@ static void partitions_take_turns_when_a_fetch_has_no_room_for_all(void **state)
     pst_client_free(client);
 }
 
-static void a_missing_topic_is_told_once_and_read_as_soon_as_it_is_there(void **state)
+static void a_missing_topic_is_reported_once_and_read_when_it_exists(void **state)
 {
     struct pst_client *client = client_open(*state, "allow.auto.create.topics=false", NULL);
     struct pst_new_topic later = {.name = topic_name(), .partitions = 1, .replication_factor = -1};
@@ -354,7 +354,7 @@ static void a_missing_topic_is_told_once_and_read_as_soon_as_it_is_there(void **
     pst_client_free(client);
 }
 
-static void a_partition_the_topic_has_not_is_told_and_read_after_it_has_grown(void **state)
+static void a_missing_partition_is_reported_and_read_when_it_is_added(void **state)
 {
     struct pst_client *client = client_open(*state, NULL);
     const char *topic = topic_make(client, 1, NULL);
@@ -423,30 +423,30 @@ static void a_record_larger_than_every_limit_comes_all_the_same(void **state)
 
 /* ---- faults ---- */
 
-struct meddling {
+struct faults {
     _Atomic unsigned fetches; /* responses seen */
     unsigned every;
     enum proxy_verdict verdict;
     _Atomic bool spoil; /* corrupts the last byte of the next response that has records */
 };
 
-static enum proxy_verdict meddle(struct proxy_frame *frame, void *arg)
+static enum proxy_verdict inject_faults(struct proxy_frame *frame, void *arg)
 {
-    struct meddling *meddling = arg;
+    struct faults *faults = arg;
 
-    if (frame->api_key != API_FETCH || !frame->is_answer)
+    if (frame->api_key != API_FETCH || !frame->is_response)
         return PROXY_PASS;
-    if (meddling->spoil && frame->length > 1000) {
+    if (faults->spoil && frame->length > 1000) {
         frame->bytes[frame->length - 50] ^= 1;
-        meddling->spoil = false;
+        faults->spoil = false;
     }
-    return meddling->every > 0 && ++meddling->fetches % meddling->every == 0 ? meddling->verdict : PROXY_PASS;
+    return faults->every > 0 && ++faults->fetches % faults->every == 0 ? faults->verdict : PROXY_PASS;
 }
 
-static void a_spoilt_batch_fails_its_crc_and_a_seek_asks_again(void **state)
+static void a_corrupt_batch_fails_its_crc_and_a_seek_refetches_it(void **state)
 {
     struct stage *stage = *state;
-    struct meddling meddling = {.spoil = true};
+    struct faults faults = {.spoil = true};
     struct pst_consumer *consumer;
     struct pst_message message;
     struct pst_client *client;
@@ -457,7 +457,7 @@ static void a_spoilt_batch_fails_its_crc_and_a_seek_asks_again(void **state)
     client = client_open(stage, NULL);
     topic = topic_make(client, 1, NULL);
     put_all(client, topic, 0, 0, 100, VALUE_BYTES);
-    proxy_set_hook(stage->proxy, meddle, &meddling);
+    proxy_set_hook(stage->proxy, inject_faults, &faults);
     consumer = consumer_open(client, topic, 0, 0);
     MUST_FAIL(PST_ERR_CORRUPT, pst_consumer_poll(consumer, STAGE_WAIT_MS, &message, &error));
     assert_non_null(strstr(error.text, "CRC"));
@@ -479,13 +479,13 @@ static void connections_that_break_lose_no_record(void **state)
         struct pst_client *client =
             client_open(stage, "max.partition.fetch.bytes=5000", "reconnect.backoff.ms=1",
                         "reconnect.backoff.max.ms=5", "retry.backoff.ms=1", "retry.backoff.max.ms=5", NULL);
-        struct meddling meddling = {.every = 4, .verdict = verdicts[i]};
+        struct faults faults = {.every = 4, .verdict = verdicts[i]};
         const char *topic = topic_make(client, 1, NULL);
 
         put_all(client, topic, 0, 0, 2000, VALUE_BYTES);
-        proxy_set_hook(stage->proxy, meddle, &meddling);
+        proxy_set_hook(stage->proxy, inject_faults, &faults);
         expect_partition(client, topic, 0, 2000, VALUE_BYTES);
-        assert_true(meddling.fetches > 8);
+        assert_true(faults.fetches > 8);
         proxy_set_hook(stage->proxy, NULL, NULL);
         pst_client_free(client);
     }
@@ -529,13 +529,13 @@ int main(int argc, char **argv)
         TEST(a_wakeup_ends_one_poll_without_a_timeout),
         TEST(a_new_assignment_replaces_the_old_one),
         TEST(an_offset_outside_the_log_is_reset_as_configured),
-        TEST(the_end_is_told_once_each_time_it_is_reached),
+        TEST(the_end_is_reported_once_each_time_it_is_reached),
         TEST(partitions_take_turns_when_a_fetch_has_no_room_for_all),
-        TEST(a_missing_topic_is_told_once_and_read_as_soon_as_it_is_there),
-        TEST(a_partition_the_topic_has_not_is_told_and_read_after_it_has_grown),
+        TEST(a_missing_topic_is_reported_once_and_read_when_it_exists),
+        TEST(a_missing_partition_is_reported_and_read_when_it_is_added),
         TEST(many_partitions_come_whole_through_small_fetches),
         TEST(a_record_larger_than_every_limit_comes_all_the_same),
-        TEST(a_spoilt_batch_fails_its_crc_and_a_seek_asks_again),
+        TEST(a_corrupt_batch_fails_its_crc_and_a_seek_refetches_it),
         TEST(connections_that_break_lose_no_record),
         TEST(a_broker_that_comes_back_is_read_on),
     };

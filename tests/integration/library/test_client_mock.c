@@ -124,7 +124,7 @@ static void a_partition_whose_leader_moves_loses_and_repeats_nothing(void **stat
     pst_client_free(client);
 }
 
-static void passing_refusals_are_tried_again_in_order(void **state)
+static void retriable_errors_are_retried_in_order(void **state)
 {
     struct mock *mock = *state;
     struct pst_client *client = quick_client(mock);
@@ -148,7 +148,7 @@ static void passing_refusals_are_tried_again_in_order(void **state)
     pst_client_free(client);
 }
 
-static void a_final_refusal_is_told_with_kafkas_code(void **state)
+static void a_fatal_error_is_reported_with_kafkas_code(void **state)
 {
     struct mock *mock = *state;
     struct pst_client *client = quick_client(mock);
@@ -245,7 +245,7 @@ static void a_partition_is_read_where_the_leader_says(void **state)
     pst_client_free(client);
 }
 
-static void answers_of_old_brokers_are_understood(void **state)
+static void responses_of_old_brokers_are_understood(void **state)
 {
     /* the version ranges of Apache Kafka 1.0, as far as the mock supports them */
     static const struct {
@@ -274,12 +274,12 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_pass_through_every_partition),
         cmocka_unit_test(a_partition_whose_leader_moves_loses_and_repeats_nothing),
-        cmocka_unit_test(passing_refusals_are_tried_again_in_order),
-        cmocka_unit_test(a_final_refusal_is_told_with_kafkas_code),
+        cmocka_unit_test(retriable_errors_are_retried_in_order),
+        cmocka_unit_test(a_fatal_error_is_reported_with_kafkas_code),
         cmocka_unit_test(a_broker_that_goes_down_is_waited_for),
         cmocka_unit_test(a_group_goes_on_when_its_coordinator_moves),
         cmocka_unit_test(a_partition_is_read_where_the_leader_says),
-        cmocka_unit_test(answers_of_old_brokers_are_understood),
+        cmocka_unit_test(responses_of_old_brokers_are_understood),
     };
 
     if (argc > 1)

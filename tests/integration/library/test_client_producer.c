@@ -21,23 +21,23 @@ static int open_stage(void **state)
 
 /* ---- faults that the proxy injects into Produce requests ---- */
 
-struct meddling {
+struct faults {
     _Atomic unsigned requests; /* produce requests seen */
-    _Atomic unsigned answers;
+    _Atomic unsigned responses;
     unsigned every;             /* every nth frame gets the verdict */
     enum proxy_verdict request; /* PROXY_PASS for no fault */
-    enum proxy_verdict answer;
+    enum proxy_verdict response;
 };
 
-static enum proxy_verdict meddle(struct proxy_frame *frame, void *arg)
+static enum proxy_verdict inject_faults(struct proxy_frame *frame, void *arg)
 {
-    struct meddling *meddling = arg;
+    struct faults *faults = arg;
 
     if (frame->api_key != API_PRODUCE)
         return PROXY_PASS;
-    if (frame->is_answer)
-        return ++meddling->answers % meddling->every == 0 ? meddling->answer : PROXY_PASS;
-    return ++meddling->requests % meddling->every == 0 ? meddling->request : PROXY_PASS;
+    if (frame->is_response)
+        return ++faults->responses % faults->every == 0 ? faults->response : PROXY_PASS;
+    return ++faults->requests % faults->every == 0 ? faults->request : PROXY_PASS;
 }
 
 /* ---- delivered records ---- */
@@ -141,7 +141,7 @@ static void every_codec_brings_keys_nulls_headers_and_times_unchanged(void **sta
     }
 }
 
-static void the_blocking_form_tells_partition_and_offset_without_lingering(void **state)
+static void produce_wait_returns_partition_and_offset_without_lingering(void **state)
 {
     struct pst_client *client = client_open(*state, "linger.ms=60000", NULL);
     const char *topic = topic_make(client, 2, NULL);
@@ -279,18 +279,18 @@ static void the_delivery_has_the_brokers_time_when_the_topic_wants_it(void **sta
     struct pst_record record = PST_RECORD_INIT;
     struct pst_producer *producer;
     struct pst_error error;
-    int64_t told_ms = 0;
+    int64_t reported_ms = 0;
 
-    MUST(pst_producer_new(client, note_time, &told_ms, &producer, &error));
+    MUST(pst_producer_new(client, note_time, &reported_ms, &producer, &error));
     record.timestamp_ms = 1234567890123;
     record.topic = created;
     MUST(pst_produce(producer, &record, NULL, &error));
     MUST(pst_producer_flush(producer, STAGE_WAIT_MS, &error));
-    assert_int_equal(told_ms, 1234567890123);
+    assert_int_equal(reported_ms, 1234567890123);
     record.topic = appended;
     MUST(pst_produce(producer, &record, NULL, &error));
     MUST(pst_producer_flush(producer, STAGE_WAIT_MS, &error));
-    assert_true(told_ms > 1700000000000);
+    assert_true(reported_ms > 1700000000000);
     pst_producer_free(producer);
     pst_client_free(client);
 }
@@ -329,7 +329,7 @@ static void a_record_that_contradicts_the_header_file_is_refused_at_once(void **
     pst_client_free(client);
 }
 
-static void a_topic_that_does_not_exist_is_told_after_max_block_ms(void **state)
+static void a_missing_topic_is_reported_after_max_block_ms(void **state)
 {
     struct pst_client *client =
         client_open(*state, "max.block.ms=300", "allow.auto.create.topics=false", NULL);
@@ -497,7 +497,7 @@ static int take_port(uint16_t *ret_port)
     return fd;
 }
 
-static void an_address_that_only_the_broker_names_is_told_as_such(void **state)
+static void an_unreachable_advertised_address_is_reported_as_such(void **state)
 {
     uint16_t port;
     int taken = take_port(&port);
@@ -536,7 +536,7 @@ static enum proxy_verdict lose_all(struct proxy_frame *frame, void *arg)
     return PROXY_LOSE;
 }
 
-static void a_port_that_takes_connections_and_never_answers_is_told_after_request_timeout(void **state)
+static void a_port_that_never_responds_is_reported_after_request_timeout(void **state)
 {
     const struct stage *stage = *state;
     struct pst_client *client = client_open(stage, "request.timeout.ms=100", NULL);
@@ -550,7 +550,7 @@ static void a_port_that_takes_connections_and_never_answers_is_told_after_reques
     pst_client_free(client);
 }
 
-static void an_unreachable_broker_is_told_with_its_address_and_why(void **state)
+static void an_unreachable_broker_is_reported_with_address_and_reason(void **state)
 {
     struct stage nowhere = {0};
     struct pst_record record = PST_RECORD_INIT;
@@ -702,7 +702,7 @@ static void flush_that_runs_out_of_time_leaves_the_records_queued(void **state)
     pst_client_free(client);
 }
 
-static void freeing_a_producer_fails_what_is_left_and_tells_each_record(void **state)
+static void freeing_a_producer_fails_and_reports_each_remaining_record(void **state)
 {
     struct stage *stage = *state;
     struct pst_client *client;
@@ -729,7 +729,7 @@ static void freeing_a_producer_fails_what_is_left_and_tells_each_record(void **s
 
 /* ---- no duplicates, losses or reordering ---- */
 
-static void produce_through(struct stage *stage, struct meddling *meddling, unsigned count)
+static void produce_through(struct stage *stage, struct faults *faults, unsigned count)
 {
     struct pst_client *client = client_open(stage, "linger.ms=1", "batch.size=2000", "retry.backoff.ms=5",
                                             "reconnect.backoff.ms=5", "request.timeout.ms=1000", NULL);
@@ -741,7 +741,7 @@ static void produce_through(struct stage *stage, struct meddling *meddling, unsi
     struct pst_error error;
 
     pst_client_free(patient);
-    proxy_set_hook(stage->proxy, meddle, meddling);
+    proxy_set_hook(stage->proxy, inject_faults, faults);
     MUST(pst_producer_new(client, note_delivery, &outcomes, &producer, &error));
     for (unsigned i = 0; i < count; i += 10)
         for (int32_t p = 0; p < 2; p++)
@@ -763,28 +763,28 @@ static void produce_through(struct stage *stage, struct meddling *meddling, unsi
 
 static void connections_broken_after_the_broker_wrote_repeat_no_record(void **state)
 {
-    struct meddling meddling = {.every = 7, .request = PROXY_PASS, .answer = PROXY_BREAK};
+    struct faults faults = {.every = 7, .request = PROXY_PASS, .response = PROXY_BREAK};
 
     stage_needs_own(*state);
-    produce_through(*state, &meddling, 3000);
+    produce_through(*state, &faults, 3000);
 }
 
 static void connections_broken_before_and_within_requests_lose_no_record(void **state)
 {
-    struct meddling meddling = {.every = 6, .request = PROXY_BREAK, .answer = PROXY_PASS};
+    struct faults faults = {.every = 6, .request = PROXY_BREAK, .response = PROXY_PASS};
 
     stage_needs_own(*state);
-    produce_through(*state, &meddling, 3000);
-    meddling = (struct meddling){.every = 5, .request = PROXY_PASS_HALF, .answer = PROXY_PASS_HALF};
-    produce_through(*state, &meddling, 3000);
+    produce_through(*state, &faults, 3000);
+    faults = (struct faults){.every = 5, .request = PROXY_PASS_HALF, .response = PROXY_PASS_HALF};
+    produce_through(*state, &faults, 3000);
 }
 
-static void answers_that_never_come_are_asked_for_again_without_repeating_records(void **state)
+static void lost_responses_are_retried_without_duplicates(void **state)
 {
-    struct meddling meddling = {.every = 40, .request = PROXY_PASS, .answer = PROXY_LOSE};
+    struct faults faults = {.every = 40, .request = PROXY_PASS, .response = PROXY_LOSE};
 
     stage_needs_own(*state);
-    produce_through(*state, &meddling, 1000);
+    produce_through(*state, &faults, 1000);
 }
 
 static void a_broker_killed_under_load_and_started_again_has_every_record_once(void **state)
@@ -953,28 +953,28 @@ int main(int argc, char **argv)
 #define TEST(f) cmocka_unit_test_teardown(f, stage_reset)
     const struct CMUnitTest tests[] = {
         TEST(every_codec_brings_keys_nulls_headers_and_times_unchanged),
-        TEST(the_blocking_form_tells_partition_and_offset_without_lingering),
+        TEST(produce_wait_returns_partition_and_offset_without_lingering),
         TEST(keys_go_where_java_puts_them),
         TEST(records_without_key_stay_together_for_a_batch_and_then_move),
         TEST(acks_0_sends_and_forgets_acks_1_waits_for_the_leader),
         TEST(the_delivery_has_the_brokers_time_when_the_topic_wants_it),
         TEST(a_record_that_contradicts_the_header_file_is_refused_at_once),
-        TEST(a_topic_that_does_not_exist_is_told_after_max_block_ms),
+        TEST(a_missing_topic_is_reported_after_max_block_ms),
         TEST(a_topic_created_while_a_record_waits_for_it_gets_the_record),
         TEST(lz4_is_fast_at_kafkas_default_level),
         TEST(a_record_over_max_request_size_is_refused_here_one_over_the_topics_limit_there),
         TEST(a_batch_over_the_topics_limit_is_sent_in_parts),
         TEST(bad_configurations_are_refused_with_a_hint),
-        TEST(an_unreachable_broker_is_told_with_its_address_and_why),
-        TEST(an_address_that_only_the_broker_names_is_told_as_such),
-        TEST(a_port_that_takes_connections_and_never_answers_is_told_after_request_timeout),
+        TEST(an_unreachable_broker_is_reported_with_address_and_reason),
+        TEST(an_unreachable_advertised_address_is_reported_as_such),
+        TEST(a_port_that_never_responds_is_reported_after_request_timeout),
         TEST(a_broker_that_falls_silent_costs_delivery_timeout_and_no_more),
         TEST(buffer_memory_holds_the_producer_back_and_lets_it_go_again),
         TEST(flush_that_runs_out_of_time_leaves_the_records_queued),
-        TEST(freeing_a_producer_fails_what_is_left_and_tells_each_record),
+        TEST(freeing_a_producer_fails_and_reports_each_remaining_record),
         TEST(connections_broken_after_the_broker_wrote_repeat_no_record),
         TEST(connections_broken_before_and_within_requests_lose_no_record),
-        TEST(answers_that_never_come_are_asked_for_again_without_repeating_records),
+        TEST(lost_responses_are_retried_without_duplicates),
         TEST(a_broker_killed_under_load_and_started_again_has_every_record_once),
         TEST(records_given_while_the_broker_is_away_arrive_when_it_is_back),
         TEST(many_threads_share_a_producer_and_each_keeps_its_order),

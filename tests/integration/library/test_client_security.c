@@ -76,7 +76,7 @@ static int close_guarded_stage(void **state)
 /* The arguments are the settings for a mechanism, a user and a password. */
 #define OPEN(...) client_open(*state, "security.protocol=SASL_SSL", trust, __VA_ARGS__, NULL)
 
-static pst_err_t log_in_as(void **state, const char *user, const char *password)
+static pst_err_t authenticate_as(void **state, const char *user, const char *password)
 {
     const struct pst_api_versions *versions;
     struct pst_client *client;
@@ -125,17 +125,17 @@ static void passwords_are_given_changed_and_taken_away(void **state)
     assert_int_equal(users->users[1].code, KAFKA_RESOURCE_NOT_FOUND);
     pst_result_free(users);
 
-    assert_int_equal(log_in_as(state, "carol", "first"), PST_ERR_AUTHENTICATION);
+    assert_int_equal(authenticate_as(state, "carol", "first"), PST_ERR_AUTHENTICATION);
     MUST(pst_alter_users(admin, &change, 1, STAGE_WAIT_MS, &error));
-    WAIT_FOR(log_in_as(state, "carol", "first") == 0);
+    WAIT_FOR(authenticate_as(state, "carol", "first") == 0);
     change.password = "second";
     MUST(pst_alter_users(admin, &change, 1, STAGE_WAIT_MS, &error));
-    WAIT_FOR(log_in_as(state, "carol", "first") == PST_ERR_AUTHENTICATION);
-    assert_int_equal(log_in_as(state, "carol", "second"), 0);
+    WAIT_FOR(authenticate_as(state, "carol", "first") == PST_ERR_AUTHENTICATION);
+    assert_int_equal(authenticate_as(state, "carol", "second"), 0);
     change.password = NULL;
     MUST(pst_alter_users(admin, &change, 1, STAGE_WAIT_MS, &error));
     assert_int_equal(change.outcome.code, 0);
-    WAIT_FOR(log_in_as(state, "carol", "second") == PST_ERR_AUTHENTICATION);
+    WAIT_FOR(authenticate_as(state, "carol", "second") == PST_ERR_AUTHENTICATION);
     pst_client_free(admin);
 }
 
@@ -161,7 +161,7 @@ static void entries_allow_what_was_refused_until_they_are_deleted(void **state)
     struct pst_error error;
 
     give_bob_passwords(admin);
-    WAIT_FOR(log_in_as(state, "bob", "bob's own") == 0);
+    WAIT_FOR(authenticate_as(state, "bob", "bob's own") == 0);
     bob = OPEN(BOB("512"));
     assert_int_equal(read_end_of(bob, topic), KAFKA_TOPIC_AUTHORIZATION_FAILED);
     assert_int_equal(pst_describe_acls(bob, &filter, STAGE_WAIT_MS, &acls, &error),

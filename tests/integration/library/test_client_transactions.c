@@ -246,7 +246,7 @@ static enum proxy_verdict lose_records(struct proxy_frame *frame, void *arg)
     return frame->api_key == API_PRODUCE ? PROXY_LOSE : PROXY_PASS;
 }
 
-static void a_record_without_an_answer_in_time_is_not_forgotten(void **state)
+static void a_record_without_a_response_in_time_is_not_forgotten(void **state)
 {
     struct stage *stage = *state;
     struct writer writer = {0};
@@ -479,7 +479,7 @@ static enum proxy_verdict break_offsets(struct proxy_frame *frame, void *arg)
     return frame->api_key == API_ADD_OFFSETS_TO_TXN ? PROXY_BREAK : PROXY_PASS;
 }
 
-static void offsets_that_were_not_heard_may_be_sent_again(void **state)
+static void offsets_without_a_response_may_be_sent_again(void **state)
 {
     struct pst_membership nobody = {.generation = -1, .member_id = ""};
     struct pst_commit commit = {.partition = 0, .offset = 7, .leader_epoch = -1};
@@ -560,12 +560,12 @@ int main(int argc, char **argv)
         TEST(calls_out_of_turn_are_refused),
         TEST(a_newer_producer_fences_the_older),
         TEST(a_record_that_fails_fails_its_transaction),
-        TEST(a_record_without_an_answer_in_time_is_not_forgotten),
+        TEST(a_record_without_a_response_in_time_is_not_forgotten),
         TEST(a_transaction_that_took_too_long_fails_with_its_next_record),
         TEST(offsets_are_committed_with_the_records),
         TEST(offsets_of_lost_partitions_fail_their_transaction),
         TEST(offsets_of_a_deleted_topic_fail_their_transaction),
-        TEST(offsets_that_were_not_heard_may_be_sent_again),
+        TEST(offsets_without_a_response_may_be_sent_again),
         TEST(connections_that_break_repeat_and_lose_nothing),
     };
 

@@ -71,7 +71,7 @@ static void a_skippable_lz4_frame_is_corrupt(void **state)
     free(frame);
 }
 
-static void every_cut_lz4_head_is_corrupt(void **state)
+static void every_truncated_lz4_header_is_corrupt(void **state)
 {
     char *frame = malloc(ROOM_BYTES);
     size_t length;
@@ -114,7 +114,7 @@ static size_t texts_in(enum compress_codec codec, const struct buf *packed)
 }
 
 /* As in Java, a second LZ4 frame is ignored like any other bytes after the first. */
-static void what_follows_a_whole_stream_counts_as_it_does_in_java(void **state)
+static void trailing_bytes_are_treated_as_in_java(void **state)
 {
     static const char foreign[] = "some thirty bytes of another kind";
     static const struct {
@@ -139,7 +139,7 @@ static void what_follows_a_whole_stream_counts_as_it_does_in_java(void **state)
 }
 
 /* Decompresses an exact-size copy of the first `length` bytes. */
-static enum pst_status inflate_cut(enum compress_codec codec, const uint8_t *at, size_t length)
+static enum pst_status inflate_prefix(enum compress_codec codec, const uint8_t *at, size_t length)
 {
     char *exact = malloc(length + 1);
     enum pst_status status;
@@ -155,7 +155,7 @@ static enum pst_status inflate_cut(enum compress_codec codec, const uint8_t *at,
     return status;
 }
 
-static void what_is_compressed_inflates_and_no_cut_piece_of_it(void **state)
+static void a_complete_stream_decompresses_and_a_truncated_one_does_not(void **state)
 {
     (void)state;
     for (int i = COMPRESS_GZIP; i < COMPRESS_CODEC_COUNT; i++) {
@@ -172,8 +172,8 @@ static void what_is_compressed_inflates_and_no_cut_piece_of_it(void **state)
         for (size_t cut = 1; cut < packed.length; cut += cut < 100 ? 1 : packed.length / 50) {
             if (codec == COMPRESS_SNAPPY && cut >= 16 && cut < 20)
                 continue; /* a header without a complete length is a valid empty stream */
-            if (inflate_cut(codec, packed.at, packed.length - cut) == PST_OK ||
-                inflate_cut(codec, packed.at, cut) == PST_OK)
+            if (inflate_prefix(codec, packed.at, packed.length - cut) == PST_OK ||
+                inflate_prefix(codec, packed.at, cut) == PST_OK)
                 fail_msg("%s decompresses although truncated at %zu of %zu", compress_name(codec), cut,
                          packed.length);
         }
@@ -215,7 +215,7 @@ static void snappy_is_read_with_and_without_the_framing_of_java(void **state)
     buf_free(&out);
 }
 
-static void zlibs_own_wrapper_is_no_gzip(void **state)
+static void a_zlib_stream_is_not_accepted_as_gzip(void **state)
 {
     uLongf length = compressBound(sizeof text);
     uint8_t *wrapped = malloc(length);
@@ -223,7 +223,7 @@ static void zlibs_own_wrapper_is_no_gzip(void **state)
     (void)state;
     assert_non_null(wrapped);
     assert_int_equal(compress(wrapped, &length, (const Bytef *)text, sizeof text), Z_OK);
-    assert_int_equal(inflate_cut(COMPRESS_GZIP, wrapped, length), PST_CORRUPT);
+    assert_int_equal(inflate_prefix(COMPRESS_GZIP, wrapped, length), PST_CORRUPT);
     free(wrapped);
 }
 
@@ -232,11 +232,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lz4_blocks_that_refer_to_earlier_ones_are_corrupt),
         cmocka_unit_test(a_skippable_lz4_frame_is_corrupt),
-        cmocka_unit_test(every_cut_lz4_head_is_corrupt),
-        cmocka_unit_test(what_follows_a_whole_stream_counts_as_it_does_in_java),
-        cmocka_unit_test(what_is_compressed_inflates_and_no_cut_piece_of_it),
+        cmocka_unit_test(every_truncated_lz4_header_is_corrupt),
+        cmocka_unit_test(trailing_bytes_are_treated_as_in_java),
+        cmocka_unit_test(a_complete_stream_decompresses_and_a_truncated_one_does_not),
         cmocka_unit_test(snappy_is_read_with_and_without_the_framing_of_java),
-        cmocka_unit_test(zlibs_own_wrapper_is_no_gzip),
+        cmocka_unit_test(a_zlib_stream_is_not_accepted_as_gzip),
     };
 
     return cmocka_run_group_tests(tests, make_text, NULL);

@@ -16,7 +16,7 @@ static struct str key_of(int i)
     return str_of(text);
 }
 
-static void what_was_put_is_there_until_it_is_removed(void **state)
+static void entries_stay_until_they_are_removed(void **state)
 {
     struct hashmap *map = hashmap_new();
     int values[1000];
@@ -66,7 +66,7 @@ static void an_emptied_map_is_used_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_put_is_there_until_it_is_removed),
+        cmocka_unit_test(entries_stay_until_they_are_removed),
         cmocka_unit_test(an_emptied_map_is_used_again),
     };
 

@@ -214,7 +214,7 @@ static void mutations_line(char *line, size_t length, void *arg)
     with_vector(line, length, check_mutations);
 }
 
-static void damaged_messages_decode_to_something_that_stays_the_same_or_fail(void **state)
+static void damaged_messages_fail_or_survive_a_round_trip(void **state)
 {
     (void)state;
     lines_each(VECTORS, mutations_line, NULL);
@@ -248,7 +248,7 @@ static void check_filled(const struct schema_row *row, int16_t version, uint64_t
     assert_true(str_equal(buf_view(&out[1]), buf_view(&out[3])));
 }
 
-static void every_version_of_every_schema_keeps_what_is_put_into_it(void **state)
+static void every_version_of_every_schema_survives_a_round_trip(void **state)
 {
     struct arena *arena = arena_new(ARENA_MAX);
     struct buf out[4];
@@ -304,7 +304,7 @@ static void a_version_outside_the_schema_is_unsupported(void **state)
 
 /* Tests the only nullable tagged field whose absence does not mean null. Kafka 4.3.1 wrote these bytes for
  * a group member. */
-static void a_null_struct_in_a_tag_is_said(void **state)
+static void a_null_tagged_struct_is_encoded_explicitly(void **state)
 {
     static const uint8_t bytes[] = "\0\0\5test\x0b/127.0.0.1\3\3ka\3kb\1\0\0\xea\x60\0\1\0\1";
     struct wire_reader reader = wire_reader_of(bytes, sizeof bytes); /* the literal's NUL is the last byte */
@@ -330,11 +330,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_array_count_beyond_the_input_takes_no_memory),
         cmocka_unit_test(a_version_outside_the_schema_is_unsupported),
-        cmocka_unit_test(a_null_struct_in_a_tag_is_said),
+        cmocka_unit_test(a_null_tagged_struct_is_encoded_explicitly),
         cmocka_unit_test(every_kafka_message_decodes_to_its_fields_and_back_to_its_bytes),
         cmocka_unit_test(no_truncated_message_decodes),
-        cmocka_unit_test(every_version_of_every_schema_keeps_what_is_put_into_it),
-        cmocka_unit_test(damaged_messages_decode_to_something_that_stays_the_same_or_fail),
+        cmocka_unit_test(every_version_of_every_schema_survives_a_round_trip),
+        cmocka_unit_test(damaged_messages_fail_or_survive_a_round_trip),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-static void a_version_with_an_error_of_its_own_takes_it(void **state)
+static void a_top_level_error_code_is_set(void **state)
 {
     struct describe_log_dirs_response response;
 
@@ -23,7 +23,7 @@ static void a_version_with_an_error_of_its_own_takes_it(void **state)
     assert_int_equal(message_get_error(&describe_log_dirs_response_schema, 2, &response), KAFKA_NONE);
 }
 
-static void an_error_that_a_version_cannot_say_is_not_set(void **state)
+static void no_error_is_set_in_a_version_without_the_field(void **state)
 {
     struct describe_log_dirs_response log_dirs;
     struct metadata_response metadata;
@@ -36,7 +36,7 @@ static void an_error_that_a_version_cannot_say_is_not_set(void **state)
     assert_false(message_set_error(&metadata_response_schema, 12, &metadata, KAFKA_NOT_CONTROLLER));
 }
 
-static void throttle_time_is_told_where_there_is_room(void **state)
+static void throttle_time_is_set_in_versions_that_have_it(void **state)
 {
     struct metadata_response response;
 
@@ -85,9 +85,9 @@ static void errors_are_found_wherever_they_are(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_version_with_an_error_of_its_own_takes_it),
-        cmocka_unit_test(an_error_that_a_version_cannot_say_is_not_set),
-        cmocka_unit_test(throttle_time_is_told_where_there_is_room),
+        cmocka_unit_test(a_top_level_error_code_is_set),
+        cmocka_unit_test(no_error_is_set_in_a_version_without_the_field),
+        cmocka_unit_test(throttle_time_is_set_in_versions_that_have_it),
         cmocka_unit_test(errors_are_found_wherever_they_are),
     };
 

@@ -73,15 +73,16 @@ static void check_damage(const uint8_t *bytes, size_t length)
     for (size_t i = RECORD_BATCH_CRC_FROM; i < length; i += length / 40 + 1) {
         memcpy(copy, bytes, length);
         copy[i] ^= 0x10;
-        assert_false(record_batch_crc_fits(copy, length));
+        assert_false(record_batch_crc_matches(copy, length));
     }
     for (size_t cut = 0; cut < length;
          cut += length / 60 + 1) { /* exact copies, so that a sanitizer sees overreads */
         uint8_t *exact = malloc(cut + 1);
-        struct record_batch_survey survey;
+        struct record_batch_summary summary;
 
         memcpy(exact, bytes, cut);
-        assert_int_not_equal(record_batch_survey(exact, cut, INFLATED_MAX, 0, INT64_MAX, &survey), PST_OK);
+        assert_int_not_equal(record_batch_summarize(exact, cut, INFLATED_MAX, 0, INT64_MAX, &summary),
+                             PST_OK);
         free(exact);
     }
     free(copy);
@@ -92,7 +93,7 @@ static void batch_line(char *line, size_t line_length, void *arg)
     json_t *json = json_loadb(line, line_length, JSON_DECODE_ANY, NULL);
     const char *hex = json_string_value(json_object_get(json, "hex"));
     struct record_batch_info info;
-    struct record_batch_survey survey;
+    struct record_batch_summary summary;
     size_t length;
     uint8_t *bytes = hex_decode(hex, strlen(hex), &length);
 
@@ -107,9 +108,9 @@ static void batch_line(char *line, size_t line_length, void *arg)
     assert_int_equal(info.base_sequence, number(json, "baseSequence"));
     assert_int_equal(info.leader_epoch, number(json, "leaderEpoch"));
     assert_int_equal(info.crc, number(json, "crc"));
-    assert_true(record_batch_crc_fits(bytes, length));
-    assert_int_equal(record_batch_survey(bytes, length, INFLATED_MAX, 0, INT64_MAX, &survey), PST_OK);
-    assert_int_equal(survey.max_timestamp_ms, info.max_timestamp_ms);
+    assert_true(record_batch_crc_matches(bytes, length));
+    assert_int_equal(record_batch_summarize(bytes, length, INFLATED_MAX, 0, INT64_MAX, &summary), PST_OK);
+    assert_int_equal(summary.max_timestamp_ms, info.max_timestamp_ms);
     if (json_object_get(json, "records") != NULL) /* the vectors list no records for markers */
         check_records(json_object_get(json, "records"), bytes, length);
     check_damage(bytes, length);
@@ -147,7 +148,7 @@ static struct str build(struct record_batch_builder *builder, enum compress_code
     return batch;
 }
 
-static void what_is_built_is_read_back_in_every_codec(void **state)
+static void built_batches_are_read_back_in_every_codec(void **state)
 {
     struct record_batch_builder *builder = record_batch_builder_new();
 
@@ -158,7 +159,7 @@ static void what_is_built_is_read_back_in_every_codec(void **state)
         struct record record;
         int count = 0;
 
-        assert_true(record_batch_crc_fits(batch.at, batch.length));
+        assert_true(record_batch_crc_matches(batch.at, batch.length));
         assert_int_equal(record_walker_open(batch.at, batch.length, INFLATED_MAX, &walker), PST_OK);
         while (record_walker_next(walker, &record) == PST_OK) {
             char value[64];
@@ -179,57 +180,58 @@ static void what_is_built_is_read_back_in_every_codec(void **state)
 static void an_inflated_size_over_the_bound_is_refused(void **state)
 {
     struct record_batch_builder *builder = record_batch_builder_new();
-    struct record_batch_survey survey;
+    struct record_batch_summary summary;
     struct record_walker *walker;
 
     (void)state;
     for (int codec = COMPRESS_GZIP; codec < COMPRESS_CODEC_COUNT; codec++) {
         struct str batch = build(builder, (enum compress_codec)codec, 3000);
 
-        assert_int_equal(record_batch_survey(batch.at, batch.length, 1000, 0, INT64_MAX, &survey), PST_FULL);
+        assert_int_equal(record_batch_summarize(batch.at, batch.length, 1000, 0, INT64_MAX, &summary),
+                         PST_FULL);
         assert_int_equal(record_walker_open(batch.at, batch.length, 1000, &walker), PST_FULL);
     }
     record_batch_builder_free(builder);
 }
 
 /* Decompression is incremental, so some records span two windows and take the slow path. */
-static void the_survey_is_the_same_in_every_codec(void **state)
+static void the_summary_is_the_same_in_every_codec(void **state)
 {
     struct record_batch_builder *builder = record_batch_builder_new();
 
     (void)state;
     for (int codec = COMPRESS_NONE; codec < COMPRESS_CODEC_COUNT; codec++) {
         struct str batch = build(builder, (enum compress_codec)codec, 6000);
-        struct record_batch_survey survey;
+        struct record_batch_summary summary;
 
-        assert_int_equal(
-            record_batch_survey(batch.at, batch.length, INFLATED_MAX, 1700000000000, 1700000005998, &survey),
-            PST_OK);
-        assert_int_equal(survey.min_timestamp_ms, 1700000000000);
-        assert_int_equal(survey.max_timestamp_ms, 1700000005999);
-        assert_int_equal(survey.offset_of_max_timestamp_delta, 5999);
-        assert_int_equal(survey.first_null_key, 0);
-        assert_int_equal(survey.first_time_outside, 5999);
+        assert_int_equal(record_batch_summarize(batch.at, batch.length, INFLATED_MAX, 1700000000000,
+                                                1700000005998, &summary),
+                         PST_OK);
+        assert_int_equal(summary.min_timestamp_ms, 1700000000000);
+        assert_int_equal(summary.max_timestamp_ms, 1700000005999);
+        assert_int_equal(summary.offset_of_max_timestamp_delta, 5999);
+        assert_int_equal(summary.first_null_key, 0);
+        assert_int_equal(summary.first_bad_timestamp, 5999);
     }
     record_batch_builder_free(builder);
 }
 
-static void the_survey_finds_missing_keys_and_times_outside(void **state)
+static void the_summary_finds_null_keys_and_bad_timestamps(void **state)
 {
     struct record_batch_builder *builder = record_batch_builder_new();
     struct str batch = build(builder, COMPRESS_ZSTD, 10);
-    struct record_batch_survey survey;
+    struct record_batch_summary summary;
     int64_t offset;
     int64_t timestamp_ms;
 
     (void)state;
     assert_int_equal(
-        record_batch_survey(batch.at, batch.length, INFLATED_MAX, 1700000000000, 1700000000006, &survey),
+        record_batch_summarize(batch.at, batch.length, INFLATED_MAX, 1700000000000, 1700000000006, &summary),
         PST_OK);
-    assert_int_equal(survey.first_null_key, 0);
-    assert_int_equal(survey.first_time_outside, 7);
-    assert_int_equal(survey.max_timestamp_ms, 1700000000009);
-    assert_int_equal(survey.offset_of_max_timestamp_delta, 9);
+    assert_int_equal(summary.first_null_key, 0);
+    assert_int_equal(summary.first_bad_timestamp, 7);
+    assert_int_equal(summary.max_timestamp_ms, 1700000000009);
+    assert_int_equal(summary.offset_of_max_timestamp_delta, 9);
     assert_int_equal(
         record_batch_find_time(batch.at, batch.length, INFLATED_MAX, 1700000000004, &offset, &timestamp_ms),
         PST_OK);
@@ -240,7 +242,7 @@ static void the_survey_finds_missing_keys_and_times_outside(void **state)
     record_batch_builder_free(builder);
 }
 
-static void patches_leave_a_crc_that_fits(void **state)
+static void in_place_changes_keep_the_crc_valid(void **state)
 {
     struct record_batch_builder *builder = record_batch_builder_new();
     struct str batch = build(builder, COMPRESS_LZ4, 10);
@@ -249,9 +251,9 @@ static void patches_leave_a_crc_that_fits(void **state)
 
     (void)state;
     record_batch_set_offsets(bytes, 12345, 7);
-    assert_true(record_batch_crc_fits(bytes, batch.length));
+    assert_true(record_batch_crc_matches(bytes, batch.length));
     record_batch_set_append_time(bytes, batch.length, 42);
-    assert_true(record_batch_crc_fits(bytes, batch.length));
+    assert_true(record_batch_crc_matches(bytes, batch.length));
     assert_int_equal(record_batch_read_header(bytes, batch.length, &info), PST_OK);
     assert_int_equal(info.base_offset, 12345);
     assert_int_equal(info.leader_epoch, 7);
@@ -287,10 +289,10 @@ int main(void)
         cmocka_unit_test(every_crc_implementation_agrees_with_the_table),
         cmocka_unit_test(an_inflated_size_over_the_bound_is_refused),
         cmocka_unit_test(every_batch_kafka_made_gives_its_records),
-        cmocka_unit_test(what_is_built_is_read_back_in_every_codec),
-        cmocka_unit_test(the_survey_is_the_same_in_every_codec),
-        cmocka_unit_test(the_survey_finds_missing_keys_and_times_outside),
-        cmocka_unit_test(patches_leave_a_crc_that_fits),
+        cmocka_unit_test(built_batches_are_read_back_in_every_codec),
+        cmocka_unit_test(the_summary_is_the_same_in_every_codec),
+        cmocka_unit_test(the_summary_finds_null_keys_and_bad_timestamps),
+        cmocka_unit_test(in_place_changes_keep_the_crc_valid),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -57,7 +57,7 @@ struct follower {
     int by_offset[NODES_MAX]; /* the newest node with this base offset modulo NODES_MAX, or NOTHING */
     int node_count;
     int tip;       /* the last batch in the log */
-    int safe;      /* the last flushed batch, which must survive a power loss */
+    int durable;   /* the last flushed batch, which must survive a power loss */
     int64_t begin; /* the start of the empty log, while tip is NOTHING */
     int32_t epoch;
     int32_t sequences[PRODUCERS];
@@ -91,7 +91,7 @@ static int find_node(const struct follower *run, const uint8_t *bytes, size_t le
 }
 
 /* Checks that each batch is a child of the one before it. Returns the last batch. */
-static int check_way(const struct follower *run, struct log *log)
+static int check_path(const struct follower *run, struct log *log)
 {
     struct log_offsets offsets = log_offsets(log);
     int64_t at = offsets.start;
@@ -150,7 +150,7 @@ static struct log *make_reference(struct follower *run, int64_t start, int tip)
     for (int node = tip; node != NOTHING; node = run->nodes[node].parent)
         way[count++] = node;
     env.files = &unsynced_files;
-    env.map_landing = false;
+    env.map_appends = false;
     env.checkpoint = NULL;
     opening.log_start_checkpoint = start;
     assert_int_equal(workers_new("", 1, &env.workers), PST_OK);
@@ -290,12 +290,12 @@ static int recover(struct follower *run, const char *path)
     int last;
 
     env.files = &unsynced_files;
-    env.map_landing = false;
+    env.map_appends = false;
     assert_int_equal(workers_new("", 1, &env.workers), PST_OK);
     env.syncers = env.workers;
     assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &log, &text), PST_OK);
     assert_true(log_last_high_watermark(log) <= log_offsets(log).end);
-    last = check_way(run, log);
+    last = check_path(run, log);
     if (last != NOTHING)
         expect_like_fresh(run, log, last);
     workers_drain(env.workers);
@@ -314,7 +314,7 @@ static void crash(struct follower *run)
     leave_image(run);
     snprintf(path, sizeof path, "%s/topic-0", run->image);
     last = recover(run, path);
-    assert_true(comes_after(run, last, run->safe));
+    assert_true(comes_after(run, last, run->durable));
 }
 
 static void before_step(void *arg)
@@ -425,9 +425,9 @@ static void compact(struct follower *run)
     static const struct compaction_settings settings = {
         .key_map_bytes = 1 << 20, .key_map_load = 0.9, .io_buffer_bytes = 1 << 16};
     struct compaction_result result;
-    struct log_dirt dirt;
+    struct log_dirty_range dirt;
 
-    log_measure_dirt(run->fixture.log, &dirt);
+    log_measure_dirty_range(run->fixture.log, &dirt);
     if (dirt.dirty_bytes > 0)
         assert_int_equal(log_compact(run->fixture.log, &dirt, &settings, &result), PST_OK);
 }
@@ -445,14 +445,14 @@ static void truncate_log(struct follower *run)
     struct log_offsets offsets = log_offsets(run->fixture.log);
     uint32_t span = (uint32_t)(offsets.end - offsets.start + 1);
     int64_t offset;
-    int tip, safe = run->safe;
+    int tip, durable = run->durable;
 
     if (!dice_hit(&run->dice, 4) && span > 40)
         span = 40;
     offset = offsets.end - dice_roll(&run->dice, span);
     tip = last_before(run, run->tip, offset);
-    if (!comes_after(run, tip, safe)) /* later batches no longer have to survive */
-        run->safe = tip;
+    if (!comes_after(run, tip, durable)) /* later batches no longer have to survive */
+        run->durable = tip;
     assert_int_equal(log_truncate(run->fixture.log, offset), PST_OK);
     run->tip = tip;
     run->epoch++;
@@ -464,7 +464,7 @@ static void truncate_log(struct follower *run)
         int64_t high_watermark = run->fixture.log->high_watermark;
 
         run->one_in = 0;
-        assert_int_equal(check_way(run, run->fixture.log), tip);
+        assert_int_equal(check_path(run, run->fixture.log), tip);
         expect_like_fresh(run, run->fixture.log, tip);
         log_set_high_watermark(run->fixture.log, high_watermark);
         run->one_in = one_in;
@@ -476,7 +476,7 @@ static void restart(struct follower *run)
 {
     struct log_offsets offsets = log_offsets(run->fixture.log);
 
-    run->safe = NOTHING;
+    run->durable = NOTHING;
     run->begin = dice_hit(&run->dice, 2) ? offsets.end + dice_roll(&run->dice, 50)
                                          : dice_roll(&run->dice, (uint32_t)offsets.end + 1);
     assert_int_equal(log_restart(run->fixture.log, run->begin), PST_OK);
@@ -493,7 +493,7 @@ static void flush(struct follower *run)
     int tip = run->tip;
 
     assert_int_equal(log_flush(run->fixture.log), PST_OK);
-    run->safe = tip;
+    run->durable = tip;
 }
 
 static void expect_unchanged(const struct held *held)
@@ -590,9 +590,9 @@ static void open_log(struct follower *run)
     run->epoch++;
     assert_int_equal(
         log_open(&run->fixture.env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
-    log_follow(run->fixture.log);
+    log_become_follower(run->fixture.log);
     log_set_high_watermark(run->fixture.log, log_last_high_watermark(run->fixture.log));
-    run->tip = run->safe = check_way(run, run->fixture.log);
+    run->tip = run->durable = check_path(run, run->fixture.log);
     if (run->tip == NOTHING)
         run->begin = log_offsets(run->fixture.log).end;
 }
@@ -642,7 +642,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     run->dice = dice_of(seed);
     run->clean = true;
     run->start = run->cleaned = run->high_watermark = -1;
-    run->tip = run->safe = NOTHING;
+    run->tip = run->durable = NOTHING;
     for (int i = 0; i < NODES_MAX; i++)
         run->by_offset[i] = NOTHING;
     snprintf(run->image, sizeof run->image, "%s", image);
@@ -678,7 +678,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     return crashes;
 }
 
-static void every_crash_leaves_a_way_through_what_was_there(void **state)
+static void every_crash_leaves_a_path_of_appended_batches(void **state)
 {
     (void)state;
     crash_disk_repeat(simulate, CRASHES_DEFAULT);
@@ -688,7 +688,7 @@ static void every_crash_leaves_a_way_through_what_was_there(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_crash_leaves_a_way_through_what_was_there),
+        cmocka_unit_test(every_crash_leaves_a_path_of_appended_batches),
     };
 
     char *memory = crash_disk_in_memory();

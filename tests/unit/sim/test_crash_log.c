@@ -257,7 +257,7 @@ static void recover(struct run *run, enum crash_kind kind)
     snprintf(path, sizeof path, "%s/topic-0", run->image);
     opening = opening_of(run, path);
     env.files = &unsynced_files;
-    env.map_landing = false;
+    env.map_appends = false;
     assert_int_equal(workers_new("", 1, &env.workers), PST_OK);
     env.syncers = env.workers;
     assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &log, &text), PST_OK);
@@ -491,9 +491,9 @@ static void compact(struct run *run)
     static const struct compaction_settings settings = {
         .key_map_bytes = 1 << 20, .key_map_load = 0.9, .io_buffer_bytes = 1 << 16};
     struct compaction_result result;
-    struct log_dirt dirt;
+    struct log_dirty_range dirt;
 
-    log_measure_dirt(run->fixture.log, &dirt);
+    log_measure_dirty_range(run->fixture.log, &dirt);
     if (dirt.dirty_bytes > 0)
         assert_int_equal(log_compact(run->fixture.log, &dirt, &settings, &result), PST_OK);
 }
@@ -646,7 +646,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     return crashes;
 }
 
-static void what_was_promised_survives_every_crash(void **state)
+static void acknowledged_records_survive_every_crash(void **state)
 {
     (void)state;
     crash_disk_repeat(simulate, CRASHES_USUAL);
@@ -656,7 +656,7 @@ static void what_was_promised_survives_every_crash(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_promised_survives_every_crash),
+        cmocka_unit_test(acknowledged_records_survive_every_crash),
     };
 
     char *memory = crash_disk_in_memory();

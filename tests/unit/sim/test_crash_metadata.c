@@ -19,7 +19,7 @@
 #include <cmocka.h>
 
 #define CRASHES_DEFAULT 1500
-#define INTENTS         60
+#define OPERATIONS      60
 #define TOPICS          12u
 #define SEEN_MAX        4096u
 
@@ -31,7 +31,7 @@ struct run {
     const char *image;
     uint64_t seen[SEEN_MAX]; /* the states that crashes during this operation have left */
     unsigned seen_count;
-    int64_t ids_promised; /* producer ids below were handed out */
+    int64_t ids_allocated_end; /* producer ids below were handed out */
     unsigned one_in;
     unsigned crashes;
 };
@@ -81,16 +81,16 @@ static void open_at(const struct metadata_settings *settings, struct metadata **
         fail_msg("metadata_open: %s", text == NULL ? pst_status_text(status) : text);
 }
 
-static void ids_allocated(struct metadata_intent *intent)
+static void ids_allocated(struct metadata_op *op)
 {
-    (void)intent; /* the result is ready when the call returns */
+    (void)op; /* the result is ready when the call returns */
 }
 
 static void crash(struct run *run)
 {
     struct metadata_settings settings = run->settings;
     struct metadata *md;
-    struct metadata_intent intent = {.done = ids_allocated, .error = -1};
+    struct metadata_op op = {.done = ids_allocated, .error = -1};
     int64_t first_id;
 
     run->crashes++;
@@ -100,9 +100,9 @@ static void crash(struct run *run)
     open_at(&settings, &md);
     assert_true(run->seen_count < SEEN_MAX);
     run->seen[run->seen_count++] = state_of(md);
-    metadata_allocate_producer_ids(md, &first_id, &intent);
-    assert_int_equal(intent.error, KAFKA_NONE);
-    assert_true(first_id >= run->ids_promised);
+    metadata_allocate_producer_ids(md, &first_id, &op);
+    assert_int_equal(op.error, KAFKA_NONE);
+    assert_true(first_id >= run->ids_allocated_end);
     metadata_close(md);
 }
 
@@ -153,7 +153,7 @@ static void create_topics(struct run *run)
                                                 .replication_factor = -1,
                                                 .configs = &config,
                                                 .config_count = 1};
-    metadata_create_topics(run->md, topics, 3, false, run->arena, intent_new());
+    metadata_create_topics(run->md, topics, 3, false, run->arena, metadata_op_new());
 }
 
 static void delete_topic(struct run *run)
@@ -161,7 +161,7 @@ static void delete_topic(struct run *run)
     char name[16];
     struct metadata_deleted_topic topic = {.name = name_of(dice_roll(&run->dice, TOPICS), name)};
 
-    metadata_delete_topics(run->md, &topic, 1, run->arena, intent_new());
+    metadata_delete_topics(run->md, &topic, 1, run->arena, metadata_op_new());
 }
 
 static void add_partitions(struct run *run)
@@ -170,19 +170,19 @@ static void add_partitions(struct run *run)
     struct metadata_more_partitions more = {
         .name = name_of(dice_roll(&run->dice, TOPICS), name), .partition_count = 6, .assignment_count = -1};
 
-    metadata_create_partitions(run->md, &more, 1, false, run->arena, intent_new());
+    metadata_create_partitions(run->md, &more, 1, false, run->arena, metadata_op_new());
 }
 
 static void allocate_ids(struct run *run)
 {
     int64_t first;
 
-    metadata_allocate_producer_ids(run->md, &first, intent_new());
-    assert_int_equal(intent_error(), KAFKA_NONE);
-    run->ids_promised = first + METADATA_PRODUCER_ID_BLOCK;
+    metadata_allocate_producer_ids(run->md, &first, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_NONE);
+    run->ids_allocated_end = first + METADATA_PRODUCER_ID_BLOCK;
 }
 
-static void send_intent(struct run *run)
+static void send_operation(struct run *run)
 {
     uint64_t before = state_of(run->md);
     uint64_t after;
@@ -224,8 +224,8 @@ static void register_broker(struct run *run)
     struct metadata_registration registration = {
         .endpoints = &endpoint, .endpoint_count = 1, .directories = &directory, .directory_count = 1};
 
-    metadata_register(run->md, &registration, intent_new());
-    assert_int_equal(intent_error(), KAFKA_NONE);
+    metadata_register(run->md, &registration, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_NONE);
 }
 
 static unsigned simulate(uint64_t seed, const char *image)
@@ -251,8 +251,8 @@ static unsigned simulate(uint64_t seed, const char *image)
     open_at(&run->settings, &run->md);
     register_broker(run);
     run->one_in = 4;
-    for (int i = 0; i < INTENTS; i++)
-        send_intent(run);
+    for (int i = 0; i < OPERATIONS; i++)
+        send_operation(run);
     run->one_in = 0;
     metadata_close(run->md);
     crashes = run->crashes;
@@ -263,7 +263,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     return crashes;
 }
 
-static void intents_are_there_as_a_whole_or_not_at_all(void **state)
+static void metadata_operations_are_atomic(void **state)
 {
     (void)state;
     crash_disk_repeat(simulate, CRASHES_DEFAULT);
@@ -272,7 +272,7 @@ static void intents_are_there_as_a_whole_or_not_at_all(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(intents_are_there_as_a_whole_or_not_at_all),
+        cmocka_unit_test(metadata_operations_are_atomic),
     };
     char *memory = crash_disk_in_memory();
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

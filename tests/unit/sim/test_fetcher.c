@@ -30,52 +30,53 @@ static const struct uuid topic_id = {.bytes = {7}};
 
 static struct follow_position position;
 static bool second_catches_up; /* partition 1, in the tests that have it */
-static const void *askers[2];  /* of both partitions */
-static int ends_told;
-static int64_t told_start, told_end;
+static const void *owners[2];  /* of both partitions */
+static int ends_received;
+static int64_t received_start, received_end;
 
 bool partition_follow_position(struct partition *partition, struct follow_position *ret)
 {
     *ret = position;
-    ret->asker = askers[partition->index];
+    ret->owner = owners[partition->index];
     if (partition->index == 1)
         ret->catches_up = second_catches_up;
-    return !position.put_off;
+    return !position.deferred;
 }
 
-void partition_follow_by(struct partition *partition, const void *asker)
+void partition_follow_by(struct partition *partition, const void *owner)
 {
-    askers[partition->index] = asker;
+    owners[partition->index] = owner;
 }
 
-enum follow_outcome partition_follow(struct partition *partition, const struct follow_answer *response)
+enum follow_outcome partition_follow(struct partition *partition, const struct follow_response *response)
 {
-    if (response->asker != askers[partition->index])
-        return FOLLOW_WHEN_TOLD;
+    if (response->owner != owners[partition->index])
+        return FOLLOW_AWAIT_METADATA;
     if (response->error == KAFKA_OFFSET_OUT_OF_RANGE)
-        return FOLLOW_ANEW;
-    return response->error == KAFKA_NONE ? FOLLOW_ON : FOLLOW_LATER;
+        return FOLLOW_OUT_OF_RANGE;
+    return response->error == KAFKA_NONE ? FOLLOW_CONTINUE : FOLLOW_BACK_OFF;
 }
 
-enum follow_outcome partition_follow_ends(struct partition *partition, const void *asker,
-                                          int32_t leader_epoch, int64_t leader_start, int64_t leader_end)
+enum follow_outcome partition_follow_out_of_range(struct partition *partition, const void *owner,
+                                                  int32_t leader_epoch, int64_t leader_start,
+                                                  int64_t leader_end)
 {
-    assert_ptr_equal(asker, askers[partition->index]);
+    assert_ptr_equal(owner, owners[partition->index]);
     assert_int_equal(leader_epoch, EPOCH);
-    ends_told++;
-    told_start = leader_start;
-    told_end = leader_end;
-    return FOLLOW_ON;
+    ends_received++;
+    received_start = leader_start;
+    received_end = leader_end;
+    return FOLLOW_CONTINUE;
 }
 
 /* ---- stub connections to the leader ---- */
 
 static struct manual_clock clock_of_test;
 static struct reactor reactor;
-static struct peer_line {
-    struct peer_request *asked; /* the request in flight, or NULL */
-} lines[2];                     /* in the order in which they were opened */
-static unsigned line_count;
+static struct peer_connection {
+    struct peer_request *pending; /* the request in flight, or NULL */
+} connections[2];                 /* in the order in which they were opened */
+static unsigned connection_count;
 
 struct reactor *peers_reactor(struct peers *peers)
 {
@@ -89,23 +90,23 @@ void peers_post(struct peers *peers, struct mail *mail)
     mail->deliver(mail);
 }
 
-struct peer_line *peer_line_to(struct peers *peers, int32_t broker_id)
+struct peer_connection *peer_connection_to(struct peers *peers, int32_t broker_id)
 {
     (void)peers;
     assert_int_equal(broker_id, LEADER);
-    assert_true(line_count < 2);
-    return &lines[line_count++];
+    assert_true(connection_count < 2);
+    return &connections[connection_count++];
 }
 
-void peer_line_send(struct peer_line *line, struct peer_request *request)
+void peer_connection_send(struct peer_connection *connection, struct peer_request *request)
 {
-    assert_null(line->asked);
-    line->asked = request;
+    assert_null(connection->pending);
+    connection->pending = request;
 }
 
-void peer_line_free(struct peer_line *line)
+void peer_connection_free(struct peer_connection *connection)
 {
-    (void)line;
+    (void)connection;
 }
 
 int64_t metadata_broker_epoch(const struct metadata *md)
@@ -117,7 +118,7 @@ int64_t metadata_broker_epoch(const struct metadata *md)
 /* ---- the fixture ---- */
 
 struct stage {
-    struct fetching fetching;
+    struct fetcher_env fetching;
     struct broker_options options;
     struct copy_limits limits;
     struct workers *workers;
@@ -141,11 +142,11 @@ static int open_stage(void **state)
     manual_clock_init(&clock_of_test, 0);
     manual_clock_advance_ms(&clock_of_test, 1000);
     reactor = (struct reactor){.clock = &clock_of_test.clock, .epoll_fd = -1};
-    memset(lines, 0, sizeof lines);
-    line_count = 0;
+    memset(connections, 0, sizeof connections);
+    connection_count = 0;
     second_catches_up = false;
-    memset(askers, 0, sizeof askers);
-    ends_told = 0;
+    memset(owners, 0, sizeof owners);
+    ends_received = 0;
     position = (struct follow_position){
         .leader = LEADER, .leader_epoch = EPOCH, .offset = OUR_END, .last_epoch = 4, .log_start_offset = 0};
     assert_int_equal(options_init(&stage->options), PST_OK);
@@ -153,16 +154,16 @@ static int open_stage(void **state)
     assert_int_equal(workers_new("worker", 1, &stage->workers), PST_OK);
     assert_int_equal(registry_new(&stage->registry), PST_OK);
     assert_int_equal(registry_add(stage->registry, partition), PST_OK);
-    stage->fetching = (struct fetching){.limits = &stage->limits,
-                                        .registry = stage->registry,
-                                        .workers = stage->workers,
-                                        .clock = &clock_of_test.clock,
-                                        .options = &stage->options,
-                                        .node_id = 1,
-                                        .fetch_version = 18,
-                                        .ends_version = 11};
+    stage->fetching = (struct fetcher_env){.limits = &stage->limits,
+                                           .registry = stage->registry,
+                                           .workers = stage->workers,
+                                           .clock = &clock_of_test.clock,
+                                           .options = &stage->options,
+                                           .node_id = 1,
+                                           .fetch_version = 18,
+                                           .ends_version = 11};
     stage->fetcher = fetcher_new(&stage->fetching, LEADER);
-    assert_int_equal(fetcher_look(stage->fetcher, &topic_id, 0), PST_OK);
+    assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 0), PST_OK);
     run_jobs(stage);
     *state = stage;
     return 0;
@@ -197,49 +198,50 @@ static void wait_ms(struct stage *stage, int64_t ms)
     }
 }
 
-static void answer_on(struct stage *stage, struct peer_line *line, link_err_t error, const void *response)
+static void respond_on(struct stage *stage, struct peer_connection *connection, link_err_t error,
+                       const void *response)
 {
-    struct peer_request *request = line->asked;
+    struct peer_request *request = connection->pending;
     struct frame_ref *frame = frame_ref_new(16);
 
     assert_non_null(request);
-    line->asked = NULL;
+    connection->pending = NULL;
     request->frame = frame;
-    request->answered(request, error, "", response);
+    request->on_response(request, error, "", response);
     frame_ref_drop(frame);
     run_jobs(stage);
 }
 
-static void answer(struct stage *stage, link_err_t error, const void *response)
+static void respond(struct stage *stage, link_err_t error, const void *response)
 {
-    answer_on(stage, &lines[0], error, response);
+    respond_on(stage, &connections[0], error, response);
 }
 
-static const struct fetch_request *fetch_asked_on(const struct peer_line *line)
+static const struct fetch_request *pending_fetch_on(const struct peer_connection *connection)
 {
-    assert_non_null(line->asked);
-    assert_int_equal(line->asked->api_key, API_FETCH);
-    return line->asked->body;
+    assert_non_null(connection->pending);
+    assert_int_equal(connection->pending->api_key, API_FETCH);
+    return connection->pending->body;
 }
 
-static const struct fetch_request *fetch_asked(void)
+static const struct fetch_request *pending_fetch(void)
 {
-    return fetch_asked_on(&lines[0]);
+    return pending_fetch_on(&connections[0]);
 }
 
-static int64_t timestamp_asked(void)
+static int64_t pending_timestamp(void)
 {
     const struct list_offsets_request *request;
 
-    assert_non_null(lines[0].asked);
-    assert_int_equal(lines[0].asked->api_key, API_LIST_OFFSETS);
-    request = lines[0].asked->body;
+    assert_non_null(connections[0].pending);
+    assert_int_equal(connections[0].pending->api_key, API_LIST_OFFSETS);
+    request = connections[0].pending->body;
     assert_int_equal(request->topics_count, 1);
     return request->topics[0].partitions[0].timestamp;
 }
 
-static void answer_fetch_of(struct stage *stage, struct peer_line *line, int32_t index, int16_t whole,
-                            int32_t session_id, int16_t error)
+static void respond_fetch_of(struct stage *stage, struct peer_connection *connection, int32_t index,
+                             int16_t whole, int32_t session_id, int16_t error)
 {
     struct fetch_response_partition_data part = {
         .partition_index = index, .error_code = error, .diverging_epoch = {-1, -1}};
@@ -250,148 +252,148 @@ static void answer_fetch_of(struct stage *stage, struct peer_line *line, int32_t
                                       .responses = &topic,
                                       .responses_count = whole == KAFKA_NONE};
 
-    answer_on(stage, line, LINK_ERR_NONE, &response);
+    respond_on(stage, connection, LINK_ERR_NONE, &response);
 }
 
-static void answer_fetch(struct stage *stage, int16_t whole, int32_t session_id, int16_t error)
+static void respond_fetch(struct stage *stage, int16_t whole, int32_t session_id, int16_t error)
 {
-    answer_fetch_of(stage, &lines[0], 0, whole, session_id, error);
+    respond_fetch_of(stage, &connections[0], 0, whole, session_id, error);
 }
 
 /* With `stray`, the response also has a partition that was not requested. */
-static void answer_end(struct stage *stage, int64_t offset, bool stray)
+static void respond_end(struct stage *stage, int64_t offset, bool stray)
 {
     struct list_offsets_response_partition_response parts[2] = {{.offset = offset}, {.partition_index = 9}};
     struct list_offsets_response_topic_response topic = {
         .name = STR_LITERAL("t"), .partitions = parts, .partitions_count = stray ? 2 : 1};
     struct list_offsets_response response = {.topics = &topic, .topics_count = 1};
 
-    answer(stage, LINK_ERR_NONE, &response);
+    respond(stage, LINK_ERR_NONE, &response);
 }
 
 /* ---- tests ---- */
 
 /* This also holds if the leader has reached the follower's end by now, so that nothing is truncated. */
-static void who_was_out_of_range_is_fetched_again(void **state)
+static void a_partition_that_was_out_of_range_is_fetched_again(void **state)
 {
     struct stage *stage = *state;
 
-    assert_int_equal(fetch_asked()->session_id, 0);
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_OFFSET_OUT_OF_RANGE);
-    assert_int_equal(timestamp_asked(), -1);
-    answer_end(stage, 80, false);
-    assert_int_equal(timestamp_asked(), -2);
-    answer_end(stage, 3, false);
-    assert_int_equal(ends_told, 1);
-    assert_int_equal(told_start, 3);
-    assert_int_equal(told_end, 80);
-    assert_int_equal(fetch_asked()->session_id, 40);
-    assert_int_equal(fetch_asked()->topics_count, 1);
-    assert_int_equal(fetch_asked()->topics[0].partitions[0].fetch_offset, OUR_END);
-    assert_int_equal(fetch_asked()->forgotten_topics_data_count, 0);
+    assert_int_equal(pending_fetch()->session_id, 0);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_OFFSET_OUT_OF_RANGE);
+    assert_int_equal(pending_timestamp(), -1);
+    respond_end(stage, 80, false);
+    assert_int_equal(pending_timestamp(), -2);
+    respond_end(stage, 3, false);
+    assert_int_equal(ends_received, 1);
+    assert_int_equal(received_start, 3);
+    assert_int_equal(received_end, 80);
+    assert_int_equal(pending_fetch()->session_id, 40);
+    assert_int_equal(pending_fetch()->topics_count, 1);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].fetch_offset, OUR_END);
+    assert_int_equal(pending_fetch()->forgotten_topics_data_count, 0);
 }
 
-static void an_end_that_is_none_cuts_nothing(void **state)
+static void an_invalid_end_offset_truncates_nothing(void **state)
 {
     struct stage *stage = *state;
 
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_OFFSET_OUT_OF_RANGE);
-    answer_end(stage, -1, false);
-    while (lines[0].asked != NULL && lines[0].asked->api_key == API_FETCH)
-        answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_OFFSET_OUT_OF_RANGE);
+    respond_end(stage, -1, false);
+    while (connections[0].pending != NULL && connections[0].pending->api_key == API_FETCH)
+        respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
     wait_ms(stage, PAUSE_MAX_MS);
-    assert_int_equal(ends_told, 0);
-    assert_int_equal(fetch_asked()->topics_count, 1);
+    assert_int_equal(ends_received, 0);
+    assert_int_equal(pending_fetch()->topics_count, 1);
 }
 
 /* A response with more than was requested is ignored entirely, both at once and later. */
-static void half_an_answer_is_none(void **state)
+static void a_partly_invalid_response_is_ignored(void **state)
 {
     struct stage *stage = *state;
 
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_OFFSET_OUT_OF_RANGE);
-    answer_end(stage, 80, true);
-    assert_null(lines[0].asked);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_OFFSET_OUT_OF_RANGE);
+    respond_end(stage, 80, true);
+    assert_null(connections[0].pending);
     wait_ms(stage, PAUSE_MAX_MS);
-    assert_int_equal(ends_told, 0);
-    assert_int_equal(timestamp_asked(), -1);
+    assert_int_equal(ends_received, 0);
+    assert_int_equal(pending_timestamp(), -1);
 }
 
-static void a_lost_session_is_begun_anew_at_once(void **state)
+static void a_lost_session_is_recreated_at_once(void **state)
 {
     struct stage *stage = *state;
 
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
-    assert_int_equal(fetch_asked()->session_epoch, 1);
-    assert_int_equal(fetch_asked()->topics_count, 0);
-    answer_fetch(stage, KAFKA_FETCH_SESSION_ID_NOT_FOUND, 0, KAFKA_NONE);
-    assert_int_equal(fetch_asked()->session_epoch, 0);
-    assert_int_equal(fetch_asked()->topics_count, 1);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->session_epoch, 1);
+    assert_int_equal(pending_fetch()->topics_count, 0);
+    respond_fetch(stage, KAFKA_FETCH_SESSION_ID_NOT_FOUND, 0, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->session_epoch, 0);
+    assert_int_equal(pending_fetch()->topics_count, 1);
 }
 
 /* The leader would otherwise keep the old session for minutes. */
-static void a_session_that_was_given_up_ends_with_the_next(void **state)
+static void an_abandoned_session_is_closed_by_the_next_request(void **state)
 {
     struct stage *stage = *state;
 
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
-    answer(stage, LINK_ERR_TRANSPORT, NULL);
-    assert_null(lines[0].asked);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    respond(stage, LINK_ERR_TRANSPORT, NULL);
+    assert_null(connections[0].pending);
     wait_ms(stage, PAUSE_MAX_MS);
-    assert_int_equal(fetch_asked()->session_id, 40);
-    assert_int_equal(fetch_asked()->session_epoch, 0);
-    answer_fetch(stage, KAFKA_NONE, 41, KAFKA_NONE);
-    assert_int_equal(fetch_asked()->session_id, 41);
-    assert_int_equal(fetch_asked()->session_epoch, 1);
+    assert_int_equal(pending_fetch()->session_id, 40);
+    assert_int_equal(pending_fetch()->session_epoch, 0);
+    respond_fetch(stage, KAFKA_NONE, 41, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->session_id, 41);
+    assert_int_equal(pending_fetch()->session_epoch, 1);
 }
 
 /* Another leader was elected during a truncation; the new role is certain a moment later. */
-static void a_role_that_is_put_off_is_asked_for_again(void **state)
+static void a_deferred_role_is_checked_again(void **state)
 {
     struct stage *stage = *state;
 
-    answer(stage, LINK_ERR_TRANSPORT, NULL);
-    position.put_off = true;
+    respond(stage, LINK_ERR_TRANSPORT, NULL);
+    position.deferred = true;
     wait_ms(stage, PAUSE_MAX_MS);
-    assert_null(lines[0].asked);
-    position.put_off = false;
+    assert_null(connections[0].pending);
+    position.deferred = false;
     wait_ms(stage, PAUSE_MAX_MS);
-    assert_int_equal(fetch_asked()->topics_count, 1);
+    assert_int_equal(pending_fetch()->topics_count, 1);
 
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
-    position.put_off = true;
-    assert_int_equal(fetcher_look(stage->fetcher, &topic_id, 0), PST_OK);
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
-    assert_int_equal(fetch_asked()->topics_count, 0);
-    assert_int_equal(fetch_asked()->forgotten_topics_data_count, 1);
-    position.put_off = false;
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    position.deferred = true;
+    assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 0), PST_OK);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->topics_count, 0);
+    assert_int_equal(pending_fetch()->forgotten_topics_data_count, 1);
+    position.deferred = false;
     manual_clock_advance_ms(&clock_of_test, PAUSE_MAX_MS);
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
-    assert_int_equal(fetch_asked()->topics_count, 1);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->topics_count, 1);
 }
 
 /* The leader may wait for records on the first connection, half a second by default. */
-static void a_new_partition_is_asked_for_at_once(void **state)
+static void a_new_partition_is_fetched_at_once(void **state)
 {
     struct stage *stage = *state;
 
-    assert_int_equal(line_count, 1);
+    assert_int_equal(connection_count, 1);
     assert_int_equal(registry_add(stage->registry, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
                      PST_OK);
-    assert_int_equal(fetcher_look(stage->fetcher, &topic_id, 1), PST_OK);
+    assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 1), PST_OK);
     run_jobs(stage);
-    assert_int_equal(fetch_asked_on(&lines[1])->topics[0].partitions[0].partition, 1);
+    assert_int_equal(pending_fetch_on(&connections[1])->topics[0].partitions[0].partition, 1);
 
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE); /* now the first connection takes the partition over */
-    assert_int_equal(fetch_asked()->topics[0].partitions[0].partition, 1);
-    answer_fetch_of(stage, &lines[1], 1, KAFKA_NONE, 41, KAFKA_NONE);
-    assert_int_equal(fetch_asked_on(&lines[1])->topics_count, 0);
-    assert_int_equal(fetch_asked_on(&lines[1])->forgotten_topics_data_count, 1);
-    assert_int_equal(fetch_asked()->max_wait_ms, stage->options.replica_fetch_wait_max_ms);
+    respond_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE); /* now the first connection takes the partition over */
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].partition, 1);
+    respond_fetch_of(stage, &connections[1], 1, KAFKA_NONE, 41, KAFKA_NONE);
+    assert_int_equal(pending_fetch_on(&connections[1])->topics_count, 0);
+    assert_int_equal(pending_fetch_on(&connections[1])->forgotten_topics_data_count, 1);
+    assert_int_equal(pending_fetch()->max_wait_ms, stage->options.replica_fetch_wait_max_ms);
     /* it must stay free for the next new partition */
-    assert_int_equal(fetch_asked_on(&lines[1])->max_wait_ms, 0);
-    answer_fetch_of(stage, &lines[1], 1, KAFKA_NONE, 41, KAFKA_NONE);
-    assert_null(lines[1].asked);
+    assert_int_equal(pending_fetch_on(&connections[1])->max_wait_ms, 0);
+    respond_fetch_of(stage, &connections[1], 1, KAFKA_NONE, 41, KAFKA_NONE);
+    assert_null(connections[1].pending);
 }
 
 /* Otherwise producers to the other partitions would wait for the leader's disk reads. */
@@ -399,19 +401,19 @@ static void a_partition_that_catches_up_has_a_connection_of_its_own(void **state
 {
     struct stage *stage = *state;
 
-    a_new_partition_is_asked_for_at_once(state);
+    a_new_partition_is_fetched_at_once(state);
     second_catches_up = true;
     position.offset++;
-    answer_fetch_of(stage, &lines[0], 1, KAFKA_NONE, 40, KAFKA_NONE);
+    respond_fetch_of(stage, &connections[0], 1, KAFKA_NONE, 40, KAFKA_NONE);
     /* until the other connection has it */
-    assert_int_equal(fetch_asked()->topics[0].partitions[0].partition, 1);
-    assert_int_equal(fetch_asked_on(&lines[1])->topics[0].partitions[0].partition, 1);
-    answer_fetch_of(stage, &lines[0], 1, KAFKA_NONE, 40, KAFKA_NONE);
-    assert_int_equal(fetch_asked()->topics_count, 0);
-    assert_int_equal(fetch_asked()->forgotten_topics_data_count, 1);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].partition, 1);
+    assert_int_equal(pending_fetch_on(&connections[1])->topics[0].partitions[0].partition, 1);
+    respond_fetch_of(stage, &connections[0], 1, KAFKA_NONE, 40, KAFKA_NONE);
+    assert_int_equal(pending_fetch()->topics_count, 0);
+    assert_int_equal(pending_fetch()->forgotten_topics_data_count, 1);
     position.offset++;
-    answer_fetch_of(stage, &lines[1], 1, KAFKA_NONE, 41, KAFKA_NONE);
-    assert_int_equal(fetch_asked_on(&lines[1])->topics[0].partitions[0].partition, 1);
+    respond_fetch_of(stage, &connections[1], 1, KAFKA_NONE, 41, KAFKA_NONE);
+    assert_int_equal(pending_fetch_on(&connections[1])->topics[0].partitions[0].partition, 1);
 }
 
 /* A response with 1 MB for partition 0. */
@@ -424,7 +426,7 @@ static void send_records(struct stage *stage, int32_t session_id, int64_t high_w
     struct fetch_response response = {.session_id = session_id, .responses = &topic, .responses_count = 1};
 
     position.offset++;
-    answer(stage, LINK_ERR_NONE, &response);
+    respond(stage, LINK_ERR_NONE, &response);
 }
 
 static void only_a_lagging_replica_is_throttled(void **state)
@@ -437,10 +439,10 @@ static void only_a_lagging_replica_is_throttled(void **state)
     partition->throttled = 1 << THROTTLED_AS_FOLLOWER;
     partition_unref(partition);
     send_records(stage, 40, position.offset);
-    assert_int_equal(fetch_asked()->topics_count, 1);
+    assert_int_equal(pending_fetch()->topics_count, 1);
     send_records(stage, 40, position.offset + 2);
-    assert_int_equal(fetch_asked()->topics_count, 0);
-    assert_int_equal(fetch_asked()->forgotten_topics_data_count, 1);
+    assert_int_equal(pending_fetch()->topics_count, 0);
+    assert_int_equal(pending_fetch()->forgotten_topics_data_count, 1);
 }
 
 static void partitions_take_turns_without_a_session(void **state)
@@ -449,13 +451,13 @@ static void partitions_take_turns_without_a_session(void **state)
 
     assert_int_equal(registry_add(stage->registry, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
                      PST_OK);
-    assert_int_equal(fetcher_look(stage->fetcher, &topic_id, 1), PST_OK);
+    assert_int_equal(fetcher_recheck(stage->fetcher, &topic_id, 1), PST_OK);
     run_jobs(stage);
     send_records(stage, 0, 0);
-    assert_int_equal(fetch_asked()->topics[0].partitions_count, 2);
+    assert_int_equal(pending_fetch()->topics[0].partitions_count, 2);
     send_records(stage, 0, 0);
-    assert_int_equal(fetch_asked()->topics[0].partitions_count, 2);
-    assert_int_equal(fetch_asked()->topics[0].partitions[0].partition, 1);
+    assert_int_equal(pending_fetch()->topics[0].partitions_count, 2);
+    assert_int_equal(pending_fetch()->topics[0].partitions[0].partition, 1);
 }
 
 /* Responds with `error` until the partition has been requested `times` times; returns the number of log
@@ -463,19 +465,19 @@ static void partitions_take_turns_without_a_session(void **state)
 static unsigned count_error_lines(struct stage *stage, int16_t error, unsigned times)
 {
     FILE *log = tmpfile();
-    char line[512];
+    char connection[512];
     unsigned count = 0;
 
     logger_set_fd(fileno(log));
     for (unsigned i = 0; i < times; i++) {
-        answer_fetch(stage, KAFKA_NONE, 0, error);
+        respond_fetch(stage, KAFKA_NONE, 0, error);
         wait_ms(stage, PAUSE_MAX_MS);
     }
     logger_set_fd(2);
     rewind(log);
-    while (fgets(line, sizeof line, log) != NULL)
-        count +=
-            strstr(line, "replication.fetch.failed") != NULL && strstr(line, kafka_error_name(error)) != NULL;
+    while (fgets(connection, sizeof connection, log) != NULL)
+        count += strstr(connection, "replication.fetch.failed") != NULL &&
+                 strstr(connection, kafka_error_name(error)) != NULL;
     fclose(log);
     return count;
 }
@@ -493,16 +495,17 @@ static void an_error_of_a_partition_is_logged_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(who_was_out_of_range_is_fetched_again, open_stage, close_stage),
-        cmocka_unit_test_setup_teardown(an_end_that_is_none_cuts_nothing, open_stage, close_stage),
-        cmocka_unit_test_setup_teardown(half_an_answer_is_none, open_stage, close_stage),
-        cmocka_unit_test_setup_teardown(a_lost_session_is_begun_anew_at_once, open_stage, close_stage),
-        cmocka_unit_test_setup_teardown(a_session_that_was_given_up_ends_with_the_next, open_stage,
+        cmocka_unit_test_setup_teardown(a_partition_that_was_out_of_range_is_fetched_again, open_stage,
                                         close_stage),
-        cmocka_unit_test_setup_teardown(a_new_partition_is_asked_for_at_once, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(an_invalid_end_offset_truncates_nothing, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(a_partly_invalid_response_is_ignored, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(a_lost_session_is_recreated_at_once, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(an_abandoned_session_is_closed_by_the_next_request, open_stage,
+                                        close_stage),
+        cmocka_unit_test_setup_teardown(a_new_partition_is_fetched_at_once, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(a_partition_that_catches_up_has_a_connection_of_its_own, open_stage,
                                         close_stage),
-        cmocka_unit_test_setup_teardown(a_role_that_is_put_off_is_asked_for_again, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(a_deferred_role_is_checked_again, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(only_a_lagging_replica_is_throttled, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(partitions_take_turns_without_a_session, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(an_error_of_a_partition_is_logged_once, open_stage, close_stage),

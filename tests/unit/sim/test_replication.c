@@ -22,8 +22,9 @@
 static void fence_the_silent(void)
 {
     for (int i = 0; i < world.brokers; i++)
-        if (!world.controller.now.brokers[i].fenced && world.now_ms - world.heard_ms[i] > world.session_ms) {
-            TELL("broker %d is fenced", i);
+        if (!world.controller.now.brokers[i].fenced &&
+            world.now_ms - world.heartbeat_ms[i] > world.session_ms) {
+            TRACE("broker %d is fenced", i);
             model_fence(&world.controller, i);
         }
 }
@@ -70,7 +71,7 @@ static void break_something(void)
         model_elect_preferred(&world.controller);
         break;
     case 7:
-        if (broker->replication.role == REPLICA_LEADS && broker->up && !broker->failed &&
+        if (broker->replication.role == REPLICA_LEADER && broker->up && !broker->failed &&
             broker->replication.high_watermark > broker->log.start_offset) /* DeleteRecords */
             model_log_raise_start(
                 &broker->log,
@@ -80,9 +81,9 @@ static void break_something(void)
         break;
     default:
         other = other == world.brokers ? CONTROLLER : other;
-        world.cut_ms[broker->id][other] = until_ms;
+        world.link_down_ms[broker->id][other] = until_ms;
         if (!dice_hit(&world.dice, 4))
-            world.cut_ms[other][broker->id] = until_ms;
+            world.link_down_ms[other][broker->id] = until_ms;
         break;
     }
 }
@@ -162,8 +163,8 @@ static void begin_run(uint64_t seed)
     replicas = 1 + (int)dice_roll(&world.dice, (uint32_t)(world.brokers < 4 ? world.brokers : 4));
     model_begin(&world.controller, world.brokers, replicas, 1 + (int32_t)dice_roll(&world.dice, 3));
     world.controller.elects_uncleanly = dice_hit(&world.dice, 10);
-    memset(world.cut_ms, 0, sizeof world.cut_ms);
-    memset(world.asked_ms, 0, sizeof world.asked_ms);
+    memset(world.link_down_ms, 0, sizeof world.link_down_ms);
+    memset(world.proposal_ms, 0, sizeof world.proposal_ms);
     memset(world.published, 0, sizeof world.published);
     world.published_end = world.acknowledged_end = 0;
     world.published_since = -1;
@@ -172,7 +173,7 @@ static void begin_run(uint64_t seed)
         world.deliveries[i].at_ms = FREE;
     for (int i = 0; i < world.brokers; i++) {
         model_broker_begin(&world.broker[i], i);
-        world.heard_ms[i] = 0;
+        world.heartbeat_ms[i] = 0;
     }
 }
 
@@ -189,7 +190,7 @@ static void judge_peace(void)
         judge_fails("there is no leader in the end", leader);
     if (partition->isr.count != partition->replicas.count)
         judge_fails("not all replicas are in sync in the end", leader);
-    if (leader->replication.role != REPLICA_LEADS || leader->promise_count > 20)
+    if (leader->replication.role != REPLICA_LEADER || leader->pending_ack_count > 20)
         judge_fails("the leader does not serve in the end", leader);
     if (leader->replication.high_watermark < world.published_end ||
         model_log_history(&leader->log, world.published_end) != world.published[world.published_end])
@@ -205,7 +206,7 @@ static void judge_laggard(void)
 
     if (leader < 0 || laggard == leader)
         return;
-    world.cut_ms[laggard][leader] = FREE;
+    world.link_down_ms[laggard][leader] = FREE;
     run_until(world.now_ms + world.lag_max_ms + 5000);
     if (world.controller.now.partition.leader == leader && model_ids_have(isr, laggard))
         judge_fails("a lagging follower stays in the ISR", &world.broker[laggard]);
@@ -219,7 +220,7 @@ static void run_seed(uint64_t seed)
     world.peace = true;
     if (world.lag_max_ms < PEACE_LAG_MS)
         world.lag_max_ms = PEACE_LAG_MS;
-    memset(world.cut_ms, 0, sizeof world.cut_ms);
+    memset(world.link_down_ms, 0, sizeof world.link_down_ms);
     for (int i = 0; i < world.brokers; i++) {
         struct model_broker *broker = &world.broker[i];
 
@@ -232,7 +233,7 @@ static void run_seed(uint64_t seed)
     judge_peace();
     judge_laggard();
     for (int i = 0; i < world.brokers; i++)
-        replication_free(&world.broker[i].replication);
+        isr_free(&world.broker[i].replication);
 }
 
 static void what_was_acknowledged_stays(void **state)

@@ -24,15 +24,15 @@ static union {
     struct metadata_response metadata;
     struct describe_cluster_response cluster;
     struct describe_topic_partitions_response page;
-} answer; /* its lists are in the call's arena */
-static size_t answer_bytes;
+} captured; /* its lists are in the call's arena */
+static size_t captured_bytes;
 
 void call_respond(struct call *call, const void *response)
 {
     (void)call;
-    assert_true(answer_bytes > 0);
-    memcpy(&answer, response, answer_bytes);
-    answer_bytes = 0;
+    assert_true(captured_bytes > 0);
+    memcpy(&captured, response, captured_bytes);
+    captured_bytes = 0;
 }
 
 void call_fail(struct call *call, const char *why)
@@ -89,8 +89,8 @@ static int set_up(void **state)
     f->env = (struct api_env){.clock = &real_clock, .advertised = &listeners, .node_id = 1};
     f->call = (struct call){.env = &f->env, .arena = arena_new(1u << 20), .principal = &principal_anonymous};
     assert_int_equal(metadata_open(&settings, &f->env.metadata, &text), PST_OK);
-    metadata_register(f->env.metadata, &registration, intent_new());
-    metadata_create_topics(f->env.metadata, &topic, 1, false, f->call.arena, intent_new());
+    metadata_register(f->env.metadata, &registration, metadata_op_new());
+    metadata_create_topics(f->env.metadata, &topic, 1, false, f->call.arena, metadata_op_new());
     assert_int_equal(topic.error, KAFKA_NONE);
     *state = f;
     return 0;
@@ -107,30 +107,30 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void ask(struct fixture *f, uint16_t listener, int16_t version, api_handler handler, void *request,
-                size_t response_bytes)
+static void run_handler(struct fixture *f, uint16_t listener, int16_t version, api_handler handler,
+                        void *request, size_t response_bytes)
 {
     f->call.listener = listener;
     f->call.version = version;
     f->call.request = request;
-    answer_bytes = response_bytes;
+    captured_bytes = response_bytes;
     handler(&f->call);
-    assert_int_equal(answer_bytes, 0);
+    assert_int_equal(captured_bytes, 0);
 }
 
 /* ---- the tests ---- */
 
-static const struct metadata_response_partition *ask_metadata(struct fixture *f, uint16_t listener,
-                                                              int16_t version)
+static const struct metadata_response_partition *request_metadata(struct fixture *f, uint16_t listener,
+                                                                  int16_t version)
 {
     struct metadata_request_topic topic = {.name = STR_LITERAL("t")};
     struct metadata_request request = {.topics = &topic, .topics_count = 1};
 
     f->env.node_id = 2; /* the request goes to another broker, which has no logs to check */
-    ask(f, listener, version, api_handle_metadata, &request, sizeof answer.metadata);
-    assert_int_equal(answer.metadata.topics_count, 1);
-    assert_int_equal(answer.metadata.topics[0].partitions_count, 1);
-    return &answer.metadata.topics[0].partitions[0];
+    run_handler(f, listener, version, api_handle_metadata, &request, sizeof captured.metadata);
+    assert_int_equal(captured.metadata.topics_count, 1);
+    assert_int_equal(captured.metadata.topics[0].partitions_count, 1);
+    return &captured.metadata.topics[0].partitions[0];
 }
 
 static void metadata_omits_unreachable_brokers_and_leaders(void **state)
@@ -145,13 +145,13 @@ static void metadata_omits_unreachable_brokers_and_leaders(void **state)
     const struct metadata_response_partition *partition;
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        partition = ask_metadata(*state, OUTSIDE, rows[i].version);
-        assert_int_equal(answer.metadata.brokers_count, 1);
+        partition = request_metadata(*state, OUTSIDE, rows[i].version);
+        assert_int_equal(captured.metadata.brokers_count, 1);
         assert_int_equal(partition->leader_id, 1);
         assert_int_equal(partition->error_code, KAFKA_NONE);
         assert_int_equal(partition->offline_replicas_count, 0);
-        partition = ask_metadata(*state, INSIDE, rows[i].version);
-        assert_int_equal(answer.metadata.brokers_count, 0);
+        partition = request_metadata(*state, INSIDE, rows[i].version);
+        assert_int_equal(captured.metadata.brokers_count, 0);
         assert_int_equal(partition->leader_id, -1);
         assert_int_equal(partition->error_code, rows[i].error);
         assert_int_equal(partition->offline_replicas_count, 1);
@@ -169,12 +169,12 @@ static void describe_topic_partitions_omits_unreachable_leaders(void **state)
     for (uint16_t listener = OUTSIDE; listener <= INSIDE; listener++) {
         int id = listener == OUTSIDE ? 1 : -1;
 
-        ask(*state, listener, 2, api_handle_describe_cluster, &cluster, sizeof answer.cluster);
-        assert_int_equal(answer.cluster.brokers_count, listener == OUTSIDE);
-        assert_int_equal(answer.cluster.controller_id, id);
-        ask(*state, listener, 0, api_handle_describe_topic_partitions, &page, sizeof answer.page);
-        assert_int_equal(answer.page.topics[0].partitions[0].leader_id, id);
-        assert_int_equal(answer.page.topics[0].partitions[0].offline_replicas_count, listener == INSIDE);
+        run_handler(*state, listener, 2, api_handle_describe_cluster, &cluster, sizeof captured.cluster);
+        assert_int_equal(captured.cluster.brokers_count, listener == OUTSIDE);
+        assert_int_equal(captured.cluster.controller_id, id);
+        run_handler(*state, listener, 0, api_handle_describe_topic_partitions, &page, sizeof captured.page);
+        assert_int_equal(captured.page.topics[0].partitions[0].leader_id, id);
+        assert_int_equal(captured.page.topics[0].partitions[0].offline_replicas_count, listener == INSIDE);
     }
 }
 

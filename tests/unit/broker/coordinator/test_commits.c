@@ -25,8 +25,8 @@ static bool new_producer_id(void *arg, int64_t *ret)
     return true;
 }
 
-static enum txn_marking mark(void *arg, struct shard *shard, struct str id, struct str topic, int32_t index,
-                             const struct txn_marker *marker)
+static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct str id, struct str topic,
+                                         int32_t index, const struct txn_marker *marker)
 {
     (void)arg;
     (void)shard;
@@ -38,7 +38,8 @@ static enum txn_marking mark(void *arg, struct shard *shard, struct str id, stru
     return TXN_MARKED;
 }
 
-static const struct txn_context context = {.new_producer_id = new_producer_id, .mark = mark};
+static const struct txn_context context = {.new_producer_id = new_producer_id,
+                                           .write_txn_marker = write_txn_marker};
 
 static int setup(void **state)
 {
@@ -61,38 +62,39 @@ static void commit_all(void)
     group_fixture_commit(&fixture, fixture.log_end, shard_flushed_turn(fixture.shard));
 }
 
-static struct asked *send_init(const char *id)
+static struct fixture_call *send_init(const char *id)
 {
     struct init_producer_id_request request;
 
     message_init(&init_producer_id_request_schema, &request);
     request.transactional_id = str_of(id);
     request.transaction_timeout_ms = 60000;
-    return ask(&fixture, txn_init_producer, &request, 5, &init_producer_id_response_schema);
+    return fixture_run(&fixture, txn_init_producer, &request, 5, &init_producer_id_response_schema);
 }
 
-static struct asked *send_describe(const char *id)
+static struct fixture_call *send_describe(const char *id)
 {
     struct str body = str_of(id);
 
-    return ask(&fixture, txn_describe, &body, 0, &describe_transactions_response_transaction_state_schema);
+    return fixture_run(&fixture, txn_describe, &body, 0,
+                       &describe_transactions_response_transaction_state_schema);
 }
 
-static void check_end(struct asked *asked, int16_t error)
+static void check_end(struct fixture_call *call, int16_t error)
 {
-    assert_true(asked->sent);
-    assert_int_equal(asked->error, error);
-    asked_free(asked);
+    assert_true(call->sent);
+    assert_int_equal(call->error, error);
+    fixture_call_free(call);
 }
 
 static void responses_wait_for_the_followers(void **state)
 {
-    struct asked *first = send_init("a");
+    struct fixture_call *first = send_init("a");
     int64_t first_end = fixture.log_end;
     uint64_t first_turn = shard_flushed_turn(fixture.shard);
-    struct asked *reader = send_describe("a");
-    struct asked *second = send_init("b");
-    struct asked *unknown = send_describe("c");
+    struct fixture_call *reader = send_describe("a");
+    struct fixture_call *second = send_init("b");
+    struct fixture_call *unknown = send_describe("c");
 
     (void)state;
     assert_false(first->sent);
@@ -109,10 +111,10 @@ static void responses_wait_for_the_followers(void **state)
 
 static void reads_after_the_last_write_complete_with_it(void **state)
 {
-    struct asked *writer = send_init("a");
+    struct fixture_call *writer = send_init("a");
     int64_t end = fixture.log_end;
     uint64_t turn = shard_flushed_turn(fixture.shard);
-    struct asked *reader = send_describe("a");
+    struct fixture_call *reader = send_describe("a");
 
     (void)state;
     group_fixture_commit(&fixture, end, turn);
@@ -121,7 +123,7 @@ static void reads_after_the_last_write_complete_with_it(void **state)
 }
 
 /* Opens a transaction with partitions, and requests its commit. */
-static struct asked *send_end_txn(void)
+static struct fixture_call *send_end_txn(void)
 {
     struct txn_named_partition partition = {.topic = STR_LITERAL("t")};
     struct txn_partitions_wanted wanted = {.txn_id = STR_LITERAL("a"),
@@ -130,41 +132,41 @@ static struct asked *send_end_txn(void)
                                            .partitions = &partition,
                                            .count = 1};
     struct end_txn_request request;
-    struct asked *asked = send_init("a");
+    struct fixture_call *call = send_init("a");
 
     commit_all();
-    check_end(asked, KAFKA_NONE);
-    asked = ask(&fixture, txn_add_partitions, &wanted, 0, NULL);
+    check_end(call, KAFKA_NONE);
+    call = fixture_run(&fixture, txn_add_partitions, &wanted, 0, NULL);
     commit_all();
-    check_end(asked, KAFKA_NONE);
+    check_end(call, KAFKA_NONE);
     message_init(&end_txn_request_schema, &request);
     request.transactional_id = STR_LITERAL("a");
     request.producer_id = 1;
     request.committed = true;
-    return ask_message(&fixture, txn_end, &end_txn_request_schema, &request, END_VERSION_EPOCHS,
-                       &end_txn_response_schema);
+    return fixture_run_copy(&fixture, txn_end, &end_txn_request_schema, &request, END_VERSION_EPOCHS,
+                            &end_txn_response_schema);
 }
 
 static void markers_wait_for_the_decision(void **state)
 {
-    struct asked *asked = send_end_txn();
+    struct fixture_call *call = send_end_txn();
 
     (void)state;
     assert_int_equal(marks, 0);
     commit_all();
     assert_int_equal(marks, 1);
-    assert_false(asked->sent); /* the CompleteCommit record must be committed too */
+    assert_false(call->sent); /* the CompleteCommit record must be committed too */
     commit_all();
-    check_end(asked, KAFKA_NONE);
+    check_end(call, KAFKA_NONE);
 }
 
 static void a_new_leader_carries_out_what_the_old_one_has_decided(void **state)
 {
-    struct asked *asked = send_end_txn();
+    struct fixture_call *call = send_end_txn();
 
     (void)state;
     group_fixture_restart(&fixture);
-    check_end(asked, KAFKA_NOT_COORDINATOR);
+    check_end(call, KAFKA_NOT_COORDINATOR);
     shard_await(fixture.shard, fixture.log_end);
     group_fixture_wait(&fixture, 1000);
     assert_int_equal(marks, 0); /* the followers might not have the decision yet */
@@ -174,8 +176,8 @@ static void a_new_leader_carries_out_what_the_old_one_has_decided(void **state)
 
 static void lost_leadership_fails_all_requests(void **state)
 {
-    struct asked *writer = send_init("a");
-    struct asked *reader = send_describe("b");
+    struct fixture_call *writer = send_init("a");
+    struct fixture_call *reader = send_describe("b");
 
     (void)state;
     group_fixture_restart(&fixture);
@@ -185,12 +187,12 @@ static void lost_leadership_fails_all_requests(void **state)
 
 static void clients_do_not_wait_forever(void **state)
 {
-    struct asked *late = send_init("a");
+    struct fixture_call *late = send_init("a");
     uint64_t turn = shard_flushed_turn(fixture.shard);
-    struct asked *next = send_describe("a");
+    struct fixture_call *next = send_describe("a");
 
     (void)state;
-    shard_give_up_answers(fixture.shard, turn, KAFKA_COORDINATOR_NOT_AVAILABLE);
+    shard_fail_responses(fixture.shard, turn, KAFKA_COORDINATOR_NOT_AVAILABLE);
     check_end(late, KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_false(next->sent);
     commit_all();

@@ -108,7 +108,7 @@ static void replicate(struct cluster *cluster)
                                    .broker_epoch = OTHER,
                                    .offset = log_offsets(cluster->log.log).end};
 
-    assert_int_equal(partition_note_follower(cluster->partition, &fetch, &diverging), KAFKA_NONE);
+    assert_int_equal(partition_handle_follower_fetch(cluster->partition, &fetch, &diverging), KAFKA_NONE);
 }
 
 static int set_up(void **state)
@@ -118,7 +118,7 @@ static int set_up(void **state)
                                             .context = &context,
                                             .clock = &real_clock,
                                             .thread_count = 1,
-                                            .has_others = true};
+                                            .is_clustered = true};
 
     assert_non_null(cluster);
     log_fixture_init(&cluster->log);
@@ -188,7 +188,7 @@ static void submit(const struct cluster *cluster, struct pending *pending,
                                               .body = body,
                                               .version = 5,
                                               .arena = pending->arena,
-                                              .answered = keep_nothing,
+                                              .on_response = keep_nothing,
                                               .sent = note_sent};
     assert_int_equal(coordinator_submit(cluster->coordinator, 0, &pending->request), KAFKA_NONE);
 }

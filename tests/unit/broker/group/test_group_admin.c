@@ -39,12 +39,13 @@ static void commit(const char *group, const struct member *member, const char *t
                                             .retention_time_ms = retention_ms,
                                             .topics = &list,
                                             .topics_count = 1};
-    struct asked *asked = ask(&fixture, offset_commit, &request, 4, &offset_commit_response_schema);
-    const struct offset_commit_response *response = asked->response;
+    struct fixture_call *call =
+        fixture_run(&fixture, offset_commit, &request, 4, &offset_commit_response_schema);
+    const struct offset_commit_response *response = call->response;
 
-    assert_int_equal(asked->error, KAFKA_NONE);
+    assert_int_equal(call->error, KAFKA_NONE);
     assert_int_equal(response->topics[0].partitions[0].error_code, KAFKA_NONE);
-    asked_free(asked);
+    fixture_call_free(call);
 }
 
 static bool has_offset(const char *group, const char *topic, int32_t partition)
@@ -57,10 +58,10 @@ static bool has_offset(const char *group, const char *topic, int32_t partition)
 static int16_t delete_group(const char *id)
 {
     struct str body = str_of(id);
-    struct asked *asked = ask(&fixture, group_delete, &body, 2, NULL);
-    int16_t error = asked->error;
+    struct fixture_call *call = fixture_run(&fixture, group_delete, &body, 2, NULL);
+    int16_t error = call->error;
 
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
@@ -70,11 +71,12 @@ static int16_t delete_offset(const char *group, const char *topic, int32_t parti
     struct offset_delete_request_topic list = {
         .name = str_of(topic), .partitions = &one, .partitions_count = 1};
     struct offset_delete_request request = {.group_id = str_of(group), .topics = &list, .topics_count = 1};
-    struct asked *asked = ask(&fixture, offset_delete, &request, 0, &offset_delete_response_schema);
-    const struct offset_delete_response *response = asked->response;
-    int16_t error = asked->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : asked->error;
+    struct fixture_call *call =
+        fixture_run(&fixture, offset_delete, &request, 0, &offset_delete_response_schema);
+    const struct offset_delete_response *response = call->response;
+    int16_t error = call->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : call->error;
 
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
@@ -88,8 +90,8 @@ static const char *listed(const char *state, const char *type)
                                           .states_filter_count = state != NULL,
                                           .types_filter = &types,
                                           .types_filter_count = type != NULL};
-    struct asked *asked = ask(&fixture, group_list, &request, 5, &list_groups_response_schema);
-    const struct list_groups_response *response = asked->response;
+    struct fixture_call *call = fixture_run(&fixture, group_list, &request, 5, &list_groups_response_schema);
+    const struct list_groups_response *response = call->response;
 
     text[0] = '\0';
     for (char id = 'a'; id <= 'z'; id++) {
@@ -98,7 +100,7 @@ static const char *listed(const char *state, const char *type)
                 snprintf(text + strlen(text), sizeof text - strlen(text), "%c", id);
         }
     }
-    asked_free(asked);
+    fixture_call_free(call);
     return text;
 }
 
@@ -123,12 +125,12 @@ static void a_group_is_described_with_its_members(void **state)
     const struct describe_groups_response_described_group *group;
     struct str id = STR_LITERAL("g");
     struct member members[2];
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     stable_group(&fixture, members, 2);
-    asked = ask(&fixture, group_describe, &id, 5, &describe_groups_response_described_group_schema);
-    group = asked->response;
+    call = fixture_run(&fixture, group_describe, &id, 5, &describe_groups_response_described_group_schema);
+    group = call->response;
     assert_true(str_equal_text(group->group_state, "Stable"));
     assert_true(str_equal_text(group->protocol_type, "consumer"));
     assert_true(str_equal_text(group->protocol_data, "range"));
@@ -138,13 +140,13 @@ static void a_group_is_described_with_its_members(void **state)
     assert_true(str_equal_text(group->members[1].client_host, "/127.0.0.1"));
     assert_true(str_equal_text(group->members[1].member_metadata, "t"));
     assert_true(str_equal_text(group->members[1].member_assignment, "1"));
-    asked_free(asked);
+    fixture_call_free(call);
     id = STR_LITERAL("nothing");
-    asked = ask(&fixture, group_describe, &id, 5, &describe_groups_response_described_group_schema);
-    group = asked->response;
+    call = fixture_run(&fixture, group_describe, &id, 5, &describe_groups_response_described_group_schema);
+    group = call->response;
     assert_true(str_equal_text(group->group_state, "Dead"));
     assert_int_equal(group->error_code, KAFKA_NONE);
-    asked_free(asked);
+    fixture_call_free(call);
 }
 
 static void only_a_group_without_members_is_deleted(void **state)
@@ -261,7 +263,7 @@ static struct member join_subscribed(void)
                                                    .metadata = {subscription, sizeof subscription}};
     struct join_group_request request;
     struct member member;
-    struct asked *asked;
+    struct fixture_call *call;
 
     message_init(&join_group_request_schema, &request);
     request.group_id = STR_LITERAL("g");
@@ -270,10 +272,10 @@ static struct member join_subscribed(void)
     request.protocol_type = STR_LITERAL("consumer");
     request.protocols = &protocol;
     request.protocols_count = 1;
-    asked = ask_message(&fixture, group_join, &join_group_request_schema, &request, 3,
-                        &join_group_response_schema);
+    call = fixture_run_copy(&fixture, group_join, &join_group_request_schema, &request, 3,
+                            &join_group_response_schema);
     group_fixture_wait(&fixture, 3000);
-    member = joined(asked);
+    member = joined(call);
     assert_int_equal(sync_error(sync_group(&fixture, "g", &member, NULL)), KAFKA_NONE);
     return member;
 }

@@ -22,7 +22,7 @@ static sem_t handled;
 
 static void respond_late(struct http_call *call)
 {
-    http_answer_late(call);
+    http_delay_response(call);
     http_respond(call, 401, "text/plain");
     sem_post(&handled);
 }
@@ -60,7 +60,7 @@ static void a_delayed_response_does_not_hold_the_request_body(void **state)
 {
     const struct http_route route = {.method = HTTP_POST,
                                      .path = "/",
-                                     .place = HTTP_ON_THREAD,
+                                     .executor = HTTP_ON_THREAD,
                                      .audience = HTTP_FOR_ALL,
                                      .handler = respond_late};
     struct broker_options options;

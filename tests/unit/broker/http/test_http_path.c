@@ -45,7 +45,7 @@ static void paths_match_only_their_pattern(void **state)
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct str values[HTTP_VALUES_MAX] = {STR_LITERAL(""), STR_LITERAL("")};
-        bool fits = http_path_fits(str_of(rows[i].path), rows[i].pattern, *state, values);
+        bool fits = http_path_matches(str_of(rows[i].path), rows[i].pattern, *state, values);
 
         if (fits != (rows[i].first != NULL) || (fits && (!str_equal_text(values[0], rows[i].first) ||
                                                          !str_equal_text(values[1], rows[i].second))))

@@ -314,7 +314,7 @@ static void offsets_outside_are_refused_and_the_end_gives_nothing(void **state)
     log_fixture_free(&fixture);
 }
 
-static void a_slice_stays_readable_after_its_segment_was_given_up(void **state)
+static void a_slice_stays_readable_after_its_segment_was_deleted(void **state)
 {
     struct log_fixture fixture;
     struct log_slice slice;
@@ -418,7 +418,7 @@ static void an_unused_file_is_closed_once_it_is_on_disk(void **state)
     log_fixture_free(&fixture);
 }
 
-static void a_file_that_was_removed_while_closed_is_damage_to_itself_alone(void **state)
+static void a_file_removed_while_closed_loses_only_its_own_records(void **state)
 {
     struct log_fixture fixture;
     struct log_slice slice;
@@ -864,7 +864,7 @@ static void the_reserve_is_kept_from_clients_only(void **state)
     log_fixture_free(&fixture);
 }
 
-static void a_write_error_takes_the_log_offline_for_good(void **state)
+static void a_write_error_takes_the_log_offline_permanently(void **state)
 {
     struct log_fixture fixture;
     struct log_slice slice;
@@ -1110,10 +1110,10 @@ int main(void)
         cmocka_unit_test(every_offset_and_limit_reads_whole_batches_from_the_right_one),
         cmocka_unit_test(one_warming_is_enough_wherever_the_readable_part_ends),
         cmocka_unit_test(offsets_outside_are_refused_and_the_end_gives_nothing),
-        cmocka_unit_test(a_slice_stays_readable_after_its_segment_was_given_up),
+        cmocka_unit_test(a_slice_stays_readable_after_its_segment_was_deleted),
         cmocka_unit_test(a_clean_start_opens_a_file_when_it_is_needed),
         cmocka_unit_test(an_unused_file_is_closed_once_it_is_on_disk),
-        cmocka_unit_test(a_file_that_was_removed_while_closed_is_damage_to_itself_alone),
+        cmocka_unit_test(a_file_removed_while_closed_loses_only_its_own_records),
         cmocka_unit_test(a_time_is_found_in_every_segment),
         cmocka_unit_test(a_retry_gets_its_first_offsets_also_after_a_restart),
         cmocka_unit_test(an_aborted_transaction_is_listed_also_across_segments_and_restarts),
@@ -1125,7 +1125,7 @@ int main(void)
         cmocka_unit_test(the_first_append_to_an_empty_log_opens_its_file_on_a_worker),
         cmocka_unit_test(a_full_disk_refuses_the_append_and_later_appends_work),
         cmocka_unit_test(the_reserve_is_kept_from_clients_only),
-        cmocka_unit_test(a_write_error_takes_the_log_offline_for_good),
+        cmocka_unit_test(a_write_error_takes_the_log_offline_permanently),
         cmocka_unit_test(a_flush_is_acknowledged_only_when_the_disk_has_it),
         cmocka_unit_test(indexes_follow_kafkas_rules),
         cmocka_unit_test(segments_roll_by_size_and_by_time),

@@ -67,7 +67,7 @@ static void read_at(struct log_fixture *fixture, int64_t offset, uint32_t length
     free(fetch.aborted);
 }
 
-static void an_answer_names_the_aborted_transactions_of_its_own_records(void **state)
+static void a_fetch_lists_the_aborted_transactions_of_its_own_records(void **state)
 {
     struct log_fixture fixture;
     uint32_t pair_bytes;
@@ -110,7 +110,7 @@ static unsigned named_at(struct log_fixture *fixture, int64_t offset)
 }
 
 /* A search caches the range without aborts for later readers. */
-static void an_abort_is_found_although_nobody_found_one_before_it_came(void **state)
+static void a_new_abort_is_found_after_a_search_that_found_none(void **state)
 {
     struct log_fixture fixture;
     int64_t begin;
@@ -137,8 +137,8 @@ static void an_abort_is_found_although_nobody_found_one_before_it_came(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_answer_names_the_aborted_transactions_of_its_own_records),
-        cmocka_unit_test(an_abort_is_found_although_nobody_found_one_before_it_came),
+        cmocka_unit_test(a_fetch_lists_the_aborted_transactions_of_its_own_records),
+        cmocka_unit_test(a_new_abort_is_found_after_a_search_that_found_none),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

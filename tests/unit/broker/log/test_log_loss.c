@@ -92,7 +92,7 @@ static void an_untouched_log_has_lost_nothing(void **state)
     assert_int_equal(access(path_in(fixture.root, ".log-sizes-5"), F_OK), -1);
 }
 
-static void a_cut_after_a_clean_stop_counts_above_the_high_watermark_too(void **state)
+static void a_truncation_after_a_clean_stop_is_a_loss_at_any_offset(void **state)
 {
     static const char zeros[32];
     int fd = open(path_in(fixture.root, LAST), O_WRONLY);
@@ -167,7 +167,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(an_untouched_log_has_lost_nothing),
-        CASE(a_cut_after_a_clean_stop_counts_above_the_high_watermark_too),
+        CASE(a_truncation_after_a_clean_stop_is_a_loss_at_any_offset),
         CASE(a_log_below_its_high_watermark_counts_after_a_crash),
         CASE(a_torn_tail_after_a_crash_is_no_loss),
         CASE(any_missing_segment_is_noticed),

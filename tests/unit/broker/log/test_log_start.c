@@ -52,10 +52,10 @@ static void an_epoch_without_records_ends_where_the_log_does(void **state)
         raise_start(&fixture, 3);
         log_fixture_close(&fixture);
         log_fixture_open(&fixture, clean != 0, 3);
-        for (int32_t asked = 0; asked < 2; asked++) {
-            log_epoch_end(fixture.log, asked, 2, &epoch, &end);
+        for (int32_t requested = 0; requested < 2; requested++) {
+            log_epoch_end(fixture.log, requested, 2, &epoch, &end);
             assert_int_equal(end, 3);
-            assert_in_range(epoch, 0, asked);
+            assert_in_range(epoch, 0, requested);
         }
         log_epoch_end(fixture.log, 3, 2, &epoch, &end); /* a future epoch */
         assert_int_equal(end, -1);

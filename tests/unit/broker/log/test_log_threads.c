@@ -88,14 +88,14 @@ static void compact(struct log *log)
     const struct compaction_settings settings = {
         .key_map_bytes = 65536, .key_map_load = 0.9, .io_buffer_bytes = 65536};
     struct compaction_result result;
-    struct log_dirt dirt;
+    struct log_dirty_range range;
 
-    log_measure_dirt(log, &dirt);
-    if (log_wants_compaction(log, &dirt) && log_compact(log, &dirt, &settings, &result) != PST_OK)
+    log_measure_dirty_range(log, &range);
+    if (log_wants_compaction(log, &range) && log_compact(log, &range, &settings, &result) != PST_OK)
         abort();
 }
 
-static void *look_after(void *arg)
+static void *maintain(void *arg)
 {
     struct shared *shared = arg;
     struct log *log = shared->fixture.log;
@@ -118,7 +118,7 @@ static void *look_after(void *arg)
     return NULL;
 }
 
-static void everybody_at_once_sees_whole_batches_in_order(void **state)
+static void concurrent_readers_see_whole_batches_in_order(void **state)
 {
     struct shared shared = {0};
     pthread_t threads[5];
@@ -129,7 +129,7 @@ static void everybody_at_once_sees_whole_batches_in_order(void **state)
         shared.done = false;
         shared.compacted = turn == 2 || turn == 4;
         shared.closing = turn >= 3;
-        shared.fixture.env.map_landing = turn == 1 || turn == 2;
+        shared.fixture.env.map_appends = turn == 1 || turn == 2;
         shared.fixture.config.compact = shared.compacted;
         shared.fixture.config.max_compaction_lag_ms = INT64_MAX;
         shared.fixture.config.segment_bytes = 400000;
@@ -139,7 +139,7 @@ static void everybody_at_once_sees_whole_batches_in_order(void **state)
         assert_int_equal(pthread_create(&threads[1], NULL, append_many, &shared), 0);
         assert_int_equal(pthread_create(&threads[2], NULL, follow, &shared), 0);
         assert_int_equal(pthread_create(&threads[3], NULL, follow, &shared), 0);
-        assert_int_equal(pthread_create(&threads[4], NULL, look_after, &shared), 0);
+        assert_int_equal(pthread_create(&threads[4], NULL, maintain, &shared), 0);
         pthread_join(threads[0], NULL);
         pthread_join(threads[1], NULL);
         shared.done = true;
@@ -160,7 +160,7 @@ static void everybody_at_once_sees_whole_batches_in_order(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everybody_at_once_sees_whole_batches_in_order),
+        cmocka_unit_test(concurrent_readers_see_whole_batches_in_order),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -49,7 +49,7 @@ static void a_transaction_begins_with_sequence_0(void **state)
     log_fixture_free(&fixture);
 }
 
-static void what_was_sent_behind_a_refused_batch_does_not_overtake_it(void **state)
+static void a_later_batch_does_not_overtake_a_refused_one(void **state)
 {
     struct log_fixture fixture;
 
@@ -127,7 +127,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_transaction_begins_with_sequence_0),
-        cmocka_unit_test(what_was_sent_behind_a_refused_batch_does_not_overtake_it),
+        cmocka_unit_test(a_later_batch_does_not_overtake_a_refused_one),
         cmocka_unit_test(many_producers_are_known_until_they_expire),
         cmocka_unit_test(the_earliest_open_transaction_is_known_among_many),
     };

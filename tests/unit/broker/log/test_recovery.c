@@ -60,7 +60,7 @@ static void expect_end_and_go_on(struct log_fixture *fixture, int64_t end, int64
     log_fixture_close(at);
 }
 
-static void a_tail_torn_at_any_byte_is_cut_to_the_last_whole_batch(void **state)
+static void a_tail_torn_at_any_byte_is_truncated_to_a_whole_batch(void **state)
 {
     struct log_fixture fixture;
     uint32_t size = three_batches(&fixture);
@@ -79,7 +79,7 @@ static void a_tail_torn_at_any_byte_is_cut_to_the_last_whole_batch(void **state)
 }
 
 /* Otherwise the next clean start would load the producers from that snapshot. */
-static void a_snapshot_of_what_was_cut_goes_also_after_a_clean_stop(void **state)
+static void a_snapshot_of_truncated_records_is_removed_after_a_clean_stop(void **state)
 {
     struct log_fixture fixture;
     uint32_t size = three_batches(&fixture);
@@ -95,7 +95,7 @@ static void a_snapshot_of_what_was_cut_goes_also_after_a_clean_stop(void **state
 
 /* Such a truncation leaves no torn batch, but the snapshot and the transaction index describe lost
  * records. */
-static void a_cut_between_two_batches_after_a_clean_stop_is_noticed(void **state)
+static void a_truncation_between_batches_after_a_clean_stop_is_noticed(void **state)
 {
     (void)state;
     for (int kept = 0; kept < 6; kept++) {
@@ -124,7 +124,7 @@ static void a_cut_between_two_batches_after_a_clean_stop_is_noticed(void **state
     }
 }
 
-static void zeros_and_garbage_behind_the_end_are_cut(void **state)
+static void zeros_and_garbage_after_the_end_are_truncated(void **state)
 {
     static const struct {
         int fill;
@@ -180,7 +180,7 @@ static void a_flipped_bit_anywhere_in_a_batch_ends_the_log_before_it(void **stat
     log_fixture_free(&fixture);
 }
 
-static void segments_behind_a_cut_are_dropped(void **state)
+static void segments_after_a_torn_one_are_dropped(void **state)
 {
     struct log_fixture fixture;
     uint32_t size = three_segments(&fixture);
@@ -200,7 +200,7 @@ static void segments_behind_a_cut_are_dropped(void **state)
 }
 
 /* After a roll, preallocated or unpublished bytes follow the old segment's end until it is sealed. */
-static void what_lies_behind_a_segment_not_sealed_yet_is_kept(void **state)
+static void segments_after_an_unsealed_one_are_kept(void **state)
 {
     struct log_fixture fixture;
     uint32_t size = three_segments(&fixture);
@@ -209,13 +209,13 @@ static void what_lies_behind_a_segment_not_sealed_yet_is_kept(void **state)
     size_t length;
 
     (void)state;
-    for (int landed = 0; landed < 2; landed++) {
+    for (int unpublished = 0; unpublished < 2; unpublished++) {
         bytes = file_get(file, &length);
         assert_int_equal(length, 2 * size);
         bytes = realloc(bytes, 100000);
         assert_non_null(bytes);
         memset(bytes + length, 0, 100000 - length);
-        if (landed) { /* a whole unpublished batch with the same offsets as the next published one */
+        if (unpublished) { /* a whole unpublished batch with the same offsets as the next published one */
             memcpy(bytes + length, bytes, size);
             record_batch_set_offsets((uint8_t *)bytes + length, 6, 0);
         }
@@ -255,7 +255,7 @@ static void a_hole_ends_the_log_unless_compaction_made_it(void **state)
     log_fixture_free(&fixture);
 }
 
-static void damage_in_what_was_synced_costs_nothing_behind_it(void **state)
+static void damage_in_synced_data_loses_nothing_after_it(void **state)
 {
     struct log_fixture fixture;
     struct log_slice slice;
@@ -487,7 +487,7 @@ static void lost_leader_epochs_are_read_from_the_batches(void **state)
 }
 
 /* The epochs were saved after the log start had risen, but the log start checkpoint is older. */
-static void leader_epochs_that_begin_behind_the_log_start_are_read_from_the_batches(void **state)
+static void leader_epochs_that_begin_after_the_log_start_are_rebuilt(void **state)
 {
     static const char last_one[] = "0\n1\n7 18\n";
     struct log_fixture fixture;
@@ -507,22 +507,22 @@ static void leader_epochs_that_begin_behind_the_log_start_are_read_from_the_batc
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_tail_torn_at_any_byte_is_cut_to_the_last_whole_batch),
-        cmocka_unit_test(a_snapshot_of_what_was_cut_goes_also_after_a_clean_stop),
-        cmocka_unit_test(a_cut_between_two_batches_after_a_clean_stop_is_noticed),
-        cmocka_unit_test(zeros_and_garbage_behind_the_end_are_cut),
+        cmocka_unit_test(a_tail_torn_at_any_byte_is_truncated_to_a_whole_batch),
+        cmocka_unit_test(a_snapshot_of_truncated_records_is_removed_after_a_clean_stop),
+        cmocka_unit_test(a_truncation_between_batches_after_a_clean_stop_is_noticed),
+        cmocka_unit_test(zeros_and_garbage_after_the_end_are_truncated),
         cmocka_unit_test(a_flipped_bit_anywhere_in_a_batch_ends_the_log_before_it),
-        cmocka_unit_test(segments_behind_a_cut_are_dropped),
-        cmocka_unit_test(what_lies_behind_a_segment_not_sealed_yet_is_kept),
+        cmocka_unit_test(segments_after_a_torn_one_are_dropped),
+        cmocka_unit_test(segments_after_an_unsealed_one_are_kept),
         cmocka_unit_test(a_hole_ends_the_log_unless_compaction_made_it),
-        cmocka_unit_test(damage_in_what_was_synced_costs_nothing_behind_it),
+        cmocka_unit_test(damage_in_synced_data_loses_nothing_after_it),
         cmocka_unit_test(what_lies_below_the_recovery_point_is_trusted),
         cmocka_unit_test(an_old_message_format_is_refused_and_its_file_left_alone),
         cmocka_unit_test(missing_and_wrong_indexes_are_rebuilt),
         cmocka_unit_test(a_kill_in_the_middle_of_work_loses_nothing_that_was_appended),
         cmocka_unit_test(a_stale_leaders_append_is_refused_and_what_was_acknowledged_is_recovered),
         cmocka_unit_test(lost_leader_epochs_are_read_from_the_batches),
-        cmocka_unit_test(leader_epochs_that_begin_behind_the_log_start_are_read_from_the_batches),
+        cmocka_unit_test(leader_epochs_that_begin_after_the_log_start_are_rebuilt),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

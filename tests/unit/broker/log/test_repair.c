@@ -95,7 +95,7 @@ static bool segment_is_healthy(void)
 }
 
 /* Runs the steps of a repair up to the first fetch. */
-static struct log_repair *survey(int64_t offset, struct log_gap *ret_gap)
+static struct log_repair *begin_repair(int64_t offset, struct log_gap *ret_gap)
 {
     struct log_repair *repair = NULL;
     struct log_damage damage;
@@ -109,7 +109,7 @@ static struct log_repair *survey(int64_t offset, struct log_gap *ret_gap)
         status = log_repair_prepare(fixture.log, repair);
     }
     assert_int_equal(status, PST_OK);
-    assert_int_equal(log_repair_survey(repair, ret_gap), PST_OK);
+    assert_int_equal(log_repair_find_gap(repair, ret_gap), PST_OK);
     return repair;
 }
 
@@ -121,7 +121,7 @@ static enum pst_status add_from(struct log_repair *repair, size_t batch)
 static struct log_gap repair_at(int64_t offset)
 {
     struct log_gap gap;
-    struct log_repair *repair = survey(offset, &gap);
+    struct log_repair *repair = begin_repair(offset, &gap);
 
     if (gap.first < gap.end)
         assert_int_equal(add_from(repair, (size_t)gap.first / RECORDS), PST_OK);
@@ -159,19 +159,19 @@ static void a_raised_base_offset_costs_only_its_batch(void **state)
     assert_true(segment_is_healthy());
 }
 
-static void a_failed_read_asks_for_a_check(void **state)
+static void a_failed_read_requests_a_check(void **state)
 {
-    struct log_suspicion suspicion;
+    struct log_damage_report damage_report;
     struct log_slice slice;
     struct log_gap gap;
 
     (void)state;
-    assert_false(log_take_suspicion(fixture.log, &suspicion));
+    assert_false(log_take_damage_report(fixture.log, &damage_report));
     overwrite(5, 0, 0, 4096);
     assert_int_equal(log_read(fixture.log, 6 * RECORDS, BATCHES * RECORDS, 1 << 20, true, &slice),
                      PST_CORRUPT);
-    assert_true(log_take_suspicion(fixture.log, &suspicion));
-    gap = repair_at(suspicion.offset);
+    assert_true(log_take_damage_report(fixture.log, &damage_report));
+    gap = repair_at(damage_report.offset);
     assert_true(gap.end < 20 * RECORDS);
     assert_true(segment_is_healthy());
     assert_true(log_take_repaired(fixture.log));
@@ -224,7 +224,7 @@ static void a_bad_copy_is_not_taken(void **state)
 
     (void)state;
     overwrite(7, 200, '!', 1);
-    repair = survey(0, &gap);
+    repair = begin_repair(0, &gap);
     healthy_batch(7)[300] ^= 1;
     assert_int_equal(add_from(repair, 7), PST_CORRUPT);
     healthy_batch(7)[300] ^= 1;
@@ -249,7 +249,7 @@ static void a_compacted_copy_may_lack_the_batch(void **state)
     fixture.config.compact = true;
     log_set_config(fixture.log, &fixture.config);
     overwrite(7, 200, '!', 1);
-    repair = survey(0, &gap);
+    repair = begin_repair(0, &gap);
     assert_int_equal(add_from(repair, 8), PST_OK);
     assert_int_equal(log_repair_finish(repair), PST_OK);
     assert_int_equal(log_repair_commit(fixture.log, repair), PST_OK);
@@ -270,7 +270,7 @@ static void a_kill_before_the_rename_loses_nothing(void **state)
 
     (void)state;
     overwrite(7, 200, '!', 1);
-    repair = survey(0, &gap);
+    repair = begin_repair(0, &gap);
     assert_int_equal(add_from(repair, 7), PST_OK);
     snprintf(copy, sizeof copy, "%s/killed-0", fixture.root);
     log_fixture_crash_copy(&fixture, copy);
@@ -291,7 +291,7 @@ static void a_full_disk_or_a_truncation_ends_the_repair(void **state)
 
     (void)state;
     overwrite(7, 200, '!', 1);
-    repair = survey(0, &gap);
+    repair = begin_repair(0, &gap);
     assert_int_equal(add_from(repair, 7), PST_OK);
     failing.pwritev_errno = ENOSPC;
     assert_int_equal(log_repair_finish(repair), PST_NOSPACE);
@@ -310,7 +310,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(every_byte_of_a_header_is_repaired),
         TEST(a_raised_base_offset_costs_only_its_batch),
-        TEST(a_failed_read_asks_for_a_check),
+        TEST(a_failed_read_requests_a_check),
         TEST(the_published_file_never_changes),
         TEST(later_damage_is_repaired_while_earlier_damage_stays),
         TEST(a_missing_or_short_file_is_filled_again),

@@ -35,17 +35,17 @@ static void only_the_leader_of_this_epoch_appends(void **state)
     log_fixture_init(&fixture);
     log_fixture_open(&fixture, true, 0);
     assert_int_equal(append_under(&fixture, 3).outcome, APPEND_OK);
-    assert_int_equal(log_lead(fixture.log, 5), 2);
+    assert_int_equal(log_become_leader(fixture.log, 5), 2);
     assert_int_equal(log_latest_epoch(fixture.log), 5);
     assert_int_equal(append_under(&fixture, 4).outcome, APPEND_STALE_LEADER);
     assert_int_equal(append_under(&fixture, 6).outcome, APPEND_STALE_LEADER);
     assert_int_equal(append_under(&fixture, 5).outcome, APPEND_OK);
-    log_follow(fixture.log);
+    log_become_follower(fixture.log);
     assert_int_equal(append_under(&fixture, 5).outcome, APPEND_STALE_LEADER);
     assert_int_equal(log_offsets(fixture.log).end, 4);
-    assert_int_equal(log_lead(fixture.log, 9), 4);
+    assert_int_equal(log_become_leader(fixture.log, 9), 4);
     /* an epoch without records must not outlive the leadership */
-    log_follow(fixture.log);
+    log_become_follower(fixture.log);
     assert_int_equal(log_truncate(fixture.log, 4), PST_OK);
     assert_int_equal(log_latest_epoch(fixture.log), 5);
     log_fixture_free(&fixture);
@@ -91,7 +91,7 @@ static void *append_until_refused(void *arg)
     return NULL;
 }
 
-static void nothing_lands_after_the_lead_is_lost(void **state)
+static void nothing_is_appended_after_leadership_is_lost(void **state)
 {
     struct log_fixture fixture;
 
@@ -100,14 +100,14 @@ static void nothing_lands_after_the_lead_is_lost(void **state)
     log_fixture_open(&fixture, true, 0);
     for (int turn = 0; turn < 50; turn++) {
         struct writer writer = {.fixture = &fixture};
-        int64_t begin = log_lead(fixture.log, 1);
+        int64_t begin = log_become_leader(fixture.log, 1);
         pthread_t thread;
         int64_t end;
 
         assert_int_equal(pthread_create(&thread, NULL, append_until_refused, &writer), 0);
         while (log_offsets(fixture.log).end == begin)
             usleep(10);
-        log_follow(fixture.log);
+        log_become_follower(fixture.log);
         end = log_offsets(fixture.log).end;
         pthread_join(thread, NULL);
         assert_int_equal(log_offsets(fixture.log).end, end);
@@ -118,72 +118,72 @@ static void nothing_lands_after_the_lead_is_lost(void **state)
 
 /* ---- batches from a leader ---- */
 
-struct answer {
+struct response {
     uint8_t bytes[65536];
     size_t size_bytes;
 };
 
-static void add_to(struct answer *answer, int64_t base_offset, int32_t epoch)
+static void add_to(struct response *response, int64_t base_offset, int32_t epoch)
 {
     struct batch_spec spec = {.count = 3, .value_bytes = 200, .timestamp_ms = FIXTURE_NOW_MS + base_offset};
     uint32_t size;
     uint8_t *bytes = batch_make(&spec, &size);
 
-    assert_true(answer->size_bytes + size <= sizeof answer->bytes);
+    assert_true(response->size_bytes + size <= sizeof response->bytes);
     record_batch_set_offsets(bytes, base_offset, epoch);
-    memcpy(answer->bytes + answer->size_bytes, bytes, size);
-    answer->size_bytes += size;
+    memcpy(response->bytes + response->size_bytes, bytes, size);
+    response->size_bytes += size;
     free(bytes);
 }
 
-static struct log_replicated take(struct log_fixture *fixture, const struct answer *answer, int32_t epoch)
+static struct log_replicated take(struct log_fixture *fixture, const struct response *response, int32_t epoch)
 {
     struct log_replicated append = {
-        .bytes = answer->bytes, .size_bytes = answer->size_bytes, .leader_epoch = epoch};
+        .bytes = response->bytes, .size_bytes = response->size_bytes, .leader_epoch = epoch};
 
     log_append_replicated(fixture->log, &append);
     assert_int_equal(append.end_offset, log_offsets(fixture->log).end);
     return append;
 }
 
-static void an_answer_is_taken_as_far_as_it_is_good(void **state)
+static void a_response_is_appended_as_far_as_it_is_valid(void **state)
 {
     struct log_fixture fixture;
-    struct answer answer = {0};
+    struct response response = {0};
     size_t two;
 
     (void)state;
     log_fixture_init(&fixture);
     log_fixture_open(&fixture, true, 0);
-    log_follow(fixture.log);
-    add_to(&answer, 0, 4);
-    add_to(&answer, 7, 4); /* compaction has left a gap */
-    two = answer.size_bytes;
-    add_to(&answer, 10, 6);
-    add_to(&answer, 13, 6);
+    log_become_follower(fixture.log);
+    add_to(&response, 0, 4);
+    add_to(&response, 7, 4); /* compaction has left a gap */
+    two = response.size_bytes;
+    add_to(&response, 10, 6);
+    add_to(&response, 13, 6);
     /* batches of a later leader epoch than the request's are ignored */
-    assert_int_equal(take(&fixture, &answer, 5).outcome, APPEND_OK);
+    assert_int_equal(take(&fixture, &response, 5).outcome, APPEND_OK);
     assert_int_equal(log_offsets(fixture.log).end, 10);
     assert_int_equal(log_latest_epoch(fixture.log), 4);
     /* the same batches again do not follow the log end */
-    assert_int_equal(take(&fixture, &answer, 6).outcome, APPEND_INVALID_RECORD);
-    memmove(answer.bytes, answer.bytes + two, answer.size_bytes - two);
-    answer.size_bytes -= two;
+    assert_int_equal(take(&fixture, &response, 6).outcome, APPEND_INVALID_RECORD);
+    memmove(response.bytes, response.bytes + two, response.size_bytes - two);
+    response.size_bytes -= two;
     /* the response ends in a partial batch */
-    answer.size_bytes -= 1;
-    assert_int_equal(take(&fixture, &answer, 6).outcome, APPEND_OK);
+    response.size_bytes -= 1;
+    assert_int_equal(take(&fixture, &response, 6).outcome, APPEND_OK);
     assert_int_equal(log_offsets(fixture.log).end, 13);
     /* the batches before a damaged one are appended */
-    answer.size_bytes = 0;
-    add_to(&answer, 13, 6);
-    add_to(&answer, 16, 6);
-    answer.bytes[answer.size_bytes - 5] ^= 1;
-    assert_int_equal(take(&fixture, &answer, 6).outcome, APPEND_CORRUPT);
+    response.size_bytes = 0;
+    add_to(&response, 13, 6);
+    add_to(&response, 16, 6);
+    response.bytes[response.size_bytes - 5] ^= 1;
+    assert_int_equal(take(&fixture, &response, 6).outcome, APPEND_CORRUPT);
     assert_int_equal(log_offsets(fixture.log).end, 16);
     /* batches from a stale leader */
-    answer.size_bytes = 0;
-    add_to(&answer, 16, 5);
-    assert_int_equal(take(&fixture, &answer, 6).outcome, APPEND_STALE_LEADER);
+    response.size_bytes = 0;
+    add_to(&response, 16, 5);
+    assert_int_equal(take(&fixture, &response, 6).outcome, APPEND_STALE_LEADER);
     log_fixture_close(&fixture);
     log_fixture_open(&fixture, false, 0);
     assert_int_equal(log_offsets(fixture.log).end, 16);
@@ -193,21 +193,21 @@ static void an_answer_is_taken_as_far_as_it_is_good(void **state)
 static void an_empty_log_begins_where_the_first_batch_does(void **state)
 {
     struct log_fixture fixture;
-    struct answer answer = {0};
+    struct response response = {0};
 
     (void)state;
     log_fixture_init(&fixture);
     log_fixture_open(&fixture, true, 0);
-    log_follow(fixture.log);
+    log_become_follower(fixture.log);
     assert_int_equal(log_restart(fixture.log, 101), PST_OK);
-    add_to(&answer, 100, 1);
-    assert_int_equal(take(&fixture, &answer, 1).outcome, APPEND_OK);
+    add_to(&response, 100, 1);
+    assert_int_equal(take(&fixture, &response, 1).outcome, APPEND_OK);
     assert_int_equal(log_offsets(fixture.log).start, 100);
     assert_int_equal(log_offsets(fixture.log).end, 103);
     log_fixture_free(&fixture);
 }
 
-static size_t read_answer(struct log *log, int64_t offset, uint8_t *to, size_t size_max)
+static size_t read_response(struct log *log, int64_t offset, uint8_t *to, size_t size_max)
 {
     struct log_slice slice;
     int64_t end = log_offsets(log).end;
@@ -225,7 +225,7 @@ static size_t read_answer(struct log *log, int64_t offset, uint8_t *to, size_t s
 
 static void a_follower_has_the_leaders_files(void **state)
 {
-    static struct answer answer;
+    static struct response response;
     struct log_fixture leader, follower;
     struct batch_spec spec = {.count = 2, .value_bytes = 300, .timestamp_ms = FIXTURE_NOW_MS};
 
@@ -237,16 +237,16 @@ static void a_follower_has_the_leaders_files(void **state)
     follower.config = leader.config;
     log_fixture_open(&leader, true, 0);
     log_fixture_open(&follower, true, 0);
-    log_follow(follower.log);
+    log_become_follower(follower.log);
     for (int i = 0; i < 120; i++) {
         spec.timestamp_ms += 5;
         log_fixture_append(&leader, &spec);
     }
     failing.pwritev_calls = 0;
     while (log_offsets(follower.log).end < log_offsets(leader.log).end) {
-        answer.size_bytes =
-            read_answer(leader.log, log_offsets(follower.log).end, answer.bytes, sizeof answer.bytes);
-        assert_int_equal(take(&follower, &answer, 0).outcome, APPEND_OK);
+        response.size_bytes =
+            read_response(leader.log, log_offsets(follower.log).end, response.bytes, sizeof response.bytes);
+        assert_int_equal(take(&follower, &response, 0).outcome, APPEND_OK);
     }
     assert_true(failing.pwritev_calls < 30); /* far fewer than the 120 batches */
     log_fixture_close(&leader);
@@ -297,14 +297,14 @@ static void a_batch_with_a_damaged_offset_or_epoch_is_not_stored(void **state)
 {
     (void)state;
     for (int in_epoch = 0; in_epoch < 2; in_epoch++) {
-        struct answer answer = {.size_bytes = 0};
-        struct log_replicated append = {.bytes = answer.bytes, .leader_epoch = 9};
+        struct response response = {.size_bytes = 0};
+        struct log_replicated append = {.bytes = response.bytes, .leader_epoch = 9};
         struct log_fixture fixture;
 
-        add_to(&answer, 0, 1);
-        add_to(&answer, in_epoch ? 3 : 3 + 256, in_epoch ? 5 : 1);
-        add_to(&answer, 6, 1);
-        append.size_bytes = answer.size_bytes;
+        add_to(&response, 0, 1);
+        add_to(&response, in_epoch ? 3 : 3 + 256, in_epoch ? 5 : 1);
+        add_to(&response, 6, 1);
+        append.size_bytes = response.size_bytes;
         log_fixture_init(&fixture);
         log_fixture_open(&fixture, true, 0);
         log_append_replicated(fixture.log, &append);
@@ -351,11 +351,11 @@ static int64_t batch_read_from(struct log *log, int64_t offset)
 /* Appends one batch, and retries as a follower does while the log is busy. */
 static struct log_replicated take_batch_at(struct log_fixture *fixture, int64_t base_offset)
 {
-    struct answer answer = {.size_bytes = 0};
+    struct response response = {.size_bytes = 0};
     struct log_replicated append;
 
-    add_to(&answer, base_offset, 1);
-    while ((append = take(fixture, &answer, 1)).outcome == APPEND_MOVING)
+    add_to(&response, base_offset, 1);
+    while ((append = take(fixture, &response, 1)).outcome == APPEND_MOVING)
         usleep(1000);
     return append;
 }
@@ -380,7 +380,7 @@ static void a_kill_before_the_seal_loses_no_batch_after_a_gap(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof bases / sizeof bases[0]; i++) {
-        struct answer answer = {.size_bytes = 0};
+        struct response response = {.size_bytes = 0};
         struct log_fixture fixture;
         int64_t recovered;
         bool appended;
@@ -388,12 +388,12 @@ static void a_kill_before_the_seal_loses_no_batch_after_a_gap(void **state)
         log_fixture_init(&fixture);
         fixture.config.segment_bytes = 1000; /* one batch per segment */
         log_fixture_open(&fixture, true, 0);
-        log_follow(fixture.log);
+        log_become_follower(fixture.log);
         assert_int_equal(take_batch_at(&fixture, 0).outcome, APPEND_OK);
-        add_to(&answer, bases[i], 1);
+        add_to(&response, bases[i], 1);
         pthread_mutex_lock(&fixture.log->seal_lock); /* holds up the seal */
-        (void)take(&fixture, &answer, 1);
-        appended = take(&fixture, &answer, 1).end_offset == bases[i] + 3;
+        (void)take(&fixture, &response, 1);
+        appended = take(&fixture, &response, 1).end_offset == bases[i] + 3;
         recovered = end_after_kill(&fixture);
         pthread_mutex_unlock(&fixture.log->seal_lock);
         assert_int_equal(fixture.log->segment_count, 2);
@@ -415,7 +415,7 @@ static void a_gap_is_not_crossed_while_the_disk_has_no_room_for_the_seal(void **
     (void)state;
     log_fixture_init(&fixture);
     log_fixture_open(&fixture, true, 0);
-    log_follow(fixture.log);
+    log_become_follower(fixture.log);
     assert_int_equal(take_batch_at(&fixture, 0).outcome, APPEND_OK);
     failing.pwritev_errno = ENOSPC;
     assert_int_equal(take_batch_at(&fixture, base).outcome, APPEND_NO_SPACE);
@@ -459,8 +459,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_leader_of_this_epoch_appends),
         cmocka_unit_test(too_many_leader_epochs_refuse_appends_only),
-        cmocka_unit_test(nothing_lands_after_the_lead_is_lost),
-        cmocka_unit_test(an_answer_is_taken_as_far_as_it_is_good),
+        cmocka_unit_test(nothing_is_appended_after_leadership_is_lost),
+        cmocka_unit_test(a_response_is_appended_as_far_as_it_is_valid),
         cmocka_unit_test(an_empty_log_begins_where_the_first_batch_does),
         cmocka_unit_test(a_follower_has_the_leaders_files),
         cmocka_unit_test(what_is_not_replicated_holds_everything_back),

@@ -43,7 +43,7 @@ static void set_limits(struct log_fixture *fixture, int64_t retention_ms, int64_
     log_set_config(fixture->log, &fixture->config);
 }
 
-static void what_goes_by_time_counts_toward_the_size(void **state)
+static void segments_expired_by_time_count_toward_the_size(void **state)
 {
     static const int64_t ages_ms[] = {3 * HOUR_MS, 3 * HOUR_MS, 0, 0, 0};
     static const struct {
@@ -79,7 +79,7 @@ static void what_goes_by_time_counts_toward_the_size(void **state)
     }
 }
 
-static void a_part_of_a_segment_too_much_is_not_too_much(void **state)
+static void an_excess_smaller_than_a_segment_deletes_nothing(void **state)
 {
     static const int64_t ages_ms[] = {3 * HOUR_MS, 0, 0};
     struct log_fixture fixture;
@@ -111,29 +111,29 @@ static void retain_and_listen(struct log_fixture *fixture, int64_t age_ms, char 
     close(pipe_fds[1]);
 }
 
-static void records_stamped_in_the_future_stay_and_the_log_says_so(void **state)
+static void future_timestamps_delay_retention_and_are_logged(void **state)
 {
     static const int64_t ages_ms[] = {-FIXTURE_NOW_MS}; /* as if the clock counted twice as fast */
     struct log_fixture fixture;
-    char said[1000];
+    char logged[1000];
 
     (void)state;
     fill(&fixture, ages_ms, 1);
     set_limits(&fixture, HOUR_MS, -1);
-    retain_and_listen(&fixture, HOUR_MS / 2, said, sizeof said);
-    assert_string_equal(said, ""); /* the segment would not have expired yet anyway */
-    retain_and_listen(&fixture, 2 * HOUR_MS, said, sizeof said);
-    assert_non_null(strstr(said, "log.retention.future"));
-    assert_non_null(strstr(said, fixture.log->segments[0]->path));
+    retain_and_listen(&fixture, HOUR_MS / 2, logged, sizeof logged);
+    assert_string_equal(logged, ""); /* the segment would not have expired yet anyway */
+    retain_and_listen(&fixture, 2 * HOUR_MS, logged, sizeof logged);
+    assert_non_null(strstr(logged, "log.retention.future"));
+    assert_non_null(strstr(logged, fixture.log->segments[0]->path));
     log_fixture_free(&fixture);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_goes_by_time_counts_toward_the_size),
-        cmocka_unit_test(records_stamped_in_the_future_stay_and_the_log_says_so),
-        cmocka_unit_test(a_part_of_a_segment_too_much_is_not_too_much),
+        cmocka_unit_test(segments_expired_by_time_count_toward_the_size),
+        cmocka_unit_test(future_timestamps_delay_retention_and_are_logged),
+        cmocka_unit_test(an_excess_smaller_than_a_segment_deletes_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -44,7 +44,7 @@ static uint32_t two_segments(struct log_fixture *fixture)
 }
 
 /* The checkpoint was written when everything was synced, but before the roll. */
-static void space_prepared_in_a_segment_that_ends_at_the_recovery_point_is_cut(void **state)
+static void preallocation_in_a_segment_ending_at_the_recovery_point_is_trimmed(void **state)
 {
     struct log_fixture fixture;
     uint32_t size = two_segments(&fixture);
@@ -131,7 +131,7 @@ static void a_transaction_whose_end_is_gone_does_not_hold_readers_back(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(space_prepared_in_a_segment_that_ends_at_the_recovery_point_is_cut),
+        cmocka_unit_test(preallocation_in_a_segment_ending_at_the_recovery_point_is_trimmed),
         cmocka_unit_test(indexes_of_an_earlier_stop_do_not_make_a_segment_whole),
         cmocka_unit_test(a_transaction_index_above_the_recovery_point_is_written_anew),
         cmocka_unit_test(a_transaction_whose_end_is_gone_does_not_hold_readers_back),

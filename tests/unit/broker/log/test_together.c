@@ -82,7 +82,7 @@ static void the_files_are_those_of_batches_appended_one_by_one(void **state)
     log_fixture_free(&single);
 }
 
-static void one_that_is_refused_does_not_stop_the_others(void **state)
+static void a_refused_batch_does_not_stop_the_others(void **state)
 {
     static const struct {
         int32_t sequence;
@@ -153,7 +153,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_files_are_those_of_batches_appended_one_by_one),
-        cmocka_unit_test(one_that_is_refused_does_not_stop_the_others),
+        cmocka_unit_test(a_refused_batch_does_not_stop_the_others),
         cmocka_unit_test(a_full_disk_refuses_them_all_and_a_retry_works),
     };
 

@@ -74,7 +74,7 @@ static void what_a_consumer_holds_outlives_a_truncation(void **state)
 }
 
 /* Only replicas have read the truncated records, so the kept bytes are not copied. */
-static void a_cut_above_the_high_watermark_writes_nothing_anew(void **state)
+static void a_truncation_above_the_high_watermark_copies_nothing(void **state)
 {
     struct log_fixture fixture;
 
@@ -245,7 +245,7 @@ static void flush_ended(struct log_flush_waiter *waiter, enum pst_status status)
     CONTAINER_OF(waiter, struct expected_flush, waiter)->status = (int)status;
 }
 
-static void whoever_waits_for_the_disk_hears_that_records_are_gone(void **state)
+static void flush_waiters_learn_that_their_records_were_truncated(void **state)
 {
     struct expected_flush lost = {.waiter = {.end_offset = 20, .done = flush_ended}, .status = -1};
     struct expected_flush safe = {.waiter = {.end_offset = 10, .done = flush_ended}, .status = -1};
@@ -300,7 +300,7 @@ static void *consume(void *arg)
             abort();
         for (uint32_t done = 0; done < slice.length_bytes; done += info.size_bytes) {
             if (record_batch_read_header(bytes + done, slice.length_bytes - done, &info) != PST_OK ||
-                !record_batch_crc_fits(bytes + done, info.size_bytes) || info.last_offset < at)
+                !record_batch_crc_matches(bytes + done, info.size_bytes) || info.last_offset < at)
                 abort();
             at = info.last_offset + 1;
             busy->read_batches++;
@@ -311,7 +311,7 @@ static void *consume(void *arg)
     return NULL;
 }
 
-static void *look_after(void *arg)
+static void *maintain(void *arg)
 {
     struct busy *busy = arg;
     struct log *log = busy->fixture.log;
@@ -352,7 +352,7 @@ static void replicate(struct log *log, int32_t epoch, int batches)
     free(bytes);
 }
 
-static void others_go_on_while_a_log_is_cut(void **state)
+static void other_threads_continue_during_a_truncation(void **state)
 {
     static struct busy busy;
     pthread_t threads[3];
@@ -364,15 +364,15 @@ static void others_go_on_while_a_log_is_cut(void **state)
 
         log_fixture_init(&busy.fixture);
         busy.done = false;
-        busy.fixture.env.map_landing = turn == 1;
+        busy.fixture.env.map_appends = turn == 1;
         busy.fixture.config.segment_bytes = 40000;
         busy.fixture.config.index_interval_bytes = 1000;
         log_fixture_open(&busy.fixture, true, 0);
-        log_follow(busy.fixture.log);
+        log_become_follower(busy.fixture.log);
         log_set_high_watermark(busy.fixture.log, 0);
         assert_int_equal(pthread_create(&threads[0], NULL, consume, &busy), 0);
         assert_int_equal(pthread_create(&threads[1], NULL, consume, &busy), 0);
-        assert_int_equal(pthread_create(&threads[2], NULL, look_after, &busy), 0);
+        assert_int_equal(pthread_create(&threads[2], NULL, maintain, &busy), 0);
         for (int i = 0; i < 400; i++) {
             struct log_offsets offsets;
 
@@ -400,11 +400,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_a_consumer_holds_outlives_a_truncation),
-        cmocka_unit_test(a_cut_above_the_high_watermark_writes_nothing_anew),
+        cmocka_unit_test(a_truncation_above_the_high_watermark_copies_nothing),
         cmocka_unit_test(an_error_of_the_disk_takes_the_log_offline),
         cmocka_unit_test(whatever_fails_leaves_the_log_before_or_after),
-        cmocka_unit_test(whoever_waits_for_the_disk_hears_that_records_are_gone),
-        cmocka_unit_test(others_go_on_while_a_log_is_cut),
+        cmocka_unit_test(flush_waiters_learn_that_their_records_were_truncated),
+        cmocka_unit_test(other_threads_continue_during_a_truncation),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,7 +35,7 @@ static bool is_mapped(struct log_fixture *fixture, uint32_t size)
     bool mapped;
 
     pthread_mutex_lock(&log->append_lock);
-    mapped = window_place(log, log_active(log)->size_bytes, size) != NULL;
+    mapped = window_address(log, log_active(log)->size_bytes, size) != NULL;
     pthread_mutex_unlock(&log->append_lock);
     return mapped;
 }
@@ -53,7 +53,7 @@ static bool heat(struct log_fixture *fixture)
 static void init_mapped(struct log_fixture *fixture)
 {
     log_fixture_init(fixture);
-    fixture->env.map_landing = true;
+    fixture->env.map_appends = true;
     window_budget_set(window_budget_for(65530, UINT64_C(8) << 30));
 }
 
@@ -95,24 +95,24 @@ static void expect_all_records(struct log_fixture *fixture)
 }
 
 /* *mapped_count counts the batches that were copied into the window. */
-static struct log_append land(struct log_fixture *fixture, const uint8_t *bytes, uint32_t size,
-                              unsigned *landed)
+static struct log_append append_counted(struct log_fixture *fixture, const uint8_t *bytes, uint32_t size,
+                                        unsigned *mapped_count)
 {
-    *landed += is_mapped(fixture, size);
+    *mapped_count += is_mapped(fixture, size);
     return log_fixture_append_bytes(fixture, bytes, size);
 }
 
-static void both_landings_mixed_leave_the_bytes_of_written_ones_alone(void **state)
+static void mapped_and_written_appends_leave_the_same_bytes(void **state)
 {
     struct log_fixture mapped;
     struct log_fixture written;
-    unsigned landed = 0;
+    unsigned mapped_count = 0;
 
     (void)state;
     log_fixture_init(&mapped);
     log_fixture_init(&written);
     mapped.config.segment_bytes = written.config.segment_bytes = 12 << 20;
-    mapped.env.map_landing = true;
+    mapped.env.map_appends = true;
     log_fixture_open(&mapped, true, 0);
     log_fixture_open(&written, true, 0);
     assert_true(heat(&mapped));
@@ -126,7 +126,7 @@ static void both_landings_mixed_leave_the_bytes_of_written_ones_alone(void **sta
         uint32_t size;
         uint8_t *bytes = batch_make(&spec, &size);
         struct log_append by_write = log_fixture_append_bytes(&written, bytes, size);
-        struct log_append append = land(&mapped, bytes, size, &landed);
+        struct log_append append = append_counted(&mapped, bytes, size, &mapped_count);
 
         if (i % 4 == 0) /* the other appends race with the window's jobs */
             workers_drain(mapped.workers);
@@ -134,13 +134,13 @@ static void both_landings_mixed_leave_the_bytes_of_written_ones_alone(void **sta
         assert_int_equal(append.base_offset, by_write.base_offset);
         if (i % 13 == 0) { /* a refused one: bad CRC */
             bytes[size - 1] ^= 1;
-            assert_int_equal(land(&mapped, bytes, size, &landed).outcome, APPEND_CORRUPT);
+            assert_int_equal(append_counted(&mapped, bytes, size, &mapped_count).outcome, APPEND_CORRUPT);
         }
         free(bytes);
         if (i % 50 == 0)
             assert_int_equal(log_fixture_read_all(&mapped), log_offsets(mapped.log).end);
     }
-    assert_true(landed > 50);
+    assert_true(mapped_count > 50);
     assert_int_equal(log_fixture_read_all(&mapped), log_offsets(written.log).end);
     log_fixture_close(&mapped);
     log_fixture_close(&written);
@@ -149,7 +149,7 @@ static void both_landings_mixed_leave_the_bytes_of_written_ones_alone(void **sta
     log_fixture_free(&written);
 }
 
-static void a_kill_with_a_mapped_tail_leaves_a_log_that_recovers(void **state)
+static void a_kill_with_a_mapped_window_leaves_a_log_that_recovers(void **state)
 {
     struct log_fixture fixture;
     struct log *running;
@@ -157,21 +157,21 @@ static void a_kill_with_a_mapped_tail_leaves_a_log_that_recovers(void **state)
     char copy[sizeof fixture.path];
     uint32_t size;
     uint8_t *bytes = batch_make(&small, &size);
-    unsigned landed = 0;
+    unsigned mapped_count = 0;
     int64_t end;
 
     (void)state;
     log_fixture_init(&fixture);
     memcpy(original, fixture.path, sizeof original);
     assert_true(snprintf(copy, sizeof copy, "%s/killed-0", fixture.root) < (int)sizeof copy);
-    fixture.env.map_landing = true;
+    fixture.env.map_appends = true;
     log_fixture_open(&fixture, true, 0);
     assert_true(heat(&fixture));
-    assert_int_equal(land(&fixture, bytes, size, &landed).outcome, APPEND_OK);
+    assert_int_equal(append_counted(&fixture, bytes, size, &mapped_count).outcome, APPEND_OK);
     end = log_offsets(fixture.log).end;
     bytes[100] ^= 1;
-    assert_int_equal(land(&fixture, bytes, size, &landed).outcome, APPEND_CORRUPT);
-    assert_int_equal(landed, 2); /* includes the damaged batch, which would have been mapped */
+    assert_int_equal(append_counted(&fixture, bytes, size, &mapped_count).outcome, APPEND_CORRUPT);
+    assert_int_equal(mapped_count, 2); /* includes the damaged batch, which would have been mapped */
     log_fixture_crash_copy(&fixture, copy);
     running = fixture.log;
     fixture.log = NULL;
@@ -192,8 +192,8 @@ static void a_slow_log_is_mapped_from_its_third_append_on(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof apart_ms / sizeof apart_ms[0]; i++) {
-        uint64_t mapped_before = landing_total_bytes(LANDING_MMAP);
-        uint64_t written_before = landing_total_bytes(LANDING_WRITE);
+        uint64_t mapped_before = write_total_bytes(WRITE_MMAP);
+        uint64_t written_before = write_total_bytes(WRITE_PWRITEV);
         struct log_fixture fixture;
         int64_t batch_bytes;
 
@@ -202,8 +202,8 @@ static void a_slow_log_is_mapped_from_its_third_append_on(void **state)
         assert_int_equal(append_paced(&fixture, &small, 200, apart_ms[i]), 198);
         batch_bytes = log_active(fixture.log)->size_bytes / 200;
         assert_int_equal(failing.pwritev_calls, 2);
-        assert_int_equal(landing_total_bytes(LANDING_MMAP) - mapped_before, 198 * batch_bytes);
-        assert_int_equal(landing_total_bytes(LANDING_WRITE) - written_before, 2 * batch_bytes);
+        assert_int_equal(write_total_bytes(WRITE_MMAP) - mapped_before, 198 * batch_bytes);
+        assert_int_equal(write_total_bytes(WRITE_PWRITEV) - written_before, 2 * batch_bytes);
         if (apart_ms[i] >= 50)
             assert_in_range(bytes_ahead(&fixture), 1, 4 * WINDOW_BYTES_MIN);
         if (apart_ms[i] >= 1000) /* writeback would find zeros in dirty pages */
@@ -222,7 +222,7 @@ static void a_follower_appends_through_its_window(void **state)
     (void)state;
     init_mapped(&fixture);
     log_fixture_open(&fixture, true, 0);
-    log_follow(fixture.log);
+    log_become_follower(fixture.log);
     for (int i = 0; i < 100; i++) {
         struct log_replicated append = {.bytes = bytes, .size_bytes = size};
 
@@ -277,7 +277,7 @@ static void the_window_grows_and_shrinks_with_the_rate(void **state)
 /* Whether /proc/self/smaps has this flag for the mapping at the log's end. */
 static bool window_has_flag(struct log_fixture *fixture, const char *flag)
 {
-    unsigned long at = (unsigned long)window_place(fixture->log, log_active(fixture->log)->size_bytes, 1);
+    unsigned long at = (unsigned long)window_address(fixture->log, log_active(fixture->log)->size_bytes, 1);
     FILE *maps = fopen("/proc/self/smaps", "re");
     bool inside = false, found = false;
     char line[PATH_MAX + 128];
@@ -313,7 +313,7 @@ static void a_huge_window_is_advised_sequential_and_a_small_one_random(void **st
     log_fixture_free(&fixture);
 }
 
-static void a_quiet_log_gives_back_its_window_and_is_cut_to_its_last_batch(void **state)
+static void a_quiet_log_releases_its_window_and_is_trimmed(void **state)
 {
     struct log_fixture fixture;
 
@@ -355,7 +355,7 @@ static void *append_small(void *fixture)
     return NULL;
 }
 
-static void an_append_during_the_cut_is_not_cut_off(void **state)
+static void an_append_during_a_trim_is_not_lost(void **state)
 {
     struct file_ops files = failing_files;
     struct log_fixture fixture;
@@ -417,20 +417,19 @@ static void the_exceptions_are_written_unless_the_mode_is_mmap(void **state)
 
 static void a_busy_written_log_is_allocated_ahead_and_never_padded(void **state)
 {
-    uint64_t written_before = landing_total_bytes(LANDING_WRITE);
+    uint64_t written_before = write_total_bytes(WRITE_PWRITEV);
     struct log_fixture fixture;
 
     (void)state;
     init_mapped(&fixture);
-    fixture.env.map_landing = false;
+    fixture.env.map_appends = false;
     log_fixture_open(&fixture, true, 0);
     append_paced(&fixture, &middling, 50, 1);
     assert_int_equal(bytes_ahead(&fixture), 0);
     append_paced(&fixture, &middling, 100, 1);
     assert_in_range(bytes_ahead(&fixture), 1, WINDOW_BYTES_MAX);
     assert_int_equal(failing.map_calls, 0);
-    assert_int_equal(landing_total_bytes(LANDING_WRITE) - written_before,
-                     log_active(fixture.log)->size_bytes);
+    assert_int_equal(write_total_bytes(WRITE_PWRITEV) - written_before, log_active(fixture.log)->size_bytes);
     pass_time(&fixture, 5000);
     assert_int_equal(bytes_ahead(&fixture), 0);
     expect_all_records(&fixture);
@@ -562,11 +561,11 @@ static void a_file_truncated_by_another_process_takes_the_log_offline(void **sta
     }
 }
 
-static void a_disk_that_fills_up_under_a_mapped_tail_refuses_and_recovers(void **state)
+static void a_disk_that_fills_up_under_a_window_refuses_and_recovers(void **state)
 {
     struct log_fixture fixture;
     char filler[300];
-    unsigned landed = 0;
+    unsigned mapped_count = 0;
     uint32_t size;
     uint8_t *bytes = batch_make(&middling, &size);
     struct log_append append = {.outcome = APPEND_OK};
@@ -585,20 +584,20 @@ static void a_disk_that_fills_up_under_a_mapped_tail_refuses_and_recovers(void *
     snprintf(filler, sizeof filler, "%s/filler", fixture.root);
     file_put(filler, block, 16 << 20);
     free(block);
-    fixture.env.map_landing = true;
+    fixture.env.map_appends = true;
     log_fixture_open(&fixture, true, 0);
     assert_true(heat(&fixture));
     for (int i = 0; i < 2000 && append.outcome == APPEND_OK; i++) {
-        append = land(&fixture, bytes, size, &landed);
+        append = append_counted(&fixture, bytes, size, &mapped_count);
         manual_clock_advance_ms(&fixture.clock, 10);
     }
     assert_int_equal(append.outcome, APPEND_NO_SPACE);
-    assert_true(landed > 0);
+    assert_true(mapped_count > 0);
     end = log_offsets(fixture.log).end;
     assert_int_equal(log_fixture_read_all(&fixture), end);
     assert_int_equal(unlink(filler), 0);
     for (int i = 0; i < 5; i++)
-        assert_int_equal(land(&fixture, bytes, size, &landed).outcome, APPEND_OK);
+        assert_int_equal(append_counted(&fixture, bytes, size, &mapped_count).outcome, APPEND_OK);
     assert_int_equal(log_fixture_read_all(&fixture), end + 20);
     log_fixture_close(&fixture);
     log_fixture_open(&fixture, true, end + 20);
@@ -612,15 +611,15 @@ static void a_disk_that_fills_up_under_a_mapped_tail_refuses_and_recovers(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(both_landings_mixed_leave_the_bytes_of_written_ones_alone),
-        cmocka_unit_test(a_kill_with_a_mapped_tail_leaves_a_log_that_recovers),
+        cmocka_unit_test(mapped_and_written_appends_leave_the_same_bytes),
+        cmocka_unit_test(a_kill_with_a_mapped_window_leaves_a_log_that_recovers),
         cmocka_unit_test(a_slow_log_is_mapped_from_its_third_append_on),
         cmocka_unit_test(a_follower_appends_through_its_window),
         cmocka_unit_test(a_mapping_is_replaced_at_the_end_of_its_span_and_of_a_segment),
         cmocka_unit_test(the_window_grows_and_shrinks_with_the_rate),
         cmocka_unit_test(a_huge_window_is_advised_sequential_and_a_small_one_random),
-        cmocka_unit_test(a_quiet_log_gives_back_its_window_and_is_cut_to_its_last_batch),
-        cmocka_unit_test(an_append_during_the_cut_is_not_cut_off),
+        cmocka_unit_test(a_quiet_log_releases_its_window_and_is_trimmed),
+        cmocka_unit_test(an_append_during_a_trim_is_not_lost),
         cmocka_unit_test(the_exceptions_are_written_unless_the_mode_is_mmap),
         cmocka_unit_test(a_busy_written_log_is_allocated_ahead_and_never_padded),
         cmocka_unit_test(a_refused_window_is_tried_again_later),
@@ -630,7 +629,7 @@ int main(void)
         cmocka_unit_test(a_log_that_is_flushed_often_has_few_dirty_pages_ahead),
         cmocka_unit_test(a_truncated_log_gets_a_new_window),
         cmocka_unit_test(a_file_truncated_by_another_process_takes_the_log_offline),
-        cmocka_unit_test(a_disk_that_fills_up_under_a_mapped_tail_refuses_and_recovers),
+        cmocka_unit_test(a_disk_that_fills_up_under_a_window_refuses_and_recovers),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -89,8 +89,8 @@ static int64_t log_end(struct fixture *f)
 
 static void create(struct fixture *f, struct metadata_new_acl *acls, unsigned count)
 {
-    metadata_create_acls(f->md, acls, count, f->arena, intent_new());
-    assert_int_equal(intent_error(), KAFKA_NONE);
+    metadata_create_acls(f->md, acls, count, f->arena, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_NONE);
 }
 
 /* Deletes by one filter and returns the number of matches. */
@@ -98,7 +98,7 @@ static unsigned delete_by(struct fixture *f, struct acl filter)
 {
     struct metadata_acl_deletion deletion = {.filter = filter};
 
-    metadata_delete_acls(f->md, &deletion, 1, f->arena, intent_new());
+    metadata_delete_acls(f->md, &deletion, 1, f->arena, metadata_op_new());
     assert_int_equal(deletion.error, KAFKA_NONE);
     return deletion.deleted_count;
 }
@@ -170,7 +170,7 @@ static void filters_delete_what_they_find(void **state)
     };
 
     create(f, acls, 4);
-    metadata_delete_acls(f->md, deletions, 4, f->arena, intent_new());
+    metadata_delete_acls(f->md, deletions, 4, f->arena, metadata_op_new());
     assert_int_equal(deletions[0].deleted_count, 3);
     assert_int_equal(deletions[1].deleted_count, 1); /* also matched by the first filter */
     assert_true(str_equal_text(deletions[1].deleted[0].principal, "User:a"));
@@ -200,14 +200,14 @@ static void requests_have_a_limit(void **state)
     struct metadata_acl_deletion all = {.filter = {ACL_ANY, ACL_ANY, ACL_ANY, ACL_ANY}};
 
     make_many(f, acls, max + 1, "t");
-    metadata_create_acls(f->md, acls, max + 1, f->arena, intent_new());
-    assert_int_equal(intent_error(), KAFKA_POLICY_VIOLATION);
+    metadata_create_acls(f->md, acls, max + 1, f->arena, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_POLICY_VIOLATION);
     assert_int_equal(acls[max].error, KAFKA_POLICY_VIOLATION);
     assert_int_equal(count_acls(f), 0);
     create(f, acls, max);
     create(f, acls + max, 1);
     assert_int_equal(count_acls(f), max + 1);
-    metadata_delete_acls(f->md, &all, 1, f->arena, intent_new());
+    metadata_delete_acls(f->md, &all, 1, f->arena, metadata_op_new());
     assert_int_equal(all.error, KAFKA_INVALID_REQUEST);
     assert_int_equal(all.deleted_count, 0);
     assert_int_equal(count_acls(f), max + 1);

@@ -58,7 +58,7 @@ static int32_t iterations_of(struct metadata *md, const char *user, int8_t mecha
 
 static int16_t alter(struct metadata *md, struct metadata_altered_credential credential)
 {
-    metadata_alter_credentials(md, &credential, 1, intent_new());
+    metadata_alter_credentials(md, &credential, 1, metadata_op_new());
     assert_true((credential.error == KAFKA_NONE) == (credential.error_text == NULL));
     return credential.error;
 }
@@ -106,8 +106,8 @@ static void a_refused_credential_does_not_stop_its_neighbours(void **state)
     struct metadata *md = open_metadata(dir);
 
     (void)state;
-    metadata_alter_credentials(md, credentials, 3, intent_new());
-    assert_int_equal(intent_error(), KAFKA_NONE);
+    metadata_alter_credentials(md, credentials, 3, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_NONE);
     assert_int_equal(credentials[0].error, KAFKA_NONE);
     assert_int_equal(credentials[1].error, KAFKA_RESOURCE_NOT_FOUND);
     assert_int_equal(credentials[2].error, KAFKA_NONE);

@@ -73,8 +73,8 @@ static void register_us(struct fixture *f, bool unclean)
                                                  .directory_count = 1,
                                                  .unclean = unclean};
 
-    metadata_register(f->md, &registration, intent_new());
-    assert_int_equal(intent_error(), KAFKA_NONE);
+    metadata_register(f->md, &registration, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_NONE);
 }
 
 static int sync_nothing(int fd)
@@ -130,7 +130,7 @@ static int16_t create(struct fixture *f, const char *name, int32_t partitions)
     struct metadata_new_topic topic = {
         .name = str_of(name), .partition_count = partitions, .replication_factor = -1};
 
-    metadata_create_topics(f->md, &topic, 1, false, f->arena, intent_new());
+    metadata_create_topics(f->md, &topic, 1, false, f->arena, metadata_op_new());
     return topic.error;
 }
 
@@ -221,7 +221,7 @@ static void create_topics_refuses_what_kafka_refuses(void **state)
                                            .configs = rows[i].configs,
                                            .config_count = rows[i].configs != NULL};
 
-        metadata_create_topics(f->md, &topic, 1, false, f->arena, intent_new());
+        metadata_create_topics(f->md, &topic, 1, false, f->arena, metadata_op_new());
         assert_int_equal(topic.error, rows[i].error);
         if (rows[i].text != NULL)
             assert_string_equal(topic.error_text, rows[i].text);
@@ -239,7 +239,7 @@ static void without_an_uncordoned_directory_there_are_no_new_partitions(void **s
     assert_int_equal(create(f, "before", 1), KAFKA_NONE);
     metadata_note_cordoned_directories(f->md, &cordoned, 1);
     assert_int_equal(create(f, "x", 1), KAFKA_INVALID_REPLICATION_FACTOR);
-    metadata_create_partitions(f->md, &more, 1, false, f->arena, intent_new());
+    metadata_create_partitions(f->md, &more, 1, false, f->arena, metadata_op_new());
     assert_int_equal(more.error, KAFKA_INVALID_REPLICATION_FACTOR);
     assert_string_equal(more.error_text,
                         "Unable to replicate the partition 1 time(s): All brokers are currently "
@@ -258,7 +258,7 @@ static void a_refused_topic_does_not_stop_its_neighbours(void **state)
         {.name = STR_LITERAL("a_b"), .partition_count = 1, .replication_factor = 1},
     };
 
-    metadata_create_topics(f->md, topics, 4, false, f->arena, intent_new());
+    metadata_create_topics(f->md, topics, 4, false, f->arena, metadata_op_new());
     assert_int_equal(topics[0].error, KAFKA_NONE);
     assert_int_equal(topics[0].ret_partition_count, 3);
     assert_int_equal(topics[1].error, KAFKA_INVALID_TOPIC_EXCEPTION);
@@ -276,7 +276,7 @@ static void validate_only_changes_nothing(void **state)
     struct metadata_new_topic topic = {
         .name = STR_LITERAL("t"), .partition_count = 2, .replication_factor = -1};
 
-    metadata_create_topics(f->md, &topic, 1, true, f->arena, intent_new());
+    metadata_create_topics(f->md, &topic, 1, true, f->arena, metadata_op_new());
     assert_int_equal(topic.error, KAFKA_NONE);
     assert_int_equal(topic.ret_partition_count, 2);
     assert_int_equal(partitions_of(f, "t"), -1);
@@ -303,7 +303,7 @@ static void partitions_grow_but_never_shrink(void **state)
         struct metadata_more_partitions item = {
             .name = str_of(rows[i].name), .partition_count = rows[i].count, .assignment_count = -1};
 
-        metadata_create_partitions(f->md, &item, 1, false, f->arena, intent_new());
+        metadata_create_partitions(f->md, &item, 1, false, f->arena, metadata_op_new());
         assert_int_equal(item.error, rows[i].error);
         if (rows[i].text != NULL)
             assert_string_equal(item.error_text, rows[i].text);
@@ -320,11 +320,11 @@ static void topics_are_deleted_by_name_and_by_id(void **state)
         {.name = STR_LITERAL("two"), .partition_count = 1, .replication_factor = -1}};
     struct metadata_deleted_topic gone[4] = {{.name = STR_LITERAL("one")}, {.name = STR_LITERAL("three")}};
 
-    metadata_create_topics(f->md, two, 2, false, f->arena, intent_new());
+    metadata_create_topics(f->md, two, 2, false, f->arena, metadata_op_new());
     assert_int_equal(create(f, "__consumer_offsets", 1), KAFKA_NONE);
     gone[2].id = two[1].id;
     gone[3].name = STR_LITERAL("__consumer_offsets");
-    metadata_delete_topics(f->md, gone, 4, f->arena, intent_new());
+    metadata_delete_topics(f->md, gone, 4, f->arena, metadata_op_new());
     assert_int_equal(gone[0].error, KAFKA_NONE);
     assert_true(uuid_equal(&gone[0].id, &two[0].id));
     assert_int_equal(gone[1].error, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
@@ -368,7 +368,7 @@ static void alter_configs_keeps_to_the_operation(void **state)
             .type = METADATA_RESOURCE_TOPIC, .name = STR_LITERAL("t"), .changes = &change, .change_count = 1};
         const struct metadata_image *image;
 
-        metadata_alter_configs(f->md, &resource, 1, false, f->arena, intent_new());
+        metadata_alter_configs(f->md, &resource, 1, false, f->arena, metadata_op_new());
         assert_int_equal(resource.error, rows[i].error);
         if (i % 2 == 1)
             reopen(f);
@@ -395,9 +395,9 @@ static void replacing_configs_drops_those_not_named(void **state)
     const struct metadata_image *image;
 
     assert_int_equal(create(f, "t", 1), KAFKA_NONE);
-    metadata_alter_configs(f->md, &resource, 1, false, f->arena, intent_new());
+    metadata_alter_configs(f->md, &resource, 1, false, f->arena, metadata_op_new());
     resource.change_count = 1;
-    metadata_alter_configs(f->md, &resource, 1, false, f->arena, intent_new());
+    metadata_alter_configs(f->md, &resource, 1, false, f->arena, metadata_op_new());
     assert_int_equal(resource.error, KAFKA_NONE);
     image = metadata_acquire(f->md);
     configs = metadata_configs_find(image, METADATA_RESOURCE_TOPIC, STR_LITERAL("t"));
@@ -429,7 +429,7 @@ static void resources_that_are_not_there_are_refused(void **state)
         struct metadata_altered_resource resource = {
             .type = rows[i].type, .name = str_of(rows[i].name), .changes = &change, .change_count = 1};
 
-        metadata_alter_configs(f->md, &resource, 1, false, f->arena, intent_new());
+        metadata_alter_configs(f->md, &resource, 1, false, f->arena, metadata_op_new());
         assert_int_equal(resource.error, rows[i].error);
         if (rows[i].text != NULL)
             assert_string_equal(resource.error_text, rows[i].text);
@@ -444,8 +444,8 @@ static void producer_ids_are_never_given_twice(void **state)
     int64_t first = -1;
 
     for (int64_t i = 0; i < 6; i++) {
-        metadata_allocate_producer_ids(f->md, &first, intent_new());
-        assert_int_equal(intent_error(), KAFKA_NONE);
+        metadata_allocate_producer_ids(f->md, &first, metadata_op_new());
+        assert_int_equal(metadata_op_error(), KAFKA_NONE);
         assert_int_equal(first, i * METADATA_PRODUCER_ID_BLOCK);
         if (i == 2)
             assert_int_equal(metadata_snapshot(f->md), PST_OK);
@@ -490,8 +490,8 @@ static void leader_epochs_rise_and_never_fall(void **state)
         image = metadata_acquire(f->md);
         epoch.topic_id = metadata_topic_find(image, STR_LITERAL("t"))->id;
         metadata_release(image);
-        metadata_raise_leader_epochs(f->md, &epoch, 1, intent_new());
-        assert_int_equal(intent_error(), KAFKA_NONE);
+        metadata_raise_leader_epochs(f->md, &epoch, 1, metadata_op_new());
+        assert_int_equal(metadata_op_error(), KAFKA_NONE);
         reopen(f);
         image = metadata_acquire(f->md);
         partition = metadata_topic_find(image, STR_LITERAL("t"))->partitions[1];
@@ -503,31 +503,31 @@ static void leader_epochs_rise_and_never_fall(void **state)
     }
 }
 
-struct heard {
+struct seen {
     unsigned created, deleted, changed, configs, calls;
 };
 
-static void hear(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
+static void record_delta(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
-    struct heard *heard = arg;
+    struct seen *seen = arg;
 
-    heard->calls++;
+    seen->calls++;
     for (unsigned i = 0; i < delta->topic_count; i++) {
         const struct metadata_topic_change *change = &delta->topics[i];
 
-        heard->created += change->before == NULL;
-        heard->deleted += change->after == NULL;
-        heard->changed += change->before != NULL && change->after != NULL;
+        seen->created += change->before == NULL;
+        seen->deleted += change->after == NULL;
+        seen->changed += change->before != NULL && change->after != NULL;
         if (change->after != NULL)
             assert_ptr_equal(change->after, metadata_topic_find_by_id(image, &change->after->id));
     }
-    heard->configs += delta->config_count;
+    seen->configs += delta->config_count;
 }
 
-static void subscribers_hear_exactly_what_changed(void **state)
+static void subscribers_see_exactly_what_changed(void **state)
 {
     struct fixture *f = *state;
-    struct heard heard = {0};
+    struct seen seen = {0};
     struct metadata_config config = {STR_LITERAL("a"), STR_LITERAL("1")};
     struct metadata_new_topic topic = {.name = STR_LITERAL("t"),
                                        .partition_count = 1,
@@ -541,18 +541,18 @@ static void subscribers_hear_exactly_what_changed(void **state)
         .type = METADATA_RESOURCE_TOPIC, .name = STR_LITERAL("t"), .changes = &change, .change_count = 1};
     struct metadata_deleted_topic gone = {.name = STR_LITERAL("t")};
 
-    assert_int_equal(metadata_subscribe(f->md, hear, &heard), PST_OK);
-    metadata_create_topics(f->md, &topic, 1, false, f->arena, intent_new());
-    assert_true(heard.calls == 1 && heard.created == 1 && heard.configs == 0);
-    metadata_create_partitions(f->md, &more, 1, false, f->arena, intent_new());
-    assert_true(heard.calls == 2 && heard.changed == 1);
-    metadata_alter_configs(f->md, &resource, 1, false, f->arena, intent_new());
-    assert_true(heard.calls == 3 && heard.configs == 1);
+    assert_int_equal(metadata_subscribe(f->md, record_delta, &seen), PST_OK);
+    metadata_create_topics(f->md, &topic, 1, false, f->arena, metadata_op_new());
+    assert_true(seen.calls == 1 && seen.created == 1 && seen.configs == 0);
+    metadata_create_partitions(f->md, &more, 1, false, f->arena, metadata_op_new());
+    assert_true(seen.calls == 2 && seen.changed == 1);
+    metadata_alter_configs(f->md, &resource, 1, false, f->arena, metadata_op_new());
+    assert_true(seen.calls == 3 && seen.configs == 1);
     metadata_alter_configs(f->md, &resource, 1, false, f->arena,
-                           intent_new()); /* the same value: nothing to write */
-    assert_int_equal(heard.calls, 3);
-    metadata_delete_topics(f->md, &gone, 1, f->arena, intent_new());
-    assert_true(heard.calls == 4 && heard.deleted == 1 && heard.configs == 1);
+                           metadata_op_new()); /* the same value: nothing to write */
+    assert_int_equal(seen.calls, 3);
+    metadata_delete_topics(f->md, &gone, 1, f->arena, metadata_op_new());
+    assert_true(seen.calls == 4 && seen.deleted == 1 && seen.configs == 1);
 }
 
 static void held_images_do_not_change(void **state)
@@ -565,7 +565,7 @@ static void held_images_do_not_change(void **state)
     assert_int_equal(create(f, "t", 2), KAFKA_NONE);
     before = metadata_acquire(f->md);
     topic = metadata_topic_find(before, STR_LITERAL("t"));
-    metadata_delete_topics(f->md, &gone, 1, f->arena, intent_new());
+    metadata_delete_topics(f->md, &gone, 1, f->arena, metadata_op_new());
     assert_int_equal(create(f, "u", 2), KAFKA_NONE);
     assert_ptr_equal(metadata_topic_find(before, STR_LITERAL("t")), topic);
     assert_null(metadata_topic_find(before, STR_LITERAL("u")));
@@ -626,11 +626,11 @@ static void snapshots_come_by_themselves_when_the_log_grows(void **state)
 
 /* Each operation is submitted by the completion of the previous one. */
 struct chain {
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct metadata *md;
     int64_t first;
     unsigned images; /* seen by a subscriber */
-    unsigned answers;
+    unsigned completions;
     bool is_sending;
 };
 
@@ -643,36 +643,36 @@ static void count_image(void *arg, const struct metadata_image *image, const str
     chain->images++;
 }
 
-static void send_next(struct metadata_intent *intent)
+static void send_next(struct metadata_op *op)
 {
-    struct chain *chain = CONTAINER_OF(intent, struct chain, intent);
+    struct chain *chain = CONTAINER_OF(op, struct chain, op);
     const struct metadata_image *image = metadata_acquire(chain->md);
 
     assert_false(chain->is_sending);
-    assert_int_equal(intent->error, KAFKA_NONE);
+    assert_int_equal(op->error, KAFKA_NONE);
     assert_int_equal(metadata_next_producer_id(image), chain->first + METADATA_PRODUCER_ID_BLOCK);
-    assert_int_equal(chain->images, ++chain->answers);
+    assert_int_equal(chain->images, ++chain->completions);
     metadata_release(image);
-    if (chain->answers == CHAIN_LENGTH)
+    if (chain->completions == CHAIN_LENGTH)
         return;
     chain->is_sending = true;
-    metadata_allocate_producer_ids(chain->md, &chain->first, intent);
+    metadata_allocate_producer_ids(chain->md, &chain->first, op);
     chain->is_sending = false;
 }
 
-static void answers_come_after_the_image_and_not_inside_each_other(void **state)
+static void completions_follow_the_image_and_do_not_nest(void **state)
 {
     struct fixture *f = *state;
-    struct chain chain = {.intent = {.done = send_next}, .md = f->md};
+    struct chain chain = {.op = {.done = send_next}, .md = f->md};
 
     assert_int_equal(metadata_subscribe(f->md, count_image, &chain), PST_OK);
-    metadata_allocate_producer_ids(f->md, &chain.first, &chain.intent);
-    assert_int_equal(chain.answers, CHAIN_LENGTH);
+    metadata_allocate_producer_ids(f->md, &chain.first, &chain.op);
+    assert_int_equal(chain.completions, CHAIN_LENGTH);
 }
 
 /* ---- torn and damaged logs ---- */
 
-static void every_truncation_recovers_to_a_prefix_of_whole_intents(void **state)
+static void every_truncation_recovers_to_a_prefix_of_whole_operations(void **state)
 {
     struct fixture *f = *state;
     size_t length;
@@ -712,7 +712,7 @@ static void every_truncation_recovers_to_a_prefix_of_whole_intents(void **state)
     free(bytes);
 }
 
-static void damage_in_front_of_good_batches_is_never_cut_away(void **state)
+static void damage_before_intact_batches_is_never_truncated(void **state)
 {
     struct fixture *f = *state;
     char *bytes, *text = NULL;
@@ -755,8 +755,8 @@ static void after_a_failed_sync_nothing_is_acknowledged_any_more(void **state)
     assert_int_equal(create(f, "t", 1), KAFKA_KAFKA_STORAGE_ERROR);
     failing.fdatasync = f->files.fdatasync;
     assert_int_equal(create(f, "u", 1), KAFKA_KAFKA_STORAGE_ERROR);
-    metadata_allocate_producer_ids(f->md, &first, intent_new());
-    assert_int_equal(intent_error(), KAFKA_KAFKA_STORAGE_ERROR);
+    metadata_allocate_producer_ids(f->md, &first, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_KAFKA_STORAGE_ERROR);
     assert_true(metadata_is_offline(f->md));
     assert_int_equal(partitions_of(f, "t"), -1);
     f->settings.files = &f->files;
@@ -792,17 +792,17 @@ static void a_full_disk_refuses_and_works_again_when_there_is_room(void **state)
     assert_int_equal(partitions_of(f, "u"), 1);
 }
 
-static void a_broker_alone_comes_and_goes_as_it_likes(void **state)
+static void a_standalone_broker_unfences_and_leaves_at_once(void **state)
 {
     struct fixture *f = *state;
     int64_t epoch = metadata_broker_epoch(f->md);
 
-    assert_true(metadata_is_alone(f->md));
+    assert_true(metadata_is_standalone(f->md));
     assert_true(epoch >= 0);
-    metadata_unfence(f->md, intent_new());
-    assert_int_equal(intent_error(), KAFKA_NONE);
-    metadata_leave(f->md, 0, intent_new());
-    assert_int_equal(intent_error(), KAFKA_NONE);
+    metadata_unfence(f->md, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_NONE);
+    metadata_leave(f->md, 0, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_NONE);
     reopen(f);
     assert_int_equal(metadata_broker_epoch(f->md), -1);
     register_us(f, false);
@@ -825,16 +825,16 @@ int main(void)
         ROW(producer_ids_are_never_given_twice),
         ROW(each_start_begins_an_epoch_and_an_unclean_one_moves_leader_epochs),
         ROW(leader_epochs_rise_and_never_fall),
-        ROW(subscribers_hear_exactly_what_changed),
+        ROW(subscribers_see_exactly_what_changed),
         ROW(held_images_do_not_change),
         ROW(a_snapshot_replaces_the_log_in_front_of_it),
         ROW(snapshots_come_by_themselves_when_the_log_grows),
-        ROW(answers_come_after_the_image_and_not_inside_each_other),
-        ROW(every_truncation_recovers_to_a_prefix_of_whole_intents),
-        ROW(damage_in_front_of_good_batches_is_never_cut_away),
+        ROW(completions_follow_the_image_and_do_not_nest),
+        ROW(every_truncation_recovers_to_a_prefix_of_whole_operations),
+        ROW(damage_before_intact_batches_is_never_truncated),
         ROW(after_a_failed_sync_nothing_is_acknowledged_any_more),
         ROW(a_full_disk_refuses_and_works_again_when_there_is_room),
-        ROW(a_broker_alone_comes_and_goes_as_it_likes),
+        ROW(a_standalone_broker_unfences_and_leaves_at_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -26,10 +26,10 @@
 
 #include <cmocka.h>
 
-#define CLUSTER      "abcdefghijklmnopqrstuv"
-#define NODE_ID      7
-#define PATIENCE_MS  10000
-#define LOOK_EACH_US 2000
+#define CLUSTER     "abcdefghijklmnopqrstuv"
+#define NODE_ID     7
+#define PATIENCE_MS 10000
+#define POLL_US     2000
 
 struct fixture {
     struct controller controller;
@@ -47,7 +47,7 @@ struct fixture {
 
 struct step {
     struct worker_job job;
-    struct metadata_intent intent;
+    struct metadata_op op;
     struct fixture *f;
     void (*send)(struct step *step);
     sem_t done;
@@ -55,9 +55,9 @@ struct step {
     int64_t first_id;
 };
 
-static void step_done(struct metadata_intent *intent)
+static void step_done(struct metadata_op *op)
 {
-    sem_post(&CONTAINER_OF(intent, struct step, intent)->done);
+    sem_post(&CONTAINER_OF(op, struct step, op)->done);
 }
 
 static void run_step(struct worker_job *job)
@@ -70,7 +70,7 @@ static void run_step(struct worker_job *job)
 static void begin_step(struct fixture *f, struct step *step, void (*send)(struct step *step))
 {
     step->job = (struct worker_job){.run = run_step};
-    step->intent = (struct metadata_intent){.done = step_done};
+    step->op = (struct metadata_op){.done = step_done};
     step->f = f;
     step->send = send;
     sem_init(&step->done, 0, 0);
@@ -81,8 +81,8 @@ static int16_t end_step(struct fixture *f, struct step *step)
 {
     sem_wait(&step->done);
     sem_destroy(&step->done);
-    snprintf(f->text, sizeof f->text, "%s", step->intent.error_text == NULL ? "" : step->intent.error_text);
-    return step->intent.error;
+    snprintf(f->text, sizeof f->text, "%s", step->op.error_text == NULL ? "" : step->op.error_text);
+    return step->op.error;
 }
 
 static int16_t take_step(struct fixture *f, struct step *step, void (*send)(struct step *step))
@@ -101,22 +101,22 @@ static void send_register(struct step *step)
                                                         .directories = &directory,
                                                         .directory_count = 1,
                                                         .previous_broker_epoch = -1};
-    metadata_register(step->f->md, &step->registration, &step->intent);
+    metadata_register(step->f->md, &step->registration, &step->op);
 }
 
 static void send_unfence(struct step *step)
 {
-    metadata_unfence(step->f->md, &step->intent);
+    metadata_unfence(step->f->md, &step->op);
 }
 
 static void send_ids(struct step *step)
 {
-    metadata_allocate_producer_ids(step->f->md, &step->first_id, &step->intent);
+    metadata_allocate_producer_ids(step->f->md, &step->first_id, &step->op);
 }
 
 static void send_leave(struct step *step)
 {
-    metadata_leave(step->f->md, PATIENCE_MS, &step->intent);
+    metadata_leave(step->f->md, PATIENCE_MS, &step->op);
 }
 
 static int16_t join(struct fixture *f)
@@ -128,7 +128,7 @@ static int16_t join(struct fixture *f)
 
 /* ---- fixture ---- */
 
-static void hear(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
+static void record_delta(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
     struct fixture *f = arg;
 
@@ -164,7 +164,7 @@ static void open_quorum(struct fixture *f)
     settings.peers = f->peers;
     settings.control = f->control;
     assert_int_equal(metadata_open(&settings, &f->md, &text), PST_OK);
-    assert_int_equal(metadata_subscribe(f->md, hear, f), PST_OK);
+    assert_int_equal(metadata_subscribe(f->md, record_delta, f), PST_OK);
     buf_free(&messages);
 }
 
@@ -220,8 +220,8 @@ static bool has_topic(struct fixture *f, const char *name)
 
 static void wait_for_topic(struct fixture *f, const char *name)
 {
-    for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US && !has_topic(f, name); i++)
-        usleep(LOOK_EACH_US);
+    for (int i = 0; i < PATIENCE_MS * 1000 / POLL_US && !has_topic(f, name); i++)
+        usleep(POLL_US);
     assert_true(has_topic(f, name));
 }
 
@@ -233,7 +233,7 @@ static void a_broker_joins_serves_and_leaves(void **state)
     struct step step = {0};
     const struct metadata_image *image;
 
-    assert_false(metadata_is_alone(f->md));
+    assert_false(metadata_is_standalone(f->md));
     assert_int_equal(join(f), KAFKA_NONE);
     assert_int_equal(metadata_broker_epoch(f->md), 1); /* the offset of its registration */
     image = metadata_acquire(f->md);
@@ -285,9 +285,8 @@ static void await_many_fetches(struct fixture *f)
 {
     unsigned enough = controller_fetch_count(&f->controller) + 6;
 
-    for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US && controller_fetch_count(&f->controller) < enough;
-         i++)
-        usleep(LOOK_EACH_US);
+    for (int i = 0; i < PATIENCE_MS * 1000 / POLL_US && controller_fetch_count(&f->controller) < enough; i++)
+        usleep(POLL_US);
     assert_true(controller_fetch_count(&f->controller) >= enough);
 }
 
@@ -349,7 +348,7 @@ static void a_registration_is_tried_again_while_an_old_session_lasts(void **stat
     assert_int_equal(join(f), KAFKA_NONE);
 }
 
-static void a_refusal_says_what_helps(void **state)
+static void a_rejected_registration_explains_the_fix(void **state)
 {
     struct fixture *f = *state;
 
@@ -490,9 +489,9 @@ static void a_snapshot_replaces_what_is_there(void **state)
     open_quorum(f);
     wait_for_topic(f, "comes");
     assert_false(has_topic(f, "goes"));
-    for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US && f->deleted == 0;
+    for (int i = 0; i < PATIENCE_MS * 1000 / POLL_US && f->deleted == 0;
          i++) /* subscribers are notified after the image is published */
-        usleep(LOOK_EACH_US);
+        usleep(POLL_US);
     assert_int_equal(f->created, 1);
     assert_int_equal(f->deleted, 1);
     assert_int_equal(f->changed, 0);
@@ -526,15 +525,15 @@ static void a_copy_of_another_history_is_thrown_away(void **state)
 
 static bool comes_to_fenced(struct fixture *f, bool fenced)
 {
-    for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US; i++) {
+    for (int i = 0; i < PATIENCE_MS * 1000 / POLL_US; i++) {
         if (controller_has_fenced(&f->controller) == fenced)
             return true;
-        usleep(LOOK_EACH_US);
+        usleep(POLL_US);
     }
     return false;
 }
 
-static void what_is_unknown_ends_it(void **state)
+static void an_unknown_feature_takes_the_metadata_offline(void **state)
 {
     struct fixture *f = *state;
     struct step step = {0};
@@ -570,7 +569,7 @@ static void beat_in_its_name(struct fixture *f, bool want_fence)
                                             .version_max = 2,
                                             .body = &beat.body,
                                             .timeout_ms = PATIENCE_MS,
-                                            .answered = note_foreign_beat}};
+                                            .on_response = note_foreign_beat}};
 
     message_init(&broker_heartbeat_request_schema, &beat.body);
     beat.body.broker_id = NODE_ID;
@@ -578,12 +577,12 @@ static void beat_in_its_name(struct fixture *f, bool want_fence)
     beat.body.current_metadata_offset = INT64_MAX;
     beat.body.want_fence = want_fence;
     sem_init(&beat.done, 0, 0);
-    peers_ask_controller(f->peers, LINE_OTHERS, &beat.request);
+    peers_send_to_controller(f->peers, CONNECTION_OTHERS, &beat.request);
     sem_wait(&beat.done);
     sem_destroy(&beat.done);
 }
 
-static void who_was_taken_for_dead_says_at_once_that_it_lives(void **state)
+static void a_wrongly_fenced_broker_sends_a_heartbeat_at_once(void **state)
 {
     struct fixture *f = *state;
     struct step step = {0};
@@ -604,7 +603,7 @@ static bool image_has_it_fenced(struct fixture *f)
     return fenced;
 }
 
-static void a_killed_broker_reads_of_its_former_life(void **state)
+static void a_killed_broker_ignores_the_fencing_of_its_previous_incarnation(void **state)
 {
     struct fixture *f = *state;
     struct step step = {0};
@@ -618,10 +617,10 @@ static void a_killed_broker_reads_of_its_former_life(void **state)
     beat_in_its_name(f, false); /* as if the broker had served until it was killed */
     begin_step(f, &step, send_register);
     while (metadata_broker_epoch(f->md) < 0 || !controller_has_fenced(&f->controller))
-        usleep(LOOK_EACH_US);
+        usleep(POLL_US);
     controller_commit(&f->controller, end + 1);
     while (image_has_it_fenced(f))
-        usleep(LOOK_EACH_US);
+        usleep(POLL_US);
     controller_commit(&f->controller, INT64_MAX);
     assert_int_equal(end_step(f, &step), KAFKA_NONE);
     assert_true(controller_has_fenced(&f->controller)); /* the broker is not ready for clients yet */
@@ -634,19 +633,18 @@ static void controllers_learn_of_a_failed_directory(void **state)
 
     assert_int_equal(join(f), KAFKA_NONE);
     metadata_note_offline_directory(f->md, &directory);
-    for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US && controller_offline_count(&f->controller) == 0;
-         i++)
-        usleep(LOOK_EACH_US);
+    for (int i = 0; i < PATIENCE_MS * 1000 / POLL_US && controller_offline_count(&f->controller) == 0; i++)
+        usleep(POLL_US);
     assert_int_equal(controller_offline_count(&f->controller), 1);
     assert_false(metadata_is_offline(f->md));
 }
 
 static bool comes_to_cordon(struct fixture *f, int32_t count)
 {
-    for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US; i++) {
+    for (int i = 0; i < PATIENCE_MS * 1000 / POLL_US; i++) {
         if (controller_cordoned_count(&f->controller) == count)
             return true;
-        usleep(LOOK_EACH_US);
+        usleep(POLL_US);
     }
     return false;
 }
@@ -664,7 +662,7 @@ static void controllers_learn_of_cordoned_directories(void **state)
     assert_true(comes_to_cordon(f, 0));
 }
 
-static void a_failed_directory_that_nobody_learns_of_ends_it(void **state)
+static void an_unreported_failed_directory_takes_the_metadata_offline(void **state)
 {
     struct fixture *f = *state;
     struct uuid directory = {.bytes = {9, 9}};
@@ -673,8 +671,8 @@ static void a_failed_directory_that_nobody_learns_of_ends_it(void **state)
     assert_int_equal(join(f), KAFKA_NONE);
     controller_go_deaf(&f->controller, true);
     metadata_note_offline_directory(f->md, &directory);
-    for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US && !metadata_is_offline(f->md); i++)
-        usleep(LOOK_EACH_US);
+    for (int i = 0; i < PATIENCE_MS * 1000 / POLL_US && !metadata_is_offline(f->md); i++)
+        usleep(POLL_US);
     assert_true(metadata_is_offline(f->md));
     controller_go_deaf(&f->controller, false);
 }
@@ -691,19 +689,19 @@ int main(void)
         ROW(a_foreign_controller_ends_a_start),
         ROW(a_damaged_batch_is_fetched_again),
         ROW(the_id_of_a_voter_is_refused),
-        ROW(a_refusal_says_what_helps),
+        ROW(a_rejected_registration_explains_the_fix),
         ROW(metadata_transactions_are_seen_whole_or_not_at_all),
         ROW(a_topic_that_is_made_again_is_deleted_before),
         ROW(the_records_of_kafka_4_4_are_read),
         ROW(only_committed_records_count),
         ROW(a_snapshot_replaces_what_is_there),
         ROW(a_copy_of_another_history_is_thrown_away),
-        ROW(what_is_unknown_ends_it),
-        ROW(who_was_taken_for_dead_says_at_once_that_it_lives),
-        ROW(a_killed_broker_reads_of_its_former_life),
+        ROW(an_unknown_feature_takes_the_metadata_offline),
+        ROW(a_wrongly_fenced_broker_sends_a_heartbeat_at_once),
+        ROW(a_killed_broker_ignores_the_fencing_of_its_previous_incarnation),
         ROW(controllers_learn_of_a_failed_directory),
         ROW(controllers_learn_of_cordoned_directories),
-        ROW(a_failed_directory_that_nobody_learns_of_ends_it),
+        ROW(an_unreported_failed_directory_takes_the_metadata_offline),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

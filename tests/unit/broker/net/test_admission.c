@@ -80,7 +80,7 @@ static void leave(unsigned gate, const char *address)
 {
     struct sockaddr_storage peer = from(address);
 
-    gate_leave(&gates[gate], &peer, CONN_FATE_CLIENT);
+    gate_leave(&gates[gate], &peer, CONN_CAUSE_CLIENT);
 }
 
 static void an_address_counts_over_all_listeners(void **state)

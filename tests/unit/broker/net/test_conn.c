@@ -1108,7 +1108,7 @@ static void internal_connections_are_served_and_not_counted(void **state)
 
     (void)state;
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
-    assert_int_equal(listener_connect_inside(net.listener, fds[0], &net), PST_OK);
+    assert_int_equal(listener_connect_internal(net.listener, fds[0], &net), PST_OK);
     send_frame(fds[1], "Einside", 7);
     expect_text(fds[1], "Einside");
     assert_int_equal(listener_connections(net.listener), 0);

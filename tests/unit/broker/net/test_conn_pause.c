@@ -359,8 +359,8 @@ static void frames_are_small_until_authentication(void **state)
                                                      'E'};
 
     (void)state;
-    fixture.context.limits.login_frame_bytes_max = LOGIN_BYTES_MAX;
-    fixture.context.limits.login_delay_ms = PAUSE_MS;
+    fixture.context.limits.sasl_frame_bytes_max = LOGIN_BYTES_MAX;
+    fixture.context.limits.auth_failure_delay_ms = PAUSE_MS;
     on_loop(open_conn);
     send_frame("F.", 0);
     expect_response('F');
@@ -372,14 +372,14 @@ static void a_larger_frame_closes_after_the_delay(void **state)
 {
     static const uint8_t starts[][4] = {{0, 0, 4, 0}, {0xff, 0xff, 0xff, 0xff}, {0x16, 3, 1, 0}};
 
-    fixture.context.limits.login_frame_bytes_max = LOGIN_BYTES_MAX;
-    fixture.context.limits.login_delay_ms = PAUSE_MS;
+    fixture.context.limits.sasl_frame_bytes_max = LOGIN_BYTES_MAX;
+    fixture.context.limits.auth_failure_delay_ms = PAUSE_MS;
     for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
         if (i > 0) {
             teardown(state);
             setup(state);
-            fixture.context.limits.login_frame_bytes_max = LOGIN_BYTES_MAX;
-            fixture.context.limits.login_delay_ms = PAUSE_MS;
+            fixture.context.limits.sasl_frame_bytes_max = LOGIN_BYTES_MAX;
+            fixture.context.limits.auth_failure_delay_ms = PAUSE_MS;
         }
         logger_set_fd(-1);
         on_loop(open_conn);
@@ -409,11 +409,11 @@ static void sending_is_measured_on_request(void **state)
     assert_int_equal(fixture.measured, 1);
 }
 
-static struct conn_facts facts;
+static struct conn_stats facts;
 
 static bool note_facts(struct conn *conn, void *arg)
 {
-    *(struct conn_facts *)arg = conn_facts(conn);
+    *(struct conn_stats *)arg = conn_stats(conn);
     conn_close(conn, NULL);
     return true;
 }
@@ -440,7 +440,7 @@ static void a_connection_reports_its_statistics(void **state)
     assert_int_equal(facts.received_bytes, 4 + 3);
     assert_int_equal(facts.sent_bytes, 4 + 3);
     assert_int_equal(facts.waiting_bytes, 0);
-    assert_false(facts.inside);
+    assert_false(facts.internal);
     expect_end();
 }
 

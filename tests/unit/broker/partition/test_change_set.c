@@ -14,18 +14,18 @@
 #define ROUNDS 2000
 #define SPINS  2000 /* before a waiting thread yields its CPU */
 
-static struct watch *watch;
+static struct change_set *changes;
 static struct partition *partitions[PARTS];
-static struct watched watched[PARTS];
+static struct change_entry watched[PARTS];
 static unsigned wakes;
 
-static void note_wake(struct watch_waiter *waiter)
+static void note_wake(struct change_set_waiter *waiter)
 {
     (void)waiter;
     wakes++;
 }
 
-static struct watch_waiter waiter = {note_wake};
+static struct change_set_waiter waiter = {note_wake};
 
 static struct partition *new_partition(int index)
 {
@@ -40,12 +40,12 @@ static int set_up(void **state)
 {
     (void)state;
     wakes = 0;
-    watch = watch_new();
-    assert_non_null(watch);
+    changes = change_set_new();
+    assert_non_null(changes);
     for (int i = 0; i < PARTS; i++) {
         partitions[i] = new_partition(i);
-        watched[i] = (struct watched){0};
-        watch_add(watch, &watched[i], partitions[i]);
+        watched[i] = (struct change_entry){0};
+        change_set_add(changes, &watched[i], partitions[i]);
     }
     return 0;
 }
@@ -54,10 +54,10 @@ static int tear_down(void **state)
 {
     (void)state;
     for (int i = 0; i < PARTS; i++) {
-        watch_remove(&watched[i]);
+        change_set_remove(&watched[i]);
         partition_unref(partitions[i]);
     }
-    watch_unref(watch);
+    change_set_unref(changes);
     return 0;
 }
 
@@ -65,9 +65,9 @@ static int tear_down(void **state)
 static void expect_changed(const int *indexes)
 {
     for (; *indexes >= 0; indexes++)
-        assert_ptr_equal(watch_next(watch), &watched[*indexes]);
-    assert_int_equal(watch_count(watch), 0);
-    assert_null(watch_next(watch));
+        assert_ptr_equal(change_set_next(changes), &watched[*indexes]);
+    assert_int_equal(change_set_count(changes), 0);
+    assert_null(change_set_next(changes));
 }
 
 #define EXPECT_CHANGED(...) expect_changed((const int[]){__VA_ARGS__, -1})
@@ -76,66 +76,66 @@ static void all_start_changed_then_only_changes_are_reported(void **state)
 {
     (void)state;
     EXPECT_CHANGED(0, 1, 2, 3);
-    partition_wake(partitions[2], NEWS_FOR_REPLICAS);
-    partition_wake(partitions[1], NEWS_FOR_CONSUMERS);
-    partition_wake(partitions[2], NEWS_FOR_REPLICAS);
-    partition_wake(partitions[3], NEWS_TO_NOTE);
-    assert_int_equal(watch_count(watch), 3);
+    partition_wake(partitions[2], EVENT_FOR_FOLLOWERS);
+    partition_wake(partitions[1], EVENT_FOR_CONSUMERS);
+    partition_wake(partitions[2], EVENT_FOR_FOLLOWERS);
+    partition_wake(partitions[3], EVENT_WITHOUT_WAKEUP);
+    assert_int_equal(change_set_count(changes), 3);
     EXPECT_CHANGED(2, 1, 3);
     partition_notify(partitions[0]);
-    watch_again(&watched[1]);
+    change_set_requeue(&watched[1]);
     partition_notify(partitions[3]);
-    watch_again(&watched[0]); /* queued behind the others */
+    change_set_requeue(&watched[0]); /* queued behind the others */
     EXPECT_CHANGED(1, 3, 0);
 }
 
 static void only_records_wake_the_waiter(void **state)
 {
     (void)state;
-    watch_wait(watch, &waiter);
-    partition_wake(partitions[0], NEWS_FOR_CONSUMERS);
-    partition_wake(partitions[1], NEWS_TO_NOTE);
-    watch_again(&watched[2]);
+    change_set_wait(changes, &waiter);
+    partition_wake(partitions[0], EVENT_FOR_CONSUMERS);
+    partition_wake(partitions[1], EVENT_WITHOUT_WAKEUP);
+    change_set_requeue(&watched[2]);
     assert_int_equal(wakes, 0);
-    partition_wake(partitions[0], NEWS_FOR_REPLICAS);
+    partition_wake(partitions[0], EVENT_FOR_FOLLOWERS);
     assert_int_equal(wakes, 1);
     partition_notify(partitions[3]); /* as after a new leader or a new log */
     assert_int_equal(wakes, 2);
-    watch_wait_end(watch, &waiter);
+    change_set_wait_end(changes, &waiter);
     partition_notify(partitions[3]);
     assert_int_equal(wakes, 2);
 }
 
 static void a_second_waiter_replaces_the_first(void **state)
 {
-    struct watch_waiter second = {note_wake};
+    struct change_set_waiter second = {note_wake};
 
     (void)state;
-    watch_wait(watch, &waiter);
-    watch_wait(watch, &second);
-    watch_wait_end(watch, &waiter);
+    change_set_wait(changes, &waiter);
+    change_set_wait(changes, &second);
+    change_set_wait_end(changes, &waiter);
     partition_notify(partitions[0]);
     assert_int_equal(wakes, 1);
-    watch_wait_end(watch, &second);
+    change_set_wait_end(changes, &second);
 }
 
 static void a_deleted_partition_is_detached_and_reported(void **state)
 {
     (void)state;
     EXPECT_CHANGED(0, 1, 2, 3);
-    watch_wait(watch, &waiter);
-    assert_true(watch_covers(&watched[1], partitions[1]));
+    change_set_wait(changes, &waiter);
+    assert_true(change_set_covers(&watched[1], partitions[1]));
     partition_wait_unused(partitions[1]); /* returns, because the set holds no reference */
     assert_int_equal(wakes, 1);
-    assert_false(watch_covers(&watched[1], partitions[1]));
+    assert_false(change_set_covers(&watched[1], partitions[1]));
     EXPECT_CHANGED(1);
     partition_notify(partitions[1]);
-    assert_int_equal(watch_count(watch), 0);
-    watch_remove(&watched[1]);
-    watch_add(watch, &watched[1], partitions[1]); /* a lookup had found it just before */
-    assert_false(watch_covers(&watched[1], partitions[1]));
+    assert_int_equal(change_set_count(changes), 0);
+    change_set_remove(&watched[1]);
+    change_set_add(changes, &watched[1], partitions[1]); /* a lookup had found it just before */
+    assert_false(change_set_covers(&watched[1], partitions[1]));
     EXPECT_CHANGED(1);
-    watch_wait_end(watch, &waiter);
+    change_set_wait_end(changes, &waiter);
 }
 
 static pthread_mutex_t registry = PTHREAD_MUTEX_INITIALIZER; /* guards partitions[0] */
@@ -160,7 +160,7 @@ static void *replace_first(void *arg)
         pthread_mutex_lock(&registry);
         partitions[0] = after;
         pthread_mutex_unlock(&registry);
-        partition_wake(before, NEWS_FOR_REPLICAS);
+        partition_wake(before, EVENT_FOR_FOLLOWERS);
         partition_wait_unused(before);
         partition_unref(before);
     }
@@ -177,10 +177,10 @@ static void entries_and_partitions_may_be_removed_concurrently(void **state)
     for (int i = 0; i < ROUNDS; i++) {
         struct partition *partition = find_first();
 
-        watch_remove(&watched[0]);
-        watch_add(watch, &watched[0], partition);
+        change_set_remove(&watched[0]);
+        change_set_add(changes, &watched[0], partition);
         partition_unref(partition);
-        (void)watch_next(watch);
+        (void)change_set_next(changes);
     }
     pthread_join(thread, NULL);
 }
@@ -201,15 +201,15 @@ static void a_partition_is_reported_in_the_step_that_removes_it(void **state)
         pthread_t thread;
         unsigned changed;
 
-        watch_remove(&watched[0]);
-        watch_add(watch, &watched[0], partition);
-        while (watch_next(watch) != NULL)
+        change_set_remove(&watched[0]);
+        change_set_add(changes, &watched[0], partition);
+        while (change_set_next(changes) != NULL)
             continue;
         assert_int_equal(pthread_create(&thread, NULL, dismiss, partition), 0);
-        for (unsigned spins = 0; watch_covers(&watched[0], partition); spins++)
+        for (unsigned spins = 0; change_set_covers(&watched[0], partition); spins++)
             if (spins > SPINS)
                 sched_yield();
-        changed = watch_count(watch);
+        changed = change_set_count(changes);
         pthread_join(thread, NULL);
         partition_unref(partition);
         assert_int_equal(changed, 1);

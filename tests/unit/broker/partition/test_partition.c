@@ -87,7 +87,7 @@ static int tear_down(void **state)
     (void)state;
     delay_point_hook = NULL;
     for (int i = 0; i < REPLICAS; i++) {
-        partition_end_promises(partitions[i]);
+        partition_cancel_all_acks(partitions[i]);
         partition_unref(partitions[i]);
         log_fixture_free(&logs[i]);
     }
@@ -99,25 +99,25 @@ static int tear_down(void **state)
 #define WAITS INT16_MIN
 
 struct sent {
-    struct partition_promise promise;
+    struct pending_ack ack;
     int16_t error; /* WAITS while the ack is pending */
     uint32_t crc;
     int64_t base_offset;
 };
 
-static void note_end(struct partition_promise *promise, int16_t error)
+static void note_end(struct pending_ack *ack, int16_t error)
 {
-    CONTAINER_OF(promise, struct sent, promise)->error = error;
+    CONTAINER_OF(ack, struct sent, ack)->error = error;
 }
 
 /* Acknowledges as the broker's callers do. */
 static void await(int node, struct sent *sent)
 {
-    sent->error = partition_promise_is_open(&sent->promise) ? WAITS : KAFKA_NONE;
-    sent->promise.deadline_us = clock_monotonic_us(envs[0].clock) + 1000000;
-    sent->promise.done = note_end;
+    sent->error = pending_ack_must_wait(&sent->ack) ? WAITS : KAFKA_NONE;
+    sent->ack.deadline_us = clock_monotonic_us(envs[0].clock) + 1000000;
+    sent->ack.done = note_end;
     if (sent->error == WAITS)
-        partition_wait_safe(partitions[node], &sent->promise);
+        partition_await_ack(partitions[node], &sent->ack);
 }
 
 static enum append_outcome produce_batch(int node, const struct batch_spec *spec, struct sent *sent)
@@ -130,8 +130,8 @@ static enum append_outcome produce_batch(int node, const struct batch_spec *spec
     partition_append_blocking(partitions[node], &append);
     if (append.outcome == APPEND_OK || append.outcome == APPEND_DUPLICATE) {
         assert_int_equal(record_batch_read_header(bytes, append.size_bytes, &info), PST_OK);
-        *sent = (struct sent){
-            .promise = partition_promise_of(&append), .crc = info.crc, .base_offset = append.base_offset};
+        *sent =
+            (struct sent){.ack = pending_ack_of(&append), .crc = info.crc, .base_offset = append.base_offset};
         await(node, sent);
     }
     free(bytes);
@@ -171,31 +171,31 @@ static enum follow_outcome fetch(int node)
     static uint8_t records[BYTES_MAX];
     struct follow_position position;
     struct epoch_end diverging;
-    struct follow_answer answer;
+    struct follow_response response;
 
     if (!partition_follow_position(partitions[node], &position))
-        return FOLLOW_WHEN_TOLD;
-    answer = (struct follow_answer){.leader_epoch = position.leader_epoch, .offset = position.offset};
-    answer.error =
-        partition_note_follower(partitions[position.leader],
-                                &(struct follower_fetch){.replica_id = node,
-                                                         .leader_epoch = position.leader_epoch,
-                                                         .last_epoch = position.last_epoch,
-                                                         .broker_epoch = node,
-                                                         .offset = position.offset,
-                                                         .log_start_offset = position.log_start_offset},
-                                &diverging);
-    answer.diverging_epoch = diverging.epoch;
-    answer.diverging_end_offset = diverging.end_offset;
-    if (answer.error == KAFKA_NONE && diverging.epoch < 0) {
+        return FOLLOW_AWAIT_METADATA;
+    response = (struct follow_response){.leader_epoch = position.leader_epoch, .offset = position.offset};
+    response.error = partition_handle_follower_fetch(
+        partitions[position.leader],
+        &(struct follower_fetch){.replica_id = node,
+                                 .leader_epoch = position.leader_epoch,
+                                 .last_epoch = position.last_epoch,
+                                 .broker_epoch = node,
+                                 .offset = position.offset,
+                                 .log_start_offset = position.log_start_offset},
+        &diverging);
+    response.diverging_epoch = diverging.epoch;
+    response.diverging_end_offset = diverging.end_offset;
+    if (response.error == KAFKA_NONE && diverging.epoch < 0) {
         struct log_offsets offsets = log_offsets(logs[position.leader].log);
 
-        answer.records = records;
-        answer.records_length = read_records(position.leader, position.offset, VIEW_END, records);
-        answer.high_watermark = offsets.high_watermark;
-        answer.log_start_offset = offsets.start;
+        response.records = records;
+        response.records_length = read_records(position.leader, position.offset, VIEW_END, records);
+        response.high_watermark = offsets.high_watermark;
+        response.log_start_offset = offsets.start;
     }
-    return partition_follow(partitions[node], &answer);
+    return partition_follow(partitions[node], &response);
 }
 
 static void all_fetch(int times)
@@ -238,15 +238,15 @@ static void acks_all_waits_until_the_followers_have_it(void **state)
     (void)state;
     assert_int_equal(produce(1, 1, &sent), APPEND_STALE_LEADER);
     assert_int_equal(produce(0, 3, &sent), APPEND_OK);
-    assert_int_equal(fetch(1), FOLLOW_ON);
-    assert_int_equal(fetch(2), FOLLOW_ON);
-    assert_int_equal(fetch(1), FOLLOW_ON); /* this fetch reports that it has the records */
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
+    assert_int_equal(fetch(2), FOLLOW_CONTINUE);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE); /* this fetch reports that it has the records */
     assert_int_equal(sent.error, WAITS);
     assert_int_equal(log_offsets(logs[0].log).high_watermark, 0);
-    assert_int_equal(fetch(2), FOLLOW_ON);
+    assert_int_equal(fetch(2), FOLLOW_CONTINUE);
     assert_int_equal(sent.error, KAFKA_NONE);
     assert_int_equal(log_offsets(logs[0].log).high_watermark, 3);
-    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
     assert_int_equal(log_offsets(logs[1].log).high_watermark, 3);
     expect_equal_logs();
 }
@@ -258,14 +258,14 @@ static void a_pending_ack_times_out(void **state)
     (void)state;
     assert_int_equal(produce(0, 1, &sent), APPEND_OK);
     assert_int_equal(produce(0, 1, &cancelled), APPEND_OK);
-    partition_wait_cancel(partitions[0], &cancelled.promise);
+    partition_cancel_ack(partitions[0], &cancelled.ack);
     assert_int_equal(cancelled.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     partition_tick(partitions[0]);
     assert_int_equal(sent.error, WAITS);
     manual_clock_advance_ms(&logs[0].clock, 1000);
     partition_tick(partitions[0]);
     assert_int_equal(sent.error, KAFKA_REQUEST_TIMED_OUT);
-    partition_wait_cancel(partitions[0], &sent.promise);
+    partition_cancel_ack(partitions[0], &sent.ack);
     assert_int_equal(sent.error, KAFKA_REQUEST_TIMED_OUT);
 }
 
@@ -296,7 +296,7 @@ static void lost_leadership_fails_pending_acks_and_truncates_the_log(void **stat
     elect(1);
     apply_metadata(1);
     assert_int_equal(produce(1, 5, &kept), APPEND_OK);
-    assert_int_equal(fetch(2), FOLLOW_ON); /* neither it nor the old leader knows yet */
+    assert_int_equal(fetch(2), FOLLOW_CONTINUE); /* neither it nor the old leader knows yet */
     apply_metadata(0);
     assert_int_equal(lost.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     apply_metadata(2);
@@ -325,7 +325,7 @@ static void a_truncation_that_stops_at_damage_withdraws_the_replica(void **state
     elect(1);
     apply_metadata(1);
     apply_metadata(0);
-    assert_int_equal(fetch(0), FOLLOW_ON);
+    assert_int_equal(fetch(0), FOLLOW_CONTINUE);
     assert_int_equal(log_offsets(logs[0].log).end, 0);
     assert_int_equal(partitions[0]->faults, PARTITION_INCOMPLETE);
 }
@@ -339,24 +339,24 @@ static void a_lagging_follower_leaves_the_isr_once_the_controller_agrees(void **
 
     (void)state;
     assert_int_equal(produce(0, 1, &sent), APPEND_OK);
-    sent.promise.deadline_us = 0;
+    sent.ack.deadline_us = 0;
     all_fetch(1);
     manual_clock_advance_ms(&logs[0].clock, LAG_MS + 1);
-    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
     assert_false(partition_isr_proposal(partitions[0], &proposal));
     partition_tick(partitions[0]);
     assert_int_equal(wanted, 1);
     assert_true(partition_isr_proposal(partitions[0], &proposal));
     assert_int_equal(proposal.count, 2);
     assert_int_equal(proposal.members[1].id, 1);
-    partition_isr_answered(partitions[0], &proposal, KAFKA_NOT_CONTROLLER, NULL);
+    partition_handle_isr_response(partitions[0], &proposal, KAFKA_NOT_CONTROLLER, NULL);
     assert_int_equal(wanted, 2); /* proposed again */
     assert_int_equal(sent.error, WAITS);
-    partition_isr_answered(partitions[0], &proposal, KAFKA_NONE, &committed);
+    partition_handle_isr_response(partitions[0], &proposal, KAFKA_NONE, &committed);
     assert_int_equal(sent.error, KAFKA_NONE);
     assert_int_equal(partition_check_write(partitions[0], true), KAFKA_NONE);
-    assert_int_equal(fetch(2), FOLLOW_ON); /* it rejoins */
-    assert_int_equal(fetch(2), FOLLOW_ON);
+    assert_int_equal(fetch(2), FOLLOW_CONTINUE); /* it rejoins */
+    assert_int_equal(fetch(2), FOLLOW_CONTINUE);
     assert_true(partition_isr_proposal(partitions[0], &proposal));
     assert_int_equal(proposal.count, 3);
 }
@@ -372,14 +372,14 @@ static void the_leader_reports_follower_lag(void **state)
 
     (void)state;
     partition_get_progress(partitions[0], &progress);
-    assert_int_equal(progress.role, REPLICA_LEADS);
+    assert_int_equal(progress.role, REPLICA_LEADER);
     assert_int_equal(progress.followers[0].lag, -1);
     all_fetch(1);
     assert_int_equal(produce(0, 5, &sent), APPEND_OK);
-    sent.promise.deadline_us = 0;
+    sent.ack.deadline_us = 0;
     manual_clock_advance_ms(&logs[0].clock, LAG_MS + 1);
-    assert_int_equal(fetch(1), FOLLOW_ON);
-    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
     partition_get_progress(partitions[0], &progress);
     assert_int_equal(progress.in_sync, 3);
     assert_int_equal(progress.needed, 2);
@@ -392,8 +392,8 @@ static void the_leader_reports_follower_lag(void **state)
 
     partition_tick(partitions[0]);
     assert_true(partition_isr_proposal(partitions[0], &proposal));
-    partition_isr_answered(partitions[0], &proposal, KAFKA_NOT_CONTROLLER, NULL);
-    partition_isr_answered(partitions[0], &proposal, KAFKA_NONE, &committed);
+    partition_handle_isr_response(partitions[0], &proposal, KAFKA_NOT_CONTROLLER, NULL);
+    partition_handle_isr_response(partitions[0], &proposal, KAFKA_NONE, &committed);
     partition_get_progress(partitions[0], &progress);
     assert_int_equal(progress.in_sync, 2);
     assert_false(progress.followers[1].in_sync);
@@ -416,10 +416,10 @@ static void a_follower_reports_its_own_lag(void **state)
     assert_int_equal(produce(0, 3, &sent), APPEND_OK);
     all_fetch(2);
     assert_int_equal(sent.error, KAFKA_NONE);
-    (void)partition_follow(partitions[1],
-                           &(struct follow_answer){.offset = 3, .high_watermark = 10, .diverging_epoch = -1});
+    (void)partition_follow(
+        partitions[1], &(struct follow_response){.offset = 3, .high_watermark = 10, .diverging_epoch = -1});
     partition_get_progress(partitions[1], &progress);
-    assert_int_equal(progress.role, REPLICA_FOLLOWS);
+    assert_int_equal(progress.role, REPLICA_FOLLOWER);
     assert_int_equal(progress.lag, 7);
     assert_int_equal(progress.follower_count, 0);
 }
@@ -433,7 +433,7 @@ static void only_responses_to_the_owning_fetcher_are_applied(void **state)
     (void)state;
     assert_int_equal(produce(0, 3, &sent), APPEND_OK);
     partition_follow_by(partitions[1], &sent);
-    assert_int_equal(fetch(1), FOLLOW_WHEN_TOLD);
+    assert_int_equal(fetch(1), FOLLOW_AWAIT_METADATA);
     atomic_store(&partitions[1]->faults,
                  PARTITION_HAS_GAPS); /* a log that awaits deletion stays out of the ISR */
     atomic_store(&partitions[1]->is_withdrawn, true);
@@ -445,7 +445,7 @@ static void only_responses_to_the_owning_fetcher_are_applied(void **state)
     elect(0); /* a new epoch starts without an owning fetcher */
     apply_metadata(0);
     apply_metadata(1);
-    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
     assert_true(partition_follow_position(partitions[1], &position));
     assert_int_equal(position.offset, 3);
 }
@@ -456,7 +456,7 @@ static bool catches_up_after(int64_t missing)
 
     (void)partition_follow(
         partitions[1],
-        &(struct follow_answer){.offset = 3, .high_watermark = 3 + missing, .diverging_epoch = -1});
+        &(struct follow_response){.offset = 3, .high_watermark = 3 + missing, .diverging_epoch = -1});
     assert_true(partition_follow_position(partitions[1], &position));
     return position.catches_up;
 }
@@ -482,7 +482,7 @@ static void an_assignment_is_deferred_during_a_truncation(void **state)
 
     (void)state;
     assert_true(partition_follow_position(partitions[1], &position));
-    partition_begin_taking(partitions[1]);
+    partition_begin_applying(partitions[1]);
     elect(2);
     apply_metadata(1);
     elect(1);
@@ -490,12 +490,12 @@ static void an_assignment_is_deferred_during_a_truncation(void **state)
     assert_false(partition_is_led(partitions[1]));
     assert_int_equal(produce(1, 1, &sent), APPEND_STALE_LEADER);
     assert_false(partition_follow_position(partitions[1], &position));
-    assert_true(position.put_off);
-    partition_end_taking(partitions[1]);
+    assert_true(position.deferred);
+    partition_end_applying(partitions[1]);
     assert_true(partition_is_led(partitions[1])); /* the last assignment wins */
     assert_int_equal(partition_leader_epoch(partitions[1]), assigned.leader_epoch);
     assert_false(partition_follow_position(partitions[1], &position));
-    assert_false(position.put_off);
+    assert_false(position.deferred);
     assert_int_equal(produce(1, 1, &sent), APPEND_OK);
     apply_metadata(0);
     apply_metadata(2);
@@ -517,13 +517,13 @@ static void a_caught_up_follower_stays_in_the_isr_while_idle(void **state)
     }
     manual_clock_advance_ms(&logs[0].clock, LAG_MS);
     assert_int_equal(produce(0, 1, &sent), APPEND_OK);
-    sent.promise.deadline_us = 0;
+    sent.ack.deadline_us = 0;
     partition_tick(partitions[0]);
     assert_int_equal(wanted, 0);
     manual_clock_advance_ms(&logs[0].clock, 1);
     partition_tick(partitions[0]);
     assert_int_equal(wanted, 1);
-    partition_end_promises(partitions[0]);
+    partition_cancel_all_acks(partitions[0]);
 }
 
 /* The follower may have died since, so the leader does not wait for it. */
@@ -543,8 +543,8 @@ static void a_follower_must_fetch_to_rejoin_the_isr(void **state)
         partition_tick(partitions[0]);
     }
     assert_int_equal(produce(0, 1, &sent), APPEND_OK);
-    assert_int_equal(fetch(1), FOLLOW_ON);
-    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
     assert_int_equal(sent.error, KAFKA_NONE);
 }
 
@@ -638,7 +638,7 @@ static void a_deposed_leaders_marker_does_not_count(void **state)
 
     (void)state;
     delay_point_hook = lose_leadership;
-    assert_int_equal(marker_write(partitions[0], &marker, envs[0].clock, &sent.promise), APPEND_OK);
+    assert_int_equal(marker_write(partitions[0], &marker, envs[0].clock, &sent.ack), APPEND_OK);
     await(0, &sent);
     assert_int_equal(sent.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
@@ -651,13 +651,13 @@ static void only_the_leader_reports_offsets(void **state)
 
     (void)state;
     assert_int_equal(produce(0, 1, &sent), APPEND_OK);
-    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_CONTINUE);
     assert_true(partition_leader_offsets(partitions[0], logs[0].log, &offsets));
-    assert_int_equal(partition_start_everywhere(partitions[0], &start), KAFKA_NONE);
+    assert_int_equal(partition_low_watermark(partitions[0], &start), KAFKA_NONE);
     lose_leadership(DELAY_PRODUCE);
     assert_false(partition_leader_offsets(partitions[0], logs[0].log, &offsets));
     assert_false(partition_leader_offsets(partitions[1], logs[1].log, &offsets)); /* not committed yet */
-    assert_int_equal(partition_start_everywhere(partitions[0], &start), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(partition_low_watermark(partitions[0], &start), KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
 
 /* Leaders change before all replicas know. All replicas are in sync, so every elected leader has the

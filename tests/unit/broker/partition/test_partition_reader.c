@@ -29,7 +29,7 @@ static struct loop *loop;
 static struct list woken;
 static uint32_t batch_bytes; /* size of one_record */
 
-struct reading {
+struct test_reader {
     struct partition_reader reader;
     struct reader_part parts[PARTS];
 };
@@ -126,7 +126,7 @@ static void turn(void)
 
 static void note_done(struct partition_reader *reader)
 {
-    struct reading *reading = CONTAINER_OF(reader, struct reading, reader);
+    struct test_reader *reading = CONTAINER_OF(reader, struct test_reader, reader);
 
     assert_true(loop_is_current(reader->loop));
     done.times++;
@@ -140,9 +140,9 @@ static void note_done(struct partition_reader *reader)
 }
 
 /* Returns a reader without partitions. */
-static struct reading *empty_reading_new(void)
+static struct test_reader *empty_reading_new(void)
 {
-    struct reading *reading = calloc(1, sizeof *reading);
+    struct test_reader *reading = calloc(1, sizeof *reading);
 
     assert_non_null(reading);
     reading->reader = (struct partition_reader){.loop = loop,
@@ -156,9 +156,9 @@ static struct reading *empty_reading_new(void)
 }
 
 /* Returns a reader of both partitions from their start. */
-static struct reading *reading_new(void)
+static struct test_reader *reading_new(void)
 {
-    struct reading *reading = empty_reading_new();
+    struct test_reader *reading = empty_reading_new();
 
     for (int i = 0; i < PARTS; i++) {
         reading->parts[i].partition = partition_ref(partitions[i]);
@@ -170,14 +170,14 @@ static struct reading *reading_new(void)
 
 static void start(void *arg)
 {
-    struct reading *reading = arg;
+    struct test_reader *reading = arg;
 
     partition_reader_start(&reading->reader);
 }
 
 static void cancel(void *arg)
 {
-    struct reading *reading = arg;
+    struct test_reader *reading = arg;
 
     partition_reader_cancel(&reading->reader);
 }
@@ -201,7 +201,7 @@ static bool check_epoch_and_lose_it(struct reader_part *part)
 
 static void nothing_is_read_under_an_epoch_that_was_not_checked(void **state)
 {
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
 
     (void)state;
     append(0);
@@ -213,7 +213,7 @@ static void nothing_is_read_under_an_epoch_that_was_not_checked(void **state)
 
 static void available_records_are_read_at_once_in_order_and_within_the_limits(void **state)
 {
-    struct reading *reading;
+    struct test_reader *reading;
 
     (void)state;
     for (int i = 0; i < 3; i++) {
@@ -246,7 +246,7 @@ static bool never(struct reader_part *part)
 
 static void an_unreadable_partition_ends_the_read_at_once(void **state)
 {
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
 
     (void)state;
     reading->reader.may_read = never;
@@ -306,7 +306,7 @@ static void an_append_on_another_thread_wakes_it_by_mail(void **state)
 
 static void too_little_does_not_end_the_waiting(void **state)
 {
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
 
     (void)state;
     reading->reader.bytes_min = batch_bytes * 3;
@@ -339,7 +339,7 @@ static void a_deleted_partition_ends_the_waiting(void **state)
 static void a_log_may_be_exchanged_while_it_waits(void **state)
 {
     struct log_fixture other;
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
 
     (void)state;
     append(0);
@@ -361,7 +361,7 @@ static void a_log_may_be_exchanged_while_it_waits(void **state)
 
 static void a_cancelled_reader_is_done_at_once(void **state)
 {
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
 
     (void)state;
     on_loop(start, reading);
@@ -375,7 +375,7 @@ static void a_cancelled_reader_is_done_at_once(void **state)
 
 static void a_reader_cancelled_after_a_wake_up_is_done_once_unreferenced(void **state)
 {
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
     struct step step = {{.deliver = run_step}, cancel, reading};
 
     (void)state;
@@ -396,15 +396,15 @@ static void a_reader_cancelled_after_a_wake_up_is_done_once_unreferenced(void **
     assert_true(done.cancelled);
 }
 
-static struct watched watched[PARTS];
+static struct change_entry watched[PARTS];
 
 /* Adds each changed partition that the reader lacks, as a fetch session does. */
 static void add_watched(struct partition_reader *reader)
 {
-    struct reading *reading = CONTAINER_OF(reader, struct reading, reader);
-    struct watched *next;
+    struct test_reader *reading = CONTAINER_OF(reader, struct test_reader, reader);
+    struct change_entry *next;
 
-    while ((next = watch_next(reader->watch)) != NULL) {
+    while ((next = change_set_next(reader->changes)) != NULL) {
         struct reader_part *part = &reading->parts[next - watched];
 
         if (part->partition != NULL)
@@ -415,28 +415,28 @@ static void add_watched(struct partition_reader *reader)
     }
 }
 
-static struct reading *watching_new(struct watch *watch)
+static struct test_reader *watching_new(struct change_set *changes)
 {
-    struct reading *reading = empty_reading_new();
+    struct test_reader *reading = empty_reading_new();
 
     reading->reader.view = VIEW_END;
-    reading->reader.watch = watch_ref(watch);
+    reading->reader.changes = change_set_ref(changes);
     reading->reader.add_changed = add_watched;
     return reading;
 }
 
 static void with_a_change_set_only_changed_partitions_are_read(void **state)
 {
-    struct watch *watch = watch_new();
+    struct change_set *changes = change_set_new();
 
     (void)state;
     for (int i = 0; i < PARTS; i++) {
-        watched[i] = (struct watched){0};
-        watch_add(watch, &watched[i], partitions[i]);
-        (void)watch_next(watch);
+        watched[i] = (struct change_entry){0};
+        change_set_add(changes, &watched[i], partitions[i]);
+        (void)change_set_next(changes);
     }
     for (int turns = 1; turns <= 2; turns++) {
-        on_loop(start, watching_new(watch));
+        on_loop(start, watching_new(changes));
         turn();
         assert_int_equal(done.times, turns - 1); /* it waits although it has no parts */
         append(1);
@@ -446,27 +446,27 @@ static void with_a_change_set_only_changed_partitions_are_read(void **state)
         assert_int_equal(done.batches[1], turns);
     }
     for (int i = 0; i < PARTS; i++)
-        watch_remove(&watched[i]);
-    watch_unref(watch);
+        change_set_remove(&watched[i]);
+    change_set_unref(changes);
 }
 
 /* A follower's session starts like this: the partition was requested, but has not had a response yet. */
 static void a_partition_not_yet_in_the_change_set_also_wakes_the_reader(void **state)
 {
-    struct watch *watch = watch_new();
+    struct change_set *changes = change_set_new();
 
     (void)state;
-    watched[0] = (struct watched){0};
-    watch_add(watch, &watched[0], NULL);
-    on_loop(start, watching_new(watch));
+    watched[0] = (struct change_entry){0};
+    change_set_add(changes, &watched[0], NULL);
+    on_loop(start, watching_new(changes));
     turn();
     assert_int_equal(done.times, 0);
     append(0);
     turn();
     assert_int_equal(done.times, 1);
     assert_int_equal(done.batches[0], 1);
-    watch_remove(&watched[0]);
-    watch_unref(watch);
+    change_set_remove(&watched[0]);
+    change_set_unref(changes);
 }
 
 /* ---- cold ---- */
@@ -475,7 +475,7 @@ static void cold_data_is_loaded_by_a_worker(void **state)
 {
     struct worker_hold hold;
     struct workers *workers = held_workers_new(&hold);
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
 
     (void)state;
     append(0);
@@ -498,7 +498,7 @@ static void a_reader_woken_while_warming_reads_afterwards(void **state)
 {
     struct worker_hold hold;
     struct workers *workers = held_workers_new(&hold);
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
 
     (void)state;
     append(0);
@@ -525,7 +525,7 @@ static void a_reader_cancelled_while_warming_waits_for_the_worker(void **state)
 {
     struct worker_hold hold;
     struct workers *workers = held_workers_new(&hold);
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
 
     (void)state;
     append(0);
@@ -560,7 +560,7 @@ static void note_over(struct partition_reader *reader)
 
 static void a_reader_times_out(void **state)
 {
-    struct reading *reading = reading_new();
+    struct test_reader *reading = reading_new();
     struct step step = {{.deliver = run_step}, start, reading};
 
     (void)state;
@@ -584,8 +584,8 @@ static void a_reader_times_out(void **state)
 #define APPENDS 3000
 
 /* `follower` keeps reading from where it stopped. `idler` never gets enough, and is cancelled each time. */
-static struct reading *follower;
-static struct reading *idler;
+static struct test_reader *follower;
+static struct test_reader *idler;
 static int64_t next_offsets[PARTS]; /* owned by the loop */
 static _Atomic int64_t followed;    /* their sum */
 

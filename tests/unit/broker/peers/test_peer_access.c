@@ -21,14 +21,14 @@
 #define JAAS_TEXT                                                                                            \
     "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"%s\" password=\"%s\";"
 
-static struct made_certificate authority;
+static struct made_certificate ca;
 static struct guarded_broker guarded;  /* its certificate is for 127.0.0.1 */
 static struct guarded_broker stranger; /* its certificate is for another host */
 
 static void start_guarded(struct guarded_broker *broker, const char *hosts)
 {
     struct made_certificate own =
-        make_certificate(&(struct certificate_spec){.signer = &authority, .name = "node", .hosts = hosts});
+        make_certificate(&(struct certificate_spec){.signer = &ca, .name = "node", .hosts = hosts});
     char *key = pem_of_key(&own), *certificate = pem_of_certificate(&own);
     struct tls_settings settings = {.server = true,
                                     .keys = {.type = "PEM", .certificates = certificate, .key = key}};
@@ -50,7 +50,7 @@ static void start_guarded(struct guarded_broker *broker, const char *hosts)
 static int start_brokers(void **state)
 {
     (void)state;
-    authority = make_certificate(&(struct certificate_spec){.name = "authority"});
+    ca = make_certificate(&(struct certificate_spec){.name = "authority"});
     start_guarded(&guarded, "IP:127.0.0.1");
     start_guarded(&stranger, "DNS:elsewhere.example");
     return 0;
@@ -80,7 +80,7 @@ static void set_login(struct visitor *visitor, const char *user, const char *pas
 static int open_visitor(void **state)
 {
     struct visitor *visitor = calloc(1, sizeof *visitor);
-    char *trusted = pem_of_certificate(&authority);
+    char *trusted = pem_of_certificate(&ca);
 
     buf_init(&visitor->messages, 10000);
     assert_int_equal(options_init(&visitor->options), PST_OK);
@@ -123,18 +123,18 @@ static void note_greeting(struct peer_request *request, link_err_t error, const 
     sem_post(&greeting->ended);
 }
 
-static link_err_t ask_node(struct peers *peers, uint16_t port)
+static link_err_t send_to_node(struct peers *peers, uint16_t port)
 {
     struct greeting greeting = {.request = {.api_key = API_METADATA,
                                             .version_max = 13,
                                             .body = &greeting.body,
                                             .timeout_ms = 60000,
-                                            .answered = note_greeting}};
+                                            .on_response = note_greeting}};
 
     message_init(&metadata_request_schema, &greeting.body);
     sem_init(&greeting.ended, 0, 0);
     peers_set_broker(peers, 2, "127.0.0.1", port);
-    peers_ask(peers, 2, &greeting.request);
+    peers_send(peers, 2, &greeting.request);
     sem_wait(&greeting.ended);
     sem_destroy(&greeting.ended);
     return greeting.error;
@@ -154,34 +154,34 @@ static enum pst_status start_peers(struct visitor *visitor, struct peers **ret)
     return peers_start(&settings, ret, &visitor->messages);
 }
 
-static link_err_t visit_node(struct visitor *visitor, uint16_t port)
+static link_err_t connect_to_node(struct visitor *visitor, uint16_t port)
 {
     struct peers *peers;
     link_err_t error;
 
     assert_int_equal(start_peers(visitor, &peers), PST_OK);
-    error = ask_node(peers, port);
+    error = send_to_node(peers, port);
     peers_stop(peers);
     peers_free(peers);
     return error;
 }
 
-static void a_listener_for_brokers_takes_us_by_name_and_password(void **state)
+static void the_broker_authenticates_with_name_and_password(void **state)
 {
     set_login(*state, "node", "secret");
-    assert_int_equal(visit_node(*state, guarded.port), LINK_ERR_NONE);
+    assert_int_equal(connect_to_node(*state, guarded.port), LINK_ERR_NONE);
     assert_int_equal(guarded.logins, 1);
     set_login(*state, "node", "guessed");
-    assert_int_equal(visit_node(*state, guarded.port), LINK_ERR_AUTHENTICATION);
+    assert_int_equal(connect_to_node(*state, guarded.port), LINK_ERR_AUTHENTICATION);
 }
 
 static void the_certificate_must_be_for_the_host(void **state)
 {
     set_login(*state, "node", "secret");
-    assert_int_equal(visit_node(*state, stranger.port), LINK_ERR_TLS);
+    assert_int_equal(connect_to_node(*state, stranger.port), LINK_ERR_TLS);
     assert_int_equal(stranger.logins, 0);
     set(*state, "ssl.endpoint.identification.algorithm", "");
-    assert_int_equal(visit_node(*state, stranger.port), LINK_ERR_NONE);
+    assert_int_equal(connect_to_node(*state, stranger.port), LINK_ERR_NONE);
 }
 
 static void write_trusted(const char *path, const struct made_certificate *trusted)
@@ -196,7 +196,7 @@ static void write_trusted(const char *path, const struct made_certificate *trust
 }
 
 /* At first the trust store has the wrong CA. */
-static void renewed_certificates_count_for_the_next_connection(void **state)
+static void reloaded_certificates_apply_to_the_next_connection(void **state)
 {
     struct visitor *visitor = *state;
     struct made_certificate other = make_certificate(&(struct certificate_spec){.name = "another authority"});
@@ -210,12 +210,12 @@ static void renewed_certificates_count_for_the_next_connection(void **state)
     set(visitor, "listener.name.nodes.ssl.truststore.location", path);
     set_login(visitor, "node", "secret");
     assert_int_equal(start_peers(visitor, &peers), PST_OK);
-    assert_int_equal(ask_node(peers, guarded.port), LINK_ERR_TLS);
+    assert_int_equal(send_to_node(peers, guarded.port), LINK_ERR_TLS);
     snprintf(path, sizeof path, "%s/elsewhere.pem", root);
-    write_trusted(path, &authority);
+    write_trusted(path, &ca);
     set(visitor, "listener.name.nodes.ssl.truststore.location", path);
-    certificates_renew(visitor->certificates, &visitor->options);
-    while (ask_node(peers, guarded.port) !=
+    certificates_reload(visitor->certificates, &visitor->options);
+    while (send_to_node(peers, guarded.port) !=
            LINK_ERR_NONE) /* requests fail with the last error until the backoff ends */
         usleep(1000);
     peers_stop(peers);
@@ -223,7 +223,7 @@ static void renewed_certificates_count_for_the_next_connection(void **state)
     temp_dir_remove(root);
 }
 
-static void a_missing_password_is_told_at_the_start(void **state)
+static void a_missing_password_is_reported_at_the_start(void **state)
 {
     struct visitor *visitor = *state;
     struct peers *peers;
@@ -235,12 +235,13 @@ static void a_missing_password_is_told_at_the_start(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_listener_for_brokers_takes_us_by_name_and_password, open_visitor,
+        cmocka_unit_test_setup_teardown(the_broker_authenticates_with_name_and_password, open_visitor,
                                         close_visitor),
         cmocka_unit_test_setup_teardown(the_certificate_must_be_for_the_host, open_visitor, close_visitor),
-        cmocka_unit_test_setup_teardown(renewed_certificates_count_for_the_next_connection, open_visitor,
+        cmocka_unit_test_setup_teardown(reloaded_certificates_apply_to_the_next_connection, open_visitor,
                                         close_visitor),
-        cmocka_unit_test_setup_teardown(a_missing_password_is_told_at_the_start, open_visitor, close_visitor),
+        cmocka_unit_test_setup_teardown(a_missing_password_is_reported_at_the_start, open_visitor,
+                                        close_visitor),
     };
 
     return cmocka_run_group_tests(tests, start_brokers, guarded_brokers_stop);

@@ -32,8 +32,8 @@ struct node {
 static const struct api_versions_response_api_version apis[] = {
     {API_API_VERSIONS, 0, 4}, {API_ALLOCATE_PRODUCER_IDS, 0, 0}, {API_DESCRIBE_CLUSTER, 0, 1}};
 
-static bool answer_as_told(struct fake_node *fake, const struct request_header *header,
-                           struct wire_reader *body, struct buf *out)
+static bool respond_as_scripted(struct fake_node *fake, const struct request_header *header,
+                                struct wire_reader *body, struct buf *out)
 {
     const struct node *node = CONTAINER_OF(fake, struct node, fake);
     const struct message_schema *schema = api_find(header->api_key)->response;
@@ -57,7 +57,8 @@ static bool answer_as_told(struct fake_node *fake, const struct request_header *
 
 static void node_start(struct node *node, int number)
 {
-    *node = (struct node){.number = number, .fake = {.apis = apis, .api_count = 3, .answer = answer_as_told}};
+    *node =
+        (struct node){.number = number, .fake = {.apis = apis, .api_count = 3, .reply = respond_as_scripted}};
     fake_node_start(&node->fake);
 }
 
@@ -124,7 +125,7 @@ static void prepare(struct inquiry *inquiry, int64_t timeout_ms)
                                 .request = {.api_key = API_ALLOCATE_PRODUCER_IDS,
                                             .body = &inquiry->ids,
                                             .timeout_ms = timeout_ms,
-                                            .answered = note_inquiry}};
+                                            .on_response = note_inquiry}};
     sem_init(&inquiry->ended, 0, 0);
 }
 
@@ -134,34 +135,34 @@ static void await(struct inquiry *inquiry)
     sem_destroy(&inquiry->ended);
 }
 
-static void ask_broker(struct stage *stage, int32_t id, int64_t timeout_ms, struct inquiry *inquiry)
+static void send_to_broker(struct stage *stage, int32_t id, int64_t timeout_ms, struct inquiry *inquiry)
 {
     prepare(inquiry, timeout_ms);
-    peers_ask(stage->peers, id, &inquiry->request);
+    peers_send(stage->peers, id, &inquiry->request);
     await(inquiry);
 }
 
 /* ---- tests ---- */
 
-static void a_broker_is_asked_where_it_was_last_heard_of(void **state)
+static void requests_go_to_a_brokers_latest_address(void **state)
 {
     struct stage *stage = *state;
     struct inquiry inquiry;
 
-    ask_broker(stage, 7, PATIENCE_MS, &inquiry);
+    send_to_broker(stage, 7, PATIENCE_MS, &inquiry);
     assert_int_equal(inquiry.error, LINK_ERR_TRANSPORT);
     for (int i = 0; i < 2; i++) {
         peers_set_broker(stage->peers, 7, "127.0.0.1", stage->nodes[i].fake.port);
-        ask_broker(stage, 7, PATIENCE_MS, &inquiry);
+        send_to_broker(stage, 7, PATIENCE_MS, &inquiry);
         assert_int_equal(inquiry.error, LINK_ERR_NONE);
         assert_int_equal(inquiry.by, i);
     }
     peers_set_broker(stage->peers, 7, NULL, 0);
-    ask_broker(stage, 7, PATIENCE_MS, &inquiry);
+    send_to_broker(stage, 7, PATIENCE_MS, &inquiry);
     assert_int_equal(inquiry.error, LINK_ERR_TRANSPORT);
 }
 
-static void a_broker_that_leaves_ends_what_it_was_asked(void **state)
+static void requests_to_a_broker_fail_when_it_leaves(void **state)
 {
     struct stage *stage = *state;
     struct inquiry inquiry;
@@ -169,25 +170,25 @@ static void a_broker_that_leaves_ends_what_it_was_asked(void **state)
     stage->nodes[0].silent = true;
     peers_set_broker(stage->peers, 7, "127.0.0.1", stage->nodes[0].fake.port);
     prepare(&inquiry, PATIENCE_MS);
-    peers_ask(stage->peers, 7, &inquiry.request);
-    while (stage->nodes[0].fake.asked == 0)
+    peers_send(stage->peers, 7, &inquiry.request);
+    while (stage->nodes[0].fake.request_count == 0)
         usleep(1000);
     peers_set_broker(stage->peers, 7, NULL, 0);
     await(&inquiry);
     assert_int_equal(inquiry.error, LINK_ERR_TRANSPORT);
 }
 
-static void without_an_answer_in_time_the_connection_goes_too(void **state)
+static void a_timeout_closes_the_connection(void **state)
 {
     struct stage *stage = *state;
     struct inquiry inquiry;
 
     stage->nodes[0].silent = true;
     peers_set_broker(stage->peers, 7, "127.0.0.1", stage->nodes[0].fake.port);
-    ask_broker(stage, 7, 200, &inquiry);
+    send_to_broker(stage, 7, 200, &inquiry);
     assert_int_equal(inquiry.error, LINK_ERR_TIMED_OUT);
     stage->nodes[0].silent = false;
-    ask_broker(stage, 7, PATIENCE_MS, &inquiry);
+    send_to_broker(stage, 7, PATIENCE_MS, &inquiry);
     assert_int_equal(inquiry.error, LINK_ERR_NONE);
     assert_int_equal(stage->nodes[0].fake.accepted, 2);
 }
@@ -198,14 +199,14 @@ static void requests_wait_until_a_controller_is_known(void **state)
     struct inquiry first, second;
 
     prepare(&first, 50);
-    peers_ask_controller(stage->peers, LINE_OTHERS, &first.request);
+    peers_send_to_controller(stage->peers, CONNECTION_OTHERS, &first.request);
     await(&first);
     assert_int_equal(first.error, LINK_ERR_TIMED_OUT);
 
     prepare(&first, PATIENCE_MS);
     prepare(&second, PATIENCE_MS);
-    peers_ask_controller(stage->peers, LINE_OTHERS, &first.request);
-    peers_ask_controller(stage->peers, LINE_FORWARDED, &second.request);
+    peers_send_to_controller(stage->peers, CONNECTION_OTHERS, &first.request);
+    peers_send_to_controller(stage->peers, CONNECTION_FORWARDED, &second.request);
     peers_set_controller(stage->peers, 3000, "127.0.0.1", stage->nodes[1].fake.port);
     await(&first);
     await(&second);
@@ -221,13 +222,13 @@ static void the_next_controller_gets_what_the_last_has_not_done(void **state)
     stage->nodes[0].error = KAFKA_NOT_CONTROLLER;
     peers_set_controller(stage->peers, 3000, "127.0.0.1", stage->nodes[0].fake.port);
     prepare(&refused, PATIENCE_MS);
-    peers_ask_controller(stage->peers, LINE_OTHERS, &refused.request);
-    while (stage->nodes[0].fake.asked < 2)
+    peers_send_to_controller(stage->peers, CONNECTION_OTHERS, &refused.request);
+    while (stage->nodes[0].fake.request_count < 2)
         usleep(1000);
     stage->nodes[0].silent = true;
     prepare(&unanswered, PATIENCE_MS);
-    peers_ask_controller(stage->peers, LINE_PARTITIONS, &unanswered.request);
-    while (stage->nodes[0].fake.asked < 4)
+    peers_send_to_controller(stage->peers, CONNECTION_PARTITIONS, &unanswered.request);
+    while (stage->nodes[0].fake.request_count < 4)
         usleep(1000);
     peers_set_controller(stage->peers, 3001, "127.0.0.1", stage->nodes[1].fake.port);
     await(&refused);
@@ -236,7 +237,7 @@ static void the_next_controller_gets_what_the_last_has_not_done(void **state)
     assert_int_equal(unanswered.by, 1);
 }
 
-static void a_controller_that_breaks_off_is_asked_again(void **state)
+static void a_request_is_retried_when_the_controller_disconnects(void **state)
 {
     struct stage *stage = *state;
     struct inquiry inquiry;
@@ -244,8 +245,8 @@ static void a_controller_that_breaks_off_is_asked_again(void **state)
     stage->nodes[0].silent = true;
     peers_set_controller(stage->peers, 3000, "127.0.0.1", stage->nodes[0].fake.port);
     prepare(&inquiry, PATIENCE_MS);
-    peers_ask_controller(stage->peers, LINE_OTHERS, &inquiry.request);
-    while (stage->nodes[0].fake.asked == 0)
+    peers_send_to_controller(stage->peers, CONNECTION_OTHERS, &inquiry.request);
+    while (stage->nodes[0].fake.request_count == 0)
         usleep(1000);
     fake_node_stop(&stage->nodes[0].fake);
     peers_set_controller(stage->peers, 3001, "127.0.0.1", stage->nodes[1].fake.port);
@@ -255,57 +256,58 @@ static void a_controller_that_breaks_off_is_asked_again(void **state)
 
 /* ---- a dedicated connection ---- */
 
-struct private_line {
+struct dedicated_connection {
     struct stage *stage;
-    struct peer_line *line;
+    struct peer_connection *connection;
     struct peer_request request;
     struct describe_cluster_request body;
-    int answers;
+    int responses;
     int16_t version;
     struct frame_ref *frame;
     sem_t ended;
 };
 
-static void end_private_line(struct peer_request *request, link_err_t error, const char *text,
-                             const void *response)
+static void end_dedicated_connection(struct peer_request *request, link_err_t error, const char *text,
+                                     const void *response)
 {
-    struct private_line *mine = CONTAINER_OF(request, struct private_line, request);
+    struct dedicated_connection *mine = CONTAINER_OF(request, struct dedicated_connection, request);
 
     (void)text;
     assert_int_equal(error, LINK_ERR_NONE);
     assert_true(str_equal_text(((const struct describe_cluster_response *)response)->cluster_id, CLUSTER));
-    if (++mine->answers == 1) {
-        peer_line_send(mine->line, request);
+    if (++mine->responses == 1) {
+        peer_connection_send(mine->connection, request);
         return;
     }
     mine->version = request->version;
     mine->frame = frame_ref_share(request->frame);
-    peer_line_free(mine->line); /* while its channel is handling this response */
+    peer_connection_free(mine->connection); /* while its channel is handling this response */
     sem_post(&mine->ended);
 }
 
-static void begin_private_line(void *arg)
+static void begin_dedicated_connection(void *arg)
 {
-    struct private_line *mine = arg;
+    struct dedicated_connection *mine = arg;
 
-    mine->line = peer_line_new(mine->stage->peers, PEER_BROKER, "127.0.0.1", mine->stage->nodes[0].fake.port);
-    assert_non_null(mine->line);
-    peer_line_send(mine->line, &mine->request);
+    mine->connection =
+        peer_connection_new(mine->stage->peers, PEER_BROKER, "127.0.0.1", mine->stage->nodes[0].fake.port);
+    assert_non_null(mine->connection);
+    peer_connection_send(mine->connection, &mine->request);
 }
 
 static void the_highest_common_version_is_sent(void **state)
 {
-    struct private_line mine = {.stage = *state,
-                                .request = {.api_key = API_DESCRIBE_CLUSTER,
-                                            .version_min = 1, /* the node supports no later version */
-                                            .version_max = 2,
-                                            .body = &mine.body,
-                                            .timeout_ms = PATIENCE_MS,
-                                            .answered = end_private_line}};
+    struct dedicated_connection mine = {.stage = *state,
+                                        .request = {.api_key = API_DESCRIBE_CLUSTER,
+                                                    .version_min = 1, /* the node supports no later version */
+                                                    .version_max = 2,
+                                                    .body = &mine.body,
+                                                    .timeout_ms = PATIENCE_MS,
+                                                    .on_response = end_dedicated_connection}};
 
     message_init(&describe_cluster_request_schema, &mine.body);
     sem_init(&mine.ended, 0, 0);
-    reactor_run(peers_reactor(mine.stage->peers), begin_private_line, &mine);
+    reactor_run(peers_reactor(mine.stage->peers), begin_dedicated_connection, &mine);
     sem_wait(&mine.ended);
     sem_destroy(&mine.ended);
     assert_int_equal(mine.version, 1);
@@ -347,31 +349,30 @@ static void everything_ends_with_the_peers(void **state)
     peers_set_broker(stage->peers, 7, "127.0.0.1", stage->nodes[0].fake.port);
     prepare(&broker, PATIENCE_MS);
     prepare(&controller, PATIENCE_MS);
-    peers_ask(stage->peers, 7, &broker.request);
-    peers_ask_controller(stage->peers, LINE_OTHERS, &controller.request);
-    while (stage->nodes[0].fake.asked == 0)
+    peers_send(stage->peers, 7, &broker.request);
+    peers_send_to_controller(stage->peers, CONNECTION_OTHERS, &controller.request);
+    while (stage->nodes[0].fake.request_count == 0)
         usleep(1000);
     peers_stop(stage->peers);
     await(&broker);
     await(&controller);
     assert_int_equal(broker.error, LINK_ERR_CLOSED);
     assert_int_equal(controller.error, LINK_ERR_CLOSED);
-    ask_broker(stage, 7, PATIENCE_MS, &late);
+    send_to_broker(stage, 7, PATIENCE_MS, &late);
     assert_int_equal(late.error, LINK_ERR_CLOSED);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_broker_is_asked_where_it_was_last_heard_of, open_stage,
-                                        close_stage),
-        cmocka_unit_test_setup_teardown(a_broker_that_leaves_ends_what_it_was_asked, open_stage, close_stage),
-        cmocka_unit_test_setup_teardown(without_an_answer_in_time_the_connection_goes_too, open_stage,
-                                        close_stage),
+        cmocka_unit_test_setup_teardown(requests_go_to_a_brokers_latest_address, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(requests_to_a_broker_fail_when_it_leaves, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(a_timeout_closes_the_connection, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(requests_wait_until_a_controller_is_known, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(the_next_controller_gets_what_the_last_has_not_done, open_stage,
                                         close_stage),
-        cmocka_unit_test_setup_teardown(a_controller_that_breaks_off_is_asked_again, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(a_request_is_retried_when_the_controller_disconnects, open_stage,
+                                        close_stage),
         cmocka_unit_test_setup_teardown(the_highest_common_version_is_sent, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(any_controller_knows_the_cluster, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(everything_ends_with_the_peers, open_stage, close_stage),

@@ -71,7 +71,7 @@ static void assert_logged(const struct fixture *fixture, const char *text)
         fail_msg("no '%s' in: %s", text, log);
 }
 
-static void this_broker_counts_before_all_and_these_before_the_file(void **state)
+static void broker_configs_override_cluster_defaults_which_override_the_file(void **state)
 {
     struct fixture *fixture = *state;
 
@@ -89,7 +89,7 @@ static void this_broker_counts_before_all_and_these_before_the_file(void **state
     assert_logged(fixture, NULL);
 }
 
-static void an_altered_value_that_cannot_be_taken_is_passed_over(void **state)
+static void an_invalid_altered_value_is_ignored(void **state)
 {
     struct fixture *fixture = *state;
 
@@ -114,7 +114,7 @@ static void altered_values_that_contradict_the_file_leave_both_as_they_are_there
     assert_logged(fixture, "log.cleaner.min.compaction.lag.ms (100) must not be above");
 }
 
-static void access_control_entries_without_an_authorizer_are_told(void **state)
+static void acls_without_an_authorizer_cause_a_warning(void **state)
 {
     /* frame version, type, version; id; topic "t", literal; User:a, *; READ, ALLOW; no tags */
     static const char acl[] = "\1\22\0"
@@ -124,7 +124,8 @@ static void access_control_entries_without_an_authorizer_are_told(void **state)
     struct fixture *fixture = *state;
 
     assert_int_equal(
-        change_keep(&fixture->change, STR_LITERAL("quota"), str_of_bytes(quota, sizeof quota), true), PST_OK);
+        change_put_opaque(&fixture->change, STR_LITERAL("quota"), str_of_bytes(quota, sizeof quota), true),
+        PST_OK);
     apply(fixture);
     assert_logged(fixture, NULL);
     assert_int_equal(record_apply(&fixture->change, str_of_bytes(acl, sizeof acl)), PST_OK);
@@ -163,10 +164,10 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(this_broker_counts_before_all_and_these_before_the_file),
-        TEST(an_altered_value_that_cannot_be_taken_is_passed_over),
+        TEST(broker_configs_override_cluster_defaults_which_override_the_file),
+        TEST(an_invalid_altered_value_is_ignored),
         TEST(altered_values_that_contradict_the_file_leave_both_as_they_are_there),
-        TEST(access_control_entries_without_an_authorizer_are_told),
+        TEST(acls_without_an_authorizer_cause_a_warning),
         TEST(a_listener_has_what_was_altered_for_it),
     };
 

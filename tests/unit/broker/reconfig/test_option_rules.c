@@ -14,7 +14,7 @@
 
 /* Returns what a daemon with these lines in its file prints before it opens anything; "" if it would start
  * silently. */
-static enum pst_status check(const char *lines, char *ret_said, size_t room)
+static enum pst_status check(const char *lines, char *ret_output, size_t room)
 {
     char path[] = "/tmp/penstock-options-XXXXXX";
     int fd = mkstemp(path);
@@ -30,7 +30,7 @@ static enum pst_status check(const char *lines, char *ret_said, size_t room)
     status = options_load(&options, path, &messages);
     if (status == PST_OK)
         status = options_check(&options, &messages);
-    snprintf(ret_said, room, "%.*s", STR_FORMAT(buf_view(&messages)));
+    snprintf(ret_output, room, "%.*s", STR_FORMAT(buf_view(&messages)));
     options_free(&options);
     buf_free(&messages);
     remove(path);
@@ -39,19 +39,19 @@ static enum pst_status check(const char *lines, char *ret_said, size_t room)
 
 struct row {
     const char *lines;
-    const char *said; /* a substring of the output */
+    const char *output; /* a substring of the output */
 };
 
 static void assert_all(const struct row *rows, size_t count, enum pst_status expected)
 {
-    char said[2000];
+    char output[2000];
 
     for (size_t i = 0; i < count; i++) {
-        enum pst_status status = check(rows[i].lines, said, sizeof said);
+        enum pst_status status = check(rows[i].lines, output, sizeof output);
 
-        if (status != expected || strstr(said, rows[i].said) == NULL ||
-            (rows[i].said[0] == '\0' && said[0] != '\0'))
-            fail_msg("%s\ngives %s: %s", rows[i].lines, pst_status_text(status), said);
+        if (status != expected || strstr(output, rows[i].output) == NULL ||
+            (rows[i].output[0] == '\0' && output[0] != '\0'))
+            fail_msg("%s\ngives %s: %s", rows[i].lines, pst_status_text(status), output);
     }
 }
 
@@ -92,7 +92,7 @@ static void contradictions_are_refused(void **state)
     assert_all(taken, COUNT(taken), PST_OK);
 }
 
-static void a_listener_speaks_what_the_map_says(void **state)
+static void the_protocol_map_sets_a_listeners_protocol(void **state)
 {
 #define SECURE "listeners=SECURE://127.0.0.1:0\nlistener.security.protocol.map="
     static const struct row refused[] = {
@@ -275,12 +275,12 @@ static void an_open_broker_is_warned_of_once(void **state)
         {ACLS "listeners=A://:0", ""},
         {ACLS "listeners=A://:0\nsuper.users=User:admin;User:ANONYMOUS", "any client that reaches A " OPEN},
     };
-    char said[2000];
+    char output[2000];
 
     (void)state;
     assert_all(taken, COUNT(taken), PST_OK);
-    assert_int_equal(check("listeners=A://:0,B://:0", said, sizeof said), PST_OK);
-    assert_null(strchr(strchr(said, '\n') + 1, '\n'));
+    assert_int_equal(check("listeners=A://:0,B://:0", output, sizeof output), PST_OK);
+    assert_null(strchr(strchr(output, '\n') + 1, '\n'));
 }
 
 static void every_spelling_of_all_addresses_is_known(void **state)
@@ -299,7 +299,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(contradictions_are_refused),
-        cmocka_unit_test(a_listener_speaks_what_the_map_says),
+        cmocka_unit_test(the_protocol_map_sets_a_listeners_protocol),
         cmocka_unit_test(addresses_that_nobody_can_use_are_refused),
         cmocka_unit_test(a_cluster_is_joined_by_its_controllers),
         cmocka_unit_test(what_restricts_clients_is_not_dropped),

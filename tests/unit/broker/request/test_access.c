@@ -114,8 +114,8 @@ static void a_denial_does_not_reveal_what_exists(void **state)
 
     (void)state;
     assert_int_equal(metadata_open(&settings, &env.metadata, &text), PST_OK);
-    metadata_register(env.metadata, &registration, intent_new());
-    metadata_create_topics(env.metadata, &topic, 1, false, arena, intent_new());
+    metadata_register(env.metadata, &registration, metadata_op_new());
+    metadata_create_topics(env.metadata, &topic, 1, false, arena, metadata_op_new());
     assert_int_equal(topic.error, KAFKA_NONE);
     partition = partition_new(NULL, TOPIC, &topic.id, 0, NULL);
     assert_non_null(partition);

@@ -52,7 +52,7 @@ static bool open_request(struct fake_node *node, const struct request_header *he
     struct envelope_request request;
     struct request_header inner;
     struct wire_reader reader;
-    struct buf answer;
+    struct buf reply;
 
     (void)node;
     if (silent)
@@ -66,13 +66,13 @@ static bool open_request(struct fake_node *node, const struct request_header *he
     BUG_ON(request_header_decode(&reader, &inner) != PST_OK);
     message_init(&envelope_response_schema, &response);
     response.error_code = envelope_error;
-    buf_init(&answer, 10000);
+    buf_init(&reply, 10000);
     if (envelope_error == KAFKA_NONE) {
-        fill_unregistered(&inner, &reader, arena, &answer);
-        response.response_data = buf_view(&answer);
+        fill_unregistered(&inner, &reader, arena, &reply);
+        response.response_data = buf_view(&reply);
     }
     BUG_ON(message_encode(&envelope_response_schema, 0, &response, out) != PST_OK);
-    buf_free(&answer);
+    buf_free(&reply);
     arena_free(arena);
     return true;
 }
@@ -88,7 +88,7 @@ static int set_up(void **state)
     (void)state;
     buf_init(&messages, 1000);
     metadata.dir = root = temp_dir_make();
-    controller = (struct fake_node){.apis = apis, .api_count = 4, .answer = open_request};
+    controller = (struct fake_node){.apis = apis, .api_count = 4, .reply = open_request};
     fake_node_start(&controller);
     stage = (struct api_stage){.env = {.node_id = 1}};
     assert_int_equal(metadata_open(&metadata, &stage.env.metadata, &text), PST_OK);
@@ -119,7 +119,8 @@ static const struct unregister_broker_request seven = {.broker_id = 7};
 
 static void the_client_gets_the_controllers_response(void **state)
 {
-    const struct unregister_broker_response *response = api_ask(&stage, API_UNREGISTER_BROKER, 0, &seven);
+    const struct unregister_broker_response *response =
+        api_round_trip(&stage, API_UNREGISTER_BROKER, 0, &seven);
 
     (void)state;
     assert_int_equal(response->error_code, KAFKA_BROKER_ID_NOT_REGISTERED);
@@ -133,7 +134,7 @@ static void envelope_errors_are_not_blamed_on_the_client(void **state)
     (void)state;
     /* this broker, not the client, lacks the permission */
     envelope_error = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
-    response = api_ask(&stage, API_UNREGISTER_BROKER, 0, &seven);
+    response = api_round_trip(&stage, API_UNREGISTER_BROKER, 0, &seven);
     assert_int_equal(response->error_code, KAFKA_UNKNOWN_SERVER_ERROR);
     envelope_error = KAFKA_NONE;
 }
@@ -155,7 +156,7 @@ static int16_t highest_version(int16_t api_key)
 {
     struct api_versions_request request = {.client_software_name = STR_LITERAL("test"),
                                            .client_software_version = STR_LITERAL("1")};
-    const struct api_versions_response *response = api_ask(&stage, API_API_VERSIONS, 4, &request);
+    const struct api_versions_response *response = api_round_trip(&stage, API_API_VERSIONS, 4, &request);
 
     for (int32_t i = 0; i < response->api_keys_count; i++) {
         if (response->api_keys[i].api_key == api_key)
@@ -182,9 +183,9 @@ static void each_topic_gets_the_error_of_a_timed_out_request(void **state)
 
     (void)state;
     silent = true;
-    controller.asked = 0;
+    controller.request_count = 0;
     fd = api_send(&stage, API_DELETE_TOPICS, 5, &request);
-    while (controller.asked == 0)
+    while (controller.request_count == 0)
         usleep(1000);
     peers_stop(stage.env.peers);
     response = api_receive(&stage, fd, API_DELETE_TOPICS, 5);

@@ -28,15 +28,15 @@ static union {
     struct create_partitions_response grown;
     struct describe_configs_response described;
     struct incremental_alter_configs_response altered;
-} answer; /* its lists are in the call's arena */
-static size_t answer_bytes;
+} captured; /* its lists are in the call's arena */
+static size_t captured_bytes;
 
 void call_respond(struct call *call, const void *response)
 {
     (void)call;
-    assert_true(answer_bytes > 0);
-    memcpy(&answer, response, answer_bytes);
-    answer_bytes = 0;
+    assert_true(captured_bytes > 0);
+    memcpy(&captured, response, captured_bytes);
+    captured_bytes = 0;
 }
 
 void call_fail(struct call *call, const char *why)
@@ -68,7 +68,7 @@ void forward_close(struct call *call)
 struct fixture {
     char *root;
     struct broker_options options;
-    struct making_progress making;
+    struct topic_creation_progress creation;
     struct api_env env;
     struct call call;
     struct uuid topic_id; /* of "t", which has one partition */
@@ -118,13 +118,13 @@ static int set_up(void **state)
     f->env = (struct api_env){.clock = &real_clock,
                               .options = &f->options,
                               .file_options = &f->options,
-                              .making = &f->making,
+                              .creation = &f->creation,
                               .node_id = 1};
     f->call = (struct call){
         .env = &f->env, .arena = arena_new(1u << 20), .principal = &principal_anonymous, .version = 7};
     assert_int_equal(metadata_open(&settings, &f->env.metadata, &text), PST_OK);
-    metadata_register(f->env.metadata, &registration, intent_new());
-    metadata_create_topics(f->env.metadata, &topic, 1, false, f->call.arena, intent_new());
+    metadata_register(f->env.metadata, &registration, metadata_op_new());
+    metadata_create_topics(f->env.metadata, &topic, 1, false, f->call.arena, metadata_op_new());
     assert_int_equal(topic.error, KAFKA_NONE);
     f->topic_id = topic.id;
     *state = f;
@@ -143,16 +143,16 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void ask(struct fixture *f, api_handler handler, enum acl_operation operation, void *request,
-                size_t response_bytes)
+static void run_handler(struct fixture *f, api_handler handler, enum acl_operation operation, void *request,
+                        size_t response_bytes)
 {
     const struct api_row row = {.operation = operation, .resource = ACL_TOPIC, .instead = operation};
 
     f->call.row = &row;
     f->call.request = request;
-    answer_bytes = response_bytes;
+    captured_bytes = response_bytes;
     handler(&f->call);
-    assert_int_equal(answer_bytes, 0);
+    assert_int_equal(captured_bytes, 0);
 }
 
 static void create(struct fixture *f, struct str name)
@@ -161,7 +161,7 @@ static void create(struct fixture *f, struct str name)
         .name = name, .num_partitions = 1, .replication_factor = 1};
     struct create_topics_request request = {.topics = &topic, .topics_count = 1};
 
-    ask(f, api_handle_create_topics, ACL_CREATE, &request, sizeof answer.created);
+    run_handler(f, api_handle_create_topics, ACL_CREATE, &request, sizeof captured.created);
 }
 
 static void delete_topic(struct fixture *f, struct str name, struct uuid id)
@@ -169,7 +169,7 @@ static void delete_topic(struct fixture *f, struct str name, struct uuid id)
     struct delete_topics_request_delete_topic_state topic = {.name = name, .topic_id = id};
     struct delete_topics_request request = {.topics = &topic, .topics_count = 1};
 
-    ask(f, api_handle_delete_topics, ACL_DELETE, &request, sizeof answer.deleted);
+    run_handler(f, api_handle_delete_topics, ACL_DELETE, &request, sizeof captured.deleted);
 }
 
 /* Returns -1 if the topic does not exist. */
@@ -194,15 +194,15 @@ static void topics_stay_as_they_are_without_permission(void **state)
 
     f->env.authorizer = &locked;
     create(f, STR_LITERAL("new"));
-    assert_int_equal(answer.created.topics[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    assert_int_equal(captured.created.topics[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
     assert_int_equal(partition_count(f, STR_LITERAL("new")), -1);
     delete_topic(f, STR_LITERAL("t"), (struct uuid){{0}});
-    assert_int_equal(answer.deleted.responses[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    assert_int_equal(captured.deleted.responses[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
     delete_topic(f, str_null(), f->topic_id);
-    assert_int_equal(answer.deleted.responses[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
-    assert_true(str_is_null(answer.deleted.responses[0].name));
-    ask(f, api_handle_create_partitions, ACL_ALTER, &growth, sizeof answer.grown);
-    assert_int_equal(answer.grown.results[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    assert_int_equal(captured.deleted.responses[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    assert_true(str_is_null(captured.deleted.responses[0].name));
+    run_handler(f, api_handle_create_partitions, ACL_ALTER, &growth, sizeof captured.grown);
+    assert_int_equal(captured.grown.results[0].error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
     assert_int_equal(partition_count(f, STR_LITERAL("t")), 1);
 }
 
@@ -212,13 +212,13 @@ static void permission_for_the_cluster_is_enough_to_create_and_delete(void **sta
 
     f->env.authorizer = &of_cluster;
     create(f, STR_LITERAL("new"));
-    assert_int_equal(answer.created.topics[0].error_code, KAFKA_NONE);
-    assert_int_equal(answer.created.topics[0].topic_config_error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
-    assert_int_equal(answer.created.topics[0].configs_count, 0);
-    assert_int_equal(answer.created.topics[0].num_partitions, -1);
+    assert_int_equal(captured.created.topics[0].error_code, KAFKA_NONE);
+    assert_int_equal(captured.created.topics[0].topic_config_error_code, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    assert_int_equal(captured.created.topics[0].configs_count, 0);
+    assert_int_equal(captured.created.topics[0].num_partitions, -1);
     assert_int_equal(partition_count(f, STR_LITERAL("new")), 1);
     delete_topic(f, str_null(), f->topic_id);
-    assert_int_equal(answer.deleted.responses[0].error_code, KAFKA_NONE);
+    assert_int_equal(captured.deleted.responses[0].error_code, KAFKA_NONE);
     assert_int_equal(partition_count(f, STR_LITERAL("t")), -1);
 }
 
@@ -247,10 +247,11 @@ static void settings_are_refused_with_the_error_of_their_resource(void **state)
             .resource_type = (int8_t)rows[i].type, .resource_name = str_of(rows[i].name)};
         struct incremental_alter_configs_request alteration = {.resources = &changed, .resources_count = 1};
 
-        ask(f, api_handle_describe_configs, ACL_DESCRIBE_CONFIGS, &description, sizeof answer.described);
-        assert_int_equal(answer.described.results[0].error_code, rows[i].error);
-        ask(f, api_handle_alter_configs, ACL_ALTER_CONFIGS, &alteration, sizeof answer.altered);
-        assert_int_equal(answer.altered.responses[0].error_code, rows[i].error);
+        run_handler(f, api_handle_describe_configs, ACL_DESCRIBE_CONFIGS, &description,
+                    sizeof captured.described);
+        assert_int_equal(captured.described.results[0].error_code, rows[i].error);
+        run_handler(f, api_handle_alter_configs, ACL_ALTER_CONFIGS, &alteration, sizeof captured.altered);
+        assert_int_equal(captured.altered.responses[0].error_code, rows[i].error);
     }
 }
 

@@ -189,29 +189,29 @@ static void a_new_certificate_needs_the_same_names(void **state)
     struct fixture *f = *state;
     long first = serial_of(f, SECURE), second, third;
 
-    certificates_renew(f->certificates, &f->options); /* nothing has changed */
+    certificates_reload(f->certificates, &f->options); /* nothing has changed */
     assert_int_equal(serial_of(f, SECURE), first);
     put_store(f, "common.pem", "BROKER", "DNS:b,DNS:c,DNS:a");
-    certificates_renew(f->certificates, &f->options);
+    certificates_reload(f->certificates, &f->options);
     second = serial_of(f, SECURE);
     assert_true(second != first);
     assert_int_equal(serial_of(f, WITH_LOGIN), second);
 
     put_store(f, "common.pem", "another", "DNS:a,DNS:b,DNS:c");
     expect_refusal(f, &f->options, "is for CN=another,O=Example, the old one for CN=BROKER,O=Example");
-    certificates_renew(f->certificates, &f->options);
+    certificates_reload(f->certificates, &f->options);
     assert_int_equal(serial_of(f, SECURE), second);
     put_store(f, "common.pem", "broker", "DNS:a,DNS:b");
     expect_refusal(f, &f->options, "lacks a host name of the old one");
 
     set_option(&f->options, "ssl.allow.san.changes", "true");
     expect_consent(f, &f->options);
-    certificates_renew(f->certificates, &f->options);
+    certificates_reload(f->certificates, &f->options);
     third = serial_of(f, SECURE);
     assert_true(third != second);
     put_store(f, "common.pem", "another", NULL);
     set_option(&f->options, "ssl.allow.dn.changes", "true");
-    certificates_renew(f->certificates, &f->options);
+    certificates_reload(f->certificates, &f->options);
     assert_true(serial_of(f, SECURE) != third);
 }
 
@@ -228,7 +228,7 @@ static void a_listeners_new_store_affects_only_that_listener(void **state)
                put_store(f, "new.pem", "broker", "DNS:a,DNS:b"));
     expect_consent(f, &next);
     assert_int_equal(serial_of(f, SECURE), before);
-    certificates_renew(f->certificates, &next);
+    certificates_reload(f->certificates, &next);
     assert_true(serial_of(f, SECURE) != before);
     assert_int_equal(serial_of(f, WITH_LOGIN), before);
 

@@ -13,12 +13,13 @@ static unsigned requests;
 /* The first request fails.  The second succeeds without effect, as when the controllers refuse one partition.
  */
 static void assign_reluctantly(struct metadata *md, const struct metadata_directory_assignment *assignments,
-                               unsigned count, struct metadata_intent *intent)
+                               unsigned count, struct metadata_op *op)
 {
     if (++requests > 2)
-        real->assign_directories(md, assignments, count, intent);
+        real->assign_directories(md, assignments, count, op);
     else
-        md_answer_error(md, intent, requests == 1 ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NONE, "a test says so");
+        metadata_complete_with(md, op, requests == 1 ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NONE,
+                               "a test says so");
 }
 
 static int16_t accept_configs(void *arg, enum metadata_resource type, struct str name,
@@ -55,8 +56,8 @@ static struct metadata *metadata_with_topic(const char *dir)
     char *text;
 
     assert_int_equal(metadata_open(&settings, &md, &text), PST_OK);
-    metadata_register(md, &registration, intent_new());
-    metadata_create_topics(md, &topic, 1, false, arena, intent_new());
+    metadata_register(md, &registration, metadata_op_new());
+    metadata_create_topics(md, &topic, 1, false, arena, metadata_op_new());
     assert_int_equal(topic.error, KAFKA_NONE);
     arena_free(arena);
     return md;

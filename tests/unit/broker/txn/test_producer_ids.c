@@ -13,30 +13,30 @@
 
 /* ---- the metadata ---- */
 
-static struct metadata_intent *in_flight; /* NULL if no operation is in flight */
+static struct metadata_op *in_flight; /* NULL if no operation is in flight */
 static int64_t *allocated_first;
 static int64_t next_block;
 
-void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_intent *intent)
+void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op)
 {
     (void)md;
     assert_null(in_flight);
-    in_flight = intent;
+    in_flight = op;
     allocated_first = ret_first;
 }
 
 static void finish_allocation(int16_t error)
 {
-    struct metadata_intent *intent = in_flight;
+    struct metadata_op *op = in_flight;
 
-    assert_non_null(intent);
+    assert_non_null(op);
     in_flight = NULL;
     if (error == KAFKA_NONE) {
         *allocated_first = next_block;
         next_block += METADATA_PRODUCER_ID_BLOCK;
     }
-    intent->error = error;
-    intent->done(intent);
+    op->error = error;
+    op->done(op);
 }
 
 /* The control thread. The test acts in its place only while it is idle. */

@@ -44,8 +44,8 @@ static bool new_producer_id(void *arg, int64_t *ret)
     return true;
 }
 
-static enum txn_marking mark(void *arg, struct shard *shard, struct str id, struct str topic, int32_t index,
-                             const struct txn_marker *marker)
+static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct str id, struct str topic,
+                                         int32_t index, const struct txn_marker *marker)
 {
     const struct txn *txn = txn_find(shard, id);
 
@@ -61,7 +61,8 @@ static enum txn_marking mark(void *arg, struct shard *shard, struct str id, stru
     return world.marking;
 }
 
-static const struct txn_context context = {.new_producer_id = new_producer_id, .mark = mark};
+static const struct txn_context context = {.new_producer_id = new_producer_id,
+                                           .write_txn_marker = write_txn_marker};
 
 static int setup(void **state)
 {
@@ -88,7 +89,7 @@ struct producer {
 static int16_t init(const char *id, const struct producer *claim, struct producer *ret)
 {
     struct init_producer_id_request request;
-    struct asked *asked;
+    struct fixture_call *call;
     int16_t error;
 
     message_init(&init_producer_id_request_schema, &request);
@@ -98,14 +99,14 @@ static int16_t init(const char *id, const struct producer *claim, struct produce
         request.producer_id = claim->id;
         request.producer_epoch = claim->epoch;
     }
-    asked = ask(&fixture, txn_init_producer, &request, 5, &init_producer_id_response_schema);
-    error = asked->error;
+    call = fixture_run(&fixture, txn_init_producer, &request, 5, &init_producer_id_response_schema);
+    error = call->error;
     if (error == KAFKA_NONE) {
-        const struct init_producer_id_response *response = asked->response;
+        const struct init_producer_id_response *response = call->response;
 
         *ret = (struct producer){response->producer_id, response->producer_epoch};
     }
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
@@ -128,16 +129,16 @@ static int16_t add(const char *id, const struct producer *producer, const char *
                                            .version = version,
                                            .partitions = &partition,
                                            .count = 1};
-    struct asked *asked = ask(&fixture, txn_add_partitions, &wanted, 0, NULL);
-    int16_t error = asked->error;
+    struct fixture_call *call = fixture_run(&fixture, txn_add_partitions, &wanted, 0, NULL);
+    int16_t error = call->error;
 
-    asked_free(asked);
+    fixture_call_free(call);
     return error != KAFKA_NONE ? error : partition.error;
 }
 
 /* In version 5, which bumps the epoch, the response has the producer's next id and epoch. */
-static struct asked *send_end_txn(const char *id, const struct producer *producer, bool commit,
-                                  int16_t version)
+static struct fixture_call *send_end_txn(const char *id, const struct producer *producer, bool commit,
+                                         int16_t version)
 {
     struct end_txn_request request;
 
@@ -146,19 +147,19 @@ static struct asked *send_end_txn(const char *id, const struct producer *produce
     request.producer_id = producer->id;
     request.producer_epoch = producer->epoch;
     request.committed = commit;
-    return ask_message(&fixture, txn_end, &end_txn_request_schema, &request, version,
-                       &end_txn_response_schema);
+    return fixture_run_copy(&fixture, txn_end, &end_txn_request_schema, &request, version,
+                            &end_txn_response_schema);
 }
 
 static int16_t end(const char *id, struct producer *producer, bool commit, int16_t version)
 {
-    struct asked *asked = send_end_txn(id, producer, commit, version);
-    const struct end_txn_response *response = asked->response;
-    int16_t error = asked->error;
+    struct fixture_call *call = send_end_txn(id, producer, commit, version);
+    const struct end_txn_response *response = call->response;
+    int16_t error = call->error;
 
     if (error == KAFKA_NONE && version >= END_VERSION_EPOCHS)
         *producer = (struct producer){response->producer_id, response->producer_epoch};
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
@@ -264,12 +265,12 @@ static void timeouts_have_limits(void **state)
     message_init(&init_producer_id_request_schema, &request);
     request.transactional_id = STR_LITERAL("a");
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
-        struct asked *asked;
+        struct fixture_call *call;
 
         request.transaction_timeout_ms = refused[i];
-        asked = ask(&fixture, txn_init_producer, &request, 5, &init_producer_id_response_schema);
-        assert_int_equal(asked->error, KAFKA_INVALID_TRANSACTION_TIMEOUT);
-        asked_free(asked);
+        call = fixture_run(&fixture, txn_init_producer, &request, 5, &init_producer_id_response_schema);
+        assert_int_equal(call->error, KAFKA_INVALID_TRANSACTION_TIMEOUT);
+        fixture_call_free(call);
     }
 }
 
@@ -417,27 +418,27 @@ static void report(int32_t index, int16_t epoch, bool written)
                                           .marker = {.producer_id = 1000, .producer_epoch = epoch},
                                           .written = written};
 
-    asked_free(ask(&fixture, txn_marked, &marked, 0, NULL));
+    fixture_call_free(fixture_run(&fixture, txn_marked, &marked, 0, NULL));
 }
 
 static void end_txn_waits_for_markers_in_flight(void **state)
 {
     struct producer producer = begin("a");
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_PENDING;
-    asked = send_end_txn("a", &producer, true, 4);
-    assert_false(asked->sent);
+    call = send_end_txn("a", &producer, true, 4);
+    assert_false(call->sent);
     report(0, 0, true);
     report(0, 0, true);
-    assert_false(asked->sent);
+    assert_false(call->sent);
     report(1, 7, true); /* belongs to another transaction */
-    assert_false(asked->sent);
+    assert_false(call->sent);
     report(1, 0, false); /* retried, but the client does not wait */
-    assert_true(asked->sent);
-    asked_free(asked);
+    assert_true(call->sent);
+    fixture_call_free(call);
     world.count = 0;
     group_fixture_wait(&fixture, 1000);
     assert_int_equal(world.count, 1);
@@ -453,26 +454,26 @@ static void a_late_result_does_not_count_for_the_next_transaction(void **state)
                                         .topic = STR_LITERAL("t"),
                                         .marker = {.producer_id = 1000},
                                         .written = true};
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_PENDING;
-    asked = send_end_txn("a", &producer, true, 4);
+    call = send_end_txn("a", &producer, true, 4);
     world.marking = TXN_MARKED;
     group_fixture_restart(&fixture);
-    asked_free(asked);
+    fixture_call_free(call);
     group_fixture_wait(&fixture, 1000);
     assert_string_equal(state_of("a"), "CompleteCommit");
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_PENDING;
-    asked = send_end_txn("a", &producer, true, 4);
+    call = send_end_txn("a", &producer, true, 4);
     report(1, 0, true);
-    asked_free(ask(&fixture, txn_marked, &late, 0, NULL));
+    fixture_call_free(fixture_run(&fixture, txn_marked, &late, 0, NULL));
     assert_string_equal(state_of("a"), "PrepareCommit");
     report(0, 0, true);
     assert_string_equal(state_of("a"), "CompleteCommit");
-    asked_free(asked);
+    fixture_call_free(call);
 }
 
 static void a_fenced_coordinator_leaves_the_transaction_to_the_next(void **state)
@@ -484,18 +485,18 @@ static void a_fenced_coordinator_leaves_the_transaction_to_the_next(void **state
                                           .index = 1,
                                           .marker = {.producer_id = 1000},
                                           .fenced = true};
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_PENDING;
-    asked = send_end_txn("a", &producer, true, 4);
+    call = send_end_txn("a", &producer, true, 4);
     report(0, 0, true);
-    asked_free(ask(&fixture, txn_marked, &marked, 0, NULL));
+    fixture_call_free(fixture_run(&fixture, txn_marked, &marked, 0, NULL));
     world.count = 0;
     group_fixture_wait(&fixture, 1000);
-    assert_true(asked->sent); /* the decision is committed */
-    asked_free(asked);
+    assert_true(call->sent); /* the decision is committed */
+    fixture_call_free(call);
     assert_int_equal(world.count, 0);
     assert_string_equal(state_of("a"), "PrepareCommit");
     world.marking = TXN_MARK_FENCED;
@@ -660,19 +661,20 @@ static void a_described_transaction_names_its_partitions(void **state)
     struct producer producer = begin("a");
     struct str id = STR_LITERAL("a");
     const struct describe_transactions_response_transaction_state *response;
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     open_txn("a", &producer, 0);
     assert_int_equal(add("a", &producer, "s", 3, false, 0), KAFKA_NONE);
-    asked = ask(&fixture, txn_describe, &id, 0, &describe_transactions_response_transaction_state_schema);
-    response = asked->response;
+    call =
+        fixture_run(&fixture, txn_describe, &id, 0, &describe_transactions_response_transaction_state_schema);
+    response = call->response;
     assert_true(str_equal_text(response->transaction_state, "Ongoing"));
     assert_int_equal(response->topics_count, 2);
     assert_true(str_equal_text(response->topics[0].topic, "s"));
     assert_int_equal(response->topics[0].partitions[0], 3);
     assert_int_equal(response->topics[1].partitions_count, 2);
-    asked_free(asked);
+    fixture_call_free(call);
 }
 
 int main(void)

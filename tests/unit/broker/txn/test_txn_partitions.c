@@ -19,7 +19,7 @@ static const struct uuid topic_id = {.bytes = {1}};
 
 static void a_marker_does_not_wait_for_a_partition_that_moves(void **state)
 {
-    struct txn_outside outside = {.groups_topic = "__consumer_offsets"};
+    struct marker_router router = {.groups_topic = "__consumer_offsets"};
     struct txn_marker marker = {.producer_id = PRODUCER};
     struct partition *partition;
     struct log_fixture fixture;
@@ -29,22 +29,26 @@ static void a_marker_does_not_wait_for_a_partition_that_moves(void **state)
     log_fixture_open(&fixture, true, 0);
     partition = partition_new(NULL, STR_LITERAL("t"), &topic_id, 0, fixture.log);
     assert_non_null(partition);
-    assert_int_equal(registry_new(&outside.registry), PST_OK);
-    assert_int_equal(registry_add(outside.registry, partition), PST_OK);
-    txn_outside_init(&outside);
-    outside.clock = fixture.env.clock;
+    assert_int_equal(registry_new(&router.registry), PST_OK);
+    assert_int_equal(registry_add(router.registry, partition), PST_OK);
+    marker_router_init(&router);
+    router.clock = fixture.env.clock;
     assert_int_equal(log_pause(fixture.log), PST_OK);
-    assert_int_equal(outside.context.mark(&outside, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
-                     TXN_MARK_FAILED);
+    assert_int_equal(
+        router.context.write_txn_marker(&router, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
+        TXN_MARK_FAILED);
     log_resume(fixture.log);
-    assert_int_equal(outside.context.mark(&outside, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
-                     TXN_MARKED);
-    assert_int_equal(outside.context.mark(&outside, NULL, STR_LITERAL("id"), STR_LITERAL("gone"), 0, &marker),
-                     TXN_MARKED);
+    assert_int_equal(
+        router.context.write_txn_marker(&router, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
+        TXN_MARKED);
+    assert_int_equal(
+        router.context.write_txn_marker(&router, NULL, STR_LITERAL("id"), STR_LITERAL("gone"), 0, &marker),
+        TXN_MARKED);
     marker.coordinator_epoch = -1; /* older than the epoch of the marker above */
-    assert_int_equal(outside.context.mark(&outside, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
-                     TXN_MARK_FENCED);
-    registry_free(outside.registry);
+    assert_int_equal(
+        router.context.write_txn_marker(&router, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
+        TXN_MARK_FENCED);
+    registry_free(router.registry);
     log_fixture_free(&fixture);
 }
 
@@ -71,7 +75,7 @@ static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
 {
     struct record_batch_builder *builder = record_batch_builder_new();
     struct txn_marker marker = {.producer_id = PRODUCER, .commit = true};
-    struct partition_promise promise;
+    struct pending_ack ack;
     struct broker_options options;
     struct api_env env = {.options = &options};
     struct call call = {.env = &env, .version = 11};
@@ -101,8 +105,8 @@ static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
     append = next_append(builder, 1);
     assert_int_equal(produce_check_txn(&call, partition, &append, &must_verify), KAFKA_NONE);
     assert_false(must_verify);
-    assert_int_equal(marker_write(partition, &marker, fixture.env.clock, &promise), APPEND_OK);
-    assert_false(partition_promise_is_open(&promise));
+    assert_int_equal(marker_write(partition, &marker, fixture.env.clock, &ack), APPEND_OK);
+    assert_false(pending_ack_must_wait(&ack));
     log_append(fixture.log, &append, 1);
     assert_int_equal(append.outcome, APPEND_INVALID_TXN_STATE);
     assert_int_equal(log_offsets(fixture.log).last_stable, 2);

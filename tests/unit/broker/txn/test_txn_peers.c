@@ -29,7 +29,7 @@ static struct {
 static _Atomic unsigned sent_count;
 static struct arena *arena;
 
-void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *request)
+void peers_send(struct peers *peers, int32_t broker_id, struct peer_request *request)
 {
     (void)peers;
     assert_true(sent_count < SENT_MAX);
@@ -47,8 +47,7 @@ struct reactor *peers_reactor(struct peers *peers)
 }
 
 /* A stub, because the real quorum provider would link in broker/peers. */
-enum pst_status md_quorum_open(const struct metadata_settings *settings, struct metadata **ret,
-                               char **ret_text)
+enum pst_status quorum_open(const struct metadata_settings *settings, struct metadata **ret, char **ret_text)
 {
     (void)settings;
     (void)ret;
@@ -74,23 +73,23 @@ static int teardown(void **state)
 /* ---- markers ---- */
 
 struct tracked {
-    struct posted_marker posted;
+    struct remote_marker remote;
     int results;
     int16_t error;
 };
 
-static void note_marker(struct posted_marker *posted, int16_t error)
+static void note_marker(struct remote_marker *remote, int16_t error)
 {
-    struct tracked *tracked = CONTAINER_OF(posted, struct tracked, posted);
+    struct tracked *tracked = CONTAINER_OF(remote, struct tracked, remote);
 
     tracked->results++;
     tracked->error = error;
 }
 
-static void post(struct marker_post *to, int32_t broker, struct tracked *tracked, int64_t producer,
+static void post(struct marker_sender *to, int32_t broker, struct tracked *tracked, int64_t producer,
                  const char *topic, int32_t index)
 {
-    *tracked = (struct tracked){.posted = {.topic = str_of(topic),
+    *tracked = (struct tracked){.remote = {.topic = str_of(topic),
                                            .index = index,
                                            .marker = {.producer_id = producer,
                                                       .producer_epoch = 3,
@@ -98,7 +97,7 @@ static void post(struct marker_post *to, int32_t broker, struct tracked *tracked
                                                       .version = 2,
                                                       .commit = producer % 2 == 0},
                                            .done = note_marker}};
-    marker_post_add(to, broker, &tracked->posted);
+    marker_sender_add(to, broker, &tracked->remote);
 }
 
 /* Builds a response in which each partition's error code is its index. */
@@ -134,7 +133,7 @@ static struct write_txn_markers_response respond_to_markers(const struct write_t
 
 static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
 {
-    struct marker_post to = {0};
+    struct marker_sender to = {0};
     const struct write_txn_markers_request *body;
     struct write_txn_markers_response response;
     struct tracked tracked[5];
@@ -146,8 +145,8 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
     post(&to, 2, &tracked[3], 10, "u", 3);
     post(&to, 2, &tracked[4], 11, "t", 0);
     assert_int_equal(sent_count, 0);
-    marker_post_send(&to);
-    marker_post_send(&to); /* nothing new to send */
+    marker_sender_send(&to);
+    marker_sender_send(&to); /* nothing new to send */
     assert_int_equal(sent_count, 2);
     assert_int_equal(sent[1].broker, 2);
     assert_int_equal(sent[1].request->api_key, API_WRITE_TXN_MARKERS);
@@ -160,13 +159,13 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
     assert_true(body->markers[0].transaction_result);
     assert_false(body->markers[1].transaction_result);
     response = respond_to_markers(body);
-    sent[1].request->answered(sent[1].request, 0, NULL, &response);
+    sent[1].request->on_response(sent[1].request, 0, NULL, &response);
     assert_int_equal(tracked[0].error, 6);
     assert_int_equal(tracked[1].error, 0);
     assert_int_equal(tracked[3].error, 3);
     assert_int_equal(tracked[4].results, 1);
     assert_int_equal(tracked[2].results, 0);
-    sent[0].request->answered(sent[0].request, LINK_ERR_TRANSPORT, "gone", NULL);
+    sent[0].request->on_response(sent[0].request, LINK_ERR_TRANSPORT, "gone", NULL);
     assert_int_equal(tracked[2].error, KAFKA_NETWORK_EXCEPTION);
 }
 
@@ -174,13 +173,13 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
 static void a_marker_missing_from_the_response_is_not_written(void **state)
 {
     struct write_txn_markers_response response = {0};
-    struct marker_post to = {0};
+    struct marker_sender to = {0};
     struct tracked tracked;
 
     (void)state;
     post(&to, 2, &tracked, 10, "t", 0);
-    marker_post_send(&to);
-    sent[0].request->answered(sent[0].request, 0, NULL, &response);
+    marker_sender_send(&to);
+    sent[0].request->on_response(sent[0].request, 0, NULL, &response);
     assert_int_equal(tracked.results, 1);
     assert_int_equal(tracked.error, KAFKA_UNKNOWN_SERVER_ERROR);
 }
@@ -191,7 +190,7 @@ static void a_marker_missing_from_the_response_is_not_written(void **state)
 struct node {
     char *root;
     struct metadata *metadata;
-    struct txn_desk *desk;
+    struct add_partitions_manager *manager;
     struct broker_options options;
 };
 
@@ -206,41 +205,42 @@ static void open_node(struct node *node)
                                          .node_id = 1,
                                          .default_partitions = 1,
                                          .default_replication_factor = 1};
-    struct txn_desk_settings desk = {.peers = (struct peers *)node, .options = &node->options, .node_id = 2};
+    struct add_partitions_settings manager = {
+        .peers = (struct peers *)node, .options = &node->options, .node_id = 2};
     char *text;
 
     assert_int_equal(options_init(&node->options), PST_OK);
     node->root = temp_dir_make();
     settings.dir = node->root;
     assert_int_equal(metadata_open(&settings, &node->metadata, &text), PST_OK);
-    metadata_register(node->metadata, &registration, intent_new());
-    metadata_create_topics(node->metadata, &topic, 1, false, arena, intent_new());
+    metadata_register(node->metadata, &registration, metadata_op_new());
+    metadata_create_topics(node->metadata, &topic, 1, false, arena, metadata_op_new());
     assert_int_equal(topic.error, KAFKA_NONE);
-    desk.metadata = node->metadata;
-    node->desk = txn_desk_new(&desk);
-    assert_non_null(node->desk);
+    manager.metadata = node->metadata;
+    node->manager = add_partitions_new(&manager);
+    assert_non_null(node->manager);
 }
 
 static void close_node(struct node *node)
 {
     options_free(&node->options);
-    txn_desk_free(node->desk);
+    add_partitions_free(node->manager);
     metadata_close(node->metadata);
     temp_dir_remove(node->root);
 }
 
 struct caller {
-    struct txn_question question;
+    struct add_partitions_call call;
     struct txn_named_partition partitions[3];
     int results;
     int16_t error;
 };
 
-static void note_result(struct txn_question *question, int16_t error)
+static void note_result(struct add_partitions_call *call, int16_t error)
 {
-    struct caller *caller = CONTAINER_OF(question, struct caller, question);
+    struct caller *caller = CONTAINER_OF(call, struct caller, call);
 
-    assert_true(question->is_remote);
+    assert_true(call->is_remote);
     caller->results++;
     caller->error = error;
 }
@@ -248,14 +248,14 @@ static void note_result(struct txn_question *question, int16_t error)
 /* Makes a call for t-1, u-0 and t-0. */
 static void start_call(const struct node *node, struct caller *caller, const char *txn_id, int64_t producer)
 {
-    *caller = (struct caller){
-        .partitions = {{.topic = STR_LITERAL("t"), .index = 1},
-                       {.topic = STR_LITERAL("u")},
-                       {.topic = STR_LITERAL("t")}},
-        .question = {.answered = note_result,
-                     .wanted = {.txn_id = str_of(txn_id), .producer_id = producer, .count = 3}}};
-    caller->question.wanted.partitions = caller->partitions;
-    txn_ask(node->desk, &caller->question);
+    *caller =
+        (struct caller){.partitions = {{.topic = STR_LITERAL("t"), .index = 1},
+                                       {.topic = STR_LITERAL("u")},
+                                       {.topic = STR_LITERAL("t")}},
+                        .call = {.on_response = note_result,
+                                 .wanted = {.txn_id = str_of(txn_id), .producer_id = producer, .count = 3}}};
+    caller->call.wanted.partitions = caller->partitions;
+    add_partitions_submit(node->manager, &caller->call);
 }
 
 /* The coordinator responds with `error` for t-1 and success for the others. */
@@ -289,7 +289,7 @@ static void respond_with(struct peer_request *request, int16_t error)
             }
         }
     }
-    request->answered(request, 0, NULL, &response);
+    request->on_response(request, 0, NULL, &response);
 }
 
 static void respond_to_calls(struct peer_request *request)
@@ -325,7 +325,7 @@ static void a_coordinator_has_one_request_in_flight(void **state)
     respond_to_calls(sent[1].request);
     assert_int_equal(second.results + third.results, 2);
     assert_int_equal(sent_count, 3);
-    sent[2].request->answered(sent[2].request, LINK_ERR_TRANSPORT, "gone", NULL);
+    sent[2].request->on_response(sent[2].request, LINK_ERR_TRANSPORT, "gone", NULL);
     assert_int_equal(again.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(sent_count, 3);
     close_node(&node);
@@ -340,7 +340,7 @@ static void calls_fail_when_the_broker_stops(void **state)
     open_node(&node);
     start_call(&node, &first, "a", 10);
     start_call(&node, &second, "b", 11);
-    sent[0].request->answered(sent[0].request, LINK_ERR_CLOSED, "stopping", NULL);
+    sent[0].request->on_response(sent[0].request, LINK_ERR_CLOSED, "stopping", NULL);
     assert_int_equal(first.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(second.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(sent_count, 1);
@@ -376,7 +376,7 @@ static void a_call_is_retried_while_the_last_transaction_is_ending(void **state)
     node.options.add_partitions_to_txn_retry_backoff_ms = 30000;
     start_call(&node, &caller, "a", 10);
     respond_with(sent[3].request, KAFKA_CONCURRENT_TRANSACTIONS);
-    txn_desk_stop(node.desk);
+    add_partitions_stop(node.manager);
     assert_int_equal(caller.results, 1);
     assert_int_equal(caller.error, KAFKA_CONCURRENT_TRANSACTIONS);
     start_call(&node, &late, "b", 11); /* still in flight at the stop */

@@ -54,7 +54,7 @@ static struct partition_list partitions(const char *topic, int32_t count)
     return list;
 }
 
-static void carry_out(struct fixture *f)
+static void apply_assignment_change(struct fixture *f)
 {
     assert_true(membership_is_changing(&f->m));
     membership_change_done(&f->m, f->m.change_number, f->now_us);
@@ -71,7 +71,7 @@ static void join_classic(struct fixture *f, int32_t count)
     membership_synced(&f->m, &list, f->now_us);
     assert_int_equal(f->m.change, CHANGE_TAKE);
     assert_int_equal(f->m.owned.count, count);
-    carry_out(f);
+    apply_assignment_change(f);
     assert_int_equal(next(f), MEMBERSHIP_REST);
 }
 
@@ -103,7 +103,7 @@ static void an_eager_member_gives_up_everything_before_it_joins_again(void **sta
     f.now_us += INTERVAL_US;
     assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT);
     assert_int_equal(membership_refused(&f.m, MEMBERSHIP_HEARTBEAT, KAFKA_REBALANCE_IN_PROGRESS, f.now_us),
-                     MEMBERSHIP_GOES_ON);
+                     MEMBERSHIP_CONTINUES);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     assert_int_equal(f.m.change, CHANGE_RELEASE);
     assert_int_equal(f.m.owned.count, 0);
@@ -111,7 +111,7 @@ static void an_eager_member_gives_up_everything_before_it_joins_again(void **sta
     f.now_us += INTERVAL_US;
     assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* heartbeats continue for a slow application */
     membership_alive(&f.m);
-    carry_out(&f);
+    apply_assignment_change(&f);
     assert_int_equal(f.m.last.count, 3); /* for a sticky assignor */
     join_classic(&f, 2);
     membership_free(&f.m);
@@ -124,13 +124,13 @@ static void a_cooperative_member_keeps_reading_and_joins_twice(void **state)
 
     (void)state;
     join_classic(&f, 3);
-    membership_ask_rebalance(&f.m);
+    membership_request_rebalance(&f.m);
     assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* nothing to revoke yet */
     membership_joined(&f.m, STR_LITERAL("me"), 2);
     assert_int_equal(next(&f), MEMBERSHIP_SYNC);
     membership_synced(&f.m, &fewer, f.now_us);
     assert_int_equal(next(&f), MEMBERSHIP_REST); /* a-2 must be revoked first */
-    carry_out(&f);
+    apply_assignment_change(&f);
     assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* so that another member can get it */
     membership_free(&f.m);
 }
@@ -146,7 +146,7 @@ static void a_cooperative_member_gives_up_topics_it_has_left(void **state)
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     assert_int_equal(f.m.change, CHANGE_RELEASE);
     assert_int_equal(f.m.owned.count, 0);
-    carry_out(&f);
+    apply_assignment_change(&f);
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
     membership_free(&f.m);
 }
@@ -169,7 +169,7 @@ static void a_member_is_remembered_until_it_is_another_one(void **state)
     assert_int_equal(f.m.last_generation, 1);
     membership_return(&f.m);
     assert_int_equal(next(&f), MEMBERSHIP_REST); /* until the application has seen the loss */
-    carry_out(&f);
+    apply_assignment_change(&f);
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
     assert_string_equal(f.m.last_id, "me");
     membership_joined(&f.m, STR_LITERAL("me again"), 3);
@@ -192,13 +192,13 @@ static void a_member_the_coordinator_has_forgotten_loses_everything_and_joins_an
         f.now_us += INTERVAL_US;
         assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT);
         assert_int_equal(membership_refused(&f.m, MEMBERSHIP_HEARTBEAT, codes[i], f.now_us),
-                         MEMBERSHIP_GOES_ON);
+                         MEMBERSHIP_CONTINUES);
         assert_int_equal(f.m.change, CHANGE_LOSE);
         assert_int_equal(f.m.owned.count, 0);
         assert_string_equal(f.m.id, i == 0 ? "" : "me");
         f.now_us += INTERVAL_US;
         assert_int_equal(next(&f), MEMBERSHIP_REST); /* only members send heartbeats */
-        carry_out(&f);
+        apply_assignment_change(&f);
         join_classic(&f, 1);
         membership_free(&f.m);
     }
@@ -212,7 +212,7 @@ static void a_loss_takes_the_place_of_a_change_not_carried_out_yet(void **state)
 
     (void)state;
     join_classic(&f, 3);
-    membership_ask_rebalance(&f.m);
+    membership_request_rebalance(&f.m);
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
     membership_joined(&f.m, STR_LITERAL("me"), 2);
     assert_int_equal(next(&f), MEMBERSHIP_SYNC);
@@ -224,12 +224,12 @@ static void a_loss_takes_the_place_of_a_change_not_carried_out_yet(void **state)
     assert_int_equal(membership_owned(&f.m)->count, 3); /* what the application really has */
     membership_change_done(&f.m, older, f.now_us);
     assert_true(membership_is_changing(&f.m));
-    carry_out(&f);
+    apply_assignment_change(&f);
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
     membership_free(&f.m);
 }
 
-static void trouble_that_passes_is_tried_again_after_a_growing_pause(void **state)
+static void retriable_errors_are_retried_with_growing_backoff(void **state)
 {
     struct fixture f = prepare(true, false);
     int64_t pause_us = RETRY_US;
@@ -240,7 +240,7 @@ static void trouble_that_passes_is_tried_again_after_a_growing_pause(void **stat
         assert_int_equal(
             membership_refused(&f.m, MEMBERSHIP_JOIN,
                                i % 2 == 0 ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS : PST_ERR_TRANSPORT, f.now_us),
-            i % 2 == 0 ? MEMBERSHIP_GOES_ON : MEMBERSHIP_SEEKS_COORDINATOR);
+            i % 2 == 0 ? MEMBERSHIP_CONTINUES : MEMBERSHIP_SEEKS_COORDINATOR);
         f.now_us += pause_us - 1;
         assert_int_equal(next(&f), MEMBERSHIP_REST);
         f.now_us += 1;
@@ -265,7 +265,7 @@ static void a_lost_heartbeat_is_repeated_soon(void **state)
     membership_free(&f.m);
 }
 
-static void what_cannot_be_mended_ends_the_membership_until_the_next_subscription(void **state)
+static void a_fatal_error_ends_the_membership_until_the_next_subscription(void **state)
 {
     static const pst_err_t codes[] = {KAFKA_FENCED_INSTANCE_ID, KAFKA_GROUP_AUTHORIZATION_FAILED,
                                       KAFKA_INCONSISTENT_GROUP_PROTOCOL, KAFKA_GROUP_MAX_SIZE_REACHED,
@@ -291,9 +291,9 @@ static void leaving_does_not_wait_for_others_to_join(void **state)
 
     (void)state;
     join_classic(&f, 2);
-    membership_ask_rebalance(&f.m);
+    membership_request_rebalance(&f.m);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
-    carry_out(&f);
+    apply_assignment_change(&f);
     assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* the response may take minutes */
     assert_false(membership_is_out(&f.m));
     membership_leave(&f.m);
@@ -306,7 +306,7 @@ static void leaving_does_not_wait_for_others_to_join(void **state)
     membership_free(&f.m);
 }
 
-static void a_leave_that_got_lost_is_said_again(void **state)
+static void a_lost_leave_is_retried(void **state)
 {
     struct fixture f = prepare(true, false);
 
@@ -340,41 +340,42 @@ static void a_member_that_does_not_poll_is_out_until_it_does(void **state)
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     membership_return(&f.m);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
-    carry_out(&f);
+    apply_assignment_change(&f);
     join_classic(&f, 2);
     membership_free(&f.m);
 }
 
 /* ---- KIP-848 ---- */
 
-static void tell(struct fixture *f, int32_t epoch, const char *topic, int32_t count)
+static void respond(struct fixture *f, int32_t epoch, const char *topic, int32_t count)
 {
     struct partition_list list = partitions("a", count);
 
     if (topic == NULL)
         partition_list_free(&list);
-    membership_told(&f->m, STR_LITERAL("me"), epoch, INTERVAL_US, topic == NULL ? NULL : &list, f->now_us);
+    membership_heartbeat_done(&f->m, STR_LITERAL("me"), epoch, INTERVAL_US, topic == NULL ? NULL : &list,
+                              f->now_us);
 }
 
-static void the_coordinator_assigns_and_is_told_when_it_is_done(void **state)
+static void the_coordinator_assigns_and_the_member_acknowledges(void **state)
 {
     struct fixture f = prepare(false, false);
 
     (void)state;
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
     assert_int_equal(f.m.generation, 0);
-    tell(&f, 5, "a", 3);
+    respond(&f, 5, "a", 3);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     assert_int_equal(f.m.change, CHANGE_TAKE);
     f.now_us += INTERVAL_US;
     assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* the application is slow */
     assert_int_equal(membership_owned(&f.m)->count, 0);
-    tell(&f, 5, NULL, 0);
-    carry_out(&f);
+    respond(&f, 5, NULL, 0);
+    apply_assignment_change(&f);
     assert_true(f.m.changed);
     assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* at once, with the owned partitions */
     assert_int_equal(membership_owned(&f.m)->count, 3);
-    tell(&f, 5, NULL, 0);
+    respond(&f, 5, NULL, 0);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     membership_free(&f.m);
 }
@@ -385,16 +386,16 @@ static void a_new_target_waits_until_the_last_one_was_confirmed(void **state)
 
     (void)state;
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
-    tell(&f, 5, "a", 3);
+    respond(&f, 5, "a", 3);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     f.now_us += INTERVAL_US;
     assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT);
-    tell(&f, 6, "a", 1);
+    respond(&f, 6, "a", 1);
     assert_int_equal(f.m.owned.count, 3);
-    carry_out(&f);
+    apply_assignment_change(&f);
     assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT);
     assert_int_equal(membership_owned(&f.m)->count, 3);
-    tell(&f, 6, NULL, 0);
+    respond(&f, 6, NULL, 0);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     assert_int_equal(f.m.owned.count, 1);
     membership_free(&f.m);
@@ -409,29 +410,29 @@ static void a_fenced_member_begins_again_at_epoch_0_when_its_partitions_are_gone
         struct fixture f = prepare(false, false);
 
         assert_int_equal(next(&f), MEMBERSHIP_JOIN);
-        tell(&f, 5, "a", 3);
+        respond(&f, 5, "a", 3);
         assert_int_equal(next(&f), MEMBERSHIP_REST);
-        carry_out(&f);
+        apply_assignment_change(&f);
         assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT);
         membership_refused(&f.m, MEMBERSHIP_HEARTBEAT, codes[i], f.now_us);
         assert_int_equal(f.m.generation, 0);
         assert_string_equal(f.m.id, "me");
         assert_int_equal(f.m.change, CHANGE_LOSE);
         assert_int_equal(next(&f), MEMBERSHIP_REST);
-        carry_out(&f);
+        apply_assignment_change(&f);
         assert_int_equal(next(&f), MEMBERSHIP_JOIN);
         assert_int_equal(membership_owned(&f.m)->count, 0);
         membership_free(&f.m);
     }
 }
 
-static void a_new_subscription_is_told_at_once(void **state)
+static void a_new_subscription_is_sent_at_once(void **state)
 {
     struct fixture f = prepare(false, false);
 
     (void)state;
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
-    tell(&f, 1, "a", 0);
+    respond(&f, 1, "a", 0);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     membership_subscribe(&f.m, topics, 1);
     assert_true(f.m.changed);
@@ -452,16 +453,16 @@ int main(void)
         cmocka_unit_test(a_member_is_remembered_until_it_is_another_one),
         cmocka_unit_test(a_member_the_coordinator_has_forgotten_loses_everything_and_joins_anew),
         cmocka_unit_test(a_loss_takes_the_place_of_a_change_not_carried_out_yet),
-        cmocka_unit_test(trouble_that_passes_is_tried_again_after_a_growing_pause),
+        cmocka_unit_test(retriable_errors_are_retried_with_growing_backoff),
         cmocka_unit_test(a_lost_heartbeat_is_repeated_soon),
-        cmocka_unit_test(what_cannot_be_mended_ends_the_membership_until_the_next_subscription),
+        cmocka_unit_test(a_fatal_error_ends_the_membership_until_the_next_subscription),
         cmocka_unit_test(leaving_does_not_wait_for_others_to_join),
-        cmocka_unit_test(a_leave_that_got_lost_is_said_again),
+        cmocka_unit_test(a_lost_leave_is_retried),
         cmocka_unit_test(a_member_that_does_not_poll_is_out_until_it_does),
-        cmocka_unit_test(the_coordinator_assigns_and_is_told_when_it_is_done),
+        cmocka_unit_test(the_coordinator_assigns_and_the_member_acknowledges),
         cmocka_unit_test(a_new_target_waits_until_the_last_one_was_confirmed),
         cmocka_unit_test(a_fenced_member_begins_again_at_epoch_0_when_its_partitions_are_gone),
-        cmocka_unit_test(a_new_subscription_is_told_at_once),
+        cmocka_unit_test(a_new_subscription_is_sent_at_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

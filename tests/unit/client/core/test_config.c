@@ -102,7 +102,7 @@ static void keys_that_contradict_each_other_are_refused(void **state)
     }
 }
 
-static void idempotence_not_asked_for_gives_way(void **state)
+static void default_idempotence_yields_to_conflicting_settings(void **state)
 {
     static const char *const pairs[] = {"bootstrap.servers", "a:1", "acks", "1", NULL};
     struct pst_config *config = NULL;
@@ -226,7 +226,7 @@ int main(void)
         cmocka_unit_test(a_bad_key_or_value_is_refused_with_the_reason),
         cmocka_unit_test(every_key_has_a_default_it_would_accept_itself),
         cmocka_unit_test(keys_that_contradict_each_other_are_refused),
-        cmocka_unit_test(idempotence_not_asked_for_gives_way),
+        cmocka_unit_test(default_idempotence_yields_to_conflicting_settings),
         cmocka_unit_test(of_two_limits_the_one_that_was_set_counts),
         cmocka_unit_test(acks_reads_all_its_spellings),
         cmocka_unit_test(a_wrong_bootstrap_address_is_refused_and_shown),

@@ -37,7 +37,7 @@ static struct pst_client *client_of(const char *addresses)
 }
 
 /* Sends requests until the client reports this connection error. */
-static void await_trouble(struct pst_client *client, const char *words)
+static void await_error(struct pst_client *client, const char *words)
 {
     const struct pst_api_versions *versions;
     struct pst_error error = {0};
@@ -52,7 +52,7 @@ static void a_client_ends_while_a_name_is_looked_up(void **state)
     const struct pst_api_versions *versions;
 
     (void)state;
-    await_trouble(client, "slow:1: its name is not resolved yet");
+    await_error(client, "slow:1: its name is not resolved yet");
     sem_wait(&begun);
     assert_int_equal(pst_api_versions(client, -1, 300, &versions, NULL), PST_ERR_TIMED_OUT);
     assert_int_equal(sem_trywait(&begun), -1); /* further attempts wait for the same lookup */
@@ -64,7 +64,7 @@ static void a_slow_name_does_not_hold_up_the_others(void **state)
     struct pst_client *client = client_of("slow:1,missing:2");
 
     (void)state;
-    await_trouble(client, "missing:2: ");
+    await_error(client, "missing:2: ");
     sem_wait(&begun); /* the lookup has started and is still blocked */
     pst_client_free(client);
 }

@@ -19,9 +19,9 @@
 #include <cmocka.h>
 
 #define SHORT_LIVES 100
-#define PATIENCE_MS 60000 /* an immediate error must not take this long */
+#define TIMEOUT_MS  60000 /* an immediate error must not take this long */
 
-static char *authority; /* PEM */
+static char *ca_pem; /* PEM */
 static struct tls_context *server, *other_server;
 
 /* `settings` is a list of keys and values that ends with NULL. */
@@ -41,14 +41,14 @@ static pst_err_t make_client(uint16_t port, const char *const *settings, struct 
     return code;
 }
 
-static pst_err_t ask_versions(uint16_t port, const char *const *settings, struct pst_error *error)
+static pst_err_t request_versions(uint16_t port, const char *const *settings, struct pst_error *error)
 {
     const struct pst_api_versions *versions;
     struct pst_client *client;
     pst_err_t code = make_client(port, settings, &client, error);
 
     assert_int_equal(code, 0);
-    code = pst_api_versions(client, -1, PATIENCE_MS, &versions, error);
+    code = pst_api_versions(client, -1, TIMEOUT_MS, &versions, error);
     if (code == 0)
         pst_result_free(versions);
     pst_client_free(client);
@@ -81,7 +81,7 @@ static int make_certificates(void **state)
     struct made_certificate made = make_certificate(&spec);
 
     (void)state;
-    authority = pem_of_certificate(&made);
+    ca_pem = pem_of_certificate(&made);
     server = make_server(&made, "IP:127.0.0.1");
     other_server = make_server(&made, "DNS:a.example");
     drop_certificate(&made);
@@ -91,7 +91,7 @@ static int make_certificates(void **state)
 static int drop_brokers(void **state)
 {
     guarded_brokers_stop(state);
-    free(authority);
+    free(ca_pem);
     tls_context_unref(server);
     tls_context_unref(other_server);
     return 0;
@@ -175,7 +175,7 @@ static void settings_that_miss_or_contradict_something_are_refused(void **state)
 
 /* ---- connections ---- */
 
-static void every_mechanism_logs_in_over_both_kinds_of_connections(void **state)
+static void every_mechanism_authenticates_with_and_without_tls(void **state)
 {
     static const char *const mechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
 
@@ -186,7 +186,7 @@ static void every_mechanism_logs_in_over_both_kinds_of_connections(void **state)
         const char *const settings[] = {"security.protocol",
                                         i < 3 ? "SASL_SSL" : "sasl_plaintext",
                                         "ssl.ca.pem",
-                                        authority,
+                                        ca_pem,
                                         "sasl.mechanism",
                                         mechanisms[i % 3],
                                         "sasl.username",
@@ -200,12 +200,12 @@ static void every_mechanism_logs_in_over_both_kinds_of_connections(void **state)
                                           .user = "alice",
                                           .password = "her own"};
         guarded_broker_start(broker);
-        assert_int_equal(ask_versions(broker->port, settings, NULL), 0);
+        assert_int_equal(request_versions(broker->port, settings, NULL), 0);
         assert_int_equal(broker->logins, 1);
     }
 }
 
-static void a_token_is_read_again_at_each_login(void **state)
+static void a_token_is_read_again_at_each_authentication(void **state)
 {
     static struct guarded_broker broker = {
         .mechanism = "OAUTHBEARER", .user = "first", .password = "traceId=7\001"};
@@ -220,15 +220,15 @@ static void a_token_is_read_again_at_each_login(void **state)
     snprintf(url, sizeof url, "file://%s", path);
     guarded_broker_start(&broker);
     file_put(path, "first\n", 6);
-    assert_int_equal(ask_versions(broker.port, settings, NULL), 0);
+    assert_int_equal(request_versions(broker.port, settings, NULL), 0);
     file_put(path, "second\n", 7);
-    assert_int_equal(ask_versions(broker.port, settings, &error), PST_ERR_AUTHENTICATION);
+    assert_int_equal(request_versions(broker.port, settings, &error), PST_ERR_AUTHENTICATION);
     assert_non_null(strstr(error.text, "refuses the token: it may have expired"));
     assert_null(strstr(error.text, "second"));
     broker.user = "second";
-    assert_int_equal(ask_versions(broker.port, settings, NULL), 0);
+    assert_int_equal(request_versions(broker.port, settings, NULL), 0);
     temp_dir_remove(dir);
-    assert_int_equal(ask_versions(broker.port, settings, &error), PST_ERR_AUTHENTICATION);
+    assert_int_equal(request_versions(broker.port, settings, &error), PST_ERR_AUTHENTICATION);
     assert_non_null(strstr(error.text, "cannot be read"));
 }
 
@@ -244,7 +244,7 @@ static void a_refusal_names_cause_and_remedy_at_once(void **state)
         {&encrypted, {NULL}, PST_ERR_TLS, "uses TLS on this port: set security.protocol=SSL"},
         {&encrypted, {"security.protocol", "SSL"}, PST_ERR_TLS, "not in the trust store"},
         {&elsewhere,
-         {"security.protocol", "SSL", "ssl.ca.pem", authority},
+         {"security.protocol", "SSL", "ssl.ca.pem", ca_pem},
          PST_ERR_TLS,
          "certificate is for a.example, you connected to 127.0.0.1"},
         {&plain,
@@ -283,7 +283,7 @@ static void a_refusal_names_cause_and_remedy_at_once(void **state)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct pst_error error = {0};
 
-        assert_int_equal(ask_versions(rows[i].broker->port, rows[i].settings, &error), rows[i].code);
+        assert_int_equal(request_versions(rows[i].broker->port, rows[i].settings, &error), rows[i].code);
         if (strstr(error.text, rows[i].words) == NULL)
             fail_msg("\"%s\" says nothing of \"%s\"", error.text, rows[i].words);
         assert_null(strstr(error.text, "hush"));
@@ -314,7 +314,7 @@ static void a_closed_connection_brings_a_hint(void **state)
     }
 }
 
-static void producers_and_consumers_hear_of_a_refusal(void **state)
+static void producers_and_consumers_report_failed_authentication(void **state)
 {
     static const char *const settings[] = {"security.protocol",
                                            "SASL_PLAINTEXT",
@@ -345,7 +345,7 @@ static void producers_and_consumers_hear_of_a_refusal(void **state)
 
     assert_int_equal(pst_consumer_new(client, &consumer, NULL), 0);
     assert_int_equal(pst_consumer_assign(consumer, &assignment, 1, NULL), 0);
-    assert_int_equal(pst_consumer_poll(consumer, PATIENCE_MS, &message, &error), PST_ERR_AUTHENTICATION);
+    assert_int_equal(pst_consumer_poll(consumer, TIMEOUT_MS, &message, &error), PST_ERR_AUTHENTICATION);
     assert_non_null(strstr(error.text, "refuses user alice"));
     assert_null(message.topic);
     pst_consumer_free(consumer);
@@ -353,7 +353,7 @@ static void producers_and_consumers_hear_of_a_refusal(void **state)
     pst_client_free(client);
 }
 
-static void a_session_is_renewed_without_losing_a_request(void **state)
+static void reauthentication_loses_no_request(void **state)
 {
     static const char *const settings[] = {"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism",
                                            "SCRAM-SHA-256",     "sasl.username",  "alice",
@@ -367,7 +367,7 @@ static void a_session_is_renewed_without_losing_a_request(void **state)
     guarded_broker_start(&broker);
     assert_int_equal(make_client(broker.port, settings, &client, NULL), 0);
     while (broker.logins < 5) {
-        assert_int_equal(pst_api_versions(client, -1, PATIENCE_MS, &versions, NULL), 0);
+        assert_int_equal(pst_api_versions(client, -1, TIMEOUT_MS, &versions, NULL), 0);
         pst_result_free(versions);
     }
     assert_int_equal(broker.sockets, 1);
@@ -378,7 +378,7 @@ static void a_session_is_renewed_without_losing_a_request(void **state)
 
 /* Gives up before it is connected and exits at once.  The arguments are the port and the timeout in
  * milliseconds. */
-static int be_impatient(const char *port, const char *patience_ms)
+static int be_impatient(const char *port, const char *timeout_ms)
 {
     static const char *const settings[] = {"security.protocol",
                                            "SASL_SSL",
@@ -397,7 +397,7 @@ static int be_impatient(const char *port, const char *patience_ms)
     OPENSSL_init_ssl(0, NULL); /* like a program that uses OpenSSL itself, which tears it down at exit */
     if (make_client((uint16_t)atoi(port), settings, &client, NULL) != 0)
         return 1;
-    if (pst_api_versions(client, -1, atoi(patience_ms), &versions, NULL) == 0)
+    if (pst_api_versions(client, -1, atoi(timeout_ms), &versions, NULL) == 0)
         pst_result_free(versions);
     pst_client_free(client);
     return 0;
@@ -407,8 +407,8 @@ static void a_process_may_end_when_its_client_is_freed(void **state)
 {
     static struct guarded_broker broker = {
         .mechanism = "SCRAM-SHA-512", .user = "alice", .password = "her own"};
-    char program[] = "/proc/self/exe", port[8], patience_ms[8];
-    char *arguments[] = {program, port, patience_ms, NULL};
+    char program[] = "/proc/self/exe", port[8], timeout_ms[8];
+    char *arguments[] = {program, port, timeout_ms, NULL};
 
     (void)state;
     broker.tls = server;
@@ -418,7 +418,7 @@ static void a_process_may_end_when_its_client_is_freed(void **state)
         int status;
         pid_t pid;
 
-        snprintf(patience_ms, sizeof patience_ms, "%d", i % 12);
+        snprintf(timeout_ms, sizeof timeout_ms, "%d", i % 12);
         assert_int_equal(posix_spawn(&pid, program, NULL, NULL, arguments, environ), 0);
         assert_int_equal(waitpid(pid, &status, 0), pid);
         assert_int_equal(status, 0);
@@ -429,12 +429,12 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_that_miss_or_contradict_something_are_refused),
-        cmocka_unit_test(every_mechanism_logs_in_over_both_kinds_of_connections),
-        cmocka_unit_test(a_token_is_read_again_at_each_login),
+        cmocka_unit_test(every_mechanism_authenticates_with_and_without_tls),
+        cmocka_unit_test(a_token_is_read_again_at_each_authentication),
         cmocka_unit_test(a_refusal_names_cause_and_remedy_at_once),
         cmocka_unit_test(a_closed_connection_brings_a_hint),
-        cmocka_unit_test(producers_and_consumers_hear_of_a_refusal),
-        cmocka_unit_test(a_session_is_renewed_without_losing_a_request),
+        cmocka_unit_test(producers_and_consumers_report_failed_authentication),
+        cmocka_unit_test(reauthentication_loses_no_request),
         cmocka_unit_test(a_process_may_end_when_its_client_is_freed),
     };
 

@@ -18,13 +18,13 @@
 
 #include <cmocka.h>
 
-#define TEXT_BYTES  4096u
-#define TIMEOUT_MS  60000
-#define ANSWERS_MAX 4
+#define TEXT_BYTES    4096u
+#define TIMEOUT_MS    60000
+#define RESPONSES_MAX 4
 
 /* ---- HTTP responses ---- */
 
-static void answers_are_read_in_every_form(void **state)
+static void responses_are_read_in_every_form(void **state)
 {
     static const struct {
         const char *bytes;
@@ -98,8 +98,8 @@ static void urls_are_taken_apart(void **state)
 
 struct provider {
     struct tls_context *tls;
-    const char *answers[ANSWERS_MAX]; /* one per connection */
-    char requests[ANSWERS_MAX][TEXT_BYTES];
+    const char *responses[RESPONSES_MAX]; /* one per connection */
+    char requests[RESPONSES_MAX][TEXT_BYTES];
     int listening;
     uint16_t port;
     pthread_t thread;
@@ -108,7 +108,7 @@ struct provider {
 static void serve_request(struct provider *provider, size_t number, int fd)
 {
     struct transport transport = transport_tls(tls_context_ref(provider->tls), fd, NULL);
-    struct iovec part = {(void *)(uintptr_t)provider->answers[number], strlen(provider->answers[number])};
+    struct iovec part = {(void *)(uintptr_t)provider->responses[number], strlen(provider->responses[number])};
     char *request = provider->requests[number];
     enum transport_wait wait;
     struct buf reason;
@@ -130,7 +130,7 @@ static void *provide(void *arg)
 {
     struct provider *provider = arg;
 
-    for (size_t i = 0; i < ANSWERS_MAX && provider->answers[i] != NULL; i++)
+    for (size_t i = 0; i < RESPONSES_MAX && provider->responses[i] != NULL; i++)
         serve_request(provider, i, accept(provider->listening, NULL, NULL));
     close(provider->listening);
     return NULL;
@@ -143,7 +143,7 @@ static void provider_start(struct provider *provider)
 
     provider->listening = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_int_equal(bind(provider->listening, (struct sockaddr *)&address, length), 0);
-    assert_int_equal(listen(provider->listening, ANSWERS_MAX), 0);
+    assert_int_equal(listen(provider->listening, RESPONSES_MAX), 0);
     assert_int_equal(getsockname(provider->listening, (struct sockaddr *)&address, &length), 0);
     provider->port = ntohs(address.sin_port);
     assert_int_equal(pthread_create(&provider->thread, NULL, provide, provider), 0);
@@ -179,7 +179,7 @@ static void make_tls_pair(struct tls_context **ret_server, struct tls_context **
 static void a_token_of_a_provider_is_used_until_it_grows_old_or_is_refused(void **state)
 {
     static struct provider provider = {
-        .answers = {
+        .responses = {
             "HTTP/1.1 200 OK\r\nContent-Length: 63\r\n\r\n"
             "{\"access_token\":\"a.b.c\",\"expires_in\":300,\"token_type\":\"Bearer\"}",
             "HTTP/1.1 200 OK\r\n\r\n{\"scope\":[\"a\",{}],\"expires_in\":\"0\",\"access_token\":\"d.e.f\"}",
@@ -187,7 +187,7 @@ static void a_token_of_a_provider_is_used_until_it_grows_old_or_is_refused(void 
     static const struct {
         bool refused;
         enum pst_status status;
-        const char *words; /* the token, or the reason */
+        const char *broker_message; /* the token, or the reason */
     } rows[] = {
         {false, PST_OK, "a.b.c"},
         {false, PST_OK, "a.b.c"},
@@ -215,9 +215,9 @@ static void a_token_of_a_provider_is_used_until_it_grows_old_or_is_refused(void 
         assert_int_equal(source->get(source, rows[i].refused, &token, &reason), rows[i].status);
         buf_put_u8(&reason, 0);
         if (rows[i].status == PST_OK)
-            assert_true(str_equal_text(buf_view(&token), rows[i].words));
+            assert_true(str_equal_text(buf_view(&token), rows[i].broker_message));
         else
-            assert_non_null(strstr((const char *)reason.at, rows[i].words));
+            assert_non_null(strstr((const char *)reason.at, rows[i].broker_message));
     }
     pthread_join(provider.thread, NULL);
     assert_non_null(strstr(provider.requests[0], "POST /token HTTP/1.1\r\n"));
@@ -267,7 +267,7 @@ static void an_unsecured_token_is_taken_by_a_daemon_that_allows_them(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(answers_are_read_in_every_form),
+        cmocka_unit_test(responses_are_read_in_every_form),
         cmocka_unit_test(urls_are_taken_apart),
         cmocka_unit_test(a_token_of_a_provider_is_used_until_it_grows_old_or_is_refused),
         cmocka_unit_test(an_unsecured_token_is_taken_by_a_daemon_that_allows_them),

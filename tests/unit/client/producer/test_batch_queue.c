@@ -11,7 +11,7 @@
 #define BATCHES 8
 
 struct fixture {
-    struct lane lane;
+    struct batch_queue queue;
     struct batch batches[BATCHES];
     struct identity identity;
 };
@@ -20,17 +20,17 @@ struct fixture {
 static void prepare(struct fixture *f, bool idempotent, bool serial, int queued)
 {
     memset(f, 0, sizeof *f);
-    lane_init(&f->lane, idempotent, serial);
+    batch_queue_init(&f->queue, idempotent, serial);
     f->identity = (struct identity){77, 0};
-    f->lane.identity = f->identity;
-    f->lane.accepted = true;
+    f->queue.identity = f->identity;
+    f->queue.accepted = true;
     for (int i = 0; i < BATCHES; i++) {
         list_init(&f->batches[i].link);
         f->batches[i].number = (uint64_t)(i + 1) << 32;
         f->batches[i].count = 10;
-        f->batches[i].lane = &f->lane;
+        f->batches[i].queue = &f->queue;
         if (i < queued)
-            lane_push(&f->lane, &f->batches[i]);
+            batch_queue_push(&f->queue, &f->batches[i]);
     }
 }
 
@@ -42,16 +42,16 @@ static int index_of(const struct fixture *f, const struct batch *batch)
 /* Sends the next batch and returns its index, or -1 if none may be sent. */
 static int send_next(struct fixture *f)
 {
-    struct batch *batch = lane_next(&f->lane, &f->identity, 0);
+    struct batch *batch = batch_queue_next(&f->queue, &f->identity, 0);
 
     if (batch != NULL)
-        lane_sent(&f->lane, batch);
+        batch_queue_sent(&f->queue, batch);
     return index_of(f, batch);
 }
 
-static enum lane_verdict answer(struct fixture *f, int index, pst_err_t code)
+static enum batch_queue_verdict respond(struct fixture *f, int index, pst_err_t code)
 {
-    return lane_answer(&f->lane, &f->batches[index], code, true);
+    return batch_queue_handle_response(&f->queue, &f->batches[index], code, true);
 }
 
 static void nothing_goes_without_a_producer_id(void **state)
@@ -66,7 +66,7 @@ static void nothing_goes_without_a_producer_id(void **state)
     assert_int_equal(send_next(&f), 0);
 }
 
-static void one_batch_flies_until_the_broker_has_taken_the_first_of_an_epoch(void **state)
+static void one_batch_is_in_flight_until_the_first_of_an_epoch_is_accepted(void **state)
 {
     struct fixture f;
 
@@ -75,15 +75,15 @@ static void one_batch_flies_until_the_broker_has_taken_the_first_of_an_epoch(voi
     f.identity.epoch = 1;
     assert_int_equal(send_next(&f), 0);
     assert_int_equal(send_next(&f), -1);
-    assert_int_equal(answer(&f, 0, KAFKA_UNKNOWN_TOPIC_OR_PARTITION), LANE_RETRY);
+    assert_int_equal(respond(&f, 0, KAFKA_UNKNOWN_TOPIC_OR_PARTITION), BATCH_QUEUE_RETRY);
     assert_int_equal(send_next(&f), 0);
     assert_int_equal(send_next(&f), -1);
-    assert_int_equal(answer(&f, 0, PST_ERR_NONE), LANE_DONE);
+    assert_int_equal(respond(&f, 0, PST_ERR_NONE), BATCH_QUEUE_DONE);
     for (int i = 1; i < 4; i++)
         assert_int_equal(send_next(&f), i);
 }
 
-static void at_most_five_batches_fly_and_their_numbers_follow_each_other(void **state)
+static void at_most_five_batches_are_in_flight_with_consecutive_numbers(void **state)
 {
     struct fixture f;
 
@@ -95,7 +95,7 @@ static void at_most_five_batches_fly_and_their_numbers_follow_each_other(void **
         assert_int_equal(f.batches[i].identity.producer_id, 77);
     }
     assert_int_equal(send_next(&f), -1);
-    assert_int_equal(answer(&f, 0, PST_ERR_NONE), LANE_DONE);
+    assert_int_equal(respond(&f, 0, PST_ERR_NONE), BATCH_QUEUE_DONE);
     assert_int_equal(send_next(&f), 5);
 }
 
@@ -110,16 +110,16 @@ static void without_idempotence_the_limit_is_the_connections_and_serial_means_on
     prepare(&f, false, true, BATCHES);
     assert_int_equal(send_next(&f), 0);
     assert_int_equal(send_next(&f), -1);
-    assert_int_equal(answer(&f, 0, PST_ERR_NONE), LANE_DONE);
+    assert_int_equal(respond(&f, 0, PST_ERR_NONE), BATCH_QUEUE_DONE);
     assert_int_equal(send_next(&f), 1);
 }
 
 static void sequence_numbers_wrap_to_zero(void **state)
 {
     (void)state;
-    assert_int_equal(lane_sequence_after(INT32_MAX, 1), 0);
-    assert_int_equal(lane_sequence_after(INT32_MAX - 4, 10), 5);
-    assert_int_equal(lane_sequence_after(0, INT32_MAX), INT32_MAX);
+    assert_int_equal(batch_queue_sequence_after(INT32_MAX, 1), 0);
+    assert_int_equal(batch_queue_sequence_after(INT32_MAX - 4, 10), 5);
+    assert_int_equal(batch_queue_sequence_after(0, INT32_MAX), INT32_MAX);
 }
 
 static void a_lost_connection_sends_everything_again_in_order_with_the_same_numbers(void **state)
@@ -131,20 +131,21 @@ static void a_lost_connection_sends_everything_again_in_order_with_the_same_numb
     for (int i = 0; i < 4; i++)
         assert_int_equal(send_next(&f), i);
     for (int i = 0; i < 4; i++)
-        assert_int_equal(answer(&f, i, PST_ERR_TRANSPORT), LANE_RETRY);
+        assert_int_equal(respond(&f, i, PST_ERR_TRANSPORT), BATCH_QUEUE_RETRY);
     for (int i = 0; i < 4; i++) {
         assert_int_equal(send_next(&f), i);
         assert_int_equal(f.batches[i].base_sequence, i * 10);
         assert_int_equal(f.batches[i].attempts, 2);
         if (i < 3) /* a retried batch is sent alone, because the next one's result is also unknown */
             assert_int_equal(send_next(&f), -1);
-        assert_int_equal(answer(&f, i, i == 0 ? KAFKA_DUPLICATE_SEQUENCE_NUMBER : PST_ERR_NONE), LANE_DONE);
+        assert_int_equal(respond(&f, i, i == 0 ? KAFKA_DUPLICATE_SEQUENCE_NUMBER : PST_ERR_NONE),
+                         BATCH_QUEUE_DONE);
     }
     assert_int_equal(send_next(&f), 4);
     assert_int_equal(f.batches[4].base_sequence, 40);
 }
 
-static void a_batch_that_comes_back_waits_for_nobody_behind_it(void **state)
+static void a_retried_batch_does_not_wait_for_later_batches(void **state)
 {
     struct fixture f;
 
@@ -152,13 +153,13 @@ static void a_batch_that_comes_back_waits_for_nobody_behind_it(void **state)
     prepare(&f, true, false, 4);
     for (int i = 0; i < 3; i++)
         send_next(&f);
-    assert_int_equal(answer(&f, 0, KAFKA_NOT_LEADER_OR_FOLLOWER), LANE_RETRY);
+    assert_int_equal(respond(&f, 0, KAFKA_NOT_LEADER_OR_FOLLOWER), BATCH_QUEUE_RETRY);
     assert_int_equal(send_next(&f), 0); /* 1 and 2 are in flight and will be rejected */
-    assert_int_equal(answer(&f, 1, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_RETRY);
-    assert_int_equal(answer(&f, 2, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_RETRY);
-    assert_false(f.lane.wants_epoch);
+    assert_int_equal(respond(&f, 1, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), BATCH_QUEUE_RETRY);
+    assert_int_equal(respond(&f, 2, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), BATCH_QUEUE_RETRY);
+    assert_false(f.queue.wants_epoch);
     assert_int_equal(send_next(&f), -1);
-    assert_int_equal(answer(&f, 0, PST_ERR_NONE), LANE_DONE);
+    assert_int_equal(respond(&f, 0, PST_ERR_NONE), BATCH_QUEUE_DONE);
     assert_int_equal(send_next(&f), 1);
     assert_int_equal(f.batches[1].base_sequence, 10);
 }
@@ -170,10 +171,10 @@ static void a_batch_waiting_out_its_pause_holds_those_behind_it(void **state)
     (void)state;
     prepare(&f, true, false, 2);
     send_next(&f);
-    assert_int_equal(answer(&f, 0, PST_ERR_TRANSPORT), LANE_RETRY);
+    assert_int_equal(respond(&f, 0, PST_ERR_TRANSPORT), BATCH_QUEUE_RETRY);
     f.batches[0].retry_at_us = 1000;
-    assert_null(lane_next(&f.lane, &f.identity, 999));
-    assert_ptr_equal(lane_next(&f.lane, &f.identity, 1000), &f.batches[0]);
+    assert_null(batch_queue_next(&f.queue, &f.identity, 999));
+    assert_ptr_equal(batch_queue_next(&f.queue, &f.identity, 1000), &f.batches[0]);
 }
 
 static void a_broker_that_lost_our_state_gets_a_new_epoch_from_zero(void **state)
@@ -186,23 +187,23 @@ static void a_broker_that_lost_our_state_gets_a_new_epoch_from_zero(void **state
         struct fixture f;
 
         prepare(&f, true, false, 5);
-        f.lane.identity = f.identity;
-        f.lane.next_sequence = 500;
+        f.queue.identity = f.identity;
+        f.queue.next_sequence = 500;
         for (int k = 0; k < 3; k++)
             assert_int_equal(send_next(&f), k);
-        assert_int_equal(answer(&f, 0, codes[i]), LANE_RETRY);
-        assert_true(f.lane.wants_epoch);
-        assert_int_equal(f.lane.wants_new_id, codes[i] == KAFKA_INVALID_PRODUCER_EPOCH);
+        assert_int_equal(respond(&f, 0, codes[i]), BATCH_QUEUE_RETRY);
+        assert_true(f.queue.wants_epoch);
+        assert_int_equal(f.queue.wants_new_id, codes[i] == KAFKA_INVALID_PRODUCER_EPOCH);
         assert_int_equal(send_next(&f), -1); /* it needs a new epoch */
         f.identity.epoch = 1;
         assert_int_equal(send_next(&f), -1); /* two are still in flight */
-        assert_int_equal(answer(&f, 1, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_RETRY);
-        assert_int_equal(answer(&f, 2, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_RETRY);
+        assert_int_equal(respond(&f, 1, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), BATCH_QUEUE_RETRY);
+        assert_int_equal(respond(&f, 2, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), BATCH_QUEUE_RETRY);
         for (int k = 0; k < 5; k++) {
             assert_int_equal(send_next(&f), k);
             assert_int_equal(f.batches[k].base_sequence, k * 10);
             assert_int_equal(f.batches[k].identity.epoch, 1);
-            assert_int_equal(answer(&f, k, PST_ERR_NONE), LANE_DONE);
+            assert_int_equal(respond(&f, k, PST_ERR_NONE), BATCH_QUEUE_DONE);
         }
     }
 }
@@ -215,14 +216,14 @@ static void a_batch_failed_for_good_ends_the_epoch_once_the_numbered_ones_are_th
     prepare(&f, true, false, 4);
     send_next(&f);
     send_next(&f);
-    assert_int_equal(answer(&f, 0, KAFKA_INVALID_RECORD), LANE_FAIL);
+    assert_int_equal(respond(&f, 0, KAFKA_INVALID_RECORD), BATCH_QUEUE_FAIL);
     assert_int_equal(send_next(&f), -1); /* 2 has no sequence number and must not get one in this epoch */
-    assert_int_equal(answer(&f, 1, PST_ERR_TRANSPORT), LANE_RETRY);
+    assert_int_equal(respond(&f, 1, PST_ERR_TRANSPORT), BATCH_QUEUE_RETRY);
     assert_int_equal(send_next(&f), 1); /* its result is unknown, so it keeps its number */
     assert_int_equal(f.batches[1].base_sequence, 10);
-    assert_int_equal(answer(&f, 1, PST_ERR_NONE), LANE_DONE);
+    assert_int_equal(respond(&f, 1, PST_ERR_NONE), BATCH_QUEUE_DONE);
     assert_int_equal(send_next(&f), -1);
-    assert_true(f.lane.wants_epoch);
+    assert_true(f.queue.wants_epoch);
     f.identity.epoch = 1;
     assert_int_equal(send_next(&f), 2);
     assert_int_equal(f.batches[2].base_sequence, 0);
@@ -236,26 +237,26 @@ static void a_numbered_batch_dropped_from_the_queue_ends_the_epoch_too(void **st
     (void)state;
     prepare(&f, true, false, 2);
     send_next(&f);
-    assert_int_equal(answer(&f, 0, PST_ERR_TRANSPORT), LANE_RETRY);
-    lane_drop(&f.lane, &f.batches[0]);
+    assert_int_equal(respond(&f, 0, PST_ERR_TRANSPORT), BATCH_QUEUE_RETRY);
+    batch_queue_drop(&f.queue, &f.batches[0]);
     assert_int_equal(send_next(&f), -1);
-    assert_true(f.lane.wants_epoch);
+    assert_true(f.queue.wants_epoch);
     f.identity.epoch = 1;
     assert_int_equal(send_next(&f), 1);
     assert_int_equal(f.batches[1].base_sequence, 0);
 }
 
-static void nothing_new_follows_a_batch_sent_again_before_it_is_answered(void **state)
+static void no_new_batch_follows_a_retry_before_its_response(void **state)
 {
     struct fixture f;
 
     (void)state;
     prepare(&f, true, false, 3);
     send_next(&f);
-    assert_int_equal(answer(&f, 0, PST_ERR_TRANSPORT), LANE_RETRY);
+    assert_int_equal(respond(&f, 0, PST_ERR_TRANSPORT), BATCH_QUEUE_RETRY);
     assert_int_equal(send_next(&f), 0);
     assert_int_equal(send_next(&f), -1);
-    assert_int_equal(answer(&f, 0, PST_ERR_NONE), LANE_DONE);
+    assert_int_equal(respond(&f, 0, PST_ERR_NONE), BATCH_QUEUE_DONE);
     assert_int_equal(send_next(&f), 1);
     assert_int_equal(send_next(&f), 2);
 }
@@ -268,16 +269,16 @@ static void a_batch_given_up_in_flight_makes_room_and_ends_the_epoch(void **stat
     prepare(&f, true, true, 2);
     send_next(&f);
     assert_int_equal(send_next(&f), -1); /* one at a time */
-    lane_drop(&f.lane, &f.batches[0]);
+    batch_queue_drop(&f.queue, &f.batches[0]);
     assert_int_equal(send_next(&f), -1);
-    assert_true(f.lane.wants_epoch); /* it may still be written, so its number must not be reused */
+    assert_true(f.queue.wants_epoch); /* it may still be written, so its number must not be reused */
     f.identity.epoch = 1;
     assert_int_equal(send_next(&f), 1);
     assert_int_equal(f.batches[1].base_sequence, 0);
-    assert_int_equal(f.lane.flight_count, 1);
+    assert_int_equal(f.queue.flight_count, 1);
 }
 
-static void another_partitions_new_epoch_is_taken_when_nothing_flies(void **state)
+static void another_partitions_new_epoch_is_adopted_when_nothing_is_in_flight(void **state)
 {
     struct fixture f;
 
@@ -286,10 +287,10 @@ static void another_partitions_new_epoch_is_taken_when_nothing_flies(void **stat
     send_next(&f);
     f.identity.epoch = 1;
     assert_int_equal(send_next(&f), -1);
-    assert_int_equal(answer(&f, 0, PST_ERR_TRANSPORT), LANE_RETRY);
+    assert_int_equal(respond(&f, 0, PST_ERR_TRANSPORT), BATCH_QUEUE_RETRY);
     assert_int_equal(send_next(&f), 0); /* keeps its number from the old epoch */
     assert_int_equal(f.batches[0].identity.epoch, 0);
-    assert_int_equal(answer(&f, 0, PST_ERR_NONE), LANE_DONE);
+    assert_int_equal(respond(&f, 0, PST_ERR_NONE), BATCH_QUEUE_DONE);
     assert_int_equal(send_next(&f), 1);
     assert_int_equal(f.batches[1].identity.epoch, 1);
     assert_int_equal(f.batches[1].base_sequence, 0);
@@ -302,14 +303,15 @@ static void what_must_not_be_tried_again_fails(void **state)
     (void)state;
     prepare(&f, true, false, 3);
     send_next(&f);
-    assert_int_equal(answer(&f, 0, KAFKA_TOPIC_AUTHORIZATION_FAILED), LANE_FAIL);
+    assert_int_equal(respond(&f, 0, KAFKA_TOPIC_AUTHORIZATION_FAILED), BATCH_QUEUE_FAIL);
     prepare(&f, true, false, 3);
     send_next(&f);
-    assert_int_equal(lane_answer(&f.lane, &f.batches[0], PST_ERR_TRANSPORT, false), LANE_FAIL);
+    assert_int_equal(batch_queue_handle_response(&f.queue, &f.batches[0], PST_ERR_TRANSPORT, false),
+                     BATCH_QUEUE_FAIL);
     prepare(&f, false, false, 3);
     send_next(&f);
-    assert_int_equal(answer(&f, 0, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_FAIL);
-    assert_false(f.lane.unresolved);
+    assert_int_equal(respond(&f, 0, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), BATCH_QUEUE_FAIL);
+    assert_false(f.queue.unresolved);
 }
 
 static void a_batch_too_large_is_split_unless_it_is_one_record(void **state)
@@ -319,7 +321,7 @@ static void a_batch_too_large_is_split_unless_it_is_one_record(void **state)
     (void)state;
     prepare(&f, true, false, 2);
     send_next(&f);
-    assert_int_equal(answer(&f, 0, KAFKA_MESSAGE_TOO_LARGE), LANE_SPLIT);
+    assert_int_equal(respond(&f, 0, KAFKA_MESSAGE_TOO_LARGE), BATCH_QUEUE_SPLIT);
     /* its halves: records 0-4 and 5-9 */
     for (int i = 0; i < 2; i++) {
         struct batch *half = &f.batches[4 + i];
@@ -330,34 +332,34 @@ static void a_batch_too_large_is_split_unless_it_is_one_record(void **state)
         half->identity = f.batches[0].identity;
         half->base_sequence = i * 5;
     }
-    lane_requeue(&f.lane, &f.batches[5]);
-    lane_requeue(&f.lane, &f.batches[4]);
+    batch_queue_requeue(&f.queue, &f.batches[5]);
+    batch_queue_requeue(&f.queue, &f.batches[4]);
     assert_int_equal(send_next(&f), 4);
-    assert_int_equal(answer(&f, 4, PST_ERR_NONE), LANE_DONE);
+    assert_int_equal(respond(&f, 4, PST_ERR_NONE), BATCH_QUEUE_DONE);
     assert_int_equal(send_next(&f), 5);
     assert_int_equal(send_next(&f), 1);
     assert_int_equal(f.batches[1].base_sequence, 10);
     f.batches[5].count = 1;
-    assert_int_equal(answer(&f, 5, KAFKA_MESSAGE_TOO_LARGE), LANE_FAIL);
+    assert_int_equal(respond(&f, 5, KAFKA_MESSAGE_TOO_LARGE), BATCH_QUEUE_FAIL);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_goes_without_a_producer_id),
-        cmocka_unit_test(one_batch_flies_until_the_broker_has_taken_the_first_of_an_epoch),
-        cmocka_unit_test(at_most_five_batches_fly_and_their_numbers_follow_each_other),
+        cmocka_unit_test(one_batch_is_in_flight_until_the_first_of_an_epoch_is_accepted),
+        cmocka_unit_test(at_most_five_batches_are_in_flight_with_consecutive_numbers),
         cmocka_unit_test(without_idempotence_the_limit_is_the_connections_and_serial_means_one),
         cmocka_unit_test(sequence_numbers_wrap_to_zero),
         cmocka_unit_test(a_lost_connection_sends_everything_again_in_order_with_the_same_numbers),
-        cmocka_unit_test(a_batch_that_comes_back_waits_for_nobody_behind_it),
+        cmocka_unit_test(a_retried_batch_does_not_wait_for_later_batches),
         cmocka_unit_test(a_batch_waiting_out_its_pause_holds_those_behind_it),
         cmocka_unit_test(a_broker_that_lost_our_state_gets_a_new_epoch_from_zero),
         cmocka_unit_test(a_batch_failed_for_good_ends_the_epoch_once_the_numbered_ones_are_through),
         cmocka_unit_test(a_numbered_batch_dropped_from_the_queue_ends_the_epoch_too),
-        cmocka_unit_test(nothing_new_follows_a_batch_sent_again_before_it_is_answered),
+        cmocka_unit_test(no_new_batch_follows_a_retry_before_its_response),
         cmocka_unit_test(a_batch_given_up_in_flight_makes_room_and_ends_the_epoch),
-        cmocka_unit_test(another_partitions_new_epoch_is_taken_when_nothing_flies),
+        cmocka_unit_test(another_partitions_new_epoch_is_adopted_when_nothing_is_in_flight),
         cmocka_unit_test(what_must_not_be_tried_again_fails),
         cmocka_unit_test(a_batch_too_large_is_split_unless_it_is_one_record),
     };

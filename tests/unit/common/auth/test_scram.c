@@ -96,11 +96,11 @@ static void check_server(json_t *line, enum scram_mechanism mechanism, struct st
     enum pst_status status;
     struct scram_server server;
     struct scram_keys keys;
-    struct buf answer;
+    struct buf response;
 
     bytes_of(line, "stored_key", keys.stored, sizeof keys.stored);
     bytes_of(line, "server_key", keys.server, sizeof keys.server);
-    buf_init(&answer, ROOM_BYTES);
+    buf_init(&response, ROOM_BYTES);
     status = scram_server_begin(&server, mechanism, text_of(line, "client_first"));
     if (json_object_get(line, "server_first") == NULL) {
         assert_int_equal(status, PST_INVALID);
@@ -110,16 +110,16 @@ static void check_server(json_t *line, enum scram_mechanism mechanism, struct st
     assert_int_equal(status, PST_OK);
     assert_true(str_equal(server.user, text_of(line, "user")));
     assert_int_equal(scram_server_challenge(&server, &keys, salt, (int32_t)number_of(line, "iterations"),
-                                            text_of(line, "server_nonce"), &answer),
+                                            text_of(line, "server_nonce"), &response),
                      PST_OK);
-    assert_message(&answer, text_of(line, "server_first"));
-    buf_reset(&answer);
-    status = scram_server_verify(&server, text_of(line, "client_final"), &answer);
+    assert_message(&response, text_of(line, "server_first"));
+    buf_reset(&response);
+    status = scram_server_verify(&server, text_of(line, "client_final"), &response);
     assert_int_equal(status, json_object_get(line, "principal") != NULL ? PST_OK : PST_DENIED);
     if (status == PST_OK)
-        assert_message(&answer, text_of(line, "server_final"));
+        assert_message(&response, text_of(line, "server_final"));
     scram_server_end(&server);
-    buf_free(&answer);
+    buf_free(&response);
 }
 
 static void exchange_line(char *text, size_t length, void *arg)
@@ -201,27 +201,27 @@ static void final_line(char *text, size_t length, void *arg)
     struct scram_server server;
     struct scram_keys keys;
     enum pst_status status;
-    struct buf answer;
+    struct buf response;
 
     (void)arg;
     bytes_of(line, "stored_key", keys.stored, sizeof keys.stored);
     bytes_of(line, "server_key", keys.server, sizeof keys.server);
-    buf_init(&answer, ROOM_BYTES);
+    buf_init(&response, ROOM_BYTES);
     assert_int_equal(scram_server_begin(&server, SCRAM_SHA_256, text_of(line, "client_first")), PST_OK);
     assert_int_equal(scram_server_challenge(&server, &keys, STR_LITERAL("b6ozzxvtwhk8vm2im8ksnbqqw"), 4096,
                                             str_of_bytes(first.at + 2 + nonce.length,
                                                          (size_t)(salt_at - first.at) - 2 - nonce.length),
-                                            &answer),
+                                            &response),
                      PST_OK);
-    assert_message(&answer, first);
-    buf_reset(&answer);
-    status = scram_server_verify(&server, text_of(line, "client_final"), &answer);
+    assert_message(&response, first);
+    buf_reset(&response);
+    status = scram_server_verify(&server, text_of(line, "client_final"), &response);
     if ((status == PST_OK) != (json_object_get(line, "server_final") != NULL))
         fail_msg("%s: %s", text_of(line, "why").at, pst_status_text(status));
     if (status == PST_OK)
-        assert_message(&answer, text_of(line, "server_final"));
+        assert_message(&response, text_of(line, "server_final"));
     scram_server_end(&server);
-    buf_free(&answer);
+    buf_free(&response);
     json_decref(line);
 }
 

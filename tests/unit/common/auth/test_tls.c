@@ -297,15 +297,15 @@ static void a_broker_says_why_it_refuses_a_client(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct pair pair;
-        char answer;
+        char response;
 
         connect_pair(&pair, broker_context(TLS_CLIENT_AUTH_REQUIRED), client_context(cases[i].client),
                      "a.example");
         assert_string_equal(pair.client_reason, "");
         assert_non_null(strstr(pair.broker_reason, cases[i].broker_says));
-        assert_int_equal(transport_receive(&pair.client, &answer, 1), -1);
+        assert_int_equal(transport_receive(&pair.client, &response, 1), -1);
         assert_int_equal(errno, EPROTO);
-        assert_non_null(strstr(transport_trouble(&pair.client), cases[i].client_says));
+        assert_non_null(strstr(transport_error_text(&pair.client), cases[i].client_says));
         assert_int_equal(transport_buffered(&pair.client), 1);
         close_pair(&pair);
     }
@@ -322,7 +322,7 @@ static void a_client_that_sends_first_learns_why_it_was_refused(void **state)
     assert_int_equal(transport_send(&pair.client, &part, 1, false), -1);
     assert_int_equal(errno, EPIPE);
     assert_non_null(
-        strstr(transport_trouble(&pair.client), "the broker wants a certificate from its clients"));
+        strstr(transport_error_text(&pair.client), "the broker wants a certificate from its clients"));
     transport_close(&pair.client);
 }
 
@@ -358,7 +358,7 @@ static void verification_can_be_turned_off(void **state)
     connect_pair(&pair, context_with((struct tls_settings){.server = true}, &foreign),
                  context_with(any_certificate, NULL), "b.example");
     assert_string_equal(pair.client_reason, "");
-    assert_string_equal(transport_trouble(&pair.client), strerror(errno));
+    assert_string_equal(transport_error_text(&pair.client), strerror(errno));
     close_pair(&pair);
 }
 

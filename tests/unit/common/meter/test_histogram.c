@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-static void an_empty_one_has_no_durations(void **state)
+static void an_empty_histogram_has_no_durations(void **state)
 {
     struct histogram histogram = {.count = 0};
 
@@ -62,7 +62,7 @@ static void percentiles_split_the_durations(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_one_has_no_durations),
+        cmocka_unit_test(an_empty_histogram_has_no_durations),
         cmocka_unit_test(out_of_range_durations_count_as_the_nearest),
         cmocka_unit_test(every_value_is_found_within_a_64th),
         cmocka_unit_test(percentiles_split_the_durations),

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-static void what_is_done_has_to_be_waited_for(void **state)
+static void work_causes_a_proportional_wait(void **state)
 {
     struct pace pace = {0};
 
@@ -25,7 +25,7 @@ static void idle_time_is_not_saved_up(void **state)
     assert_int_equal(pace_wait_us(&pace, 9000000, 1000, 1000), 1000000);
 }
 
-static void another_speed_holds_at_once(void **state)
+static void a_new_rate_applies_at_once(void **state)
 {
     struct pace pace = {0};
 
@@ -38,9 +38,9 @@ static void another_speed_holds_at_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_done_has_to_be_waited_for),
+        cmocka_unit_test(work_causes_a_proportional_wait),
         cmocka_unit_test(idle_time_is_not_saved_up),
-        cmocka_unit_test(another_speed_holds_at_once),
+        cmocka_unit_test(a_new_rate_applies_at_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-static void only_bbr_is_kept_from_this_machine_and_only_when_nobody_chose(void **state)
+static void local_connections_avoid_bbr_unless_it_is_configured(void **state)
 {
     static const struct {
         const char *wanted, *by_default, *initial, *remote;
@@ -82,7 +82,7 @@ static void connections_from_other_machines_get_the_default_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_bbr_is_kept_from_this_machine_and_only_when_nobody_chose),
+        cmocka_unit_test(local_connections_avoid_bbr_unless_it_is_configured),
         cmocka_unit_test(connections_from_other_machines_get_the_default_back),
     };
 

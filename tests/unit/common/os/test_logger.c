@@ -59,7 +59,7 @@ static json_t *written_object(void)
     return object;
 }
 
-static void a_line_stays_a_line_whatever_a_peer_sent(void **state)
+static void control_characters_never_split_a_line(void **state)
 {
     const char *line;
 
@@ -78,7 +78,7 @@ static void events_below_the_level_are_not_written(void **state)
     assert_non_null(strstr(written(), "INFO  conn.open n=2\n"));
 }
 
-static void json_lines_have_the_pairs_as_members(void **state)
+static void json_lines_have_the_pairs_as_fields(void **state)
 {
     json_t *object;
     json_t *expected;
@@ -97,7 +97,7 @@ static void json_lines_have_the_pairs_as_members(void **state)
     json_decref(expected);
 }
 
-static void the_format_decides_the_type_of_a_json_member(void **state)
+static void the_format_decides_the_type_of_a_json_field(void **state)
 {
     json_t *object;
     json_t *expected;
@@ -133,7 +133,7 @@ static void a_json_line_that_is_too_long_is_still_json(void **state)
     }
 }
 
-static void a_site_that_repeats_itself_is_limited_and_says_how_often(void **state)
+static void a_call_site_is_rate_limited_and_reports_suppressed_lines(void **state)
 {
     static struct logger_site site;
     unsigned sent = 0;
@@ -161,12 +161,12 @@ static void a_site_that_repeats_itself_is_limited_and_says_how_often(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_line_stays_a_line_whatever_a_peer_sent, open_pipe, close_pipe),
+        cmocka_unit_test_setup_teardown(control_characters_never_split_a_line, open_pipe, close_pipe),
         cmocka_unit_test_setup_teardown(events_below_the_level_are_not_written, open_pipe, close_pipe),
-        cmocka_unit_test_setup_teardown(json_lines_have_the_pairs_as_members, open_pipe, close_pipe),
-        cmocka_unit_test_setup_teardown(the_format_decides_the_type_of_a_json_member, open_pipe, close_pipe),
+        cmocka_unit_test_setup_teardown(json_lines_have_the_pairs_as_fields, open_pipe, close_pipe),
+        cmocka_unit_test_setup_teardown(the_format_decides_the_type_of_a_json_field, open_pipe, close_pipe),
         cmocka_unit_test_setup_teardown(a_json_line_that_is_too_long_is_still_json, open_pipe, close_pipe),
-        cmocka_unit_test_setup_teardown(a_site_that_repeats_itself_is_limited_and_says_how_often, open_pipe,
+        cmocka_unit_test_setup_teardown(a_call_site_is_rate_limited_and_reports_suppressed_lines, open_pipe,
                                         close_pipe),
     };
 

@@ -40,7 +40,7 @@ static uint64_t limit(const char *groups)
     return memory_limit_of_groups(path_in(dir, "groups"), dir);
 }
 
-static void the_smallest_limit_on_the_way_up_counts(void **state)
+static void the_smallest_limit_of_all_ancestors_applies(void **state)
 {
     (void)state;
     folder("slice");
@@ -101,7 +101,7 @@ static void a_cpu_quota_is_rounded_up_to_whole_cpus(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(the_smallest_limit_on_the_way_up_counts),
+        TEST(the_smallest_limit_of_all_ancestors_applies),
         TEST(a_container_sees_its_limit_at_the_root),
         TEST(no_limit_is_none),
         TEST(a_cpu_quota_is_rounded_up_to_whole_cpus),

@@ -24,7 +24,7 @@ static int file_of_zeros(const char *dir)
     return fd;
 }
 
-static void what_was_just_written_is_held(void **state)
+static void freshly_written_pages_are_cached(void **state)
 {
     char *dir = temp_dir_make();
     int fd = file_of_zeros(dir);
@@ -39,7 +39,7 @@ static void what_was_just_written_is_held(void **state)
 }
 
 /* Both methods detect the eviction, even if only the middle of the range is evicted. */
-static void what_was_evicted_is_not_held(void **state)
+static void evicted_pages_are_not_cached(void **state)
 {
     const int64_t hole = 384 * 1024;
     const int64_t hole_bytes = 256 * 1024;
@@ -68,8 +68,8 @@ static void what_was_evicted_is_not_held(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_just_written_is_held),
-        cmocka_unit_test(what_was_evicted_is_not_held),
+        cmocka_unit_test(freshly_written_pages_are_cached),
+        cmocka_unit_test(evicted_pages_are_not_cached),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

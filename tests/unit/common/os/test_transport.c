@@ -73,7 +73,7 @@ static void send_range(struct transport *transport, int peer, int file, uint8_t 
     assert_int_equal(transport_send_file(transport, file, FILE_BYTES, 10, scratch, sizeof scratch), 0);
 }
 
-static void a_range_of_a_file_is_sent_whether_the_kernel_can_or_not(void **state)
+static void a_file_range_is_sent_with_or_without_sendfile(void **state)
 {
     static const struct transport_kind *kinds[] = {NULL, &inverting, &inverting_refusing};
     uint8_t bytes[FILE_BYTES];
@@ -98,7 +98,7 @@ static void a_range_of_a_file_is_sent_whether_the_kernel_can_or_not(void **state
     close(file);
 }
 
-static void errors_of_the_socket_are_not_taken_for_files_that_cannot_be_sent(void **state)
+static void socket_errors_do_not_trigger_the_sendfile_fallback(void **state)
 {
     uint8_t scratch[SCRATCH_BYTES];
     uint8_t bytes[FILE_BYTES];
@@ -120,8 +120,8 @@ static void errors_of_the_socket_are_not_taken_for_files_that_cannot_be_sent(voi
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_range_of_a_file_is_sent_whether_the_kernel_can_or_not),
-        cmocka_unit_test(errors_of_the_socket_are_not_taken_for_files_that_cannot_be_sent),
+        cmocka_unit_test(a_file_range_is_sent_with_or_without_sendfile),
+        cmocka_unit_test(socket_errors_do_not_trigger_the_sendfile_fallback),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

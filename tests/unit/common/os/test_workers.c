@@ -12,7 +12,7 @@
 
 #define JOBS 400
 
-struct lane_state {
+struct key_state {
     _Atomic unsigned inside;
     _Atomic unsigned overlaps;
     unsigned order[JOBS]; /* written by one job of the ordering key at a time */
@@ -21,27 +21,27 @@ struct lane_state {
 
 struct test_job {
     struct worker_job job;
-    struct lane_state *lane;
+    struct key_state *ordering_key;
     unsigned number;
 };
 
 static _Atomic unsigned ran;
 
-static void run_in_lane(struct worker_job *job)
+static void run_ordered_job(struct worker_job *job)
 {
     struct test_job *test = CONTAINER_OF(job, struct test_job, job);
-    struct lane_state *lane = test->lane;
+    struct key_state *ordering_key = test->ordering_key;
 
-    if (atomic_fetch_add(&lane->inside, 1) != 0)
-        lane->overlaps++;
-    lane->order[lane->count++] = test->number;
-    atomic_fetch_sub(&lane->inside, 1);
+    if (atomic_fetch_add(&ordering_key->inside, 1) != 0)
+        ordering_key->overlaps++;
+    ordering_key->order[ordering_key->count++] = test->number;
+    atomic_fetch_sub(&ordering_key->inside, 1);
     ran++;
 }
 
-static void jobs_of_a_lane_keep_their_order_and_never_overlap(void **state)
+static void jobs_with_one_ordering_key_run_in_order_and_never_overlap(void **state)
 {
-    static struct lane_state lanes[3];
+    static struct key_state keys[3];
     static struct test_job jobs[JOBS];
     struct workers *workers;
 
@@ -49,16 +49,16 @@ static void jobs_of_a_lane_keep_their_order_and_never_overlap(void **state)
     ran = 0;
     assert_int_equal(workers_new("test", 4, &workers), PST_OK);
     for (unsigned i = 0; i < JOBS; i++) {
-        jobs[i] = (struct test_job){{.run = run_in_lane, .lane = 1 + i % 3}, &lanes[i % 3], i};
+        jobs[i] = (struct test_job){{.run = run_ordered_job, .ordering_key = 1 + i % 3}, &keys[i % 3], i};
         workers_submit(workers, &jobs[i].job);
     }
     workers_drain(workers);
     assert_int_equal(ran, JOBS);
     assert_int_equal(workers_backlog(workers), 0);
     for (unsigned l = 0; l < 3; l++) {
-        assert_int_equal(lanes[l].overlaps, 0);
-        for (unsigned i = 0; i < lanes[l].count; i++)
-            assert_int_equal(lanes[l].order[i], l + 3 * i);
+        assert_int_equal(keys[l].overlaps, 0);
+        for (unsigned i = 0; i < keys[l].count; i++)
+            assert_int_equal(keys[l].order[i], l + 3 * i);
     }
     workers_free(workers);
 }
@@ -105,14 +105,14 @@ static void open_gate(struct gate *gate)
 }
 
 /* Would hang if the threads did not run concurrently, or if a busy ordering key blocked other jobs. */
-static void jobs_without_a_lane_run_side_by_side_past_a_busy_lane(void **state)
+static void jobs_without_a_key_run_concurrently_past_a_busy_key(void **state)
 {
     struct gate gate = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0, false};
-    struct gated_job jobs[5] = {{{.run = wait_at_gate, .lane = 7}, &gate},
-                                {{.run = wait_at_gate, .lane = 7}, &gate},
-                                {{.run = wait_at_gate, .lane = 7}, &gate},
-                                {{.run = wait_at_gate, .lane = 0}, &gate},
-                                {{.run = wait_at_gate, .lane = 0}, &gate}};
+    struct gated_job jobs[5] = {{{.run = wait_at_gate, .ordering_key = 7}, &gate},
+                                {{.run = wait_at_gate, .ordering_key = 7}, &gate},
+                                {{.run = wait_at_gate, .ordering_key = 7}, &gate},
+                                {{.run = wait_at_gate, .ordering_key = 0}, &gate},
+                                {{.run = wait_at_gate, .ordering_key = 0}, &gate}};
     struct workers *workers;
 
     (void)state;
@@ -137,7 +137,7 @@ static long sleeps_so_far(void)
 }
 
 /* A thread woken needlessly would only go back to sleep. */
-static void the_end_of_a_job_in_a_lane_wakes_no_idle_threads(void **state)
+static void the_end_of_an_ordered_job_wakes_no_idle_threads(void **state)
 {
     struct gate gate = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0, true};
     struct workers *workers;
@@ -147,7 +147,7 @@ static void the_end_of_a_job_in_a_lane_wakes_no_idle_threads(void **state)
     assert_int_equal(workers_new("test", 64, &workers), PST_OK);
     sleeps = sleeps_so_far();
     for (unsigned i = 0; i < 500; i++) {
-        struct gated_job job = {{.run = wait_at_gate, .lane = 7}, &gate};
+        struct gated_job job = {{.run = wait_at_gate, .ordering_key = 7}, &gate};
 
         workers_submit(workers, &job.job);
         workers_drain(workers);
@@ -156,7 +156,7 @@ static void the_end_of_a_job_in_a_lane_wakes_no_idle_threads(void **state)
     workers_free(workers);
 }
 
-static void threads_are_added_and_put_to_rest_while_jobs_run(void **state)
+static void the_pool_grows_and_shrinks_while_jobs_run(void **state)
 {
     struct gate gate = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0, false};
     static struct gated_job jobs[JOBS];
@@ -193,7 +193,7 @@ static void freeing_runs_what_is_queued_first(void **state)
     ran = 0;
     assert_int_equal(workers_new("test", 2, &workers), PST_OK);
     for (unsigned i = 0; i < JOBS; i++) {
-        jobs[i] = (struct gated_job){{.run = wait_at_gate, .lane = i % 2 == 0 ? 9 : 0}, &gate};
+        jobs[i] = (struct gated_job){{.run = wait_at_gate, .ordering_key = i % 2 == 0 ? 9 : 0}, &gate};
         workers_submit(workers, &jobs[i].job);
     }
     workers_free(workers);
@@ -203,10 +203,10 @@ static void freeing_runs_what_is_queued_first(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(jobs_of_a_lane_keep_their_order_and_never_overlap),
-        cmocka_unit_test(jobs_without_a_lane_run_side_by_side_past_a_busy_lane),
-        cmocka_unit_test(the_end_of_a_job_in_a_lane_wakes_no_idle_threads),
-        cmocka_unit_test(threads_are_added_and_put_to_rest_while_jobs_run),
+        cmocka_unit_test(jobs_with_one_ordering_key_run_in_order_and_never_overlap),
+        cmocka_unit_test(jobs_without_a_key_run_concurrently_past_a_busy_key),
+        cmocka_unit_test(the_end_of_an_ordered_job_wakes_no_idle_threads),
+        cmocka_unit_test(the_pool_grows_and_shrinks_while_jobs_run),
         cmocka_unit_test(freeing_runs_what_is_queued_first),
     };
 

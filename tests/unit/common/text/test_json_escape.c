@@ -18,7 +18,7 @@ static void assert_text(struct str text, const char *expected)
     buf_free(&out);
 }
 
-static void characters_stay_and_marks_are_escaped(void **state)
+static void only_special_characters_are_escaped(void **state)
 {
     (void)state;
     assert_text(STR_LITERAL("a\"b\\\n\r\t\001"), "\"a\\\"b\\\\\\n\\r\\t\\u0001\"");
@@ -27,7 +27,7 @@ static void characters_stay_and_marks_are_escaped(void **state)
                 "\"\u00e4\u20ac\ud7ff\ue000\U0001f600\U0010ffff\"");
 }
 
-static void bytes_that_are_no_characters_are_replaced(void **state)
+static void invalid_utf8_is_replaced(void **state)
 {
     static const struct {
         const char *bytes;
@@ -60,8 +60,8 @@ static void bytes_that_are_no_characters_are_replaced(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(characters_stay_and_marks_are_escaped),
-        cmocka_unit_test(bytes_that_are_no_characters_are_replaced),
+        cmocka_unit_test(only_special_characters_are_escaped),
+        cmocka_unit_test(invalid_utf8_is_replaced),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

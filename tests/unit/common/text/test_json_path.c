@@ -60,7 +60,7 @@ static void numbers_are_compared_exactly_by_value(void **state)
         assert_int_equal(look_up(different[i][0], "$", different[i][1]), PST_NOT_FOUND);
 }
 
-static void what_cannot_be_tested_is_not_called_a_mismatch(void **state)
+static void an_undecidable_test_is_not_a_mismatch(void **state)
 {
     char deep[2 * (JSON_PATH_DEPTH_MAX + 1) + 1] = "";
 
@@ -92,7 +92,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind_of_step_selects),
         cmocka_unit_test(numbers_are_compared_exactly_by_value),
-        cmocka_unit_test(what_cannot_be_tested_is_not_called_a_mismatch),
+        cmocka_unit_test(an_undecidable_test_is_not_a_mismatch),
         cmocka_unit_test(unsupported_paths_are_refused),
     };
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-static void objects_and_lists_are_stepped_through(void **state)
+static void objects_and_arrays_are_iterated(void **state)
 {
     char line[] = " {\"a\" : [1, -2],\"b\":null , \"c\":[],\"d\":true, \"e\":{}}\r\n";
     struct json_reader reader = json_reader_of(line, strlen(line));
@@ -34,7 +34,7 @@ static void objects_and_lists_are_stepped_through(void **state)
     assert_true(json_end(&reader));
 }
 
-static void texts_are_decoded_in_place(void **state)
+static void strings_are_decoded_in_place(void **state)
 {
     static const struct {
         const char *json, *text;
@@ -74,7 +74,7 @@ static void values_may_be_missing_or_wrong(void **state)
     assert_string_equal(reader.problem, "expected true or false");
 }
 
-static void what_is_no_text_is_refused(void **state)
+static void invalid_strings_are_rejected(void **state)
 {
     static const char *const texts[] = {"",
                                         "a",
@@ -122,7 +122,7 @@ static void base64_gives_every_byte_back(void **state)
     }
 }
 
-static void what_is_no_base64_is_refused(void **state)
+static void invalid_base64_is_rejected(void **state)
 {
     static const char *const texts[] = {"A", "AB=", "A===", "====", "AB=C", "AB==CDEF", "A-B_", "AB\n="};
 
@@ -140,12 +140,9 @@ static void what_is_no_base64_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(objects_and_lists_are_stepped_through),
-        cmocka_unit_test(texts_are_decoded_in_place),
-        cmocka_unit_test(values_may_be_missing_or_wrong),
-        cmocka_unit_test(what_is_no_text_is_refused),
-        cmocka_unit_test(base64_gives_every_byte_back),
-        cmocka_unit_test(what_is_no_base64_is_refused),
+        cmocka_unit_test(objects_and_arrays_are_iterated), cmocka_unit_test(strings_are_decoded_in_place),
+        cmocka_unit_test(values_may_be_missing_or_wrong),  cmocka_unit_test(invalid_strings_are_rejected),
+        cmocka_unit_test(base64_gives_every_byte_back),    cmocka_unit_test(invalid_base64_is_rejected),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,7 @@ static void expect(struct buf *out, const char *text)
     buf_free(out);
 }
 
-static void members_and_items_are_separated(void **state)
+static void fields_and_elements_are_separated(void **state)
 {
     struct buf out;
 
@@ -40,7 +40,7 @@ static void members_and_items_are_separated(void **state)
            "{\"empty\":[],\"items\":[1,true,{},null],\"unknown\":null,\"known\":-9223372036854775808}\n{}");
 }
 
-static void texts_and_numbers_are_always_json(void **state)
+static void strings_and_numbers_are_always_valid_json(void **state)
 {
     struct buf out;
 
@@ -59,8 +59,8 @@ static void texts_and_numbers_are_always_json(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(members_and_items_are_separated),
-        cmocka_unit_test(texts_and_numbers_are_always_json),
+        cmocka_unit_test(fields_and_elements_are_separated),
+        cmocka_unit_test(strings_and_numbers_are_always_valid_json),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-static void any_text_can_be_a_label(void **state)
+static void any_bytes_can_be_a_label_value(void **state)
 {
     static const struct {
         const char *value;
@@ -62,7 +62,7 @@ static void numbers_are_exact(void **state)
     buf_free(&text);
 }
 
-static void a_histogram_counts_upwards(void **state)
+static void histogram_buckets_are_cumulative(void **state)
 {
     static const char first[] = "x_bucket{a=\"1\",b=\"2\",le=\"0.0001\"} 1\n"
                                 "x_bucket{a=\"1\",b=\"2\",le=\"0.00025\"} 1\n"
@@ -91,9 +91,9 @@ static void a_histogram_counts_upwards(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_text_can_be_a_label),
+        cmocka_unit_test(any_bytes_can_be_a_label_value),
         cmocka_unit_test(numbers_are_exact),
-        cmocka_unit_test(a_histogram_counts_upwards),
+        cmocka_unit_test(histogram_buckets_are_cumulative),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

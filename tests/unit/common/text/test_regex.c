@@ -161,7 +161,7 @@ static void patterns_mean_what_they_mean_to_kafka(void **state)
 }
 
 /* Each pattern takes a backtracking matcher far too long, or exceeds the DFA's state limit. */
-static void bombs_end(void **state)
+static void pathological_patterns_terminate(void **state)
 {
     static const char *const bombs[] = {
         "(a+)+[bc]",        "(a|a)*[bc]",           "(a|aa)+[bc]",       "(.*a){20}[bc]",
@@ -200,7 +200,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(patterns_mean_what_they_mean_to_kafka),
-        cmocka_unit_test(bombs_end),
+        cmocka_unit_test(pathological_patterns_terminate),
         cmocka_unit_test(a_pattern_too_large_to_compile_is_refused),
     };
 

@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#define PATIENCE_US 60000000
+#define TIMEOUT_US  60000000
 #define BODY_BYTES  300 /* of a response */
 #define FRAME_BYTES 4096
 /* The buffering transport returns this much per read, so a response needs more reads than one turn allows. */
@@ -171,7 +171,7 @@ static struct transport hoard_begin(struct channel_env *env, int fd)
 
 /* ---- the caller ---- */
 
-struct question {
+struct test_request {
     struct exchange exchange;
     struct channel *channel;
     link_err_t code;
@@ -189,48 +189,48 @@ static enum pst_status encode_nothing(struct exchange *exchange, int16_t version
     return PST_OK;
 }
 
-static void note_answer(struct exchange *exchange, const struct answer *answer)
+static void note_response(struct exchange *exchange, const struct exchange_result *result)
 {
-    struct question *question = CONTAINER_OF(exchange, struct question, exchange);
+    struct test_request *request = CONTAINER_OF(exchange, struct test_request, exchange);
 
-    question->code = answer->code;
-    question->version = answer->version;
-    question->body = answer->reader;
-    if (answer->frame != NULL)
-        question->frame = frame_ref_share(answer->frame);
+    request->code = result->code;
+    request->version = result->version;
+    request->body = result->reader;
+    if (result->frame != NULL)
+        request->frame = frame_ref_share(result->frame);
 }
 
-static void tell(struct exchange *exchange)
+static void signal_release(struct exchange *exchange)
 {
-    sem_post(&CONTAINER_OF(exchange, struct question, exchange)->ended);
+    sem_post(&CONTAINER_OF(exchange, struct test_request, exchange)->ended);
 }
 
 static void submit(void *arg)
 {
-    struct question *question = arg;
+    struct test_request *request = arg;
 
-    channel_submit(question->channel, &question->exchange);
+    channel_submit(request->channel, &request->exchange);
 }
 
-static void ask(struct reactor *reactor, struct channel *channel, int16_t version_min,
-                struct question *question)
+static void send_request(struct reactor *reactor, struct channel *channel, int16_t version_min,
+                         struct test_request *request)
 {
-    *question = (struct question){.channel = channel,
-                                  .exchange = {.api_key = API_METADATA,
-                                               .version_min = version_min,
-                                               .version_max = 12,
-                                               .deadline_us = reactor_now_us(reactor) + PATIENCE_US,
-                                               .encode = encode_nothing,
-                                               .done = note_answer,
-                                               .release = tell}};
-    sem_init(&question->ended, 0, 0);
-    reactor_run(reactor, submit, question);
-    sem_wait(&question->ended);
-    sem_destroy(&question->ended);
+    *request = (struct test_request){.channel = channel,
+                                     .exchange = {.api_key = API_METADATA,
+                                                  .version_min = version_min,
+                                                  .version_max = 12,
+                                                  .deadline_us = reactor_now_us(reactor) + TIMEOUT_US,
+                                                  .encode = encode_nothing,
+                                                  .done = note_response,
+                                                  .release = signal_release}};
+    sem_init(&request->ended, 0, 0);
+    reactor_run(reactor, submit, request);
+    sem_wait(&request->ended);
+    sem_destroy(&request->ended);
 }
 
-static void ignore_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
-                           link_err_t code, const char *text)
+static void ignore_error(struct channel_env *env, const char *address, int64_t failing_until_us,
+                         link_err_t code, const char *text)
 {
     (void)env;
     (void)address;
@@ -260,15 +260,15 @@ static void converse(struct transport (*transport)(struct channel_env *env, int 
     struct reactor reactor = {.clock = &real_clock, .thread_name = "test-link", .epoll_fd = -1};
     struct channel_env env = {.reactor = &reactor,
                               .settings = {.client_id = "follower",
-                                           .setup_us = PATIENCE_US,
-                                           .setup_max_us = PATIENCE_US,
-                                           .request_us = PATIENCE_US,
+                                           .setup_us = TIMEOUT_US,
+                                           .setup_max_us = TIMEOUT_US,
+                                           .request_us = TIMEOUT_US,
                                            .idle_us = -1},
                               .transport = transport,
                               .random = 1,
-                              .on_trouble = ignore_trouble,
+                              .on_error = ignore_error,
                               .on_up = ignore_up};
-    struct question question;
+    struct test_request request;
     struct channel *channel;
     struct broker broker;
 
@@ -277,17 +277,17 @@ static void converse(struct transport (*transport)(struct channel_env *env, int 
     channel = channel_new(&env, "127.0.0.1", broker.port);
     assert_non_null(channel);
 
-    ask(&reactor, channel, 0, &question);
-    assert_int_equal(question.code, LINK_ERR_NONE);
-    assert_int_equal(question.version, 3); /* the highest common version */
-    assert_int_equal(wire_left(&question.body), BODY_BYTES);
+    send_request(&reactor, channel, 0, &request);
+    assert_int_equal(request.code, LINK_ERR_NONE);
+    assert_int_equal(request.version, 3); /* the highest common version */
+    assert_int_equal(wire_left(&request.body), BODY_BYTES);
     for (unsigned i = 0; i < BODY_BYTES; i++)
-        assert_int_equal(question.body.at[i], i & 0xff);
-    frame_ref_drop(question.frame);
+        assert_int_equal(request.body.at[i], i & 0xff);
+    frame_ref_drop(request.frame);
     assert_unpaced(socket_fd);
 
-    ask(&reactor, channel, 4, &question);
-    assert_int_equal(question.code, LINK_ERR_UNSUPPORTED);
+    send_request(&reactor, channel, 4, &request);
+    assert_int_equal(request.code, LINK_ERR_UNSUPPORTED);
 
     reactor_stop(&reactor);
     channel_free(channel);
@@ -295,7 +295,7 @@ static void converse(struct transport (*transport)(struct channel_env *env, int 
     broker_stop(&broker);
 }
 
-static void a_request_is_answered_in_the_highest_common_version(void **state)
+static void a_request_uses_the_highest_common_version(void **state)
 {
     (void)state;
     converse(begin_plain);
@@ -310,7 +310,7 @@ static void bytes_that_have_left_the_socket_are_not_forgotten(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_is_answered_in_the_highest_common_version),
+        cmocka_unit_test(a_request_uses_the_highest_common_version),
         cmocka_unit_test(bytes_that_have_left_the_socket_are_not_forgotten),
     };
 

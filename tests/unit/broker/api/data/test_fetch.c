@@ -14,9 +14,9 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#define PATIENCE_MS 60000
-#define HOUR_MS     3600000
-#define NODE_ID     9
+#define TIMEOUT_MS 60000
+#define HOUR_MS    3600000
+#define NODE_ID    9
 
 enum { WHOLE, OFFLINE }; /* the partitions */
 
@@ -51,8 +51,8 @@ static struct metadata *open_metadata(const char *dir)
     char *text;
 
     assert_int_equal(metadata_open(&settings, &metadata, &text), PST_OK);
-    metadata_register(metadata, &registration, intent_new());
-    metadata_create_topics(metadata, &topic, 1, false, arena, intent_new());
+    metadata_register(metadata, &registration, metadata_op_new());
+    metadata_create_topics(metadata, &topic, 1, false, arena, metadata_op_new());
     assert_int_equal(topic.error, KAFKA_NONE);
     topic_id = topic.id;
     arena_free(arena);
@@ -143,7 +143,7 @@ static const struct fetch_response_partition_data *only_partition(const struct f
 
 static const struct fetch_response_partition_data *fetch(const struct request *request, int16_t version)
 {
-    return only_partition(api_ask(&stage, API_FETCH, version, &request->fetch));
+    return only_partition(api_round_trip(&stage, API_FETCH, version, &request->fetch));
 }
 
 static void an_offline_partition_gets_a_retriable_error(void **state)
@@ -164,7 +164,7 @@ static void a_wrong_leader_epoch_gets_the_current_leader(void **state)
 
     (void)state;
     append(5);
-    metadata_raise_leader_epochs(stage.env.metadata, &raised, 1, intent_new());
+    metadata_raise_leader_epochs(stage.env.metadata, &raised, 1, metadata_op_new());
     prepare(&request, 16, WHOLE);
     request.partition.current_leader_epoch = 5;
     assert_int_equal(fetch(&request, 16)->error_code, KAFKA_NONE);
@@ -207,7 +207,7 @@ static void a_diverged_client_gets_the_diverging_epoch(void **state)
 static void wait_for_waiters(unsigned count)
 {
     for (int ms = 0; atomic_load(&whole->waiter_count) != count; ms++) {
-        assert_true(ms < PATIENCE_MS);
+        assert_true(ms < TIMEOUT_MS);
         poll(NULL, 0, 1);
     }
 }

@@ -124,7 +124,7 @@ static char letter_of(const struct fetch_want *want)
 /* Returns the response's partitions in order, or its error, and updates the client's session. */
 static const char *end(struct client *client, struct fetch_context *context)
 {
-    struct fetch_answer answers[WANTS_MAX] = {0};
+    struct fetch_result results[WANTS_MAX] = {0};
     char *picture = arena_printf(arena, "%s", "");
     int32_t id;
 
@@ -134,22 +134,22 @@ static const char *end(struct client *client, struct fetch_context *context)
         const struct fetch_want *want = &context->wants[i];
         int64_t log_end = ends[(int)letter_of(want)][want->partition];
 
-        answers[i] = (struct fetch_answer){.want = want,
+        results[i] = (struct fetch_result){.want = want,
                                            .high_watermark = log_end,
                                            .has_records = want->offset < log_end,
                                            .must_send = want->offset < log_end,
                                            .partition = client->is_replica ? followed[want->partition] : NULL,
                                            .again = want->offset < log_end};
     }
-    id = fetch_session_end(sessions, context, answers, context->want_count);
+    id = fetch_session_end(sessions, context, results, context->want_count);
     if (id < 0)
         return arena_printf(arena, "error %d", -id);
     client->session_id = id;
     client->epoch = id == 0 ? 0 : client->epoch + 1;
     for (unsigned i = 0; i < context->want_count; i++) {
-        if (answers[i].send)
+        if (results[i].send)
             picture = arena_printf(arena, "%s%s%c%d", picture, picture[0] == '\0' ? "" : " ",
-                                   letter_of(answers[i].want), answers[i].want->partition);
+                                   letter_of(results[i].want), results[i].want->partition);
     }
     return picture;
 }
@@ -320,7 +320,7 @@ static void clients_from_before_sessions_get_none(void **state)
     }
 }
 
-static const char *looked_at(const struct fetch_want *wants, unsigned count)
+static const char *checked_partitions(const struct fetch_want *wants, unsigned count)
 {
     char *picture = arena_printf(arena, "%s", "");
 
@@ -332,14 +332,14 @@ static const char *looked_at(const struct fetch_want *wants, unsigned count)
 
 /* Runs a follower's fetch. Returns the response's partitions, and reports which partitions the fetch
  * checked, including while it waited. */
-static const char *follow(struct client *replica, const char *wants, const char *ret_looked_at[1])
+static const char *follow(struct client *replica, const char *wants, const char *ret_checked[1])
 {
     struct fetch_context context = begin(replica, wants, NULL);
     const char *picture;
 
-    *ret_looked_at = looked_at(context.wants, context.want_count);
+    *ret_checked = checked_partitions(context.wants, context.want_count);
     picture = end(replica, &context);
-    watch_unref(context.watch);
+    change_set_unref(context.changes);
     return picture;
 }
 
@@ -349,35 +349,35 @@ static void followers_check_only_changed_partitions(void **state)
     struct client replica = {.version = BY_BROKER, .is_replica = true};
     struct fetch_context context;
     struct fetch_want *wants;
-    const char *looked;
+    const char *checked;
     unsigned count;
 
     (void)state;
     for (int i = 0; i < FOLLOWED; i++)
         followed[i] = partition_new(NULL, STR_LITERAL("a"), &topic_id, i, NULL);
-    assert_string_equal(follow(&replica, "a0@0 a1@0 a2@0", &looked), "a0 a1 a2");
-    assert_string_equal(follow(&replica, "", &looked), "");
-    assert_string_equal(looked, "a0 a1 a2"); /* records may have arrived before the watch began */
-    assert_string_equal(follow(&replica, "", &looked), "");
-    assert_string_equal(looked, "");
+    assert_string_equal(follow(&replica, "a0@0 a1@0 a2@0", &checked), "a0 a1 a2");
+    assert_string_equal(follow(&replica, "", &checked), "");
+    assert_string_equal(checked, "a0 a1 a2"); /* records may have arrived before the watch began */
+    assert_string_equal(follow(&replica, "", &checked), "");
+    assert_string_equal(checked, "");
 
     ends['a'][1] = 4;
     partition_notify(followed[1]);
-    assert_string_equal(follow(&replica, "", &looked), "a1");
+    assert_string_equal(follow(&replica, "", &checked), "a1");
     /* the follower has not advanced its offset */
-    assert_string_equal(follow(&replica, "a2@0", &looked), "a1");
-    assert_string_equal(looked, "a1 a2");
-    assert_string_equal(follow(&replica, "a1@4", &looked), "");
-    assert_string_equal(looked, "a1");
+    assert_string_equal(follow(&replica, "a2@0", &checked), "a1");
+    assert_string_equal(checked, "a1 a2");
+    assert_string_equal(follow(&replica, "a1@4", &checked), "");
+    assert_string_equal(checked, "a1");
 
     context = begin(&replica, "a0@0", NULL); /* this fetch waits */
     partition_notify(followed[0]);
     partition_notify(followed[2]);
-    assert_int_equal(fetch_session_look_on(sessions, arena, &context, &wants, &count), PST_OK);
-    assert_string_equal(looked_at(wants, count), "a2");
-    assert_int_equal(fetch_session_look_on(sessions, arena, &context, &wants, &count), PST_OK);
+    assert_int_equal(fetch_session_poll_changed(sessions, arena, &context, &wants, &count), PST_OK);
+    assert_string_equal(checked_partitions(wants, count), "a2");
+    assert_int_equal(fetch_session_poll_changed(sessions, arena, &context, &wants, &count), PST_OK);
     assert_int_equal(count, 0);
-    watch_unref(context.watch);
+    change_set_unref(context.changes);
 
     for (int i = 0; i < FOLLOWED; i++) {
         partition_wait_unused(followed[i]);
@@ -391,10 +391,10 @@ static void an_idle_follower_session_is_dropped(void **state)
     struct client replica = {.version = BY_BROKER, .is_replica = true};
     struct client idle = {.version = BY_NAME};
     struct client other = {.version = BY_NAME};
-    const char *looked;
+    const char *checked;
 
     (void)state;
-    follow(&replica, "a0@0", &looked);
+    follow(&replica, "a0@0", &checked);
     fetch(&idle, "a0@0", NULL);
     manual_clock_advance_ms(&now, IDLE_MS - 1);
     fetch(&other, "a0@0", NULL); /* there is no room for it */
@@ -402,7 +402,7 @@ static void an_idle_follower_session_is_dropped(void **state)
     manual_clock_advance_ms(&now, 1);
     fetch(&other, "a0@0", NULL);
     assert_int_not_equal(other.session_id, 0);
-    assert_string_equal(follow(&replica, "", &looked), "error 70");
+    assert_string_equal(follow(&replica, "", &checked), "error 70");
     assert_string_equal(fetch(&idle, "", NULL), "");
 }
 

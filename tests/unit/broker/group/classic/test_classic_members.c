@@ -20,8 +20,8 @@ static struct group_fixture fixture;
 
 static void followers_wait_for_the_leaders_assignment(void **state)
 {
-    struct asked *joining[2];
-    struct asked *waiting;
+    struct fixture_call *joining[2];
+    struct fixture_call *waiting;
     struct member members[2];
     char assignments[256];
     char id[96];
@@ -47,7 +47,7 @@ static void a_sync_must_fit_the_group(void **state)
     struct sync_group_request request = {.group_id = STR_LITERAL("g"), .generation_id = 1};
     struct member members[2];
     struct member other;
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     stable_group(&fixture, members, 2);
@@ -59,32 +59,32 @@ static void a_sync_must_fit_the_group(void **state)
     assert_int_equal(sync_error(sync_group(&fixture, "nothing", &members[0], NULL)), KAFKA_UNKNOWN_MEMBER_ID);
     assert_int_equal(sync_error(sync_group(&fixture, "", &members[0], NULL)), KAFKA_INVALID_GROUP_ID);
     request.member_id = str_of(members[1].id);
-    assert_int_equal(sync_error(ask(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
+    assert_int_equal(sync_error(fixture_run(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
                      KAFKA_INCONSISTENT_GROUP_PROTOCOL); /* it must name the protocol */
     request.protocol_name = STR_LITERAL("range");
     request.protocol_type = STR_LITERAL("connect");
-    assert_int_equal(sync_error(ask(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
+    assert_int_equal(sync_error(fixture_run(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
                      KAFKA_INCONSISTENT_GROUP_PROTOCOL);
     request.protocol_type = STR_LITERAL("consumer");
     request.protocol_name = STR_LITERAL("sticky");
-    assert_int_equal(sync_error(ask(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
+    assert_int_equal(sync_error(fixture_run(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
                      KAFKA_INCONSISTENT_GROUP_PROTOCOL);
-    asked = join(&fixture, (struct joining){.member = members[0].id});
+    call = join(&fixture, (struct joining){.member = members[0].id});
     assert_int_equal(sync_error(sync_group(&fixture, "g", &members[1], NULL)), KAFKA_REBALANCE_IN_PROGRESS);
     group_fixture_wait(&fixture, 60000);
-    assert_int_equal(join_error(asked), KAFKA_NONE);
+    assert_int_equal(join_error(call), KAFKA_NONE);
 }
 
 static void a_member_that_never_syncs_is_removed_after_the_rebalance_timeout(void **state)
 {
     struct member members[2];
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     stable_group(&fixture, members, 2);
-    asked = join(&fixture, (struct joining){.member = members[0].id});
+    call = join(&fixture, (struct joining){.member = members[0].id});
     members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
-    members[0] = joined(asked);
+    members[0] = joined(call);
     assert_string_equal(synced(sync_group(&fixture, "g", &members[0], NULL)), "");
     for (int i = 0; i < 59; i++) {
         group_fixture_wait(&fixture, 1000);
@@ -99,16 +99,16 @@ static void a_member_that_never_syncs_is_removed_after_the_rebalance_timeout(voi
 static void a_join_while_the_leader_assigns_restarts_the_rebalance(void **state)
 {
     struct member members[2];
-    struct asked *asked;
-    struct asked *waiting;
-    struct asked *third;
+    struct fixture_call *call;
+    struct fixture_call *waiting;
+    struct fixture_call *third;
     char id[96];
 
     (void)state;
     stable_group(&fixture, members, 2);
-    asked = join(&fixture, (struct joining){.member = members[0].id});
+    call = join(&fixture, (struct joining){.member = members[0].id});
     members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
-    members[0] = joined(asked);
+    members[0] = joined(call);
     waiting = sync_group(&fixture, "g", &members[1], NULL);
     third = join_with_id(&fixture, (struct joining){0}, id);
     assert_int_equal(sync_error(waiting), KAFKA_REBALANCE_IN_PROGRESS);
@@ -119,7 +119,7 @@ static void a_join_while_the_leader_assigns_restarts_the_rebalance(void **state)
 static void an_assignment_too_large_to_store_is_refused_and_the_group_goes_on(void **state)
 {
     struct member members[1];
-    struct asked *asked;
+    struct fixture_call *call;
     char *assignment = malloc(1200000);
 
     (void)state;
@@ -132,8 +132,8 @@ static void an_assignment_too_large_to_store_is_refused_and_the_group_goes_on(vo
                      KAFKA_UNKNOWN_SERVER_ERROR);
     free(assignment);
     assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_REBALANCE_IN_PROGRESS);
-    asked = join(&fixture, (struct joining){.member = members[0].id});
-    members[0] = joined(asked);
+    call = join(&fixture, (struct joining){.member = members[0].id});
+    members[0] = joined(call);
     assert_int_equal(members[0].generation, 3);
     assert_string_equal(synced(sync_group(&fixture, "g", &members[0], NULL)), "");
 }
@@ -142,15 +142,15 @@ static void an_assignment_that_cannot_be_written_is_not_sent(void **state)
 {
     struct member members[2];
     struct member before[2];
-    struct asked *asked;
-    struct asked *waiting;
+    struct fixture_call *call;
+    struct fixture_call *waiting;
 
     (void)state;
     stable_group(&fixture, members, 2);
     memcpy(before, members, sizeof before);
-    asked = join(&fixture, (struct joining){.member = members[0].id});
+    call = join(&fixture, (struct joining){.member = members[0].id});
     members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
-    members[0] = joined(asked);
+    members[0] = joined(call);
     waiting = sync_group(&fixture, "g", &members[1], NULL);
     fixture.write_error = KAFKA_NOT_COORDINATOR;
     assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], NULL)), KAFKA_NOT_COORDINATOR);
@@ -228,18 +228,19 @@ static int16_t commit(const char *member, const char *instance, int32_t generati
                                             .retention_time_ms = -1,
                                             .topics = &topic,
                                             .topics_count = 1};
-    struct asked *asked = ask(&fixture, offset_commit, &request, 9, &offset_commit_response_schema);
-    const struct offset_commit_response *response = asked->response;
-    int16_t error = asked->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : asked->error;
+    struct fixture_call *call =
+        fixture_run(&fixture, offset_commit, &request, 9, &offset_commit_response_schema);
+    const struct offset_commit_response *response = call->response;
+    int16_t error = call->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : call->error;
 
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
 static void only_members_of_this_generation_commit(void **state)
 {
     struct member members[2];
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     stable_group(&fixture, members, 2);
@@ -249,10 +250,10 @@ static void only_members_of_this_generation_commit(void **state)
     assert_int_equal(commit("stranger", NULL, 1), KAFKA_UNKNOWN_MEMBER_ID);
     assert_int_equal(commit("", NULL, -1), KAFKA_UNKNOWN_MEMBER_ID);
     assert_int_equal(commit(members[0].id, "i", 1), KAFKA_UNKNOWN_MEMBER_ID);
-    asked = join(&fixture, (struct joining){.member = members[0].id});
+    call = join(&fixture, (struct joining){.member = members[0].id});
     assert_int_equal(commit(members[1].id, NULL, 1), KAFKA_NONE); /* its last commit before it rejoins */
     members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
-    members[0] = joined(asked);
+    members[0] = joined(call);
     assert_int_equal(commit(members[1].id, NULL, 2), KAFKA_REBALANCE_IN_PROGRESS);
     assert_int_equal(commit(members[1].id, NULL, 1), KAFKA_ILLEGAL_GENERATION);
 }
@@ -273,14 +274,14 @@ static void a_commit_counts_as_a_heartbeat(void **state)
 
 static void static_members(struct member members[2])
 {
-    struct asked *asked[2];
+    struct fixture_call *call[2];
     char assignments[256];
 
-    asked[0] = join(&fixture, (struct joining){.instance = "one"});
-    asked[1] = join(&fixture, (struct joining){.instance = "two"});
+    call[0] = join(&fixture, (struct joining){.instance = "one"});
+    call[1] = join(&fixture, (struct joining){.instance = "two"});
     group_fixture_wait(&fixture, 6000);
-    members[0] = joined(asked[0]);
-    members[1] = joined(asked[1]);
+    members[0] = joined(call[0]);
+    members[1] = joined(call[1]);
     snprintf(assignments, sizeof assignments, "%s=1 %s=2", members[0].id, members[1].id);
     assert_string_equal(synced(sync_group(&fixture, "g", &members[0], assignments)), "1");
     assert_string_equal(synced(sync_group(&fixture, "g", &members[1], NULL)), "2");
@@ -329,62 +330,62 @@ static void a_static_leader_that_comes_back_need_not_assign(void **state)
 static void a_static_member_that_changes_the_assignor_causes_a_rebalance(void **state)
 {
     struct member members[2];
-    struct asked *asked[2];
+    struct fixture_call *call[2];
 
     (void)state;
-    asked[0] = join(&fixture, (struct joining){.instance = "one", .offers = "a=1 b=1"});
-    asked[1] = join(&fixture, (struct joining){.instance = "two", .offers = "a=1 b=1"});
+    call[0] = join(&fixture, (struct joining){.instance = "one", .offers = "a=1 b=1"});
+    call[1] = join(&fixture, (struct joining){.instance = "two", .offers = "a=1 b=1"});
     group_fixture_wait(&fixture, 6000);
-    members[0] = joined(asked[0]);
-    members[1] = joined(asked[1]);
-    asked[0] = sync_group(&fixture, "g", &members[1], NULL);
+    members[0] = joined(call[0]);
+    members[1] = joined(call[1]);
+    call[0] = sync_group(&fixture, "g", &members[1], NULL);
     assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], NULL)), KAFKA_NONE);
-    assert_int_equal(sync_error(asked[0]), KAFKA_NONE);
-    asked[1] = join(&fixture, (struct joining){.instance = "two", .offers = "b=1"});
-    assert_false(asked[1]->sent);
+    assert_int_equal(sync_error(call[0]), KAFKA_NONE);
+    call[1] = join(&fixture, (struct joining){.instance = "two", .offers = "b=1"});
+    assert_false(call[1]->sent);
     assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_REBALANCE_IN_PROGRESS);
-    asked[0] =
+    call[0] =
         join(&fixture, (struct joining){.member = members[0].id, .instance = "one", .offers = "a=1 b=1"});
-    assert_int_equal(joined(asked[0]).generation, 2);
-    assert_int_equal(joined(asked[1]).generation, 2);
+    assert_int_equal(joined(call[0]).generation, 2);
+    assert_int_equal(joined(call[1]).generation, 2);
 }
 
 static void a_static_member_back_while_the_leader_assigns_causes_a_rebalance(void **state)
 {
     struct member members[2];
-    struct asked *asked[2];
+    struct fixture_call *call[2];
 
     (void)state;
     static_members(members);
-    asked[0] = join(&fixture, (struct joining){.member = members[0].id, .instance = "one"});
-    asked[1] = join(&fixture, (struct joining){.member = members[1].id, .instance = "two"});
-    members[0] = joined(asked[0]);
-    members[1] = joined(asked[1]);
-    asked[0] = sync_group(&fixture, "g", &members[1], NULL);
-    asked[1] = join(&fixture, (struct joining){.instance = "two"});
-    assert_int_equal(sync_error(asked[0]), KAFKA_FENCED_INSTANCE_ID);
+    call[0] = join(&fixture, (struct joining){.member = members[0].id, .instance = "one"});
+    call[1] = join(&fixture, (struct joining){.member = members[1].id, .instance = "two"});
+    members[0] = joined(call[0]);
+    members[1] = joined(call[1]);
+    call[0] = sync_group(&fixture, "g", &members[1], NULL);
+    call[1] = join(&fixture, (struct joining){.instance = "two"});
+    assert_int_equal(sync_error(call[0]), KAFKA_FENCED_INSTANCE_ID);
     assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], NULL)), KAFKA_REBALANCE_IN_PROGRESS);
-    asked[0] = join(&fixture, (struct joining){.member = members[0].id, .instance = "one"});
-    assert_int_equal(joined(asked[0]).generation, 3);
-    assert_int_equal(joined(asked[1]).generation, 3);
+    call[0] = join(&fixture, (struct joining){.member = members[0].id, .instance = "one"});
+    assert_int_equal(joined(call[0]).generation, 3);
+    assert_int_equal(joined(call[1]).generation, 3);
 }
 
 static void a_static_member_may_miss_a_rebalance(void **state)
 {
     struct member members[2];
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     static_members(members);
-    asked = join(&fixture,
-                 (struct joining){
-                     .member = members[0].id, .instance = "one", .rebalance_ms = 5000, .session_ms = 60000});
+    call = join(&fixture,
+                (struct joining){
+                    .member = members[0].id, .instance = "one", .rebalance_ms = 5000, .session_ms = 60000});
     for (int i = 0; i < 60; i++) {
         group_fixture_wait(&fixture, 1000);
-        if (!asked->sent)
+        if (!call->sent)
             assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_REBALANCE_IN_PROGRESS);
     }
-    assert_int_equal(joined(asked).member_count, 2);
+    assert_int_equal(joined(call).member_count, 2);
 }
 
 /* ---- leaving ---- */
@@ -407,14 +408,14 @@ static void a_member_that_leaves_starts_a_rebalance_at_once(void **state)
 static void a_rebalance_completes_when_the_last_missing_member_leaves(void **state)
 {
     struct member members[2];
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     stable_group(&fixture, members, 2);
-    asked = join(&fixture, (struct joining){.member = members[0].id});
-    assert_false(asked->sent);
+    call = join(&fixture, (struct joining){.member = members[0].id});
+    assert_false(call->sent);
     assert_int_equal(leave(&fixture, "g", members[1].id, NULL), KAFKA_NONE);
-    assert_int_equal(joined(asked).member_count, 1);
+    assert_int_equal(joined(call).member_count, 1);
 }
 
 static void an_administrator_removes_static_members_by_instance(void **state)
@@ -430,35 +431,35 @@ static void an_administrator_removes_static_members_by_instance(void **state)
         .group_id = STR_LITERAL("g"), .members = identities, .members_count = 4};
     const struct leave_group_response *response;
     struct member members[2];
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     static_members(members);
-    asked = ask(&fixture, group_leave, &request, 5, &leave_group_response_schema);
-    response = asked->response;
+    call = fixture_run(&fixture, group_leave, &request, 5, &leave_group_response_schema);
+    response = call->response;
     for (int i = 0; i < 4; i++)
         assert_int_equal(response->members[i].error_code, expected[i]);
-    asked_free(asked);
+    fixture_call_free(call);
     assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_REBALANCE_IN_PROGRESS);
 }
 
 static void without_enough_replicas_an_assignment_is_not_given_out(void **state)
 {
     struct member members[2];
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     stable_group(&fixture, members, 2);
     fixture.lacks_replicas = true;
     assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_NONE);
     /* the leader's join starts a rebalance */
-    asked = join(&fixture, (struct joining){.member = members[0].id});
+    call = join(&fixture, (struct joining){.member = members[0].id});
     members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
-    members[0] = joined(asked);
-    asked = sync_group(&fixture, "g", &members[1], NULL);
+    members[0] = joined(call);
+    call = sync_group(&fixture, "g", &members[1], NULL);
     assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], "x=y")),
                      KAFKA_COORDINATOR_NOT_AVAILABLE);
-    assert_int_equal(sync_error(asked), KAFKA_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(sync_error(call), KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_string_equal(group_state(&fixture, "g"), "PreparingRebalance");
 }
 

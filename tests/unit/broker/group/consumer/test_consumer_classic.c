@@ -60,7 +60,7 @@ struct classic {
     const char *instance;
     int32_t generation;
     struct partition_set owned;
-    struct asked *joining;
+    struct fixture_call *joining;
 };
 
 static struct buf subscription_of(const struct classic *classic)
@@ -103,7 +103,7 @@ static void begin_join(struct classic *classic)
                                          .protocols = &offer,
                                          .protocols_count = 1};
 
-    classic->joining = ask(&fixture, group_join, &request, 5, &join_group_response_schema);
+    classic->joining = fixture_run(&fixture, group_join, &request, 5, &join_group_response_schema);
     buf_free(&bytes);
 }
 
@@ -121,7 +121,7 @@ static int16_t end_join(struct classic *classic)
         classic->generation = response->generation_id;
         snprintf(classic->id, sizeof classic->id, "%.*s", STR_FORMAT(response->member_id));
     }
-    asked_free(classic->joining);
+    fixture_call_free(classic->joining);
     return error;
 }
 
@@ -148,24 +148,25 @@ static int16_t sync_group(struct classic *classic, const struct partition_set *g
                                          .group_instance_id = str_of(classic->instance),
                                          .assignments = &assignment};
     struct partition_set set;
-    struct asked *asked;
+    struct fixture_call *call;
     int16_t error;
 
     if (given != NULL) {
-        assignment.assignment = embedded_write_assignment(given, 1, fixture.shard->image, arena);
+        assignment.assignment = consumer_protocol_write_assignment(given, 1, fixture.shard->image, arena);
         request.assignments_count = 1;
     }
-    asked = ask(&fixture, group_sync, &request, 3, &sync_group_response_schema);
-    assert_true(asked->sent);
-    error = asked->error;
+    call = fixture_run(&fixture, group_sync, &request, 3, &sync_group_response_schema);
+    assert_true(call->sent);
+    error = call->error;
     if (error == KAFKA_NONE) {
-        const struct sync_group_response *response = asked->response;
+        const struct sync_group_response *response = call->response;
 
-        assert_int_equal(embedded_read_assignment(response->assignment, fixture.shard->image, arena, &set),
-                         PST_OK);
+        assert_int_equal(
+            consumer_protocol_read_assignment(response->assignment, fixture.shard->image, arena, &set),
+            PST_OK);
         assert_int_equal(partition_set_assign(&classic->owned, &set), PST_OK);
     }
-    asked_free(asked);
+    fixture_call_free(call);
     arena_free(arena);
     return error;
 }
@@ -176,12 +177,13 @@ static int16_t beat(struct classic *classic)
                                         .generation_id = classic->generation,
                                         .member_id = str_of(classic->id),
                                         .group_instance_id = str_of(classic->instance)};
-    struct asked *asked = ask(&fixture, group_heartbeat, &request, 3, &heartbeat_response_schema);
-    int16_t error = asked->error;
+    struct fixture_call *call =
+        fixture_run(&fixture, group_heartbeat, &request, 3, &heartbeat_response_schema);
+    int16_t error = call->error;
 
     if (error == KAFKA_NONE)
-        error = ((const struct heartbeat_response *)asked->response)->error_code;
-    asked_free(asked);
+        error = ((const struct heartbeat_response *)call->response)->error_code;
+    fixture_call_free(call);
     return error;
 }
 
@@ -191,11 +193,11 @@ static int16_t leave(const char *id, const char *instance)
                                                            .group_instance_id = str_of(instance)};
     struct leave_group_request request = {
         .group_id = STR_LITERAL("g"), .members = &identity, .members_count = 1};
-    struct asked *asked = ask(&fixture, group_leave, &request, 4, &leave_group_response_schema);
-    const struct leave_group_response *response = asked->response;
+    struct fixture_call *call = fixture_run(&fixture, group_leave, &request, 4, &leave_group_response_schema);
+    const struct leave_group_response *response = call->response;
     int16_t error = response->members[0].error_code;
 
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
@@ -388,7 +390,7 @@ static void a_group_with_an_assignor_of_its_own_stays_classic(void **state)
                                           .member_id = str_of(old.id),
                                           .assignments = &own,
                                           .assignments_count = 1};
-    asked_free(ask(&fixture, group_sync, &request, 3, &sync_group_response_schema));
+    fixture_call_free(fixture_run(&fixture, group_sync, &request, 3, &sync_group_response_schema));
     assert_int_equal(reader_beat(&m), KAFKA_GROUP_ID_NOT_FOUND);
     assert_int_equal(beat(&old), KAFKA_NONE);
     buf_free(&bytes);
@@ -424,52 +426,53 @@ static void what_a_new_member_finds_free_depends_on_its_id(void **state)
 
 /* ---- events between two steps change no response ---- */
 
-struct story {
+struct transcript {
     struct buf text;
     int steps;
     int disturbed; /* after this step */
     void (*disturb)(void);
 };
 
-static void tell(struct story *story, const char *what, int error, int32_t epoch, size_t owned)
+static void record_step(struct transcript *transcript, const char *what, int error, int32_t epoch,
+                        size_t owned)
 {
-    buf_printf(&story->text, "%s: error %d, epoch %d, has %zu\n", what, error, epoch, owned);
-    if (++story->steps == story->disturbed)
-        story->disturb();
+    buf_printf(&transcript->text, "%s: error %d, epoch %d, has %zu\n", what, error, epoch, owned);
+    if (++transcript->steps == transcript->disturbed)
+        transcript->disturb();
 }
 
-static void tell_beat(struct story *story, struct reader *member)
+static void record_beat(struct transcript *transcript, struct reader *member)
 {
     int16_t error = reader_beat(member);
 
-    tell(story, "modern beats", error, member->epoch, member->owned.count);
+    record_step(transcript, "modern beats", error, member->epoch, member->owned.count);
 }
 
-static void tell_turn(struct story *story, const char *who, struct classic *classic)
+static void record_turn(struct transcript *transcript, const char *who, struct classic *classic)
 {
-    tell(story, who, classic->id[0] == 0 ? 0 : beat(classic), 0, 0);
-    tell(story, "joins", join(classic), 0, 0);
-    tell(story, "syncs", sync_group(classic, NULL), 0, 0);
-    tell(story, "is", 0, classic->generation, classic->owned.count);
+    record_step(transcript, who, classic->id[0] == 0 ? 0 : beat(classic), 0, 0);
+    record_step(transcript, "joins", join(classic), 0, 0);
+    record_step(transcript, "syncs", sync_group(classic, NULL), 0, 0);
+    record_step(transcript, "is", 0, classic->generation, classic->owned.count);
 }
 
 /* A classic group gains a consumer-protocol member and another classic member, then loses the former. */
-static void play(struct story *story)
+static void play(struct transcript *transcript)
 {
     struct classic one = classic_group_of_one(NULL), two = {.id = ""};
     struct reader m = reader("a");
 
-    buf_init(&story->text, 1u << 20);
+    buf_init(&transcript->text, 1u << 20);
     m.assignor = "range";
-    tell(story, "begin", 0, one.generation, one.owned.count);
+    record_step(transcript, "begin", 0, one.generation, one.owned.count);
     for (int i = 0; i < 2; i++) {
-        tell_beat(story, &m);
-        tell_turn(story, "one beats", &one);
+        record_beat(transcript, &m);
+        record_turn(transcript, "one beats", &one);
     }
-    tell_beat(story, &m);
-    tell_turn(story, "two comes", &two);
-    tell(story, "modern leaves", reader_leave(&m, CONSUMER_EPOCH_LEFT), 0, 0);
-    tell(story, "one beats", beat(&one), 0, 0);
+    record_beat(transcript, &m);
+    record_turn(transcript, "two comes", &two);
+    record_step(transcript, "modern leaves", reader_leave(&m, CONSUMER_EPOCH_LEFT), 0, 0);
+    record_step(transcript, "one beats", beat(&one), 0, 0);
     partition_set_free(&one.owned);
     partition_set_free(&two.owned);
 }
@@ -492,19 +495,19 @@ static void pass_time(void)
 static void restarts_topics_and_time_change_no_response(void **state)
 {
     static void (*const events[])(void) = {restart, add_topic, pass_time};
-    struct story plain = {.disturbed = 0};
+    struct transcript plain = {.disturbed = 0};
 
     play(&plain);
     for (size_t e = 0; e < sizeof events / sizeof events[0]; e++) {
         for (int step = 1; step < plain.steps; step++) {
-            struct story story = {.disturbed = step, .disturb = events[e]};
+            struct transcript transcript = {.disturbed = step, .disturb = events[e]};
 
             teardown(state);
             setup(state);
-            play(&story);
-            assert_int_equal(story.text.length, plain.text.length);
-            assert_memory_equal(story.text.at, plain.text.at, plain.text.length);
-            buf_free(&story.text);
+            play(&transcript);
+            assert_int_equal(transcript.text.length, plain.text.length);
+            assert_memory_equal(transcript.text.at, plain.text.at, plain.text.length);
+            buf_free(&transcript.text);
         }
     }
     buf_free(&plain.text);

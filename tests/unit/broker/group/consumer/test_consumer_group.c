@@ -69,7 +69,7 @@ static void the_first_member_gets_everything_at_once(void **state)
     assert_int_equal(m.heartbeat_ms, 5000);
     assert_string_equal(reader_owns(&m), ALL);
     assert_int_equal(reader_beat(&m), KAFKA_NONE);
-    assert_false(m.told);
+    assert_false(m.got_assignment);
     assert_state("Stable");
     reader_free(&m);
 }
@@ -86,7 +86,7 @@ static void a_partition_moves_only_after_it_was_revoked(void **state)
     assert_string_equal(reader_owns(&b), "");
     a.holds_on = true;
     reader_beat(&a); /* is told to revoke foo:2, but keeps it */
-    assert_true(a.told);
+    assert_true(a.got_assignment);
     assert_int_equal(a.epoch, 2);
     assert_state("Reconciling");
     reader_beat(&a);
@@ -291,7 +291,7 @@ static void a_commit_is_not_stale_because_of_topics_that_are_gone(void **state)
     struct offset_commit_request commit;
     const struct offset_commit_response *response;
     struct reader m = reader("a");
-    struct asked *asked;
+    struct fixture_call *call;
 
     (void)state;
     assert_int_equal(reader_beat(&m), KAFKA_NONE);
@@ -303,12 +303,12 @@ static void a_commit_is_not_stale_because_of_topics_that_are_gone(void **state)
     commit.topics_count = 2;
     assert_int_equal(reader_change(&m, "foo bar", NULL), KAFKA_NONE); /* bumps the epoch */
     assert_true(m.epoch > commit.generation_id_or_member_epoch);
-    asked = ask(&fixture, offset_commit, &commit, 9, &offset_commit_response_schema);
-    response = asked->response;
-    assert_int_equal(asked->error, KAFKA_NONE);
+    call = fixture_run(&fixture, offset_commit, &commit, 9, &offset_commit_response_schema);
+    response = call->response;
+    assert_int_equal(call->error, KAFKA_NONE);
     assert_int_equal(response->topics[0].partitions[0].error_code, KAFKA_NONE);
     assert_int_equal(response->topics[1].partitions[0].error_code, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
-    asked_free(asked);
+    fixture_call_free(call);
     reader_free(&m);
 }
 
@@ -413,10 +413,11 @@ static int16_t commit(int32_t epoch, const char *member_id, int32_t partition, i
                                             .retention_time_ms = -1,
                                             .topics = &topic,
                                             .topics_count = 1};
-    struct asked *asked = ask(&fixture, offset_commit, &request, version, &offset_commit_response_schema);
-    int16_t error = asked->error;
+    struct fixture_call *call =
+        fixture_run(&fixture, offset_commit, &request, version, &offset_commit_response_schema);
+    int16_t error = call->error;
 
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
@@ -538,7 +539,7 @@ static void a_slow_pattern_does_not_block_the_shard(void **state)
         if (turn == 2) {
             reader_leave(&m, CONSUMER_EPOCH_LEFT);
             reader_leave(&other, CONSUMER_EPOCH_LEFT);
-            group_forget(fixture.shard, group_find(fixture.shard, STR_LITERAL("g")));
+            group_delete_with_offsets(fixture.shard, group_find(fixture.shard, STR_LITERAL("g")));
         }
         fixture.tasks_wait = false;
         group_fixture_wait(&fixture, 0);

@@ -52,15 +52,15 @@ static int16_t commit(struct group_fixture *fixture, struct commit want)
     struct offset_commit_in_txn txn = {
         .commit = &request, .producer_id = want.producer_id, .txn_guard = want.txn_guard};
     bool in_txn = want.producer_id != 0;
-    struct asked *asked =
-        ask(fixture, in_txn ? offset_commit_in_txn : offset_commit, in_txn ? (void *)&txn : &request,
-            want.version == 0 ? 8 : want.version, &offset_commit_response_schema);
-    const struct offset_commit_response *response = asked->response;
-    int16_t error = asked->error;
+    struct fixture_call *call =
+        fixture_run(fixture, in_txn ? offset_commit_in_txn : offset_commit, in_txn ? (void *)&txn : &request,
+                    want.version == 0 ? 8 : want.version, &offset_commit_response_schema);
+    const struct offset_commit_response *response = call->response;
+    int16_t error = call->error;
 
     if (error == KAFKA_NONE)
         error = response->topics[0].partitions[0].error_code;
-    asked_free(asked);
+    fixture_call_free(call);
     return error;
 }
 
@@ -76,8 +76,9 @@ static const char *committed(struct group_fixture *fixture, const char *group, c
     struct offset_fetch_request_group request = {
         .group_id = str_of(group), .member_epoch = -1, .topics = &want, .topics_count = 1};
     struct offsets_wanted wanted = {&request, fixture_is_strict};
-    struct asked *asked = ask(fixture, offset_fetch, &wanted, 9, &offset_fetch_response_group_schema);
-    const struct offset_fetch_response_group *response = asked->response;
+    struct fixture_call *call =
+        fixture_run(fixture, offset_fetch, &wanted, 9, &offset_fetch_response_group_schema);
+    const struct offset_fetch_response_group *response = call->response;
     const struct offset_fetch_response_partitions *got;
 
     assert_non_null(response);
@@ -88,7 +89,7 @@ static const char *committed(struct group_fixture *fixture, const char *group, c
         snprintf(text, sizeof text, "unstable");
     else
         snprintf(text, sizeof text, "%lld/%.*s", (long long)got->committed_offset, STR_FORMAT(got->metadata));
-    asked_free(asked);
+    fixture_call_free(call);
     return text;
 }
 
@@ -373,7 +374,7 @@ static void a_recreated_topic_does_not_inherit_transactional_offsets(void **stat
     topic_set(&fixture, "back", 0);
     topic_set(&fixture, "back", 1);
     restart_with_topics(&fixture);
-    asked_free(ask(&fixture, offset_write_marker, &marker, 0, NULL));
+    fixture_call_free(fixture_run(&fixture, offset_write_marker, &marker, 0, NULL));
     for (int i = 0; i < 2; i++) {
         assert_string_equal(committed(&fixture, "g", "back", 0), "-1/");
         assert_string_equal(committed(&fixture, "g", "same", 0), "5/");
@@ -394,7 +395,7 @@ static void a_deleted_group_takes_its_open_transactions_with_it(void **state)
     commit_in_transaction(&fixture, "u", 5);
     group_fixture_restart(&fixture);
     group = group_find(fixture.shard, STR_LITERAL("g"));
-    group_forget(fixture.shard, group);
+    group_delete_with_offsets(fixture.shard, group);
     assert_int_equal(shard_flush(fixture.shard), KAFKA_NONE);
     end_transaction(&fixture, true);
     assert_int_equal(hashmap_count(group_table(fixture.shard)->groups), 0);

@@ -166,7 +166,7 @@ static char *show(struct log_fixture *fixture, bool batches)
         assert_int_equal(pread(slice.fd, bytes, slice.length_bytes, slice.position_bytes),
                          slice.length_bytes);
         assert_int_equal(record_batch_read_header(bytes, slice.length_bytes, &info), PST_OK);
-        assert_true(record_batch_crc_fits(bytes, info.size_bytes));
+        assert_true(record_batch_crc_matches(bytes, info.size_bytes));
         show_batch(bytes, &info, batches, &out);
         at = info.last_offset + 1;
         free(bytes);
@@ -187,10 +187,10 @@ static void expect(struct log_fixture *fixture, const char *expected)
 static enum pst_status compact_with(struct log_fixture *fixture, const struct compaction_settings *settings)
 {
     struct compaction_result result;
-    struct log_dirt dirt;
+    struct log_dirty_range range;
 
-    log_measure_dirt(fixture->log, &dirt);
-    return log_compact(fixture->log, &dirt, settings, &result);
+    log_measure_dirty_range(fixture->log, &range);
+    return log_compact(fixture->log, &range, settings, &result);
 }
 
 static void compact(struct log_fixture *fixture)
@@ -312,7 +312,7 @@ static void an_open_transaction_is_never_passed(void **state)
 {
     struct producer open = {.id = 21, .transactional = true};
     struct log_fixture fixture;
-    struct log_dirt dirt;
+    struct log_dirty_range range;
 
     (void)state;
     begin(&fixture);
@@ -322,8 +322,8 @@ static void an_open_transaction_is_never_passed(void **state)
     roll(&fixture);
     put(&fixture, "a=4");
     roll(&fixture);
-    log_measure_dirt(fixture.log, &dirt);
-    assert_int_equal(dirt.end, 2);
+    log_measure_dirty_range(fixture.log, &range);
+    assert_int_equal(range.end, 2);
     compact(&fixture);
     expect(&fixture, "1:a=2 2:a=3 3:a=4 ");
     log_fixture_free(&fixture);
@@ -383,39 +383,39 @@ static void keys_that_do_not_fit_the_memory_wait_for_the_next_round(void **state
 static void the_lags_and_the_ratio_decide_when(void **state)
 {
     struct log_fixture fixture;
-    struct log_dirt dirt;
+    struct log_dirty_range range;
 
     (void)state;
     begin(&fixture);
     put(&fixture, "a=1 a=2");
     roll(&fixture);
-    log_measure_dirt(fixture.log, &dirt);
-    assert_true(log_wants_compaction(fixture.log, &dirt));
+    log_measure_dirty_range(fixture.log, &range);
+    assert_true(log_wants_compaction(fixture.log, &range));
     fixture.config.min_compaction_lag_ms = 1000;
     log_set_config(fixture.log, &fixture.config);
-    log_measure_dirt(fixture.log, &dirt);
-    assert_false(log_wants_compaction(fixture.log, &dirt));
+    log_measure_dirty_range(fixture.log, &range);
+    assert_false(log_wants_compaction(fixture.log, &range));
     manual_clock_advance_ms(&fixture.clock, 1000);
-    log_measure_dirt(fixture.log, &dirt);
-    assert_true(log_wants_compaction(fixture.log, &dirt));
+    log_measure_dirty_range(fixture.log, &range);
+    assert_true(log_wants_compaction(fixture.log, &range));
     compact(&fixture);
-    log_measure_dirt(fixture.log, &dirt);
-    assert_int_equal(dirt.dirty_bytes, 0);
-    assert_false(log_wants_compaction(fixture.log, &dirt));
+    log_measure_dirty_range(fixture.log, &range);
+    assert_int_equal(range.dirty_bytes, 0);
+    assert_false(log_wants_compaction(fixture.log, &range));
     fixture.config.min_cleanable_ratio = 1;
     fixture.config.max_compaction_lag_ms = DAY_MS;
     log_set_config(fixture.log, &fixture.config);
     put(&fixture, "a=3");
     roll(&fixture);
     manual_clock_advance_ms(&fixture.clock, DAY_MS);
-    log_measure_dirt(fixture.log, &dirt);
-    assert_false(log_wants_compaction(fixture.log, &dirt));
+    log_measure_dirty_range(fixture.log, &range);
+    assert_false(log_wants_compaction(fixture.log, &range));
     manual_clock_advance_ms(&fixture.clock, 1);
-    log_measure_dirt(fixture.log, &dirt);
-    assert_true(log_wants_compaction(fixture.log, &dirt));
+    log_measure_dirty_range(fixture.log, &range);
+    assert_true(log_wants_compaction(fixture.log, &range));
     fixture.config.compact = false;
     log_set_config(fixture.log, &fixture.config);
-    assert_false(log_wants_compaction(fixture.log, &dirt));
+    assert_false(log_wants_compaction(fixture.log, &range));
     log_fixture_free(&fixture);
 }
 
@@ -486,7 +486,7 @@ static void a_corrupt_batch_is_named_and_nothing_changes(void **state)
 {
     struct compaction_result result;
     struct log_fixture fixture;
-    struct log_dirt dirt;
+    struct log_dirty_range range;
     char *bytes;
     size_t length;
 
@@ -498,8 +498,8 @@ static void a_corrupt_batch_is_named_and_nothing_changes(void **state)
     bytes = file_get(path_in(fixture.path, "00000000000000000000.log"), &length);
     bytes[length - 3] ^= 1;
     file_put(path_in(fixture.path, "00000000000000000000.log"), bytes, length);
-    log_measure_dirt(fixture.log, &dirt);
-    assert_int_equal(log_compact(fixture.log, &dirt, &usual, &result), PST_CORRUPT);
+    log_measure_dirty_range(fixture.log, &range);
+    assert_int_equal(log_compact(fixture.log, &range, &usual, &result), PST_CORRUPT);
     assert_non_null(strstr(result.text, "00000000000000000000.log at position "));
     assert_false(log_is_offline(fixture.log));
     free(bytes);

@@ -45,7 +45,7 @@ static void text_that_is_no_offset_checkpoint_is_refused(void **state)
     }
 }
 
-static void a_cut_checkpoint_never_passes_for_a_whole_one(void **state)
+static void a_truncated_checkpoint_never_passes_for_a_whole_one(void **state)
 {
     struct offset_checkpoint *checkpoint;
     size_t length;
@@ -267,7 +267,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(text_that_is_no_offset_checkpoint_is_refused),
-        cmocka_unit_test(a_cut_checkpoint_never_passes_for_a_whole_one),
+        cmocka_unit_test(a_truncated_checkpoint_never_passes_for_a_whole_one),
         cmocka_unit_test(partitions_are_found_and_others_are_not),
         cmocka_unit_test(kafkas_own_checkpoints_are_written_back_byte_for_byte),
         cmocka_unit_test(the_marker_of_a_clean_stop_comes_and_goes),

@@ -147,10 +147,10 @@ static void negative_epochs_and_offsets_are_invalid(void **state)
     epoch_cache_free(cache);
 }
 
-static void the_end_of_an_epoch_is_kafkas_answer(void **state)
+static void the_end_of_an_epoch_matches_kafka(void **state)
 {
     static const struct {
-        int32_t asked;
+        int32_t requested;
         int32_t epoch;
         int64_t end_offset;
     } rows[] = {
@@ -164,7 +164,7 @@ static void the_end_of_an_epoch_is_kafkas_answer(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        epoch_cache_end(cache, rows[i].asked, 100, &epoch, &end_offset);
+        epoch_cache_end(cache, rows[i].requested, 100, &epoch, &end_offset);
         assert_int_equal(epoch, rows[i].epoch);
         assert_int_equal(end_offset, rows[i].end_offset);
     }
@@ -234,7 +234,7 @@ int main(void)
         cmocka_unit_test(kafkas_own_file_is_written_back_byte_for_byte),
         cmocka_unit_test(a_new_epoch_drops_what_contradicts_it),
         cmocka_unit_test(negative_epochs_and_offsets_are_invalid),
-        cmocka_unit_test(the_end_of_an_epoch_is_kafkas_answer),
+        cmocka_unit_test(the_end_of_an_epoch_matches_kafka),
         cmocka_unit_test(a_record_has_the_epoch_that_began_last_before_it),
         cmocka_unit_test(truncation_keeps_the_epoch_of_the_first_record),
         cmocka_unit_test(truncation_from_the_end_drops_epochs_that_begin_there),

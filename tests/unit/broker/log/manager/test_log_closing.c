@@ -101,7 +101,7 @@ static void many_partitions_are_synced_together(void **state)
     expect_all(&fixture, true);
 }
 
-static void where_that_cannot_be_done_each_syncs_its_own(void **state)
+static void without_syncfs_each_log_syncs_its_own_files(void **state)
 {
     struct log_fixture fixture;
 
@@ -130,7 +130,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(many_partitions_are_synced_together),
-        cmocka_unit_test(where_that_cannot_be_done_each_syncs_its_own),
+        cmocka_unit_test(without_syncfs_each_log_syncs_its_own_files),
         cmocka_unit_test(a_sync_that_fails_makes_the_stop_unclean),
     };
 

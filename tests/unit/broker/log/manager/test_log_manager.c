@@ -134,7 +134,7 @@ static struct log_manager *open_again(const struct log_fixture *fixture, const c
 }
 
 /* The controllers take a reported broker epoch as proof that no records are missing. */
-static void only_a_clean_stop_of_all_directories_tells_the_broker_epoch(void **state)
+static void only_a_clean_stop_of_all_directories_keeps_the_broker_epoch(void **state)
 {
     struct log_fixture fixture;
     char *other = temp_dir_make();
@@ -219,7 +219,7 @@ static void a_start_that_fails_leaves_what_the_last_stop_has_left(void **state)
     log_fixture_free(&fixture);
 }
 
-static bool say_cluster_id(void *arg, char *ret, size_t size)
+static bool supply_cluster_id(void *arg, char *ret, size_t size)
 {
     const char **id = arg;
 
@@ -242,7 +242,7 @@ static void a_new_directory_joins_the_cluster_that_is_there(void **state)
                                                 .dirs = (const char *const[]){fixture.root},
                                                 .dir_count = 1,
                                                 .node_id = 1,
-                                                .find_cluster_id = say_cluster_id,
+                                                .find_cluster_id = supply_cluster_id,
                                                 .find_cluster_id_arg = &id};
 
         assert_int_equal(log_manager_new(&settings, &manager, &text), PST_NOT_FOUND);
@@ -310,7 +310,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_partitions_are_spread_over_the_directories_that_work),
         cmocka_unit_test(cordoned_directories_get_partitions_only_when_all_are),
-        cmocka_unit_test(only_a_clean_stop_of_all_directories_tells_the_broker_epoch),
+        cmocka_unit_test(only_a_clean_stop_of_all_directories_keeps_the_broker_epoch),
         cmocka_unit_test(a_start_that_fails_leaves_what_the_last_stop_has_left),
         cmocka_unit_test(a_new_directory_joins_the_cluster_that_is_there),
         cmocka_unit_test(a_high_watermark_above_the_log_is_corrected_before_anything_is_served),

@@ -107,7 +107,7 @@ static void what_is_appended_meanwhile_moves_along(void **state)
     assert_int_equal(log_move_finish(move, &topic_id, 0, &log, &text), PST_OK);
     expect_all(&two, before); /* the old log serves reads but refuses appends */
     assert_int_equal(outcome_of_append(&two, before), APPEND_MOVING);
-    log_move_leave(move);
+    log_move_remove_source(move);
     log_move_free(move, false);
     assert_ptr_equal(log_dir_of(log), log_manager_dir(two.manager, 1));
     assert_ptr_equal(log_manager_find(two.manager, TOPIC, 0), log);
@@ -200,7 +200,7 @@ static void a_crash_at_the_switch_leaves_one_whole_log(void **state)
         status = log_move_finish(move, &topic_id, 0, &log, &text);
         append(&two, log, 1); /* in the new directory, or in the old one after a failure */
         if (status == PST_OK)
-            log_move_leave(move);
+            log_move_remove_source(move);
         done = renames <= stop_at;
         assert_true(!done || status == PST_OK);
         snprintf(copy, sizeof copy, "%s/after", two.fixture.root);
@@ -236,10 +236,10 @@ static void a_truncation_lets_the_copy_begin_again(void **state)
     assert_int_equal(log_truncate(log, 40), PST_OK);
     two.records = 40;
     append(&two, log, 3);
-    (void)log_lead(log, 6);
+    (void)log_become_leader(log, 6);
     assert_int_equal(log_move_copy(move, NULL, NULL), PST_OK);
     assert_int_equal(log_move_finish(move, &topic_id, 0, &log, &text), PST_OK);
-    log_move_leave(move);
+    log_move_remove_source(move);
     log_move_free(move, false);
     expect_all(&two, log);
     /* the moved log keeps its leader epoch */

@@ -235,7 +235,7 @@ static void kafkas_log_gives_kafkas_image_and_a_snapshot_keeps_it(void **state)
     metadata_close(md);
 }
 
-static void kafkas_log_cut_anywhere_opens_with_a_prefix(void **state)
+static void kafkas_log_truncated_anywhere_opens_with_a_prefix(void **state)
 {
     struct fixture *f = *state;
     size_t length, last_count = 0;
@@ -262,7 +262,7 @@ static void kafkas_log_cut_anywhere_opens_with_a_prefix(void **state)
 
 /* ---- rejected logs ---- */
 
-static void unknown_things_stop_the_start_and_say_so(void **state)
+static void unknown_records_fail_the_start_with_a_reason(void **state)
 {
     static const uint8_t unknown_type[] = {1, 99, 0}, unknown_version[] = {1, 2, 77}, no_frame[] = {9, 2, 0},
                          trailing[] = {1, 20, 0, 0, 0};
@@ -333,7 +333,7 @@ static void features_above_what_we_know_stop_the_start(void **state)
     }
 }
 
-static void a_quorum_of_others_is_not_ours_to_write(void **state)
+static void a_log_with_other_voters_is_refused(void **state)
 {
     struct fixture *f = *state;
     static const uint8_t key[] = {0, 0, 0, 6};
@@ -465,10 +465,10 @@ int main(void)
 #define ROW(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         ROW(kafkas_log_gives_kafkas_image_and_a_snapshot_keeps_it),
-        ROW(kafkas_log_cut_anywhere_opens_with_a_prefix),
-        ROW(unknown_things_stop_the_start_and_say_so),
+        ROW(kafkas_log_truncated_anywhere_opens_with_a_prefix),
+        ROW(unknown_records_fail_the_start_with_a_reason),
         ROW(features_above_what_we_know_stop_the_start),
-        ROW(a_quorum_of_others_is_not_ours_to_write),
+        ROW(a_log_with_other_voters_is_refused),
         ROW(a_gap_in_the_offsets_stops_the_start),
         ROW(transactions_count_from_their_end_record_on),
         ROW(a_partition_change_moves_epochs_as_kafka_does),

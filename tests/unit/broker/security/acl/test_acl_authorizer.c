@@ -87,7 +87,7 @@ static void create(struct fixture *f, struct acl acl)
 {
     struct metadata_new_acl new_acl = {.acl = acl};
 
-    metadata_create_acls(f->md, &new_acl, 1, f->arena, intent_new());
+    metadata_create_acls(f->md, &new_acl, 1, f->arena, metadata_op_new());
     assert_int_equal(new_acl.error, KAFKA_NONE);
 }
 
@@ -95,7 +95,7 @@ static void delete_again(struct fixture *f, struct acl acl)
 {
     struct metadata_acl_deletion deletion = {.filter = acl};
 
-    metadata_delete_acls(f->md, &deletion, 1, f->arena, intent_new());
+    metadata_delete_acls(f->md, &deletion, 1, f->arena, metadata_op_new());
     assert_int_equal(deletion.deleted_count, 1);
 }
 

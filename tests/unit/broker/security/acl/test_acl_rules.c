@@ -175,7 +175,7 @@ static void filter_as_kafka(char *line, size_t length, void *arg)
         for (size_t k = 0; k < json_array_size(acls); k++) {
             struct acl acl = acl_of(json_array_get(acls, k));
 
-            if (acl_fits(&acl, &filter))
+            if (acl_matches_filter(&acl, &filter))
                 json_array_append_new(found, json_integer((json_int_t)k));
         }
         if (!json_equal(found, json_array_get(wanted, 6)))
@@ -342,7 +342,7 @@ static void change_entries(struct entries *entries, bool grow, unsigned *seed)
 
     if (!grow && entries->count > 0 && pick(seed, 2) > 0)
         acl = entries->at[pick(seed, entries->count)];
-    while (at < entries->count && !acl_fits(&entries->at[at], &acl))
+    while (at < entries->count && !acl_matches_filter(&entries->at[at], &acl))
         at++;
     if (grow && at < entries->count) {
         assert_int_equal(acl_rules_add(entries->rules, &acl), PST_EXISTS);
@@ -455,7 +455,7 @@ static void check_verdict(const struct entries *entries, const struct principal 
 
     if (verdict->reason != ACL_BY_ENTRY)
         return;
-    while (at < entries->count && !acl_fits(&entries->at[at], entry))
+    while (at < entries->count && !acl_matches_filter(&entries->at[at], entry))
         at++;
     assert_true(at < entries->count);
     assert_true(covers(entry, (enum acl_resource)entry->resource, name) && is_for(entry, principal));

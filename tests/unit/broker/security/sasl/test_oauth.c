@@ -26,14 +26,14 @@ static struct str text_of(json_t *line, const char *key)
 }
 
 static enum sasl_outcome take(struct sasl_exchange *exchange, struct str token, struct sasl_step *step,
-                              struct buf *answer)
+                              struct buf *response)
 {
     char *exact = malloc(token.length + 1); /* so that a sanitizer sees overreads */
     enum sasl_outcome outcome;
 
     memcpy(exact, token.at, token.length);
-    buf_reset(answer);
-    *step = (struct sasl_step){.answer = answer, .now_ms = NOW_MS};
+    buf_reset(response);
+    *step = (struct sasl_step){.response = response, .now_ms = NOW_MS};
     outcome = exchange->step(exchange, str_of_bytes(exact, token.length), step);
     free(exact);
     return outcome;
@@ -69,30 +69,30 @@ static void unsecured_line(char *text, size_t length, void *arg)
     struct str then = text_of(line, "then");
     enum sasl_outcome outcome;
     struct sasl_step step;
-    struct buf answer;
+    struct buf response;
 
     (void)arg;
     assert_int_equal(json_integer_value(json_object_get(line, "now_ms")), NOW_MS);
-    buf_init(&answer, MEMORY_BYTES_MAX);
-    outcome = take(exchange, text_of(line, "client_response"), &step, &answer);
-    if (outcome != (!str_is_null(principal) ? SASL_DONE : !str_is_null(then) ? SASL_GOES_ON : SASL_REFUSED))
-        fail_msg("%s\n%d %.*s", text, outcome, STR_FORMAT(buf_view(&answer)));
+    buf_init(&response, MEMORY_BYTES_MAX);
+    outcome = take(exchange, text_of(line, "client_response"), &step, &response);
+    if (outcome != (!str_is_null(principal) ? SASL_DONE : !str_is_null(then) ? SASL_CONTINUE : SASL_REFUSED))
+        fail_msg("%s\n%d %.*s", text, outcome, STR_FORMAT(buf_view(&response)));
     if (outcome == SASL_DONE) {
         int64_t expires_ms = json_integer_value(json_object_get(line, "expires_ms"));
 
-        assert_int_equal(answer.length, 0);
+        assert_int_equal(response.length, 0);
         assert_true(str_equal(step.user, str_of_bytes(principal.at + 5, principal.length - 5)));
         assert_true(expires_ms > NOW_MS ? step.valid_to_ms == expires_ms : step.valid_to_ms > NOW_MS);
     }
-    if (outcome == SASL_GOES_ON) {
-        assert_true(str_equal(buf_view(&answer), text_of(line, "answer")));
-        assert_int_equal(take(exchange, STR_LITERAL("\x01"), &step, &answer), SASL_REFUSED);
+    if (outcome == SASL_CONTINUE) {
+        assert_true(str_equal(buf_view(&response), text_of(line, "answer")));
+        assert_int_equal(take(exchange, STR_LITERAL("\x01"), &step, &response), SASL_REFUSED);
         assert_non_null(strstr(then.at, json_string_value(json_object_get(line, "answer"))));
-        assert_true(str_equal(buf_view(&answer), text_of(line, "answer")));
+        assert_true(str_equal(buf_view(&response), text_of(line, "answer")));
     }
     exchange->end(exchange);
     mechanism->free(mechanism);
-    buf_free(&answer);
+    buf_free(&response);
     json_decref(line);
 }
 

@@ -24,10 +24,10 @@ static struct str text_of(json_t *line, const char *key)
 
 /* Sends one token. The caller frees the response. */
 static enum sasl_outcome take(struct sasl_exchange *exchange, struct str token, struct sasl_step *step,
-                              struct buf *answer)
+                              struct buf *response)
 {
-    buf_init(answer, ANSWER_BYTES_MAX);
-    *step = (struct sasl_step){.answer = answer};
+    buf_init(response, ANSWER_BYTES_MAX);
+    *step = (struct sasl_step){.response = response};
     return exchange->step(exchange, token, step);
 }
 
@@ -43,18 +43,18 @@ static void plain_line(char *text, size_t length, void *arg)
     uint8_t *token = hex_decode(hex.at, hex.length, &token_length);
     enum sasl_outcome outcome;
     struct sasl_step step;
-    struct buf answer;
+    struct buf response;
 
-    outcome = take(exchange, str_of_bytes(token, token_length), &step, &answer);
+    outcome = take(exchange, str_of_bytes(token, token_length), &step, &response);
     if (json_object_get(line, "error") == NULL) {
         assert_int_equal(outcome, SASL_DONE);
         assert_true(str_equal(step.user, text_of(line, "user")));
-        assert_int_equal(answer.length, 0);
-    } else if (outcome != SASL_REFUSED || !str_equal(buf_view(&answer), text_of(line, "message"))) {
-        fail_msg("%s\n%.*s", text, STR_FORMAT(buf_view(&answer)));
+        assert_int_equal(response.length, 0);
+    } else if (outcome != SASL_REFUSED || !str_equal(buf_view(&response), text_of(line, "message"))) {
+        fail_msg("%s\n%.*s", text, STR_FORMAT(buf_view(&response)));
     }
     exchange->end(exchange);
-    buf_free(&answer);
+    buf_free(&response);
     free(token);
     json_decref(line);
 }
@@ -139,7 +139,7 @@ static void set_password(struct scram_fixture *f, const char *user, const char *
 
     assert_true(scram_salt_password(SCRAM_SHA_256, str_of(password == NULL ? "" : password), credential.salt,
                                     4096, salted));
-    metadata_alter_credentials(f->md, &credential, 1, intent_new());
+    metadata_alter_credentials(f->md, &credential, 1, metadata_op_new());
     assert_int_equal(credential.error, 0);
 }
 
@@ -148,29 +148,29 @@ static enum sasl_outcome connect_as(struct scram_fixture *f, const char *user, c
     struct sasl_exchange *exchange = f->mechanism->begin(f->mechanism);
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
     struct scram_client client;
-    struct buf message, answer;
+    struct buf message, response;
     struct sasl_step step;
     enum sasl_outcome outcome;
 
     buf_init(&message, ANSWER_BYTES_MAX);
     assert_int_equal(scram_client_begin(&client, SCRAM_SHA_256, str_of(user), str_null(), &message), PST_OK);
-    outcome = take(exchange, buf_view(&message), &step, &answer);
-    if (outcome == SASL_GOES_ON) {
-        assert_int_equal(scram_client_receive(&client, buf_view(&answer)), PST_OK);
-        buf_free(&answer);
+    outcome = take(exchange, buf_view(&message), &step, &response);
+    if (outcome == SASL_CONTINUE) {
+        assert_int_equal(scram_client_receive(&client, buf_view(&response)), PST_OK);
+        buf_free(&response);
         assert_true(
             scram_salt_password(SCRAM_SHA_256, str_of(password), client.salt, client.iterations, salted));
         buf_reset(&message);
         assert_int_equal(scram_client_prove(&client, salted, &message), PST_OK);
-        outcome = take(exchange, buf_view(&message), &step, &answer);
+        outcome = take(exchange, buf_view(&message), &step, &response);
     }
     if (outcome == SASL_DONE) {
         assert_true(str_equal_text(step.user, user));
-        assert_int_equal(scram_client_verify(&client, buf_view(&answer)), PST_OK);
+        assert_int_equal(scram_client_verify(&client, buf_view(&response)), PST_OK);
     }
     /* an unauthenticated client is not told the reason */
-    assert_true(outcome == SASL_DONE || answer.length == 0);
-    buf_free(&answer);
+    assert_true(outcome == SASL_DONE || response.length == 0);
+    buf_free(&response);
     buf_free(&message);
     scram_client_end(&client);
     exchange->end(exchange);
@@ -198,9 +198,9 @@ static void a_client_authenticates_as_itself_and_without_a_delegation_token(void
     static const struct {
         const char *token;
         enum sasl_outcome outcome;
-        const char *answer;
+        const char *response;
     } rows[] = {
-        {"n,a=alice,n=alice,r=abc", SASL_GOES_ON, NULL},
+        {"n,a=alice,n=alice,r=abc", SASL_CONTINUE, NULL},
         {"n,a=bob,n=alice,r=abc", SASL_REFUSED, SASL_OTHER_USER},
         {"n,a=bob,n=nobody,r=abc", SASL_REFUSED, ""},
         {"n,,n=alice,r=abc,tokenauth=true", SASL_REFUSED, ""},
@@ -212,12 +212,12 @@ static void a_client_authenticates_as_itself_and_without_a_delegation_token(void
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct sasl_exchange *exchange = f->mechanism->begin(f->mechanism);
         struct sasl_step step;
-        struct buf answer;
+        struct buf response;
 
-        assert_int_equal(take(exchange, str_of(rows[i].token), &step, &answer), rows[i].outcome);
-        if (rows[i].answer != NULL)
-            assert_true(str_equal_text(buf_view(&answer), rows[i].answer));
-        buf_free(&answer);
+        assert_int_equal(take(exchange, str_of(rows[i].token), &step, &response), rows[i].outcome);
+        if (rows[i].response != NULL)
+            assert_true(str_equal_text(buf_view(&response), rows[i].response));
+        buf_free(&response);
         exchange->end(exchange);
     }
 }
