@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""What access control entries cost a produce request: instructions of the broker, counted by callgrind.
+"""Measures what ACLs cost a produce request, in broker instructions counted by callgrind.
 
     tests/bench/acls.py [--requests N] [--entries N ...]
 
-Needs valgrind.  Counts are of one connection that sends one small record after another, so they hardly change from run to run."""
+Needs valgrind.  One connection sends small records one at a time, so the counts hardly change from run to run."""
 import argparse
 import os
 import re
@@ -20,12 +20,12 @@ from messages import ask  # noqa: E402
 from penstock import TMP, Broker, Client, batch  # noqa: E402
 
 AUTHORIZER = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]
-AT_ONCE = 10000  # as many entries as one request may make
+AT_ONCE = 10000  # the most ACLs that one request may create
 TOPIC, LITERAL, PREFIXED, ALL, WRITE, ALLOW = 2, 3, 4, 2, 4, 3
 
 
 def entry(number: int) -> dict[str, Any]:
-    """For the producer itself, on other topics: every tenth for all names that begin so."""
+    """Returns an ACL for the producer's principal on another topic.  Every tenth ACL has a prefixed pattern."""
     return {"resourceType": TOPIC, "resourceName": "other-%d" % number, "resourcePatternType": LITERAL if number % 10 else PREFIXED,
             "principal": "User:ANONYMOUS", "host": "*", "operation": WRITE, "permissionType": ALLOW}
 
@@ -40,7 +40,7 @@ def allow(client: Client, count: int) -> None:
 
 
 def instructions(broker: Broker) -> int:
-    """Executed since the last call."""
+    """Returns the instructions executed since the last call."""
     before = set(Path(TMP).glob("callgrind.*"))
     subprocess.run(["callgrind_control", "--dump", str(broker.process.pid)], check=True, capture_output=True)
     newest = max(set(Path(TMP).glob("callgrind.*")) - before, key=lambda path: path.stat().st_mtime)
@@ -63,7 +63,7 @@ def measure(broker: Broker, entries: int | None, requests: int) -> float:
         allow(client, entries)
     data = batch([b"x" * 100])
     total = 0
-    for _ in range(2):  # the first time is for what happens once
+    for _ in range(2):  # the first round absorbs one-time costs
         for _ in range(requests):
             assert client.produce("t", data, acks=1)[0] == 0
         total = instructions(broker)

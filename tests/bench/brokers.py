@@ -1,4 +1,4 @@
-"""Brokers to be measured, the machine's settings while it is done, and the programs built for it."""
+"""Starts the brokers under test, tunes the machine for a run, and builds the helper programs."""
 import glob, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -8,45 +8,45 @@ import install, kafka, warm_memory
 from penstock import Client, Closed
 
 CONGESTION = "/proc/sys/net/ipv4/tcp_congestion_control"
-DELETE_SOON = "log.segment.delete.delay.ms=1000"  # what one pass has written must not fill the disk, nor load it in the next
+DELETE_SOON = "log.segment.delete.delay.ms=1000"  # one pass's data must not fill the disk or cause I/O in the next pass
 SPARE_BYTES = 1 << 30  # of warm memory, for the client and for whatever else runs
 RDKAFKA_SOURCE = "/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c"
-# rdkafka_performance lingers for a second, which would be part of every throughput; 5 ms is the library's default.
+# rdkafka_performance lingers for a second, which would distort every throughput figure; 5 ms is the library's default.
 RDKAFKA_SETTINGS = ["-X", "linger.ms=5", "-X", "log_level=2", "-X", "broker.address.family=v4"]
 
 
 class Unavailable(Exception):
-    """This machine cannot have it; the text says why."""
+    """Something that the benchmark needs is not available on this machine; the message says why."""
 
 
 class Clock:
-    """The processor time of a process, its ended threads included."""
+    """The CPU time of a process, including threads that have exited."""
 
     def __init__(self, pid):
-        self.clock = (~pid << 3) | 2  # how the kernel names the processor-time clock of another process
+        self.clock = (~pid << 3) | 2  # the kernel's ID for the CPU-time clock of another process
         self.began = self.total()
 
     def seconds(self):
-        """since the clock was made"""
+        """Returns the CPU seconds since this clock was created."""
         return self.total() - self.began
 
     def total(self):
-        """since the process began"""
+        """Returns the CPU seconds since the process started."""
         return time.clock_gettime(self.clock)
 
 
 def level_ground(load_bytes=warm_memory.RESERVE_BYTES_MAX):
-    """Call it right before a load, so that the load pays neither for earlier dirty pages nor for cold memory."""
+    """Call this right before a load, so that the load pays neither for earlier dirty pages nor for cold memory."""
     os.sync()
     warm_memory.supply(2 * load_bytes + SPARE_BYTES)
 
 
 class Conditions:
-    """One processor for the broker, one for the clients; a congestion control that fits loopback (bbr makes it up to 13 times
-    dearer); a folder that is removed.  All put back at the end."""
+    """Chooses one CPU for the broker and one for the clients, sets a congestion control that suits loopback (bbr costs up to 13 times
+    as much), and creates a temporary folder.  On exit it restores the congestion control and removes the folder."""
 
     def __init__(self, tune=True):
-        """tune=False leaves the machine's congestion control alone."""
+        """tune=False leaves the machine's congestion control unchanged."""
         self.tune = tune
 
     def __enter__(self):
@@ -73,7 +73,7 @@ class Conditions:
                 f.write(name)
             self.congestion = name
         except OSError:
-            pass  # describe() tells what it was
+            pass  # describe() reports the congestion control in use
 
     def on_client_cpu(self):
         os.sched_setaffinity(0, {self.client_cpu})
@@ -88,8 +88,8 @@ class Conditions:
                                                          self.congestion, os.getloadavg()[0])
 
 
-def answers(port):
-    """whether an ApiVersions request is answered"""
+def responds(port):
+    """Returns whether the broker responds to an ApiVersions request."""
     try:
         client = Client(port, 1)
     except OSError:
@@ -113,13 +113,13 @@ class Broker:
         return "127.0.0.1:%d" % self.port
 
     def start(self):
-        """Returns the milliseconds from exec to the first answer."""
+        """Returns the milliseconds from exec to the first response."""
         self.arguments = self.arguments or self.prepare()
         with open(self.folder + ".log", "ab") as log:
             began = time.monotonic()
             self.process = subprocess.Popen(self.arguments, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             preexec_fn=self.conditions.on_broker_cpu)
-        while not answers(self.port):
+        while not responds(self.port):
             if self.process.poll() is not None or time.monotonic() > began + 90:
                 self.stop()
                 raise Unavailable("%s does not start: %s" % (self.name, install.tail(self.folder + ".log")))
@@ -136,7 +136,7 @@ class Broker:
         self.process = None
 
     def kill(self):
-        """For a broker whose data is thrown away."""
+        """Use this for a broker whose data will be discarded."""
         if self.process:
             self.process.kill()
             self.process.wait()
@@ -147,14 +147,14 @@ class Broker:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def cache(self, topic):
-        """Right before it is consumed: some machines take pages away that nobody has used for seconds."""
+        """Reads the topic into the page cache.  Call this right before consuming: some machines evict pages after seconds without use."""
         for name in glob.glob(os.path.join(self.folder, "**", topic + "-[0-9]*", "*.log"), recursive=True):
             with open(name, "rb", buffering=0) as segment:
                 while segment.read(1 << 20):
                     pass
 
     def wait_for_deletions(self, seconds=8):
-        """Brokers remove the files of deleted topics in the background, which must not fall into the next load."""
+        """Brokers remove the files of deleted topics in the background, and that work must not overlap the next load."""
         end = time.monotonic() + seconds
         patterns = [os.path.join(self.folder, *below, name) for below in ([], ["*"]) for name in ("*-delete", "bench-*")]
         while time.monotonic() < end and any(glob.glob(pattern) for pattern in patterns):
@@ -210,7 +210,7 @@ class build:
 
     @staticmethod
     def rdkafka_performance(folder):
-        """(program, None), or (None, the reason); RDKAFKA_PERFORMANCE names one that is there already"""
+        """Returns (program, None) or (None, reason).  RDKAFKA_PERFORMANCE may name an existing binary."""
         given = os.environ.get("RDKAFKA_PERFORMANCE")
         if given:
             return given, None

@@ -1,19 +1,19 @@
 #!/usr/bin/env python3
-"""What looking at the broker costs it: the console left open, Prometheus, and a search beside producers.
+"""Measures what monitoring costs the broker: an open console, Prometheus scrapes, and a search that runs beside producers.
 
   tests/bench/console.py              4 minutes; the table goes to standard output
   tests/bench/console.py --record     and into tests/bench/README.md
-  tests/bench/console.py --quick      does it all work? Figures to be thrown away
+  tests/bench/console.py --quick      a smoke test; the figures are meaningless
 
-The requests are those that the page sends while it is looked at. Processor time is that of the broker's process, so that others on
-the machine disturb little; producers' latency is measured by turns with and without a search, and does move with what else runs."""
+The script sends the same requests as a visible console page. CPU time is that of the broker's process, so other programs affect
+it little. Producer latency is measured alternately with and without a search, and does depend on what else runs."""
 import argparse, glob, http.client, json, os, statistics, subprocess, sys, threading, time
 
 from brokers import HERE, ROOT, Clock, Conditions, Penstock, Unavailable
 import kafka
 from tables import number, record, table
 
-POLL_S = 5  # as broker/admin/console/api.js has it
+POLL_S = 5  # the same interval as in broker/admin/console/api.js
 CHARTS = "series?names=written_bytes,read_bytes,produce_p99,flush_p99,errors,broker_errors,busy&minutes=60"
 SCREENS = {"nobody looks": [], "overview open": ["overview", CHARTS], "topics open, by size": ["overview", "topics?sort=-bytes&limit=100"]}
 TOPICS, PARTITIONS = 4000, 10
@@ -21,7 +21,7 @@ RECORD_BYTES = 16384
 
 
 class Failed(Exception):
-    """A client did not do what was asked."""
+    """A client failed to run its load."""
 
 
 class WatchedPenstock(Penstock):
@@ -30,15 +30,15 @@ class WatchedPenstock(Penstock):
         self.http_port = kafka.free_ports(1)[0]
         self.settings += ["penstock.http.listener=http://127.0.0.1:%d" % self.http_port]
 
-    def ask(self, path, packed=True):
-        """how many bytes the answer has"""
+    def get(self, path, packed=True):
+        """Returns the size of the response body in bytes."""
         connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=120)
         connection.request("GET", path, headers={"Accept-Encoding": "gzip"} if packed else {})
-        answer = connection.getresponse()
-        length = len(answer.read())
+        response = connection.getresponse()
+        length = len(response.read())
         connection.close()
-        if answer.status != 200:
-            raise Failed("%s: status %d" % (path, answer.status))
+        if response.status != 200:
+            raise Failed("%s: status %d" % (path, response.status))
         return length
 
 
@@ -51,29 +51,29 @@ def penstock(options, conditions, broker, *arguments):
 
 
 def open_screens(broker, seconds):
-    """(screen, percent of a processor)"""
+    """Yields (screen, percent of one CPU)."""
     for screen, paths in SCREENS.items():
         clock, began = Clock(broker.process.pid), time.monotonic()
         while time.monotonic() < began + seconds:
             for path in paths:
-                broker.ask("/api/v1/" + path)
+                broker.get("/api/v1/" + path)
             time.sleep(POLL_S)
         yield screen, clock.seconds() / (time.monotonic() - began) * 100
 
 
 def scrapes(broker, times, packed):
-    """CPU milliseconds of one, milliseconds until it is there, bytes"""
+    """Returns the median CPU time and latency of a scrape in milliseconds, and its size in bytes."""
     costs, waits, length = [], [], 0
     for _ in range(times):
         clock, began = Clock(broker.process.pid), time.monotonic()
-        length = broker.ask("/metrics", packed)
+        length = broker.get("/metrics", packed)
         waits.append((time.monotonic() - began) * 1000)
         costs.append(clock.seconds() * 1000)
     return statistics.median(costs), statistics.median(waits), length
 
 
 class Searches:
-    """One after the other, for what is nowhere, until the end."""
+    """Repeats a search that matches no record until the `with` block ends."""
 
     def __init__(self, broker):
         self.broker, self.ended, self.read_bytes = broker, False, 0
@@ -83,8 +83,8 @@ class Searches:
         while not self.ended:
             connection = http.client.HTTPConnection("127.0.0.1", self.broker.http_port, timeout=120)
             connection.request("GET", "/api/v1/topics/large/records?from=oldest&value=nowhere")
-            answer = connection.getresponse()
-            for line in answer:
+            response = connection.getresponse()
+            for line in response:
                 found = json.loads(line)
                 if self.ended:
                     break
@@ -108,7 +108,7 @@ def produce_p99(options, conditions, broker):
 
 
 def cached_mb(files):
-    """of these files, in the page cache; Debian has fincore in util-linux-extra"""
+    """Returns the MB of these files that are in the page cache.  Debian has fincore in util-linux-extra."""
     return sum(map(int, subprocess.check_output(["fincore", "--bytes", "--noheadings", "--output", "RES", *files]).split())) / 1e6
 
 
@@ -124,7 +124,7 @@ def beside_searches(options, conditions, broker):
              "-s", str(RECORD_BYTES), "-q")
     os.sync()
     segments = sorted(glob.glob(os.path.join(broker.folder, "large-0", "*.log")))
-    evict(segments[:-1])  # as in a topic that is larger than the memory
+    evict(segments[:-1])  # as for a topic that is larger than memory
     alone, beside, read_bytes, cached = [], [], 0, cached_mb(segments)
     for _ in range(options.passes):
         alone.append(produce_p99(options, conditions, broker))
@@ -148,7 +148,7 @@ def measure(options, conditions, broker):
             names = ["topic-%05d" % i for i in range(options.topics)]
             for at in range(0, len(names), 500):
                 penstock(options, conditions, broker, "topics", "create", *names[at:at + 500], "-p", str(PARTITIONS), "-q")
-            time.sleep(10)  # what comes behind the creation is none of the console's cost
+            time.sleep(10)  # background work after topic creation must not count as the console's cost
         column = {("console: " + screen, "% of a processor"): number(share) for screen, share in open_screens(broker, options.seconds)}
         for packed in (False, True):
             cpu_ms, wait_ms, length = scrapes(broker, options.passes, packed)
@@ -178,7 +178,7 @@ def main():
             sys.exit(str(why))
         finally:
             broker.stop()
-    print(text + ("\nA quick run: the figures say nothing." if options.quick else ""))
+    print(text + ("\nThis was a smoke test: the figures are meaningless." if options.quick else ""))
     if options.record:
         record(os.path.join(HERE, "README.md"), "console figures", text, "tests/bench/console.py")
 

@@ -1,13 +1,13 @@
-/* The least a broker can spend: the system calls of a request with nothing between them.
+/* Measures the lower bound of a broker's CPU time: only the system calls that a request needs.
  *
- *   floor produce BYTES REQUESTS FILE   receives requests of so many bytes, writes each to the file, answers;
- *                                       CLIENT_RATE limits the requests a second, as a slower client does
- *   floor consume BYTES REQUESTS FILE   answers each request with so many bytes of the file by sendfile
- *   floor relay BYTES REQUESTS FILE     1,000 requests a second: as produce, and the bytes go on to a second
- *                                       connection, which asks for the next ones
+ *   floor produce BYTES REQUESTS FILE   receives requests of BYTES, writes each to the file, and responds;
+ *                                       CLIENT_RATE limits the requests per second, to mimic a slower client
+ *   floor consume BYTES REQUESTS FILE   responds to each request with BYTES of the file, using sendfile
+ *   floor relay BYTES REQUESTS FILE     like produce at 1,000 requests per second, and also sends the bytes
+ *                                       to a second connection, which then requests the next ones
  *
- * Prints the processor time of the serving process in seconds.  The other ends are children of it, on the
- * processor given by CLIENT_CPU. */
+ * Prints the server's CPU time in seconds. The clients are child processes, which run on the CPU that
+ * CLIENT_CPU names. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -27,10 +27,10 @@
 
 enum {
     ACK_BYTES = 52,
-    ASK_BYTES = 100,
+    FETCH_BYTES = 100,
     BUFFER_BYTES = 2 << 20,
     FILE_BYTES_MAX = 1 << 29,
-    PIPELINE = 4, /* requests a producer has under way */
+    PIPELINE = 4, /* a producer's in-flight requests */
     RATE = 1000,
 };
 
@@ -64,7 +64,7 @@ static void deliver(int fd, size_t length)
     }
 }
 
-/* ---- the other ends ---- */
+/* ---- clients ---- */
 
 static double now_s(void)
 {
@@ -93,7 +93,7 @@ static void produce(int fd, size_t length, long requests)
 static void consume(int fd, size_t length, long requests)
 {
     for (long i = 0; i < requests; i++) {
-        deliver(fd, ASK_BYTES);
+        deliver(fd, FETCH_BYTES);
         receive(fd, length);
     }
 }
@@ -145,7 +145,7 @@ static int start_client(int listener, void (*run)(int fd, size_t length, long re
     exit(0);
 }
 
-/* ---- the broker's end ---- */
+/* ---- server ---- */
 
 static void wait_for(int poller)
 {
@@ -186,7 +186,7 @@ static void serve_consume(int poller, int fd, int file, size_t length, long requ
         size_t left = length;
 
         wait_for(poller);
-        receive(fd, ASK_BYTES);
+        receive(fd, FETCH_BYTES);
         if (position + (off_t)length > size)
             position = 0;
         while (left > 0) {
@@ -206,7 +206,7 @@ static void serve_relay(int poller, int from, int to, int file, size_t length, l
     watch(poller, to);
     for (long i = 0; i < requests; i++) {
         wait_for(poller);
-        receive(to, ASK_BYTES);
+        receive(to, FETCH_BYTES);
         wait_for(poller);
         receive(from, length);
         check(pwrite(file, buffer, length, position) == (ssize_t)length, "pwrite");

@@ -1,4 +1,4 @@
-"""Memory and start-up of an idle broker."""
+"""Measures the memory and start-up time of an idle broker."""
 import os, statistics, time
 
 from brokers import Clock, Client
@@ -21,7 +21,7 @@ def with_connections(broker, count):
 
 
 def starts_ms(brokers, anew=False):
-    """Medians, by turns: one start alone is off by half now and then."""
+    """Returns each broker's median start-up time.  The brokers alternate and repeat, because a single start can be off by half."""
     times = [[] for _ in brokers]
     for _ in range(STARTS):
         for broker, taken in zip(brokers, times):
@@ -40,7 +40,7 @@ def idle_percent(brokers):
 
 
 def of_penstocks(brokers, clients, gigabytes):
-    """A clean stop between all of them: what counts is that data and partitions cost no time at the start."""
+    """Every restart follows a clean stop.  The figures show whether data and partitions slow down the start."""
     found = {"first response ms": starts_ms(brokers, anew=True), "idle MB": [broker.rss_mb() for broker in brokers],
              "idle CPU %": idle_percent(brokers),
              "MB with %d connections" % CONNECTIONS: [with_connections(broker, CONNECTIONS) for broker in brokers]}
@@ -61,7 +61,7 @@ def of_penstocks(brokers, clients, gigabytes):
 
 
 def of_kafka(broker):
-    """Leaves it running."""
+    """Leaves the broker running."""
     found = {"first response ms": broker.start()}
     time.sleep(2)
     found["idle MB"] = broker.rss_mb()

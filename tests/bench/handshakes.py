@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""How long an open connection waits for its answers while many TLS handshakes arrive at once.
+"""Measures the request latency of an established connection while many TLS handshakes arrive at once.
 
   tests/bench/handshakes.py [--count 1000] [--rsa] [--daemon build/release/penstockd]
 
-One processor for the broker, one for the clients.  These send a ClientHello and wait for the broker's part, which is where
-its computing is; theirs would only measure this machine's other processor."""
+The broker has one CPU and the clients another.  Each client sends a ClientHello and waits for the response, which contains the
+broker's expensive work.  Completing the handshake would only measure the clients' CPU."""
 import argparse, concurrent.futures, os, select, socket, subprocess, time
 
 from brokers import ROOT, Broker, Conditions
@@ -14,7 +14,7 @@ PAUSE_S = 0.001  # between two requests of the open connection
 
 
 class Encrypting(Broker):
-    """A broker with two ports: plain text, and TLS behind it."""
+    """A broker with a plaintext listener and a TLS listener."""
 
     def __init__(self, conditions, daemon, certificate):
         super().__init__("handshakes", conditions)
@@ -41,7 +41,7 @@ def make_certificate(folder, rsa):
 
 
 def client_hello():
-    """Of a client that begins with X25519, as Java's do; what OpenSSL begins with is up to the system's settings."""
+    """Returns a ClientHello that offers X25519, as Java clients do.  OpenSSL's default depends on the system's settings."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         client = subprocess.Popen(["openssl", "s_client", "-groups", "X25519", "-connect", "127.0.0.1:%d" % server.getsockname()[1]],
                                   stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -52,13 +52,13 @@ def client_hello():
 
 
 def storm(port, count):
-    """Returns the seconds until the broker has answered every ClientHello."""
+    """Returns the seconds until the broker has responded to every ClientHello."""
     hello, began, peers = client_hello(), time.monotonic(), []
     for _ in range(count):
         peers.append(socket.create_connection(("127.0.0.1", port)))
         peers[-1].sendall(hello)
     for peer in peers:
-        assert select.select([peer], [], [], 60)[0] and peer.recv(5)[:1] == b"\x16", "no answer to a ClientHello"
+        assert select.select([peer], [], [], 60)[0] and peer.recv(5)[:1] == b"\x16", "no response to a ClientHello"
     taken = time.monotonic() - began
     for peer in peers:
         peer.close()
@@ -66,7 +66,7 @@ def storm(port, count):
 
 
 def waits(client, until):
-    """The milliseconds that each answer took."""
+    """Returns the sorted request latencies in milliseconds."""
     found = []
     while not until():
         began = time.monotonic()
@@ -77,14 +77,14 @@ def waits(client, until):
 
 
 def show(title, found):
-    print("%-28s %6d answers, ms p50 %.2f / p99 %.2f / longest %.1f" % (
+    print("%-28s %6d responses, ms p50 %.2f / p99 %.2f / longest %.1f" % (
         title, len(found), found[len(found) // 2], found[len(found) * 99 // 100], found[-1]))
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--count", type=int, default=1000, help="handshakes")
-    parser.add_argument("--rsa", action="store_true", help="an RSA key of 2048 bits, which costs the broker more than one of a curve")
+    parser.add_argument("--rsa", action="store_true", help="use a 2048-bit RSA key, which costs the broker more than an EC key")
     parser.add_argument("--daemon", default=os.path.join(ROOT, "build/release/penstockd"))
     options = parser.parse_args()
     with Conditions() as conditions:

@@ -1,4 +1,4 @@
-"""The clients that `run` puts on a broker."""
+"""The client loads that `run` applies to a broker."""
 import contextlib, json, os, re, struct, subprocess, time
 
 from brokers import RDKAFKA_SETTINGS, Client, build, install
@@ -13,9 +13,9 @@ RATE_PER_PARTITION = 20
 
 
 def unready(client, topic, partitions):
-    """The partitions that do not serve ListOffsets yet."""
-    asked = array([string(topic) + array([struct.pack(">iq", partition, -1) for partition in partitions])])
-    response = client.call(2, 1, struct.pack(">i", -1) + asked)
+    """Returns the partitions that do not serve ListOffsets yet."""
+    topics = array([string(topic) + array([struct.pack(">iq", partition, -1) for partition in partitions])])
+    response = client.call(2, 1, struct.pack(">i", -1) + topics)
     response.take("i")
     response.string()
     return [partition for partition, error, _, _ in (response.take("ihqq") for _ in range(response.take("i"))) if error]
@@ -43,7 +43,7 @@ def delete(broker, topics):
 
 
 def trickle(broker, topic, count, size, partitions):
-    """One record a request, to each partition in turn, on a timetable.  Clients' own partitioners would stick to one partition."""
+    """Sends one record per request to each partition in turn, at a fixed rate.  A client's own partitioner would stick to one partition."""
     with contextlib.closing(Client(broker.port, LOAD_SECONDS_MAX)) as client:
         data = batch([b"x" * size], int(time.time() * 1000))
         bodies = [client.produce_body(topic, data, partition, acks=1) for partition in range(partitions)]
@@ -73,13 +73,13 @@ class Clients:
         return done.stdout
 
     def perf(self, broker, test, topic, count, size, *options):
-        """The report of `penstock perf`."""
+        """Returns the report of `penstock perf`."""
         out = self.run([self.penstock, "perf", test, "-J", "-q", "-b", broker.address(), "-t", topic, "-n", str(count), "-s", str(size),
                         "-a", "1", "-p", "0", *options])
         return json.loads(out.strip().splitlines()[-1])
 
     def java(self, broker, topic, count, size):
-        """Kafka's own ProducerPerformance, with no producer setting but the address."""
+        """Runs Kafka's own ProducerPerformance with default producer settings."""
         try:
             install.INSTALL["java"]()
         except install.Skip as why:
@@ -92,7 +92,7 @@ class Clients:
         return count / float(found[2])
 
     def bulk(self, broker, test, topic, count, size, partitions=1, settings=()):
-        """librdkafka's rdkafka_performance; without it `penstock perf`, where no setting of librdkafka is needed."""
+        """Runs librdkafka's rdkafka_performance.  Falls back to `penstock perf` if the load needs no librdkafka setting."""
         if self.rdkafka is None:
             if settings:
                 raise Failed("needs rdkafka_performance")
@@ -112,7 +112,7 @@ class Clients:
 
 @contextlib.contextmanager
 def profiled(broker, title):
-    """Prints where the broker's CPU time goes meanwhile: by system call, then by function.  Needs perf(1)."""
+    """Profiles the broker during the block, and prints its CPU time by system call and by function.  Needs perf(1)."""
     data = broker.folder + ".perf"
     # perf starts the command once it has attached, and ends with it
     with subprocess.Popen(["perf", "record", "-q", "-g", "-N", "-e", "cpu-clock", "-o", data, "-p", str(broker.process.pid), "--",

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""What mapped appends cost in mappings, disk space, dirty memory and device writes, beside written ones.  Needs root.
+"""Compares mmap appends with write() appends in mappings, disk space, dirty memory and device writes.  Needs root.
 
   tests/bench/mapping_bounds.py                    10,000 partitions with a record every 2 s each; about 3 minutes
   tests/bench/mapping_bounds.py --partitions 100 --rate 20
 
 Each mode gets a fresh file system on a loop device, whose counters give the bytes written, and a memory cgroup of its own.  After the
-load the script waits until every window is given back.  It ends with status 1 when a bound is exceeded."""
+load the script waits until every mapped window is released.  It exits with status 1 if a bound is exceeded."""
 import argparse, contextlib, glob, os, shutil, sys, time
 
 from tables import number, table
@@ -51,7 +51,7 @@ class MemoryCgroup:
 
 
 def bytes_beyond(files, size_bytes):
-    """Of each file, the length beyond its last batch."""
+    """Returns, for each file, the number of bytes after its last batch."""
     return [os.stat(path).st_size - size_bytes for path in files]
 
 
@@ -94,7 +94,7 @@ def measure(mode, arguments):
         result, files, size_bytes = load(broker, disk, cgroup, topics, arguments)
         ended = time.monotonic()
         while segment_mappings(broker) or any(bytes_beyond(files, size_bytes)):
-            assert time.monotonic() < ended + 300, "quiet partitions still have windows, or zeros in their files"
+            assert time.monotonic() < ended + 300, "idle partitions still have mapped windows, or zeros in their files"
             time.sleep(1)
         result["quiet"] = time.monotonic() - ended
         disk.sync()
@@ -110,7 +110,7 @@ def main():
     parser.add_argument("--rate", type=float, default=0.5, help="records a second in each partition")
     parser.add_argument("--record-bytes", type=int, default=1000)
     parser.add_argument("--seconds", type=float, default=40)
-    parser.add_argument("--memory-mb", type=int, default=4096, help="the limit of the daemon's cgroup")
+    parser.add_argument("--memory-mb", type=int, default=4096, help="the limit of the broker's cgroup")
     parser.add_argument("--sync", action="store_true", help="every 2 s, like the writeback of a machine with many dirty pages")
     parser.add_argument("--file-system", choices=("ext4", "xfs"), default="ext4")
     arguments = parser.parse_args()
@@ -128,7 +128,7 @@ def main():
             ("until all files were cut, s", "quiet", 1)]
     print(table([["", "`write`", "`auto`"]] + [[title, number(written[key] / unit), number(auto[key] / unit)] for title, key, unit in rows]))
     if auto["mappings"] > int(read("/proc/sys/vm/max_map_count")) // 2:
-        return "the daemon used more than half of vm.max_map_count"
+        return "the broker used more than half of vm.max_map_count"
     if auto["device"] > WRITE_AMPLIFICATION_MAX * written["device"] + arguments.partitions * auto["window"]:
         return "auto wrote more than %.1f times the bytes of write plus a window per partition" % WRITE_AMPLIFICATION_MAX
     return 0

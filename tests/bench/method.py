@@ -1,4 +1,4 @@
-"""The method that all comparisons share: what counts as CPU time, when Kafka is warm, and how passes by turns are kept."""
+"""The method that all comparisons share: what counts as CPU time, when Kafka is warm, and how alternating passes are recorded."""
 import glob, os, re, subprocess, sys, time
 
 from brokers import Clock, Closed, Unavailable, install
@@ -14,14 +14,14 @@ EVENT_LOOPS = re.compile(r"loop-")
 
 
 class Failed(Exception):
-    """A client did not do what was asked."""
+    """A client failed to run its load."""
 
 
 LOAD_ERRORS = (Failed, Unavailable, Closed, OSError, AssertionError, ValueError, LookupError, subprocess.SubprocessError, install.Failure)
 
 
 def thread_seconds(folders, names):
-    """The CPU time of each thread whose name matches, by its folder in /proc."""
+    """Returns the CPU time of each thread whose name matches, keyed by its folder in /proc."""
     found = {}
     for folder in glob.glob(folders):
         try:
@@ -29,17 +29,17 @@ def thread_seconds(folders, names):
                 if names.match(name.read()):
                     found[folder] = int(times.read().split()[0]) / 1e9
         except OSError:
-            continue  # it has ended
+            continue  # the thread has exited
     return found
 
 
 def writeback_seconds():
-    """Empty in a container, which cannot see the kernel's threads."""
+    """Returns an empty result in a container, which cannot see the kernel's threads."""
     return thread_seconds("/proc/[0-9]*", WRITEBACK_THREADS)
 
 
 def event_loop_seconds(brokers):
-    """0 for Kafka, whose threads have other names."""
+    """Returns 0 for Kafka, whose threads have other names."""
     return sum(sum(thread_seconds("/proc/%d/task/*" % broker.process.pid, EVENT_LOOPS).values()) for broker in brokers)
 
 
@@ -63,16 +63,16 @@ class Meter:
 
 def add_arguments(parser, root, passes, kafka=True):
     parser.add_argument("--build", default=os.path.join(root, "build/release"), help="an optimised build")
-    parser.add_argument("--quick", action="store_true", help="a smoke test: tiny loads, one pass, no setting of the machine changed")
+    parser.add_argument("--quick", action="store_true", help="a smoke test: tiny loads, one pass, no machine setting changed")
     parser.add_argument("--record", action="store_true", help="rewrite the tables in the READMEs, after every pass")
     if kafka:
         parser.add_argument("--no-kafka", action="store_true")
-    parser.add_argument("--passes", type=int, default=passes, help="at most so many (default %(default)s)")
+    parser.add_argument("--passes", type=int, default=passes, help="the maximum number of passes (default %(default)s)")
     parser.add_argument("--minutes", type=float, default=float("inf"), help="start no pass that would end later than this")
 
 
 class Series:
-    """The passes of one run.  A load is a function that returns {row: {figure: value}}; one that fails costs only its own rows."""
+    """The passes of one run.  A load is a function that returns {row: {figure: value}}; a failed load loses only its own rows."""
 
     def __init__(self, quick=False, passes=1, minutes=float("inf")):
         self.quick, self.passes_max = quick, 1 if quick else passes
@@ -80,7 +80,7 @@ class Series:
         self.results, self.notes, self.failures, self.passes, self.cold_rows = {}, [], 0, 0, set()
 
     def attempt(self, what, action, *arguments):
-        """None after a failure, which the notes then tell."""
+        """Runs the action.  If it fails, adds a note and returns None."""
         try:
             return action(*arguments)
         except LOAD_ERRORS as why:
@@ -122,7 +122,7 @@ class Series:
             self.notes.append("Kafka agreed with its previous pass within 10 %% in every load after at most %d warm-up passes." % passes)
 
     def turns(self):
-        """Counts the passes for which there is time."""
+        """Yields pass numbers while there is time for another pass."""
         taken = 0
         while self.passes < self.passes_max and (self.passes == 0 or time.monotonic() + taken < self.began + self.seconds):
             began = time.monotonic()
@@ -131,7 +131,7 @@ class Series:
             taken = time.monotonic() - began
 
     def in_order(self, brokers):
-        """No broker always comes first."""
+        """Rotates the brokers, so that none always runs first."""
         first = self.passes % len(brokers)
         return brokers[first:] + brokers[:first]
 
@@ -140,24 +140,24 @@ class Series:
             self.results.setdefault((row, who), {})[self.passes, repeat] = figures
 
     def measure(self, who, name, load, repeat=0):
-        """`repeat` tells apart several measurements of a load within one pass."""
+        """`repeat` distinguishes several measurements of a load within one pass."""
         self.keep(who, self.run("pass %d" % self.passes, who, name, load), repeat)
 
     def values(self, row, who, key):
         return [figures[key] for figures in self.results.get((row, who), {}).values() if key in figures]
 
     def ratios(self, row, who, other, key):
-        """Within each pass, where both met the same conditions."""
+        """Returns one ratio per pass, because within a pass both brokers ran under the same conditions."""
         ours, theirs = (self.results.get((row, name), {}) for name in (who, other))
         return [ours[n][key] / theirs[n][key] for n in ours if key in ours[n] and theirs.get(n, {}).get(key)]
 
     def cost(self, row, who):
-        """A cell: process + writeback."""
+        """Returns the table cell "process + writeback"."""
         parts = [median(self.values(row, who, "process")), median(self.values(row, who, "writeback"), 2)]
         return " + ".join(part for part in parts if part)
 
     def judged(self, row, other, key, target, at_least=False):
-        """Two cells: auto's ratio to the other, and the verdict."""
+        """Returns two table cells: the ratio of auto to `other`, and the verdict."""
         ratios = self.ratios(row, "auto", other, key)
         return [spread(ratios, 3 if other == "write" else 2), verdict(ratios, target, at_least)]
 
@@ -166,6 +166,6 @@ class Series:
         if not writeback_seconds():
             notes.append("The kernel's threads were not visible, so writeback is incomplete.")
         if self.quick:
-            notes.append("This was a smoke test: the figures say nothing.")
+            notes.append("This was a smoke test: the figures are meaningless.")
         return " ".join(["%s; %d pass%s by turns in %d s." % (conditions.describe(), self.passes, "es" * (self.passes != 1),
                                                              time.monotonic() - self.began), *notes])

@@ -15,7 +15,7 @@ from method import APPEND_WRITE, MODES_TOLERANCE, Series, add_arguments
 from tables import estimate, median, record, table
 from workloads import SLOW, STEADY, WORKLOADS, Driver, Workload, matching, rows
 
-SECONDS_A_PASS = 3  # a workload is repeated within a pass until it has taken so long
+SECONDS_A_PASS = 3  # a workload is repeated within a pass for at least this long
 SHORTER = {"java": 2, "produce": 2, "latency": 3}  # divides the records of a slow kind of load
 ONE_A_REQUEST = ["batch.num.messages=1", "linger.ms=0"]
 MMAP_WORKLOADS = [

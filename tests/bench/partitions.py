@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""What thousands of partitions cost brokers of a cluster that use ten of them.
+"""Measures what thousands of partitions cost the brokers of a cluster when only ten are in use.
 
   tests/bench/partitions.py                        10 and 20,000 partitions, about 5 minutes; the table goes to standard output
   tests/bench/partitions.py --record               and into tests/bench/README.md
   tests/bench/partitions.py --count 2000 --also before=/tmp/before
-                                                   beside the programs in another folder, by turns
+                                                   alternate with the build in another folder
 
-Two brokers beside a controller of Apache Kafka's, every partition with two replicas.  Records go to ten partitions, with acks=all.
-Processor time is that of both brokers together."""
+Two brokers run with an Apache Kafka controller, and every partition has two replicas.  Records go to ten partitions with acks=all.
+CPU time is the sum of both brokers."""
 import argparse
 import json
 import os
@@ -26,10 +26,10 @@ import nodes
 import penstock
 
 BUSY = 10         # partitions that get records
-EACH = 100        # partitions of a topic
-AT_ONCE = 50      # topics in a request: controllers take 10,000 partitions
+EACH = 100        # partitions per topic
+AT_ONCE = 50      # topics per request; a controller accepts 10,000 partitions in one
 REST_SECONDS = 10
-FILES = 1024      # what an ordinary user may open
+FILES = 1024      # an ordinary user's limit of open files
 RATE = 500        # records a second
 
 
@@ -124,7 +124,7 @@ def rows(results: dict) -> list:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default=os.path.join(ROOT, "build/release"))
-    parser.add_argument("--also", metavar="NAME=DIR", action="append", default=[], help="another build, measured by turns")
+    parser.add_argument("--also", metavar="NAME=DIR", action="append", default=[], help="another build to measure in alternation")
     parser.add_argument("--record", action="store_true")
     parser.add_argument("--count", type=int, action="append", help="partitions; may be repeated")
     parser.add_argument("--passes", type=int, default=1)

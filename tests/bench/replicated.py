@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""What three replicas cost, beside three brokers of Apache Kafka.
+"""Measures the cost of replication factor 3, compared with three Apache Kafka brokers.
 
   tests/bench/replicated.py cost         CPU time and latency
   tests/bench/replicated.py failures     failover and catching up, which take about two minutes a pass
   tests/bench/replicated.py --record     both, into tests/bench/README.md
 
-Each cluster has three brokers and one controller of Apache Kafka's; they run side by side and take turns. Records are produced with
+Each cluster has three brokers and one Apache Kafka controller. The clusters run side by side and take turns. Records are produced with
 acks=all to topics of three replicas, min.insync.replicas=2. CPU time is that of all three brokers together."""
 import argparse
 import functools
@@ -35,7 +35,7 @@ from routes import Routes
 
 RECORD_BYTES = 1024
 REPLICATED = ["-r", "3", "-c", "min.insync.replicas=2"]
-HEARTBEATS = "broker.heartbeat.interval.ms=2000"  # the default of both: a session ends 9 s after the last one
+HEARTBEATS = "broker.heartbeat.interval.ms=2000"  # the default of both brokers; a session expires 9 s after the last heartbeat
 DEATHS = [(signal.SIGKILL, True), (signal.SIGKILL, False), (signal.SIGSTOP, False)]
 
 
@@ -78,7 +78,7 @@ class Three:
         return json.loads(self.run(self.tool, "topics", "describe", topic, "-J", "-b", self.cluster.bootstrap()))["partitions"]
 
     def in_sync(self, topic: str) -> bool:
-        """Without starting a program each time, which producers would notice."""
+        """Sends a Metadata request, because starting a program for each check would disturb the producers."""
         found = self.routes.ask_any("Metadata", 9, {"topics": [{"name": topic}]})["topics"][0]
         return found["errorCode"] == 0 and all(len(partition["isrNodes"]) == 3 for partition in found["partitions"])
 
@@ -112,11 +112,11 @@ def acknowledges(port: int, topic: str) -> bool:
 
 
 def failover(three: Three, topic: str, death: signal.Signals, restarts: bool = False) -> float:
-    """Milliseconds from the leader's death to the next record that all replicas in sync have.  SIGSTOP stands for a loss of power:
-    nothing answers, and nothing is refused.  restarts: a service manager starts the dead process again at once."""
+    """Returns the milliseconds from the leader's death to the next acks=all acknowledgement.  SIGSTOP simulates a power loss: the
+    broker neither responds nor refuses connections.  With `restarts`, it is restarted at once, as by a service manager."""
     leader = three.describe(topic)[0]["leader"]
     dead = three.brokers()[leader]
-    # not of the dead one: while it starts again it takes connections and answers late, which would hold up this loop
+    # skip the dead broker: while it restarts it accepts connections but responds late, which would stall this loop
     ports = [broker.port for node, broker in three.brokers().items() if node != leader]
     dead.process.send_signal(death)
     began = time.monotonic()
@@ -136,7 +136,7 @@ def failover(three: Three, topic: str, death: signal.Signals, restarts: bool = F
 
 
 def p99_beside(three: Three, topic: str, work: Callable[[], object]) -> tuple[float, float]:
-    """The seconds that the work takes; and p99 of the acknowledgements meanwhile, the median of half seconds"""
+    """Returns the seconds that the work takes, and the median of the half-second p99 produce latencies during it."""
     bootstrap = ",".join("127.0.0.1:%d" % three.brokers()[node].port for node in (1, 2))
     with ThreadPoolExecutor(1) as pool:
         began = time.monotonic()
@@ -148,14 +148,14 @@ def p99_beside(three: Three, topic: str, work: Callable[[], object]) -> tuple[fl
 
 
 def write_bare(folder: str, size: int) -> None:
-    """What any program costs others on this machine by putting so much into a file."""
+    """Writes `size` bytes with dd, to show how much any program that writes this much slows down the others."""
     with tempfile.NamedTemporaryFile(dir=folder) as file:
         subprocess.run(["dd", "if=/dev/zero", "of=" + file.name, "bs=1M", "count=%d" % (size >> 20), "conv=fdatasync", "status=none"],
                        check=True)
 
 
 def catch_up(three: Three, rdkafka: str, topic: str, other: str, count: int) -> list[float]:
-    """MB/s that a broker takes which was away while the records were written; p99 of others' records meanwhile, and beside dd"""
+    """Returns the catch-up rate in MB/s of a broker that was down, and other producers' p99 during the catch-up and during dd."""
     broker = three.brokers()[3]
     broker.stop()
     produce(three, rdkafka, topic, count)
@@ -175,7 +175,7 @@ FAILURE_FIGURES = ["kill -9 to the next acknowledgement, ms", "the same if the b
 
 
 def bulk_load(three: Three, rdkafka: str, count: int) -> dict:
-    """The replicas have everything when the last record is acknowledged."""
+    """No wait is needed after the load: all replicas have every record once the last one is acknowledged."""
     topic = three.create(3)
     level_ground(3 * count * RECORD_BYTES)
     meter = Meter(*three.brokers().values())
@@ -241,7 +241,7 @@ def measure(part: str, options: argparse.Namespace, conditions: Conditions, rdka
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=3)
-    parser.add_argument("--records", type=int, default=300000, help="of 1 KB, in one pass")
+    parser.add_argument("--records", type=int, default=300000, help="1 KB records per pass")
     parser.add_argument("part", nargs="?", choices=["cost", FAILURES], help="default: both")
     options = parser.parse_args()
     os.environ["PENSTOCK_BUILD"] = penstock.BUILD = options.build = os.path.abspath(options.build)

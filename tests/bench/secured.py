@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What encryption and logins cost the broker, beside Apache Kafka: records over TLS, and connections.
+"""Measures what TLS and SASL cost the broker, per record and per connection, compared with Apache Kafka.
 
   tests/bench/secured.py              the table goes to standard output
   tests/bench/secured.py --record     and into tests/bench/README.md
@@ -23,7 +23,7 @@ RECORDS = {"produce": ["-P", "-s", str(RECORD_BYTES), "-a", "1"],
 TRANSFERS = {"plain text": ("PLAINTEXT", None), "TLS": ("SSL", 0.5)}  # the listener, and the target as a share of Kafka's CPU time
 CONNECTS = {"connect, plain text": "PLAINTEXT", "connect, TLS": "SSL", "connect, TLS with P-384": "SSL", "connect, SCRAM": "SASL_PLAINTEXT",
             "connect, TLS and SCRAM": "SASL_SSL"}
-CURVES = {"connect, TLS with P-384": "secp384r1"}  # for the exchange of keys; the client's only offer
+CURVES = {"connect, TLS with P-384": "secp384r1"}  # for the key exchange; the client offers only this curve
 USUAL_CURVE = "prime256v1"
 
 
@@ -58,7 +58,7 @@ class SecuredKafka(Kafka):
         made = kafka.Kafka(self.folder, self.settings)
         self.port = made.port
         self.ports = {"PLAINTEXT": self.port, **dict(zip(LISTENERS, kafka.free_ports(len(LISTENERS))))}
-        with open(made.config, "a") as f:  # the last one of a key counts
+        with open(made.config, "a") as f:  # the last value of a key overrides earlier ones
             f.writelines(line + "\n" for line in listener_settings(self.ports, self.certificates, made.controller))
         made.format()
         return install.java("kafka.Kafka", made.config, options=install.SERVER_JVM)
@@ -75,7 +75,7 @@ def run(conditions, command, environment=None):
 
 
 class Load:
-    """What the clients need: programs, and whom they trust."""
+    """The client programs and the CA certificate that they trust."""
 
     def __init__(self, conditions, tool, certificates):
         self.tool, self.authority, self.ciphers = tool, os.path.join(certificates, "ca.pem"), {}
@@ -100,21 +100,21 @@ def transfer(conditions, load, broker, kind, listener, count):
 
 @functools.lru_cache
 def salted(salt, iterations):
-    """Once for all connections: this is the client's work, not the broker's."""
+    """Cached for all connections, because this is the client's work and not the broker's."""
     return hashlib.pbkdf2_hmac("sha512", PASSWORD.encode(), salt, iterations)
 
 
 def authenticate(client, data):
-    answer = client.call(36, 0, struct.pack(">i", len(data)) + data)
-    error, message = answer.take("h"), answer.string()
+    response = client.call(36, 0, struct.pack(">i", len(data)) + data)
+    error, message = response.take("h"), response.string()
     if error:
-        raise Failed("login refused: %s" % message)
-    return answer.bytes()
+        raise Failed("SASL authentication failed: %s" % message)
+    return response.bytes()
 
 
 def log_in(client):
     if client.call(17, 1, string(MECHANISM)).take("h"):
-        raise Failed("%s is refused" % MECHANISM)
+        raise Failed("the broker rejected the SASL mechanism %s" % MECHANISM)
     first = "n=%s,r=%s" % (USER, base64.b64encode(os.urandom(18)).decode())
     challenge = authenticate(client, b"n,," + first.encode()).decode()
     nonce, salt, iterations = (part[2:] for part in challenge.split(",")[:3])
@@ -123,11 +123,11 @@ def log_in(client):
     signature = hmac.digest(hashlib.sha512(key).digest(), ",".join((first, challenge, last)).encode(), "sha512")
     proof = bytes(a ^ b for a, b in zip(key, signature))
     if not authenticate(client, ("%s,p=%s" % (last, base64.b64encode(proof).decode())).encode()).startswith(b"v="):
-        raise Failed("no signature of the broker")
+        raise Failed("the broker's final SCRAM message has no signature")
 
 
 def connect(broker, listener, count, context):
-    """One after the other: connect, encrypt, ask for the versions, log in, and go.  Returns what encrypts."""
+    """Opens connections one at a time: TLS handshake, ApiVersions, SASL, close.  Returns the TLS version and cipher, or None."""
     cipher = None
     for _ in range(count):
         client = Client(broker.ports[listener])
@@ -144,7 +144,7 @@ def connect(broker, listener, count, context):
 # ---- measuring ----
 
 def transfer_load(conditions, load, broker, name, count):
-    """CPU-seconds a GB, to produce and then to consume."""
+    """Returns the CPU seconds per GB for producing and then for consuming."""
     listener, rows = TRANSFERS[name][0], {}
     create(broker, topic_of(listener), 1)
     for kind in RECORDS:
@@ -157,7 +157,7 @@ def transfer_load(conditions, load, broker, name, count):
 
 
 def connect_load(load, broker, name, count):
-    """Milliseconds a connection; nothing is written."""
+    """Returns the CPU milliseconds per connection.  The load writes nothing to disk."""
     context = ssl.create_default_context(cafile=load.authority)
     context.set_ecdh_curve(CURVES.get(name, USUAL_CURVE))
     clock = Clock(broker.process.pid)
@@ -224,8 +224,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=5)
     parser.add_argument("--only", default="", metavar="REGEX")
-    parser.add_argument("--records", type=int, default=200000, help="of 1 KB, in one pass")
-    parser.add_argument("--connections", type=int, default=200, help="in one pass")
+    parser.add_argument("--records", type=int, default=200000, help="1 KB records per pass")
+    parser.add_argument("--connections", type=int, default=200, help="connections per pass")
     options = parser.parse_args()
     if options.quick:
         options.records, options.connections = 5000, 10

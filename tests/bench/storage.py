@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""What the disk side costs: starts, recovery, compaction, and acknowledgements that wait for the disk.
+"""Measures storage: start-up, recovery, compaction, and acknowledgements that wait for a flush.
 
   tests/bench/storage.py [--build build/release] [--dir DIR] [--scale 1.0] [starts partitions recovery compaction flushes ...]
 
-Prints one line of figures each; processor time is the daemon's.  Apache Kafka does compaction and flushes as well, where the
-machine has JDK 17 and Maven.  --scale 0.1 does a tenth of everything.  DIR decides which
-disk is measured (default: the place of temporary files)."""
+Prints one line per measurement; CPU time is the broker's.  Compaction and flushes are also measured on Apache Kafka if the
+machine has JDK 17 and Maven.  --scale 0.1 runs a tenth of every load.  DIR selects the disk to measure (default: the
+directory for temporary files)."""
 import argparse, functools, os, select, shutil, subprocess, sys, tempfile, threading, time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -18,14 +18,14 @@ from penstock import Broker, batch, wait_for
 
 
 def started(broker):
-    """Seconds until the daemon is ready, and its processor time until then."""
+    """Starts the broker.  Returns the seconds until it is ready, and its CPU time until then in milliseconds."""
     began = time.monotonic()
     broker.start()
     return time.monotonic() - began, Clock(broker.process.pid).total() * 1000
 
 
 def fill(client, topic, partition, total_bytes, keys=1000):
-    """Batches of 1 MB with values of 1,000 bytes; the keys (a multiple of 1,000) take turns."""
+    """Produces 1 MB batches of 1,000-byte values, cycling through `keys` keys (a multiple of 1,000)."""
     ready = [batch([b"x" * 1000] * 1000, keys=[b"%d" % (first + i) for i in range(1000)]) for first in range(0, keys, 1000)]
     for n in range(max(1, total_bytes // 1000000)):
         error, _ = client.produce(topic, ready[n % len(ready)], partition)
@@ -33,25 +33,25 @@ def fill(client, topic, partition, total_bytes, keys=1000):
 
 
 def starts(scale):
-    """A clean start by number of segments, in 100 partitions."""
+    """Measures a clean start for several segment counts, in 100 partitions."""
     for segments in (100, 1000, 10000):
         each = max(1, int(segments * scale) // 100)
         broker = Broker("starts-%d" % segments).start()
         client = broker.client()
         assert client.create_topic("s", 100, [("segment.ms", "1000")])[0] == 0
         now = int(time.time() * 1000) - each * 2000
-        for i in range(each):  # every record lies a segment.ms later: a segment of its own
+        for i in range(each):  # timestamps are more than segment.ms apart, so each record rolls a segment
             data = batch([b"x"], now + i * 2000)
             for partition in range(100):
                 assert client.produce("s", data, partition)[0] == 0
         broker.stop()
         seconds, cpu = started(broker)
-        print("start     %6d segments: ready after %4.0f ms, %4.0f ms of processor time" % (each * 100, seconds * 1e3, cpu))
+        print("start     %6d segments: ready after %4.0f ms, %4.0f ms of CPU time" % (each * 100, seconds * 1e3, cpu))
         broker.stop()
 
 
 def partitions(scale):
-    """What idle partitions cost: memory, disk, a clean start, and one after a kill."""
+    """Measures what idle partitions cost: memory, disk space, a clean start, and a start after a kill."""
     for count in (1000, 10000):
         count = max(1, int(count * scale))
         broker = Broker("partitions-%d" % count).start()
@@ -64,14 +64,14 @@ def partitions(scale):
         memory = broker.rss_kb()
         broker.kill()
         killed, cpu_killed = started(broker)
-        print("idle      %6d partitions: %.0f MB of memory, %.0f MB of disk; ready after %4.0f ms, %4.0f ms of processor time, "
+        print("idle      %6d partitions: %.0f MB of memory, %.0f MB of disk; ready after %4.0f ms, %4.0f ms of CPU time, "
               "after a kill %4.0f and %4.0f ms" %
               (count, memory / 1024, disk / 1024, clean * 1e3, cpu, killed * 1e3, cpu_killed))
         broker.stop()
 
 
 def recovery(scale):
-    """Everything verified after a kill: the recovery points are taken away."""
+    """Measures recovery after a kill.  The recovery points are deleted, so the broker verifies every segment."""
     broker = Broker("recovery").start()
     client = broker.client()
     assert client.create_topic("r", 4)[0] == 0
@@ -84,13 +84,13 @@ def recovery(scale):
     if os.path.exists(path):
         os.remove(path)
     seconds, cpu = started(broker)
-    print("recovery  %6.0f MB in 4 partitions: %.2f GB/s, %.2f s of processor time a GB" %
+    print("recovery  %6.0f MB in 4 partitions: %.2f GB/s, %.2f s of CPU time per GB" %
           (size / 1e6, size / 1e9 / seconds, cpu / 1e3 / (size / 1e9)))
     broker.stop()
 
 
 def kafka(name, settings=(), data=None):
-    """Apache Kafka, to do the same; None where this machine cannot have it."""
+    """Returns an Apache Kafka broker for comparison, or None if this machine cannot run one."""
     try:
         install.INSTALL["java"]()
     except install.Skip as why:
@@ -103,7 +103,7 @@ TABLES = 8
 
 
 def compacted_up_to(data):
-    """First offset that is still dirty, by partition."""
+    """Returns the first dirty offset of each partition."""
     try:
         with open(os.path.join(data, "cleaner-offset-checkpoint")) as f:
             rows = [line.split() for line in f.read().splitlines()[2:]]
@@ -113,7 +113,7 @@ def compacted_up_to(data):
 
 
 def compact(server, name, data, size_mb):
-    """The first tables are not counted: the server starts and, if it is one, its virtual machine warms up."""
+    """The first half of the partitions is not counted, because the broker is still starting and Kafka's JVM is warming up."""
     ends = {p: max(int(f[:-4]) for f in os.listdir(os.path.join(data, "c-%d" % p)) if f.endswith(".log")) for p in range(TABLES)}
     done = {}
 
@@ -123,7 +123,7 @@ def compact(server, name, data, size_mb):
         return len(done) == TABLES
 
     server.process = None
-    start = threading.Thread(target=server.start)  # the work begins before anybody is answered
+    start = threading.Thread(target=server.start)  # compaction begins before the broker serves requests
     start.start()
     clock = Clock(wait_for(lambda: server.process, "the server's process", 60).pid)
     wait_for(more_done, "compaction", 600)
@@ -133,12 +133,12 @@ def compact(server, name, data, size_mb):
     (first, first_cpu), (last, last_cpu) = moments[TABLES // 2 - 1], moments[-1]
     counted = size_mb * (TABLES - TABLES // 2)
     kept = sum(os.path.getsize(os.path.join(data, "c-0", f)) for f in os.listdir(os.path.join(data, "c-0")) if f.endswith(".log"))
-    print("compaction %-8s %5.0f MB of %.0f MB tables to %.0f MB: %4.0f MB/s, %.2f s of processor time a GB" %
+    print("compaction %-8s %5.0f MB of %.0f MB tables to %.0f MB: %4.0f MB/s, %.2f s of CPU time per GB" %
           (name, counted, size_mb, kept / 1e6, counted / (last - first), (last_cpu - first_cpu) * 1e3 / counted))
 
 
 def compaction(scale):
-    """Tables of which nine records in ten are old, in copies of one directory."""
+    """Compacts partitions in which nine of ten records are obsolete.  Both brokers start from the same data."""
     broker = Broker("compaction", ["log.cleaner.enable=false"]).start()
     client = broker.client()
     total = int(250e6 * scale)
@@ -157,7 +157,7 @@ def compaction(scale):
 
 
 def flush_each(server, name, producers, seconds):
-    """Each producer sends its next 1,000 bytes when the last are on the disk."""
+    """Each producer sends its next 1,000 bytes once the previous ones are durable."""
     clients = [penstock.Client(server.port, 60) for _ in range(producers)]
     frame = clients[0].frame(0, 3, clients[0].produce_body("f", batch([b"x" * 1000])))
     sockets, waits, sent = {c.socket: c for c in clients}, [], {}
@@ -179,13 +179,13 @@ def flush_each(server, name, producers, seconds):
     waits.sort()
     if name:
         print("flushes   %-8s %3d producers: %6.0f acknowledged a second, half within %.1f ms, 99 %% within %.1f ms, "
-              "%.0f µs of processor time each" % (name, producers, len(waits) / took, waits[len(waits) // 2] * 1e3,
+              "%.0f µs of CPU time each" % (name, producers, len(waits) / took, waits[len(waits) // 2] * 1e3,
                                                   waits[len(waits) * 99 // 100] * 1e3, cpu * 1e6 / len(waits)))
     return {"flushes": {"us": cpu * 1e6 / len(waits)}}
 
 
 def flushes(scale):
-    """flush.messages=1, by turns."""
+    """Measures flush.messages=1, alternating between the brokers."""
     servers = {"penstock": Broker("flushes"), "kafka": kafka("flushes")}
     for server in servers.values():
         if server is None:

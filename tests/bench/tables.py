@@ -1,4 +1,4 @@
-"""Figures as text, and where they are kept."""
+"""Formats figures as Markdown tables and records them in the READMEs."""
 import math, statistics
 
 
@@ -13,21 +13,21 @@ def median(values, digits=3):
 
 
 def spread(values, digits=3):
-    """The median, then the lowest and the highest value."""
+    """Returns the median, followed by the lowest and the highest value."""
     if len(values) < 2:
         return median(values, digits)
     return "%s (%s–%s)" % (median(values, digits), number(min(values), digits), number(max(values), digits))
 
 
 def confidence_interval(values):
-    """Two of the values, between which the true median lies with a probability of at least 95 % (the sign test).  None for fewer than six."""
+    """Returns two values that enclose the true median with at least 95 % probability (sign test), or None for fewer than six values."""
     count, ordered = len(values), sorted(values)
     rank = sum(sum(math.comb(count, i) for i in range(k + 1)) <= 0.025 * 2 ** count for k in range(count))
     return (ordered[rank - 1], ordered[-rank]) if rank else None
 
 
 def estimate(ratios, target=None, at_least=False):
-    """Two cells: the median with its confidence interval, and the verdict on the median."""
+    """Returns two table cells: the median with its confidence interval, and the verdict on the median."""
     if not ratios:
         return ["", ""]
     interval = confidence_interval(ratios)
@@ -53,7 +53,7 @@ def table(rows):
 
 
 def record(path, mark, text, program="tests/bench/run"):
-    """Puts the text between the two comments of that name."""
+    """Replaces the text between the two marker comments named `mark`."""
     with open(path) as f:
         whole = f.read()
     begin, end = "<!-- %s: %s --record -->\n" % (mark, program), "<!-- end of %s -->" % mark

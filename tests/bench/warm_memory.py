@@ -14,7 +14,7 @@ TRICKLE_BYTES = 320 << 10  # in each poll: replaces the free blocks that the hos
 
 
 def used_bytes():
-    """Free memory is no measure: it dips whenever the kernel reports blocks to the host."""
+    """Free memory would be misleading here: it dips whenever the kernel reports blocks to the host."""
     with open("/proc/meminfo") as f:
         return sum(int(kb) << 10 for kb in re.findall(r"^(?:Cached|AnonPages|Slab):\s+(\d+)", f.read(), re.M))
 

@@ -5,7 +5,7 @@ import loads
 from brokers import level_ground
 from method import Meter
 
-# target: of Kafka's CPU time; consumed: the row and the target of reading the records back
+# target: a share of Kafka's CPU time; consumed: the row name and the target for reading the records back
 Workload = collections.namedtuple("Workload", "name kind size count target what partitions settings consumed", defaults=(1, (), None))
 JAVA, END_TO_END, SLOW, CREATE = "Java's producer", "end to end 1,000/s", "100 slow partitions", "creating 1,000 partitions"
 WORKLOADS = [
@@ -24,7 +24,7 @@ WORKLOADS = [
 ]
 STEADY = ("produce", "latency", "trickle", "sporadic")  # the client sets the rate
 QUICK_DIVISOR = 20
-WINDOW_CLOSED_SECONDS = 6.5  # after its last append a partition gives back its window
+WINDOW_CLOSED_SECONDS = 6.5  # a partition releases its mapped window within this time after its last append
 
 
 def row_names(w):
@@ -44,13 +44,13 @@ def rows(workloads):
 
 
 class Driver:
-    """Puts workloads on brokers.  `profiled` names the brokers whose profiles are printed."""
+    """Runs workloads against brokers.  `profiled` names the brokers whose profiles are printed."""
 
     def __init__(self, clients, quick, profiled=()):
         self.clients, self.quick, self.profiled = clients, quick, profiled
 
     def drive(self, broker, w, kind, topic, count):
-        """The seconds that the load takes, and its latencies."""
+        """Returns the load's duration in seconds, and its latencies."""
         if kind in ("produce", "latency"):
             report = self.clients.perf(broker, kind, topic, count, w.size, "-r", "1000", "-X", "linger.ms=0")
             return report["seconds"], {key: report["latency_ms"][key] for key in ("p50", "p99", "p99.9")}

@@ -1,4 +1,4 @@
-/* What Debian's copy of librdkafka's rdkafka_performance.c needs of that library's private headers. */
+/* The parts of librdkafka's private headers that Debian's copy of rdkafka_performance.c needs. */
 #ifndef PENSTOCK_TESTS_BENCH_RD_H
 #define PENSTOCK_TESTS_BENCH_RD_H
 
