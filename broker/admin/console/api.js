@@ -3,11 +3,11 @@ import { createContext, useCallback, useContext, useEffect, useRef, useState } f
 
 const POLL_MS = 5000;
 
-/** What /overview says, as usePolled gives it: asked once, for all screens. */
+/** The usePolled state of /overview, which is polled once for all screens. */
 export const Daemon = createContext(null);
 export const useDaemon = () => useContext(Daemon).data || {};
 
-/** What the daemon refused, in its own words. */
+/** A failed request, with the broker's error message. */
 export class Problem extends Error {
   constructor(status, body) {
     super(body.detail || body.title || `HTTP status ${status}`);
@@ -18,7 +18,7 @@ export class Problem extends Error {
   }
 }
 
-/** A path below /api/v1; the values are escaped: api`topics/${name}`. */
+/** Builds a path below /api/v1 and escapes the values: api`topics/${name}`. */
 export const api = (texts, ...values) =>
   texts.reduce((path, text, i) => path + encodeURIComponent(values[i - 1]) + text);
 
@@ -28,43 +28,43 @@ export const groupPath = (group, below = '') => (/^\.\.?$/.test(group) ? `groups
 /** Whether the user has DESCRIBE on the cluster; true while that is not known. */
 export const seesCluster = (daemon) => daemon.disk !== null;
 
-/** "?a=1&b=2" of what is neither null nor empty. */
+/** Builds "?a=1&b=2", omitting values that are null, empty or false. */
 export function query(values) {
   const given = Object.entries(values).filter(([, value]) => value != null && value !== '' && value !== false);
   const text = new URLSearchParams(given.map(([name, value]) => [name, value === true ? '1' : String(value)])).toString();
   return text && `?${text}`;
 }
 
-async function ask(path, options) {
-  let answer;
+async function request(path, options) {
+  let response;
   try {
-    answer = await fetch(`api/v1/${path}`, options);
+    response = await fetch(`api/v1/${path}`, options);
   } catch (error) {
     if (error.name === 'AbortError') throw error;
     throw new Problem(0, { title: 'No response', detail: 'The broker does not respond at this address.' });
   }
-  if (answer.ok) return answer;
-  throw new Problem(answer.status, await answer.json().catch(() => ({})));
+  if (response.ok) return response;
+  throw new Problem(response.status, await response.json().catch(() => ({})));
 }
 
 export async function get(path, signal) {
-  return (await ask(path, { signal })).json();
+  return (await request(path, { signal })).json();
 }
 
-/** POST, PATCH or DELETE; what it answers, null when that is nothing. */
+/** Sends a POST, PATCH or DELETE.  Returns the parsed response, or null if it has no body. */
 export async function send(method, path, body) {
   const options = { method };
   if (body !== undefined) {
     options.headers = { 'Content-Type': 'application/json' };
     options.body = JSON.stringify(body);
   }
-  const text = await (await ask(path, options)).text();
+  const text = await (await request(path, options)).text();
   return text ? JSON.parse(text) : null;
 }
 
-/** Calls onLine with each object of an answer in lines, until its end or the signal's. */
+/** Calls onLine with each object of a JSON Lines response, until the response ends or `signal` aborts it. */
 export async function readLines(path, signal, onLine) {
-  const reader = (await ask(path, { signal })).body.getReader();
+  const reader = (await request(path, { signal })).body.getReader();
   const decoder = new TextDecoder();
   let pieces = [];
   for (;;) {
@@ -80,9 +80,9 @@ export async function readLines(path, signal, onLine) {
   }
 }
 
-/** What a path answers, asked again while the page is looked at.
+/** Fetches a path, and polls it while the page is visible.
  *
- * Old data stays while new is on its way, and when it does not come: `problem` says why, `at` how old it is. */
+ * The old data stays during a request and after a failure: `problem` is the error, and `at` is when the data arrived. */
 export function usePolled(path, repeats = true) {
   const [state, setState] = useState({ data: null, problem: null, at: 0, path: null });
   const running = useRef(null);

@@ -22,7 +22,7 @@ const SCREENS = [
   ['settings', 'settings', 'BrokerSettings'],
 ];
 
-/** "#/topics/a%2Fb?find=x": the path is split first and decoded afterwards. */
+/** Parses a URL such as "#/topics/a%2Fb?find=x".  The path is split first and decoded afterwards. */
 function readAddress() {
   const { path, values } = here();
   const parts = path.split('/');
@@ -122,8 +122,8 @@ function Tools({ daemon, showHelp }) {
 function App() {
   const daemon = usePolled('overview');
   const shown = useScreen();
-  const [helps, setHelps] = useState(false);
-  const [off, turn] = useKeys(() => setHelps(true));
+  const [helpOpen, setHelpOpen] = useState(false);
+  const [off, turn] = useKeys(() => setHelpOpen(true));
   const before = useRef(null);
   useLayoutEffect(() => {
     if (!shown) return;
@@ -149,12 +149,12 @@ function App() {
   return html`<${Daemon.Provider} value=${daemon}>
     ${!known && html`<${Refused} problem=${daemon.problem} again=${daemon.load} />`}
     ${known && shown && html`<${shown.Screen} key=${shown.path} names=${shown.names} values=${shown.values} />`}
-    <${Portal} into="tools"><${Tools} daemon=${daemon} showHelp=${() => setHelps(true)} /><//>
-    ${helps && html`<${Help} off=${off} turn=${turn} onClose=${() => setHelps(false)} />`}
+    <${Portal} into="tools"><${Tools} daemon=${daemon} showHelp=${() => setHelpOpen(true)} /><//>
+    ${helpOpen && html`<${Help} off=${off} turn=${turn} onClose=${() => setHelpOpen(false)} />`}
   <//>`;
 }
 
-/** Draws into another element of the frame. */
+/** Renders its children into another element of the page. */
 function Portal({ into, children }) {
   useLayoutEffect(() => render(children, document.getElementById(into)));
   return null;

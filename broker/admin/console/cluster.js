@@ -14,13 +14,13 @@ const PROBLEMS = {
 const STATES = { online: 'ok', active: 'ok', ready: 'ok', leaving: 'warn', fenced: 'bad', missing: 'bad' };
 const State = ({ of }) => html`<${Badge} kind=${STATES[of]}>${of === 'fenced' ? 'down' : of}<//>`;
 
-/** When the first of the replicas that lack something had all there was. */
+/** How long ago the most outdated of the out-of-sync replicas was last caught up. */
 function since(partition) {
   const times = lacking(partition).map((replica) => replica.caught_up_ms).filter((ms) => ms != null);
   return times.length ? ago(Math.min(...times)) : NONE;
 }
 
-const TROUBLED = [
+const UNHEALTHY = [
   { title: 'Partition', wide: true, cell: (p) => html`<a href=${link(['topics', p.topic, 'partitions'], { after: p.partition > 0 && p.partition - 1 })}>${p.topic} ${p.partition}</a>` },
   { title: 'State', wide: true, most: true, cell: (p) => html`<${Badge} kind=${PROBLEMS[p.problem][0]}>${PROBLEMS[p.problem][1]}<//> ${lacking(p).map(why).join('; ')}` },
   { title: 'Last caught up', less: 2, cell: since },
@@ -28,7 +28,7 @@ const TROUBLED = [
   { title: 'ISR', less: 1, cell: (p) => `${p.isr.join(', ') || 'none'} of ${p.replicas.map(({ broker }) => broker).join(', ')}` },
 ];
 
-function Troubled({ values, node }) {
+function Unhealthy({ values, node }) {
   const { find, after } = values;
   const polled = usePolled(`cluster/partitions${query({ find, after, limit: 100 })}`);
   const to = (changes) => link(['cluster'], { ...values, ...changes });
@@ -37,7 +37,7 @@ function Troubled({ values, node }) {
       ? html`
           <h2>Partitions that need attention</h2>
           <div class="tools"><${Find} label="Search topics" value=${find} /></div>
-          ${partitions.length > 0 && html`<${Table} caption="Partitions that need attention" columns=${TROUBLED} rows=${partitions} id=${(p) => `${p.topic} ${p.partition}`} />`}
+          ${partitions.length > 0 && html`<${Table} caption="Partitions that need attention" columns=${UNHEALTHY} rows=${partitions} id=${(p) => `${p.topic} ${p.partition}`} />`}
           <${Pages} what=${plural(total, 'partition')} next=${next} after=${after} to=${to} />
           <p class="dim">Follower lag is shown only for the partitions that broker ${node} leads.</p>`
       : html`<p><${Badge} kind="ok">OK<//> Every partition that you may see has a leader, and all its replicas are in sync.</p>`}<//>`;
@@ -69,10 +69,10 @@ export function Cluster({ values }) {
         ? html`<${Empty} command="penstock cluster promote --dry-run DIRECTORY">This broker runs standalone. To make it the first broker of a cluster, start with:<//>`
         : html`
             ${controllers.data?.answered === false && html`<p class="note bad">No controller responds, so this page may be out of date. Brokers keep serving clients, but metadata cannot change and no broker can fail over.</p>`}
-            <${Troubled} values=${values} node=${now.node_id} />
+            <${Unhealthy} values=${values} node=${now.node_id} />
             <h2>Brokers</h2>
             <${Table} caption="Brokers" columns=${brokers(now.node_id)} rows=${now.brokers} id=${(b) => b.id} />
             <h2>Controllers</h2>
-            <${Loaded} from=${controllers}>${(they) => html`<${Table} caption="Controllers" columns=${CONTROLLERS} rows=${they.controllers} id=${(c) => c.id} />`}<//>`}<//>
+            <${Loaded} from=${controllers}>${(quorum) => html`<${Table} caption="Controllers" columns=${CONTROLLERS} rows=${quorum.controllers} id=${(c) => c.id} />`}<//>`}<//>
   `;
 }

@@ -9,7 +9,7 @@ const TRENDS = { '-1': '↓ catching up', 0: '', 1: '↑ falling behind' };
 
 export const GroupState = ({ word }) => html`<${Badge} kind=${KINDS[word]}>${word}<//>`;
 
-/** How old the first record is that a group has not read. */
+/** Formats a time lag: the age of the first record that a group has not read. */
 export const late = (seconds) => (seconds == null ? '–' : seconds === 0 ? 'none' : seconds < 1 ? '< 1 second' : span(seconds * 1000));
 
 /** A group's totals are lower bounds while some of its partitions are not known. */

@@ -3,21 +3,21 @@ import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js'
 import { query, useTopicRights } from './api.js';
 import { ago, hexWords, readFramed, time } from './text.js';
 
-/** "#/topics/a%2Fb?find=x" */
+/** Builds a URL such as "#/topics/a%2Fb?find=x". */
 export const link = (path, values = {}) => `#/${path.map(encodeURIComponent).join('/')}${query(values)}`;
 
-/** Another view. */
+/** Navigates to another view. */
 export function go(to) {
   location.hash = to;
 }
 
-/** The address as it is now, which may be ahead of what is drawn.  The path is not decoded. */
+/** Returns the current URL's path (not decoded) and parameters, which may be newer than the rendered view. */
 export function here() {
   const [path, values = ''] = location.hash.replace(/^#?\/?/, '').split(/\?(.*)/s);
   return { path, values: Object.fromEntries(new URLSearchParams(values)) };
 }
 
-/** The first page of this view, filtered or sorted in another way; going back skips the old one. */
+/** Changes this view's filter or sort order and shows its first page.  Replaces the history entry. */
 export function refine(changes) {
   const { path, values } = here();
   location.replace(`#/${path}${query({ ...values, ...changes, after: null })}`);
@@ -41,7 +41,7 @@ export const Tabs = ({ tabs, current }) => html`<nav class="tabs" aria-label="Ta
 
 export const Badge = ({ kind = '', children }) => html`<span class=${`badge ${kind}`}>${children}</span>`;
 
-/** What the daemon refused, as it says it. */
+/** Shows the error of a failed request, with the broker's message unchanged. */
 export const Refused = ({ problem, again }) =>
   problem &&
   html`<div class="note bad" role="alert">
@@ -49,7 +49,7 @@ export const Refused = ({ problem, again }) =>
     ${again && html`<button type="button" onClick=${again}>Try again</button>`}
   </div>`;
 
-/** The content of what usePolled got; old content stays below the reason why there is no newer one. */
+/** Renders the data from usePolled.  After a failed request, the old data stays below the error. */
 export function Loaded({ from, children }) {
   if (!from.data && !from.problem) return html`<p class="dim loading" role="status">Loading…</p>`;
   return html`
@@ -64,8 +64,8 @@ export const Empty = ({ children, command }) => html`<div class="empty">
   ${[command].flat().map((line) => line && html`<pre><code>${line}</code></pre>`)}
 </div>`;
 
-/** A table.  Columns: {title, cell(row), name?: what to sort by, number?, less?: 1 leaves first, then 2,
- * wide?: has long texts, most?: gets the room that is left}. */
+/** A table.  Columns: {title, cell(row), name?: the sort key, number?, less?: hidden on narrow screens (1 first, then 2),
+ * wide?: wraps long strings, most?: takes the remaining width}. */
 export function Table({ caption, columns, rows, id, sort, onSort }) {
   const classes = (column) => [column.number && 'number', column.less && `less${column.less}`, column.wide && 'wide', column.most && 'most'].filter(Boolean).join(' ');
   const head = (column) => {
@@ -88,14 +88,14 @@ export function Table({ caption, columns, rows, id, sort, onSort }) {
   </div>`;
 }
 
-/** "1,234 topics", and the way to the next ones. */
+/** Shows a total such as "1,234 topics", and links to the first and the next page. */
 export const Pages = ({ what, next, after, to }) => html`<div class="pages">
   <span role="status">${what}</span>
   ${after && html`<a href=${to({ after: null })}>First page</a>`}
   ${next && html`<a href=${to({ after: next })} rel="next">Next page</a>`}
 </div>`;
 
-/** Looks for names while one types: `find` of the address. */
+/** A search field that updates the URL's `find` parameter while the user types. */
 export function Find({ label, value }) {
   const [text, setText] = useState(value ?? '');
   const input = useRef(null);
@@ -116,10 +116,10 @@ export function Find({ label, value }) {
 
 export const Field = ({ label, hint, children }) => html`<label class="field"><span>${label}</span>${children}${hint && html`<small>${hint}</small>`}</label>`;
 
-/** A dialogue; the focus goes back to where it came from when it closes.
+/** A modal dialog.  When it closes, the focus returns to where it was.
  *
- * Browsers send `close` a frame late, when the next dialogue may be open: so Escape is taken from `cancel`, which comes at
- * once, and `close` counts only while this one is in the page. */
+ * Browsers fire `close` a frame late, when the next dialog may already be open.  So Escape is handled through `cancel`,
+ * which fires at once, and `close` is ignored after this dialog has left the page. */
 export function Dialog({ title, onClose, children }) {
   const element = useRef(null);
   useLayoutEffect(() => {
@@ -134,7 +134,7 @@ export function Dialog({ title, onClose, children }) {
   </dialog>`;
 }
 
-/** Runs something once at a time, and keeps why it was refused. */
+/** Runs an action, ignores further calls while it runs, and keeps its error. */
 export function useAction(action) {
   const [state, setState] = useState({ busy: false, problem: null });
   const busy = useRef(false);
@@ -154,7 +154,7 @@ export function useAction(action) {
   return { ...state, run };
 }
 
-/** Asks before something is done that cannot be undone; `word`: what has to be typed for it. */
+/** Confirms an action that cannot be undone.  If `word` is given, the user must type it. */
 export function Confirm({ title, word, button, act, onClose, children }) {
   const [typed, setTyped] = useState('');
   const action = useAction(act);
@@ -194,14 +194,14 @@ export function Copy({ text, children = 'Copy' }) {
 
 const COLOURS = ['--line-1', '--line-2', '--line-3'];
 
-/** Values between two gaps, which no line leads to. */
+/** Returns the indexes of values between two gaps, which need a point because no line reaches them. */
 function findLone({ data }, series) {
   const values = data[series];
   const lone = values.flatMap((value, i) => (value != null && values[i - 1] == null && values[i + 1] == null ? [i] : []));
   return lone.length ? lone : null;
 }
 
-/** Numbers over time.  Lines: [{name, values}], null is a gap; `say` puts a number into words. */
+/** A time series chart.  `lines` is [{name, values}], where null is a gap; `say` formats a value. */
 export function Chart({ title, from, step, lines, say }) {
   const element = useRef(null);
   const plot = useRef(null);
@@ -262,7 +262,7 @@ export function Chart({ title, from, step, lines, say }) {
   </figure>`;
 }
 
-/** The head of a topic's pages. */
+/** The heading and tabs of a topic's pages. */
 export function TopicHead({ topic, tab, actions }) {
   const may = useTopicRights(topic);
   const tabs = [
@@ -280,7 +280,7 @@ export function TopicHead({ topic, tab, actions }) {
 /** Marks a record that read_committed consumers do not get. */
 export const TransactionState = ({ of }) => of.transaction && html` <${Badge} kind="warn">${of.transaction}<//>`;
 
-/** The beginning of a key or value: null and empty are words of their own. */
+/** Shows the beginning of a key or value, or a badge if it is null or empty. */
 export function Preview({ part }) {
   if (part == null) return html`<${Badge}>null<//>`;
   if (part.bytes === 0) return html`<${Badge}>empty<//>`;

@@ -7,7 +7,7 @@ import { indentJson, shellWord, toBase64 } from './text.js';
 const NULL = { kind: 'null', content: '' };
 const TEXT = { kind: 'text', content: '' };
 
-/** What the API calls bytes, as the form has it, and back. */
+/** Converts a key, value or header value from the API's format to the form's.  toApi converts it back. */
 function toForm(part, isOneLine = false) {
   if (part == null) return NULL;
   const { text } = part;
@@ -48,7 +48,7 @@ function Headers({ headers, onChange }) {
   </fieldset>`;
 }
 
-/** The same record as `penstock produce -J` reads it. */
+/** Returns a `penstock produce -J` command that sends the same record. */
 function command(topic, { partition, key, value, headers }, broker) {
   const record = {};
   const put = (name, part) => (record[part.kind === 'base64' ? `${name}_base64` : name] = contentOf(part));
@@ -67,14 +67,14 @@ function useBrokerAddress() {
 }
 
 const looksLikeJson = ({ kind, content }) => kind === 'text' && /^\s*[{[]/.test(content);
-const isCut = (record) => [record.key, record.value, ...record.headers.map((header) => header.value)].some((part) => part?.cut);
+const isTruncated = (record) => [record.key, record.value, ...record.headers.map((header) => header.value)].some((part) => part?.cut);
 
 function Form({ topic, initial }) {
   const [record, setRecord] = useState(initial);
   const broker = useBrokerAddress();
-  const [doubt, setDoubt] = useState(false);
+  const [warned, setWarned] = useState(false);
   const set = (change) => {
-    setDoubt(false);
+    setWarned(false);
     setRecord((old) => ({ ...old, ...change }));
   };
   const produce = useAction(async () => {
@@ -89,7 +89,7 @@ function Form({ topic, initial }) {
   });
   const submit = (event) => {
     event.preventDefault();
-    if (!doubt && looksLikeJson(record.value) && indentJson(record.value.content) == null) setDoubt(true);
+    if (!warned && looksLikeJson(record.value) && indentJson(record.value.content) == null) setWarned(true);
     else produce.run();
   };
   return html`<form class="column" onSubmit=${submit}>
@@ -97,10 +97,10 @@ function Form({ topic, initial }) {
     <${Content} name="Value" rows="10" part=${record.value} onChange=${(value) => set({ value })} />
     <${Headers} headers=${record.headers} onChange=${(headers) => set({ headers })} />
     <${Field} label="Partition" hint="Leave empty to choose by key"><input type="number" min="0" value=${record.partition} onInput=${(e) => set({ partition: e.target.value })} /><//>
-    ${doubt && html`<p class="note" role="alert">The value looks like JSON but is not valid JSON. Send it anyway?</p>`}
+    ${warned && html`<p class="note" role="alert">The value looks like JSON but is not valid JSON. Send it anyway?</p>`}
     <${Refused} problem=${produce.problem} />
     <div class="buttons">
-      <button class="main" disabled=${produce.busy}>${doubt ? 'Send anyway' : 'Send'}</button>
+      <button class="main" disabled=${produce.busy}>${warned ? 'Send anyway' : 'Send'}</button>
       <${Copy} text=${command(topic, record, broker)}>Copy as command<//>
     </div>
   </form>`;
@@ -114,7 +114,7 @@ export function Produce({ names: [topic], values: { copy } }) {
   const load = useAction(async () => {
     const [partition, offset] = copy.split('/');
     const record = await get(api`topics/${topic}/records/${partition}/${offset}?isolation=read_uncommitted`);
-    if (isCut(record)) throw new Error('This record is too large to be sent from here. Use: penstock consume -J … | penstock produce -J');
+    if (isTruncated(record)) throw new Error('This record is too large to be sent from here. Use: penstock consume -J … | penstock produce -J');
     const headers = record.headers.map(({ name, value }) => ({ name, value: toForm(value, true) }));
     setInitial({ partition: '', key: toForm(record.key), value: toForm(record.value), headers });
   });

@@ -7,7 +7,7 @@ import { ago, bytes, count, hexDump, indentJson, readFramed, time, toBase64, zon
 // a record that is opened by its offset is shown even if its transaction is open or aborted
 const ANY = { isolation: 'read_uncommitted' };
 
-/** The ways a part can be shown, the best one first. */
+/** Returns the available views of a key or value, the best one first. */
 function views(part) {
   const all = [];
   const text = readFramed(part)?.text ?? part.text;

@@ -16,13 +16,13 @@ addEventListener('hashchange', () => {
   if (left && location.hash !== left.hash && !/^#\/topics\/[^/]+\/records\//.test(location.hash)) left = null;
 });
 
-/** Reads an answer in lines into at most ROWS_MAX rows. */
+/** Streams the results of a search, keeping at most ROWS_MAX rows. */
 function useSearch(topic, initial) {
   const [state, setState] = useState(initial ?? NOTHING);
   const control = useRef(null);
   const stop = useCallback(() => control.current?.abort(), []);
   useEffect(() => stop, []);
-  const run = useCallback(async (asked, goesOn) => {
+  const run = useCallback(async (params, resumes) => {
     stop();
     const mine = (control.current = new AbortController());
     let fresh = { rows: [], found: 0 };
@@ -40,12 +40,12 @@ function useSearch(topic, initial) {
         ...more,
         found: old.found + found,
         unsearched: old.unsearched + unsearched,
-        rows: asked.follow ? [...rows.reverse(), ...old.rows].slice(0, ROWS_MAX) : [...old.rows, ...rows].slice(-ROWS_MAX),
+        rows: params.follow ? [...rows.reverse(), ...old.rows].slice(0, ROWS_MAX) : [...old.rows, ...rows].slice(-ROWS_MAX),
       }));
     };
-    setState((old) => (goesOn ? { ...old, runs: true, end: null, problem: null } : { ...NOTHING, runs: true }));
+    setState((old) => (resumes ? { ...old, runs: true, end: null, problem: null } : { ...NOTHING, runs: true }));
     try {
-      await readLines(`${api`topics/${topic}/records`}${query(asked)}`, mine.signal, ({ record, progress, end }) => {
+      await readLines(`${api`topics/${topic}/records`}${query(params)}`, mine.signal, ({ record, progress, end }) => {
         if (record) {
           fresh.rows.push(record);
           fresh.found++;
@@ -60,7 +60,7 @@ function useSearch(topic, initial) {
       });
       show({ runs: false });
       // following resumes for as long as the page is open
-      if (asked.follow && last?.resume && !mine.signal.aborted) run({ ...asked, from: last.resume, limit: ROWS_MAX }, true);
+      if (params.follow && last?.resume && !mine.signal.aborted) run({ ...params, from: last.resume, limit: ROWS_MAX }, true);
     } catch (problem) {
       if (problem.name === 'AbortError') show({ runs: false, end: { reason: 'stopped', resume: null } });
       else show({ runs: false, problem });
@@ -92,7 +92,7 @@ function outcome({ runs, found, end, progress }, follows) {
 
 const localTime = (ms) => time(ms).slice(0, 19).replace(' ', 'T');
 
-/** What the form starts with, of an address's values. */
+/** Converts URL parameters to the form's initial values. */
 function readForm(values) {
   const from = values.from ?? 'newest';
   const at = /^t\d+$/.test(from) ? localTime(Number(from.slice(1))) : '';
@@ -187,14 +187,14 @@ export function Records({ names: [topic], values }) {
   const { shows_records } = useDaemon();
   const restored = useRef(left?.hash === location.hash ? left : null);
   const search = useSearch(topic, restored.current?.state);
-  const asked = { from: 'newest', limit: 50, max_bytes: 1024, ...values };
-  const start = () => search.run(asked);
+  const params = { from: 'newest', limit: 50, max_bytes: 1024, ...values };
+  const start = () => search.run(params);
   const hidden = shows_records === false;
   useEffect(() => {
     if (restored.current) scrollTo(0, restored.current.top);
     else if (!hidden) start();
     restored.current = left = null;
-  }, [JSON.stringify(asked), hidden]);
+  }, [JSON.stringify(params), hidden]);
   const { rows, found, unsearched, runs, end, problem, progress } = search;
   const leave = () => (left = runs ? null : { hash: location.hash, state: { ...NOTHING, rows, found, unsearched, end }, top: scrollY });
   const isComplete = end?.reason === 'end' && !end.resume && !end.partitions_left_out && !end.held_back_by_transactions && !unsearched;
@@ -204,13 +204,13 @@ export function Records({ names: [topic], values }) {
     <${TopicHead} topic=${topic} tab="Records" />
     <${Search} topic=${topic} values=${values} runs=${runs} stop=${search.stop} again=${start} />
     <${Refused} problem=${problem} again=${start} />
-    <p class="outcome dim" role="status">${outcome({ ...search, progress }, asked.follow)}</p>
+    <p class="outcome dim" role="status">${outcome({ ...search, progress }, params.follow)}</p>
     ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline, damaged or on other brokers.</p>`}
     ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not JSON, too large, or too costly for the pattern.</p>`}
     ${end?.held_back_by_transactions > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back_by_transactions, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
     ${rows.length > 0 && html`<${Table} caption="Records" columns=${columns(topic, leave)} rows=${rows} id=${place} />`}
     ${!runs && !problem && !rows.length && isComplete && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
-    ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...asked, from: end.resume }, true)}>Load more</button>
+    ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...params, from: end.resume }, true)}>Load more</button>
       ${search.found > rows.length && html`<span>Showing the last ${count(ROWS_MAX)} records loaded.</span>`}</div>`}
   `;
 }

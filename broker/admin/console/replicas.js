@@ -16,7 +16,7 @@ export const lacking = ({ replicas }) => replicas.filter(({ state }) => WHY[stat
 /** "broker 3 is down, 10 records behind" */
 export const why = ({ broker, state, lag }) => WHY[state](broker) + (lag > 0 ? `, ${plural(lag, 'record')} behind` : '');
 
-/** "1, 2" and a badge for each that is not in sync. */
+/** Lists the in-sync replicas ("1, 2"), and shows a badge for each other replica. */
 export const Replicas = ({ of }) => html`
   ${of.replicas.filter(({ state }) => !WHY[state]).map(({ broker }) => broker).join(', ')}
   ${lacking(of).map((replica) => html` <${Badge} kind=${replica.state === 'copying' ? '' : 'warn'}>${replica.broker} ${STATES[replica.state]}<//>`)}

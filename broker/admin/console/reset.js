@@ -22,7 +22,7 @@ const COLUMNS = [
   { title: 'Difference', number: true, less: 2, cell: (p) => (p.old == null || p.new == null ? '–' : p.new > p.old ? `+${count(p.new - p.old)}` : count(p.new - p.old)) },
 ];
 
-/** Which partitions: null is all of them. */
+/** Returns the selected topic and partitions; null means all. */
 function readTopics(topic, partitions) {
   if (!topic) return null;
   const numbers = partitions.split(/[\s,]+/).filter(Boolean).map(Number);

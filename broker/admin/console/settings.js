@@ -10,7 +10,7 @@ const inWords = (value, unit) => {
   return words && html` <span class="dim">${words}</span>`;
 };
 
-/** Changes one setting.  The daemon first says what that would do; only then it is done. */
+/** Changes one setting.  A dry run comes first, and the user must confirm any warnings from it. */
 function Change({ path, setting, onDone, onClose }) {
   const { name, type, unit, source } = setting;
   const [value, setValue] = useState(setting.value ?? '');
@@ -28,7 +28,7 @@ function Change({ path, setting, onDone, onClose }) {
     if (warned) change.run(warned.body, true);
     else change.run({ set: { [name]: value }, reset: [] });
   };
-  const type_in = (event) => {
+  const onEdit = (event) => {
     setWarned(null);
     setValue(event.target.value);
   };
@@ -37,8 +37,8 @@ function Change({ path, setting, onDone, onClose }) {
       <p>${setting.text}</p>
       <${Field} label="Value" hint=${meaning(value, unit)}>
         ${/^bool/i.test(type)
-          ? html`<select value=${value} onChange=${type_in}><option>true</option><option>false</option></select>`
-          : html`<input value=${value} type=${setting.sensitive ? 'password' : 'text'} autocomplete="off" spellcheck="false" aria-invalid=${change.problem?.field === name || undefined} onInput=${type_in} />`}
+          ? html`<select value=${value} onChange=${onEdit}><option>true</option><option>false</option></select>`
+          : html`<input value=${value} type=${setting.sensitive ? 'password' : 'text'} autocomplete="off" spellcheck="false" aria-invalid=${change.problem?.field === name || undefined} onInput=${onEdit} />`}
       <//>
       <p class="dim">Default: ${setting.default === '' || setting.default == null ? 'empty' : setting.default}${inWords(setting.default, unit)}</p>
       <${Refused} problem=${change.problem} />

@@ -20,7 +20,7 @@ export function bytes(n) {
 
 export const byteRate = (n) => (n == null ? NONE : `${bytes(n)}/s`);
 
-/** 0.25, 3.1, 1,200: with a unit behind it. */
+/** Formats a rate such as "0.25/s" or "1,200 records/s". */
 export const rate = (n, unit = '') => (n == null ? NONE : `${n >= 100 ? count(Math.round(n)) : short.format(n)}${unit}/s`);
 
 export const percent = (share) => (share == null ? NONE : `${short.format(share * 100)} %`);
@@ -39,17 +39,17 @@ export function span(ms) {
   return words.join(' ') || `${Math.round(ms)} ms`;
 }
 
-/** "3 minutes": the largest unit alone. */
+/** Formats a duration with only its largest unit: "3 minutes". */
 export const roughSpan = (ms) => span(ms).split(' ').slice(0, 2).join(' ');
 
-/** "3 minutes ago": the largest unit alone. */
+/** Formats an age with only its largest unit: "3 minutes ago". */
 export function ago(ms, now = Date.now()) {
   if (ms == null) return 'never';
   const [name, length] = SPANS.find(([, unit]) => now - ms >= unit) || [];
   return name ? `${plural(Math.floor((now - ms) / length), name)} ago` : 'just now';
 }
 
-/** A short time: "4.2 ms", "1.5 s". */
+/** Formats a short duration: "4.2 ms", "1.5 s". */
 export const seconds = (s) => (s == null ? NONE : s < 1 ? `${short.format(s * 1000)} ms` : `${short.format(s)} s`);
 
 const two = (n) => String(n).padStart(2, '0');
@@ -70,7 +70,7 @@ export function zone(ms = Date.now()) {
 /** "Europe/Berlin": for a column or a field, whose times may lie on both sides of a clock change. */
 export const zoneName = Intl.DateTimeFormat().resolvedOptions().timeZone ?? zone();
 
-/** What a setting's value means: "7 days" of 604800000 ms; nothing where the value says it. */
+/** Explains a setting's value, such as "7 days" for 604800000 ms.  Returns '' if the value needs no explanation. */
 export function meaning(value, unit) {
   const n = Number(value);
   if (value === '' || value == null || !Number.isFinite(n)) return '';
@@ -83,9 +83,9 @@ export function meaning(value, unit) {
 
 const DEEPEST = 30;
 
-/** Lays JSON out without reading its numbers, which may have more digits than JavaScript knows; null: no JSON.
+/** Indents JSON without parsing its numbers, which JavaScript might round.  Returns null if the text is not valid JSON.
  *
- * `lax` takes a text that was cut off. */
+ * `lax` accepts truncated text. */
 export function indentJson(text, lax = false) {
   const token = /\s*("[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)/y;
   const out = [];
@@ -132,8 +132,8 @@ export function indentJson(text, lax = false) {
 
 const hex = (c) => c.charCodeAt(0).toString(16).padStart(2, '0');
 
-/** What serializers of a schema registry make of a value: {schema, text}, a number or a GUID in front of JSON.
- * Other bytes begin with a zero, too: then `text` is null, and the schema a guess. */
+/** Parses the schema registry wire format, a schema ID or GUID followed by JSON, into {schema, text}.  Returns null for other data.
+ * Other binary values can also start with a zero byte, so without JSON `text` is null and the schema is a guess. */
 export function readFramed({ base64 }) {
   const data = atob(base64 ?? '');
   const from = { '\0': 5, '\x01': 17 }[data[0]];
@@ -170,5 +170,5 @@ export function hexDump(base64) {
   return rows.join('\n');
 }
 
-/** Text as a word of a shell's command. */
+/** Quotes a string as one shell word. */
 export const shellWord = (text) => (/^[\w./:=@%+,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
