@@ -34,8 +34,8 @@ MUTANTS = {
         "move_leaders_delayed", "broker/api/data/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
         "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % HAS_FOLLOWERS, LOSS),
     "a coordinator reads the role after the append": Mutant(
-        "move_leaders_delayed", "broker/coordinator/slot_log.c", "promise = pending_ack_of(append);",
-        "promise = pending_ack_of(append); promise.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|was torn|transaction is open"),
+        "move_leaders_delayed", "broker/coordinator/slot_log.c", "ack = pending_ack_of(append);",
+        "ack = pending_ack_of(append); ack.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|was torn|transaction is open"),
     "a marker reads the role after the append": Mutant(
         "move_leaders_in_markers", "broker/coordinator/marker.c", "*ret_ack = pending_ack_of(&append);",
         "*ret_ack = pending_ack_of(&append); ret_ack->replicated &= %s;" % HAS_FOLLOWERS,

@@ -112,7 +112,7 @@ def resets_follow_one_rule():
             ([60], {"to": "shift", "value": 10, "topics": {"read": None}}, "-t read --shift-by 10"),
             ([100], {"to": "offset", "value": 999, "topics": {"unread": None}}, "-t unread --to-offset 999"),
             ([0], {"to": "time", "value": -1, "topics": {"read": None}}, "-t read --by-duration P36500D"),
-            ("nothing is committed", {"to": "shift", "value": 10, "topics": {"unread": None}}, "-t unread --shift-by 10"),
+            ("no committed offset", {"to": "shift", "value": 10, "topics": {"unread": None}}, "-t unread --shift-by 10"),
             ("no such partition", {"to": "latest", "topics": {"read": [0, 7]}}, "-t read:0,7 --to-latest"),
             ("none", {"to": "latest", "topics": {"read": None, "none": None}}, "-t read -t none --to-latest")):
         status, plan = broker.ask("POST", "/groups/moved/offsets", body)

@@ -133,7 +133,7 @@ def a_server_must_show_a_certificate_that_is_trusted():
         downgraded.start()
     except AssertionError:
         pass
-    assert "no https URL" in downgraded.text() and not downgraded.is_alive(), downgraded.text()
+    assert "not an https URL" in downgraded.text() and not downgraded.is_alive(), downgraded.text()
 
 
 def a_key_that_leaves_the_file_is_refused():

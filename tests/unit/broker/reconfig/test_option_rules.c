@@ -137,7 +137,7 @@ static void addresses_that_nobody_can_use_are_refused(void **state)
         {"inter.broker.listener.name=PLAINTEXT\nsecurity.inter.broker.protocol=PLAINTEXT",
          "delete one of them"},
         {"listeners=A://:1\nsecurity.inter.broker.protocol=PLAINTEXT",
-         "security.inter.broker.protocol=PLAINTEXT: no listener is named PLAINTEXT; there are A"},
+         "security.inter.broker.protocol=PLAINTEXT: no listener is named PLAINTEXT; the listeners are A"},
         {"max.connections.per.ip=0", "max.connections.per.ip=0: no client could connect"},
     };
     static const struct row taken[] = {
@@ -208,7 +208,8 @@ static void what_restricts_clients_is_not_dropped(void **state)
     static const struct row refused[] = {
         {"create.topic.policy.class.name=org.example.Policy", "delete the setting"},
         {"alter.config.policy.class.name=org.example.Policy", "delete the setting"},
-        {"security.inter.broker.protocol=SASL_SSL", "no listener is named SASL_SSL; there are PLAINTEXT"},
+        {"security.inter.broker.protocol=SASL_SSL",
+         "no listener is named SASL_SSL; the listeners are PLAINTEXT"},
         {"principal.builder.class=org.example.Names", "delete the setting"},
         {"listener.name.inside.principal.builder.class=org.example.Names", "delete the setting"},
     };
