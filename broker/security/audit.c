@@ -1,5 +1,6 @@
 #include "broker/security/audit.h"
 
+#include "common/crc32c.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 
@@ -68,7 +69,10 @@ static bool take_line(struct line_budget *budget, int64_t now_us)
 
 void audit_change(const struct principal *principal, const char *event, const char *format, ...)
 {
-    uint64_t hash = str_hash(principal->name) ^ str_hash(principal->host) * 3 ^ str_hash(str_of(event)) * 5;
+    /* The event adds a fixed amount, so whether two events of a principal share a budget is not left to
+     * chance. */
+    uint64_t hash =
+        (str_hash(principal->name) ^ str_hash(principal->host) * 3) + crc32c(0, event, strlen(event));
     struct line_budget *budget = &budgets[hash % BUDGETS];
     struct logger_site site = {0};
     char details[DETAILS_BYTES_MAX];
