@@ -280,7 +280,7 @@ check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the 
 	$(MAKE) check-threads
 
 # The simulations run their workers inline, so TSan has nothing to find in them.
-THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture' $(filter-out tests/unit/sim/%,$(UNIT_SRC)))
+THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture|http_server_start' $(filter-out tests/unit/sim/%,$(UNIT_SRC)))
 check-threads: ## run the threaded tests under TSan
 	$(MAKE) CONFIG=tsan build/tsan/penstockd build/tsan/penstock $(THREADED_SRC:%.c=build/tsan/%)
 	tests/run --jobs $(JOBS) --build build/tsan --exact $(basename $(patsubst tests/integration/%,%,$(THREADED_SRC:tests/unit/%=%)))

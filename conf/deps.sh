@@ -7,9 +7,9 @@
 set -eu
 
 build='build-essential pkg-config libevent-dev libjansson-dev libssl-dev zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libxxhash-dev'
-tests='libcmocka-dev openssl python3'
+tests='libcmocka-dev curl jq openssl python3'
 develop='abigail-tools busybox-static clang clang-format cmake cppcheck git kcat libclang-rt-14-dev librdkafka-dev lintian python3-venv rpm
-    python3-confluent-kafka python3-kafka shellcheck btrfs-progs xfsprogs'
+    python3-confluent-kafka python3-kafka python3-yaml shellcheck btrfs-progs xfsprogs iproute2 mandoc zsh'
 browser=chromium
 command -v npm >/dev/null || browser="$browser nodejs npm"
 cluster=
@@ -59,6 +59,6 @@ for program in $programs; do
     if (cd "$folder" && apt-get download -qq "$package" && dpkg-deb --fsys-tarfile "$package"_*.deb | tar -x "./$file"); then
         $as_root install -m 755 "$folder/$file" /usr/local/bin/
     else
-        echo "${file##*/} could not be installed: the test that needs it will be skipped" >&2
+        echo "${file##*/} could not be installed: the test that needs it cannot run" >&2
     fi
 done

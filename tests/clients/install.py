@@ -135,9 +135,19 @@ def install_java():
         (["javac", "-cp", "%s/*:%s/*" % (newest, libs), "-d", folder] + [os.path.join(HERE, name) for name in programs], None))
 
 
-def install_go():
+def need_go(module):
     need("go")
-    os.environ["GOTOOLCHAIN"] = "local"  # a Go that is too old for go.mod fails instead of downloading a newer toolchain
+    os.environ["GOTOOLCHAIN"] = "local"  # never download a newer toolchain
+    with open(os.path.join(HERE, module, "go.mod")) as file:
+        wanted = int(re.search(r"^go 1\.(\d+)", file.read(), re.M)[1])
+    found = subprocess.run(["go", "version"], capture_output=True, text=True, check=False).stdout
+    version = re.search(r"go1\.(\d+)", found)
+    if version is None or int(version[1]) < wanted:
+        raise Skip("the client needs Go 1.%d, not %s" % (wanted, found.strip()))
+
+
+def install_go():
+    need_go("go")
     programs = ["go/%s.go" % name for name in ("trip/trip", "franz-go/main", "sarama/main", "kafka-go/main", "secured/main",
                                                "secured/franz", "secured/sarama", "secured/kafkago")]
     folder = os.path.join(HERE, "go")
@@ -147,8 +157,7 @@ def install_go():
 
 
 def install_old_sarama():
-    need("go")
-    os.environ["GOTOOLCHAIN"] = "local"
+    need_go("old")
     folder = os.path.join(HERE, "old")
     installed("old-sarama", ["old/go.mod", "old/go.sum", "old/sarama/main.go"], [
         (["go", "list", "-mod=readonly", "-deps", "./..."], folder)],

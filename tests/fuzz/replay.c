@@ -9,6 +9,7 @@
 #include <fts.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define INPUT_BYTES_MAX (64u << 20)
 
@@ -32,6 +33,12 @@ static void replay(const char *path)
     free(exact);
 }
 
+/* Some targets keep state between inputs, so every machine must use the same order. */
+static int by_name(const FTSENT **a, const FTSENT **b)
+{
+    return strcmp((*a)->fts_name, (*b)->fts_name);
+}
+
 int main(int argc, char **argv)
 {
     unsigned count = 0;
@@ -40,7 +47,7 @@ int main(int argc, char **argv)
 
     if (argc < 2)
         errx(2, "usage: %s FILE|DIRECTORY...", argv[0]);
-    tree = fts_open(argv + 1, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    tree = fts_open(argv + 1, FTS_PHYSICAL | FTS_NOCHDIR, by_name);
     if (tree == NULL)
         err(1, "fts_open");
     while ((entry = fts_read(tree)) != NULL) {

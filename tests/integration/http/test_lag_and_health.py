@@ -17,7 +17,7 @@ def cli(*words, text=""):
 
 def metric(name, path="/metrics", **labels):
     """Returns the value, or None if there is no such series."""
-    with urllib.request.urlopen("http://127.0.0.1:%d%s" % (broker.http_port, path), timeout=60) as response:
+    with broker.send(path) as response:
         series = dict(line.rsplit(" ", 1) for line in response.read().decode().splitlines() if not line.startswith("#"))
     value = series.get("penstock_%s{%s}" % (name, ",".join('%s="%s"' % label for label in labels.items())))
     return None if value is None else float(value)

@@ -28,6 +28,7 @@ def is_sanitized():
 
 class Broker:
     program = "penstockd"
+    log_offset = 0  # where the lines of the latest start begin
 
     def __init__(self, name="data", settings=(), environment=None, wrapper=()):
         self.dir = os.path.join(TMP, name)
@@ -46,7 +47,7 @@ class Broker:
         return command
 
     def start(self, port=0):
-        offset = os.path.getsize(self.log) if os.path.exists(self.log) else 0
+        offset = self.log_offset = os.path.getsize(self.log) if os.path.exists(self.log) else 0
         with open(self.log, "ab") as out:
             self.process = subprocess.Popen(self.command(port), stdout=out, stderr=out, stdin=subprocess.DEVNULL,
                                             env=self.environment)
@@ -82,7 +83,14 @@ class Broker:
         return self.start()
 
     def port_of(self, listener):
-        line = next(line for line in reversed(self.text().splitlines()) if " listener=%s address=" % listener in line)
+        """Waits for the listener's line, because start() returns at the line of the first listener."""
+        def find_line():
+            with open(self.log, "rb") as f:
+                f.seek(self.log_offset)
+                lines = f.read().decode(errors="replace").splitlines()
+            return next((line for line in reversed(lines) if " listener=%s address=" % listener in line), None)
+
+        line = wait_for(find_line, "the listener " + listener, 60)
         return int(line.split("address=")[1].split()[0].rsplit(":", 1)[1])
 
     def rss_kb(self):

@@ -1,11 +1,11 @@
 """Runs broker/docs/secure-a-broker.md against an installed tree in a temporary root.
 
 As root, the broker runs as another user, as the service does.  An ordinary user runs everything as itself.
-The Java step runs where kafka-console-consumer.sh is on PATH."""
+The Java step runs where kafka-console-consumer.sh is on PATH, as it is in the suite secure-guide of tests/clients."""
 import base64, os, re, shlex, shutil, signal, socket, ssl, stat, subprocess, tempfile, urllib.error, urllib.request
 from penstock import BUILD, Broker, run, wait_for
 
-os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # OpenSSL leaks on a handshake's thread
+os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # a handshake's thread may still hold OpenSSL's memory at exit
 IS_ROOT = os.geteuid() == 0
 SERVICE = (61001, 61001) if IS_ROOT else (os.geteuid(), os.getegid())
 OPERATOR = (61002, 61002) if IS_ROOT else SERVICE
@@ -26,15 +26,16 @@ def write(path, text, mode="w"):
         f.write(text)
 
 
-def free_ports(*usual):
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in usual]
-    ports = {port: str(s.getsockname()[1]) for port, s in zip(usual, sockets)}
-    for s in sockets:
-        s.close()
-    return ports
+def reserve_port():
+    """A server with SO_REUSEADDR can listen on the port, but the kernel gives it to no other test."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return holder
 
 
-PORTS = free_ports("9093", "9094", "9644")
+HOLDERS = {port: reserve_port() for port in ("9093", "9094", "9644")}
+PORTS = {port: str(holder.getsockname()[1]) for port, holder in HOLDERS.items()}
 
 
 def local(text):
