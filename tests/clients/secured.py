@@ -1,8 +1,8 @@
 """Runs other projects' clients and Kafka's tools against a daemon with all four security protocols and ACLs. See README.md."""
-import base64, concurrent.futures, json, os, re, subprocess, time
+import base64, concurrent.futures, json, os, re, shlex, subprocess, sys, time
 
 import penstock
-from install import INSTALL, Failure, go, java, java_client, need, node, python
+from install import INSTALL, Failure, command, go, java, java_client, need, node, python, tail
 
 PASSWORD = "changeit"  # for all users and all key stores
 USERS = ["alice", "writer", "stranger"]  # alice may produce and consume, writer may only produce, stranger has no ACLs
@@ -202,3 +202,20 @@ def secured(suite):
             for one in running:
                 one.result()
     suite.test("the daemon stops cleanly", broker.stop)
+
+
+def guide(suite):
+    """Runs the test of broker/docs/secure-a-broker.md with Kafka's console consumer on the PATH, so that it includes the Java step."""
+    INSTALL["java"]()
+    script = os.path.join(suite.scratch, "kafka-console-consumer.sh")
+    with open(script, "w") as file:
+        file.write('#!/bin/sh\nexec %s "$@"\n' % shlex.join(java("org.apache.kafka.tools.consumer.ConsoleConsumer")))
+    os.chmod(script, 0o755)
+
+    def run_guide():
+        environment = {"PATH": suite.scratch + ":" + os.environ["PATH"], "PYTHONPATH": os.path.dirname(penstock.__file__),
+                       "PENSTOCK_BUILD": penstock.BUILD, "PENSTOCK_TMP": suite.scratch}
+        if command([sys.executable, "tests/integration/security/test_secure_path.py"], suite.log, 300, penstock.ROOT, environment) != 0:
+            raise Failure(tail(suite.log))
+
+    suite.test("Java follows the guide to a secured broker", run_guide)

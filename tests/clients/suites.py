@@ -513,6 +513,7 @@ SUITES = {
     "groups-mixed": mixed,
     "resets": resets,
     "secured": secured.secured,
+    "secure-guide": secured.guide,
     **KAFKA_SUITES,
     "streams": applications.streams,
     "connect": applications.connect,
