@@ -74,7 +74,8 @@ def build(simulation: str, mutant: str, folder: pathlib.Path, objects: pathlib.P
     program = folder / "test"
     (folder / "mutant.c").write_text(mutant, encoding="utf-8")
     parts = [objects / ("tests/unit/sim/%s.o" % simulation), *sorted((objects / "tests/sim").glob("*.o")),
-             *(objects / ("tests/support/%s.o" % name) for name in ("log_fixture", "manual_clock", "temp_dir")), objects / "libbroker.a", objects / "libbase.a"]
+             *(objects / ("tests/support/%s.o" % name) for name in ("log_fixture", "manual_clock", "temp_dir")),
+             objects / "libbroker.a", objects / "libbase.a"]
     subprocess.run(["cc", "-std=c11", "-D_GNU_SOURCE", "-O2", "-w", "-I.", "-I%s/gen" % objects, "-o", program, folder / "mutant.c",
                     *parts, "-pthread", *LIBRARIES], cwd=ROOT, check=True)
     return program

@@ -1,6 +1,5 @@
 """The command line, the JSON API and the metrics agree on lag, resets and health, and claim nothing they do not know."""
 import subprocess
-import urllib.request
 
 from consumer_protocol import ConsumerClient, Member, settle
 from groups import GroupClient
