@@ -256,7 +256,7 @@ unit-bins: $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults
 fuzz-bins: $(FUZZ_BIN)
 
 # --- checks ---
-.PHONY: deps check check-slow check-unit check-integration check-sanitize check-threads check-clients check-cluster check-browser check-librdkafka fuzz soak lint demo install uninstall format
+.PHONY: deps check check-slow check-unit check-integration check-sanitize check-threads check-clients check-cluster check-scenarios check-browser check-librdkafka fuzz soak lint demo install uninstall format
 JOBS ?= 2
 
 deps: ## install the packages needed to build and test (Debian, Ubuntu); without make, run conf/deps.sh
@@ -300,6 +300,10 @@ check-clients: all unit-bins ## test with other projects' Kafka clients; skips c
 CLUSTER_ARGS ?=
 check-cluster: all $(BUILD)/penstockd-faults ## inject faults under load into three brokers with Apache Kafka's controllers (4 minutes; an hour with CLUSTER_ARGS=--soak)
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
+
+SCENARIOS ?=
+check-scenarios: all $(BUILD)/penstockd-faults ## run the cluster scenarios tests/cluster/test_*.py, or those named in SCENARIOS
+	tests/run --jobs 1 --timeout 1800 --build $(BUILD) --only cluster $(SCENARIOS)
 
 check-browser: all ## test the web console in a real browser (conf/deps.sh --browser installs one)
 	tests/browser/run --build $(BUILD)
