@@ -202,6 +202,15 @@ def the_log_says_why_a_token_is_refused():
     reader.stop()
 
 
+def an_authorization_id_cannot_forge_log_fields():
+    client = Client(broker.port_of("CLIENTS"))
+    ask(client, "SaslHandshake", 1, {"mechanism": "OAUTHBEARER"})
+    message = b'n,a=x" peer="forged\n,\1auth=Bearer ' + TOKENS["RS256"].encode() + b"\1\1"
+    assert ask(client, "SaslAuthenticate", 1, {"authBytes": message})["errorCode"] == 58
+    line = wait_for(lambda: next((line for line in broker.text().splitlines() if "authorization id" in line), None), "the refusal")
+    assert r"(x\x22 peer=\x22forged\x0a)" in line and line.count('"') == 4, line
+
+
 def refused_tokens_hold_no_memory():
     """The clients never acknowledge the refusal, so their exchanges stay open."""
     token = encode({"alg": "RS256", "kid": "rsa"}) + "." + encode(b'{"a":[' + b'"",' * 120000 + b'""]}') + ".AAAA"
@@ -220,7 +229,8 @@ server = serve_keys()
 other = serve_keys()
 broker = Broker(settings=settings(url_of(server)))
 broker.start()
-run(signed_tokens_authenticate_their_users, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
+run(an_authorization_id_cannot_forge_log_fields,  # first, because the log takes only a few refusals a second
+    signed_tokens_authenticate_their_users, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
     a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted, a_key_that_leaves_the_file_is_refused,
     an_empty_set_behind_redirects_withdraws_every_key, the_log_says_why_a_token_is_refused, refused_tokens_hold_no_memory)
 broker.stop()

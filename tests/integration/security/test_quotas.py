@@ -172,6 +172,20 @@ def request_time_is_limited():
     assert ask(Named("free"), "Metadata", 12, {"topics": None})["throttleTimeMs"] == 0
 
 
+def replicas_are_not_throttled():
+    """Runs after the crash, so that the broker's exit status reports a leaked quota reference under ASan."""
+    global admin
+    admin = broker.client()
+    set_quota("request_percentage", 0.0001, client_id="replica")
+    topics = [{"topic": "t", "partitions": [{"partition": 0, "fetchOffset": 0, "partitionMaxBytes": 1000}]}]
+
+    def throttles(replica_id):
+        request = {"replicaId": replica_id, "maxWaitMs": 0, "minBytes": 1, "maxBytes": 1000, "topics": topics}
+        return [ask(Named("replica"), "Fetch", 12, request)["throttleTimeMs"] for _ in range(3)]
+    assert max(throttles(-1)) > 0
+    assert throttles(2) == [0] * 3
+
+
 def is_served():
     client = Client(broker.port)
     try:
@@ -210,5 +224,5 @@ run(producers_are_slowed_to_their_rate, users_are_slowed_on_all_their_connection
     requests_without_a_response_count, changed_quotas_apply_at_once, consumers_are_slowed_and_miss_nothing,
     a_batch_larger_than_the_quota_still_arrives, admin_clients_get_the_throttling_error_if_they_support_it,
     request_time_is_limited, an_address_that_connects_too_often_is_not_served,
-    quotas_survive_a_crash_and_muted_clients_are_not_dead)
+    quotas_survive_a_crash_and_muted_clients_are_not_dead, replicas_are_not_throttled)
 broker.stop()
