@@ -1,6 +1,7 @@
 #include "broker/http/http_internal.h"
 #include "broker/http/http_quota.h"
 #include "broker/http/http_tls.h"
+#include "broker/options/environment.h"
 #include "broker/options/listeners.h"
 #include "broker/reconfig/option_rules.h"
 #include "broker/security/certificates.h"
@@ -129,6 +130,16 @@ static enum pst_status open_http_sockets(struct http_server *server, const struc
     return status;
 }
 
+/* A container's host name does not resolve outside it, and its ports are usually published on localhost. */
+static void format_server_address(struct http_server *server, const char *host, unsigned port)
+{
+    if (listener_host_is_wildcard(host))
+        host = environment_is_container() ? "localhost" : server->machine;
+    snprintf(server->address, sizeof server->address,
+             strchr(host, ':') == NULL ? "%s://%s:%u" : "%s://[%s]:%u",
+             server->certificates == NULL ? "http" : "https", host, port);
+}
+
 static enum pst_status listen_http(struct http_server *server, struct buf *reason)
 {
     const char *address = server->settings.options->http_listener;
@@ -152,10 +163,7 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
                                              : pst_status_text(status));
         return status;
     }
-    snprintf(server->address, sizeof server->address,
-             strchr(at->host, ':') == NULL ? "%s://%s:%u" : "%s://[%s]:%u",
-             server->certificates == NULL ? "http" : "https",
-             listener_host_is_wildcard(at->host) ? server->machine : at->host, socket_port(sockets.fds[0]));
+    format_server_address(server, at->host, socket_port(sockets.fds[0]));
     LOG_INFO("http.listening", "address=%s:%u", at->host, socket_port(sockets.fds[0]));
     LOG_INFO("http.authentication", "listener=%s anonymous=%s", server->login_rules.listener_name,
              server->login_rules.allows_anonymous ? "true" : "false");

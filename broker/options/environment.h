@@ -28,6 +28,8 @@ MUST_CHECK enum pst_status environment_read(struct environment *environment);
  * and certificates. */
 MUST_CHECK enum pst_status environment_complete(struct environment *environment);
 
+/* Returns true if the process runs in Penstock's container image. */
+bool environment_is_container(void);
 /* Prints the value of PENSTOCK_READY_TEXT, if it is set: Testcontainers waits for a line of Kafka's log. */
 void environment_announce(void);
 

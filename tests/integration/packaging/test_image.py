@@ -108,7 +108,7 @@ ls $ROOT/var/lib/penstock/mine
 START = """
 log=$ROOT/var/lib/penstock/out
 start() {
-    $run penstockd --environment >$log 2>&1 &
+    $run penstockd --environment "$@" >$log 2>&1 &
     until grep -q daemon.ready $log; do kill -0 $! || { cat $log; exit 1; }; sleep 0.05; done
 }
 stop() { kill $!; wait $!; cat $log; }
@@ -139,6 +139,15 @@ def listeners_follow_the_advertised_ones():
     out = image.run(START + "start\nstop", KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://localhost:29092",
                     KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:SASL_PLAINTEXT", KAFKA_SASL_ENABLED_MECHANISMS="SCRAM-SHA-512")
     assert out.count("daemon.ready") == 1 and ":29092 protocol=SASL_PLAINTEXT" in out, out
+
+
+def only_a_container_names_localhost_as_the_consoles_address():
+    image = Image("latest")
+    out = image.run(START + "start\nstop")
+    assert " console.ready address=http://localhost:9644/\n" in out, out
+    out = image.run('run="env -i PATH=/usr/bin $(command -v chroot) $ROOT"' + START +
+                    "start --set penstock.http.listener=http://:9644 --set log.dirs=/var/lib/penstock\nstop")
+    assert " console.ready address=http://%s:9644/\n" % socket.gethostname() in out, out
 
 
 def the_shipped_compose_files_work():
@@ -255,4 +264,4 @@ if missing or not os.path.exists(os.path.join(BUILD, "static/penstockd")):
 run(make, the_daemon_serves_in_an_image_of_a_few_megabytes, a_mounted_file_overrides_the_values_of_the_image,
     any_user_keeps_data_on_the_volumes_of_other_images, listeners_follow_the_advertised_ones, the_shipped_compose_files_work,
     a_topic_in_an_overlays_lower_layer_can_be_recreated, testcontainers_starts_it_as_apache_kafka,
-    the_kubernetes_manifest_matches_the_image)
+    the_kubernetes_manifest_matches_the_image, only_a_container_names_localhost_as_the_consoles_address)
