@@ -1,6 +1,7 @@
 /* Reads a log: finds slices by offset, and offsets by time. */
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_dir.h"
+#include "broker/log/files/old_format.h"
 #include "broker/log/log_fetch.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/repair.h"
@@ -90,6 +91,21 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
     return status;
 }
 
+/* Only the CRC tells an old message from damage, and checking it may block on the disk. */
+static const char *unreadable_reason(const struct segment *segment, int64_t position, uint8_t magic,
+                                     bool wait)
+{
+    if (magic >= RECORD_BATCH_MAGIC)
+        return "no whole batch";
+    if (!wait)
+        return "damage, or an intact message of format 0 or 1 (before Kafka 0.11), which Penstock cannot "
+               "read: check the file with Kafka's kafka-dump-log.sh before you delete it";
+    if (!old_format_is_at(segment->path, position))
+        return "no whole batch";
+    return "an intact message of format 0 or 1 (before Kafka 0.11), which Penstock cannot read: keep the "
+           "file, and copy the topic with Kafka and MirrorMaker";
+}
+
 /* Scans from an index position to the batch that holds `offset`, or to the next batch if the log has a gap
  * there. */
 static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, bool wait,
@@ -104,10 +120,10 @@ static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, 
         position += batch.size_bytes;
         status = segment_read_header(origin->segment, position, origin->size_bytes, wait, &batch);
         if (status == PST_CORRUPT) /* the rest of the log stays readable */
-            LOG_ERROR(
-                "log.damaged", "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"",
-                origin->segment->path, position, offset,
-                batch.magic < RECORD_BATCH_MAGIC ? "no batch, or one older than format 2" : "no whole batch");
+            LOG_ERROR("log.damaged",
+                      "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"",
+                      origin->segment->path, position, offset,
+                      unreadable_reason(origin->segment, position, batch.magic, wait));
         if (status != PST_OK)
             return status;
     }

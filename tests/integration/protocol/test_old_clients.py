@@ -107,7 +107,7 @@ def old_messages(offsets, damage=0):
 def old_format_segments_are_recognized_and_refused():
     other = Broker("formats").start()
     writer, now = other.client(), int(time.time() * 1000)
-    for name in ("old", "deleted", "damaged", "mixed"):
+    for name in ("old", "deleted", "damaged", "mixed", "unchecked"):
         assert writer.create_topic(name, configs=[("retention.ms", "-1"), ("segment.ms", "1000")])[0] == 0
         for age in (9000, 6000, 3000):
             assert writer.produce(name, batch([b"v"] * 2, timestamp=now - age))[0] == 0
@@ -117,6 +117,8 @@ def old_format_segments_are_recognized_and_refused():
     for name in ("old", "deleted", "damaged"):
         with open("%s/%s-0/%020d.log" % (other.dir, name, 0), "wb") as file:
             file.write(old_messages([0, 1], damage=name == "damaged"))
+    with open(segment("unchecked", 1), "wb") as file:
+        file.write(old_messages([2, 3]))
     with open(segment("mixed", -1), "ab") as file:
         file.write(old_messages([6]))
     size = os.path.getsize(segment("mixed", -1))
@@ -126,6 +128,11 @@ def old_format_segments_are_recognized_and_refused():
     assert names == {"mixed", "old"}, names
     assert all("format 0 or 1" in line for line in offline) and os.path.getsize(segment("mixed", -1)) == size
     assert reader.read_all("deleted", offset=2) == reader.read_all("damaged", offset=2) == [b"v"] * 4
+    assert reader.fetch("unchecked", 2)[0] == reader.fetch("damaged", 0)[0] == 2
+    reasons = lambda path: [line.split('reason="')[1] for line in other.text().splitlines() if " log.damaged file=%s " % path in line]
+    unchecked, damaged = reasons(segment("unchecked", 1)), reasons(segment("damaged", 0))
+    assert unchecked[0].startswith("an intact message") and all("format 0 or 1" in reason for reason in unchecked), unchecked
+    assert damaged[0].startswith("no whole batch"), damaged
     other.stop()
 
 
