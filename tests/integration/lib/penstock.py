@@ -1,7 +1,7 @@
 """Starts a broker for a test, and provides a minimal Kafka client that can also send invalid requests.
 
 Nothing here hides an error: tests/run runs the tests, and they fail by raising an exception."""
-import os, signal, socket, struct, subprocess, tempfile, time
+import os, signal, socket, struct, subprocess, sys, tempfile, time
 
 ROOT = os.path.normpath(os.path.join(os.path.abspath(__file__), "../../../.."))
 BUILD = os.environ.get("PENSTOCK_BUILD", "build/release")
@@ -17,6 +17,20 @@ def wait_for(condition, what, seconds=20):
             return value
         time.sleep(0.005)
     raise AssertionError("waited %d s for: %s" % (seconds, what))
+
+
+def left_out(reason):
+    """Reports that a part of a test cannot run without a tool that `conf/deps.sh --develop` installs. In CI that is a failure."""
+    assert os.environ.get("PENSTOCK_STRICT_SKIPS") != "1", reason + "; run conf/deps.sh --develop"
+    print("left out: " + reason)
+
+
+def python_with(module):
+    """Returns an interpreter that has the module, or None. The python3 on PATH may not see Debian's modules."""
+    for python in ("/usr/bin/python3", sys.executable):
+        if os.path.exists(python) and subprocess.run([python, "-c", "import " + module], capture_output=True).returncode == 0:
+            return python
+    return None
 
 
 def is_sanitized():

@@ -2,7 +2,7 @@
 and needs."""
 import gzip, os, re, shutil, subprocess, sys, time
 
-from penstock import ROOT, BUILD, TMP, Broker
+from penstock import ROOT, BUILD, TMP, Broker, left_out
 
 SANITIZED = os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz")
 
@@ -44,7 +44,7 @@ def the_shared_library_has_its_soname_and_needs_only_what_it_uses():
 
 def programs_linked_with_the_first_release_go_on_working():
     if shutil.which("abidiff") is None:
-        print("no abidiff (Debian's abigail-tools): the ABI is not compared")
+        left_out("no abidiff (Debian's abigail-tools): the ABI is not compared")
         return
     baseline = os.path.join(TMP, "libpenstock.so.0.abi")
     with gzip.open(os.path.join(ROOT, "tests/vectors/libpenstock.so.0.abi.gz")) as packed, open(baseline, "wb") as f:
@@ -90,7 +90,7 @@ def a_zeroed_timestamp_means_now_and_the_thread_blocks_signals():
 def the_header_works_in_cplusplus():
     compiler = os.environ.get("CXX", "c++")
     if shutil.which(compiler.split()[0]) is None:
-        print("no C++ compiler: the header is not tried in C++")
+        left_out("no C++ compiler: the header is not tried in C++")
         return
     program = compile(compiler, os.path.join(ROOT, "tests/clients/example.cc"), os.path.join(TMP, "example_cc"),
                       "-std=c++11")

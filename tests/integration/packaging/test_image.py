@@ -1,11 +1,12 @@
 """The container images, unpacked and run as an engine would: read-only, unprivileged, and from Testcontainers' start script."""
-import importlib.util, json, os, socket, subprocess, sys, tarfile, tempfile
+import json, os, socket, subprocess, sys, tarfile, tempfile
 
 import rooms
-from penstock import ROOT, BUILD, TMP, run
+from penstock import ROOT, BUILD, TMP, left_out, python_with, run
 
 ARCHIVE = os.path.join(TMP, "penstock-image.tar")
 MB = 1 << 20
+YAML_PYTHON = python_with("yaml")
 
 # what org.testcontainers.kafka.KafkaContainer sets
 TESTCONTAINERS = {
@@ -150,17 +151,17 @@ def only_a_container_names_localhost_as_the_consoles_address():
     assert " console.ready address=http://%s:9644/\n" % socket.gethostname() in out, out
 
 
+def read_yaml(path):
+    """Returns the file's documents."""
+    script = "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)"
+    return json.loads(subprocess.check_output([YAML_PYTHON, "-c", script, os.path.join(ROOT, path)]))
+
+
 def the_shipped_compose_files_work():
-    if importlib.util.find_spec("yaml") is None:
-        print("no PyYAML: the compose files are not read")
+    if YAML_PYTHON is None:
+        left_out("no PyYAML: the compose files are not read")
         return
-    import yaml
-
-    def service(name):
-        with open(os.path.join(ROOT, "conf/compose", name)) as f:
-            return yaml.safe_load(f)["services"]["penstock"]
-
-    plain, secured = service("compose.yaml"), service("secured.yaml")
+    plain, secured = (read_yaml("conf/compose/" + name)[0]["services"]["penstock"] for name in ("compose.yaml", "secured.yaml"))
     image = Image(plain["image"].split(":")[1])
     out = image.run(START + "start\n" + round_trip("") + "$run %s\n$run penstock cluster ping -b localhost:19092\nstop"
                     % " ".join(plain["healthcheck"]["test"][1:]), **plain["environment"])
@@ -203,7 +204,7 @@ $run penstock topics create t
 
 def testcontainers_starts_it_as_apache_kafka():
     if not os.path.exists("/bin/busybox"):
-        print("no busybox (Debian's busybox-static): there is no image for Testcontainers")
+        left_out("no busybox (Debian's busybox-static): there is no image for Testcontainers")
         return
     for script, variables in (("/etc/kafka/docker/run", {}), ("/etc/confluent/docker/run", {"KAFKA_PENSTOCK_HTTP_LISTENER": ""})):
         start_as_testcontainers_does(script, variables)
@@ -229,12 +230,10 @@ cat $ROOT/tmp/out # which says it once, as Testcontainers counts
 
 
 def the_kubernetes_manifest_matches_the_image():
-    if importlib.util.find_spec("yaml") is None:
-        print("no PyYAML: the manifest is not read")
+    if YAML_PYTHON is None:
+        left_out("no PyYAML: the manifest is not read")
         return
-    import yaml
-    with open(os.path.join(ROOT, "conf/kubernetes/penstock.yaml")) as f:
-        service, workload = yaml.safe_load_all(f)
+    service, workload = read_yaml("conf/kubernetes/penstock.yaml")
     pod = workload["spec"]["template"]
     container, = pod["spec"]["containers"]
     with tarfile.open(ARCHIVE) as archive:

@@ -1,7 +1,7 @@
 """`make install` installs working programs, library, manuals and completion, and the manual's C example works."""
 import glob, os, re, shutil, subprocess
 
-from penstock import ROOT, BUILD, TMP, Broker, run
+from penstock import ROOT, BUILD, TMP, Broker, left_out, run
 
 SANITIZED = os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz")
 TREE = os.path.join(TMP, "tree")
@@ -118,7 +118,7 @@ def manuals_list_every_option_and_command():
     named = re.findall(r"\.Fn (pst_\w+)", read(TREE, "usr/share/man/man3/libpenstock.3"))
     assert named and set(named) <= set(promised), set(named) - set(promised)
     if shutil.which("mandoc") is None:
-        print("no mandoc: the pages' markup is not looked at")
+        left_out("no mandoc: the pages' markup is not looked at")
         return
     for page in (name for name in FILES if "/man/" in name):
         subprocess.run(["mandoc", "-T", "lint", "-W", "error", os.path.join(TREE, page)], check=True)
@@ -145,8 +145,10 @@ def bash_completes_commands_options_and_topics():
         broker.stop()
     finally:
         broker.kill()
-    if shutil.which("zsh"):
-        subprocess.run(["zsh", "-n", os.path.join(TREE, "usr/share/zsh/site-functions/_penstock")], check=True)
+    if shutil.which("zsh") is None:
+        left_out("no zsh: the syntax of its completion is not checked")
+        return
+    subprocess.run(["zsh", "-n", os.path.join(TREE, "usr/share/zsh/site-functions/_penstock")], check=True)
 
 
 def the_installed_library_works():
@@ -177,7 +179,7 @@ def the_c_example_works(source, port):
         out = output(path, env=dict(os.environ, LD_LIBRARY_PATH=os.path.join(TREE, "usr/lib")))
         assert out.startswith("acknowledged at offset "), (kind, out)
     if shutil.which("cmake") is None:
-        print("no cmake: the CMake package is not tried")
+        left_out("no cmake: the CMake package is not tried")
         return
     project = os.path.join(TMP, "project")
     os.mkdir(project)

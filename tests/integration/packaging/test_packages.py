@@ -4,7 +4,7 @@ PENSTOCK_ROOT names another root to install into, such as one from mmdebstrap wi
 import functools, glob, os, shutil, subprocess, sys
 
 import rooms
-from penstock import ROOT, BUILD, TMP, run
+from penstock import ROOT, BUILD, TMP, left_out, run
 
 SYSTEM = os.environ.get("PENSTOCK_ROOT", "/")
 VERSION = subprocess.check_output([os.path.join(BUILD, "penstock"), "--version"], text=True).split()[1]
@@ -25,7 +25,7 @@ def the_packages_pass_lintian():
     first = make(VERSION)
     assert [os.path.basename(path).split("_")[0] for path in first] == ["libpenstock-dev", "libpenstock0", "penstock"], first
     if shutil.which("lintian") is None:
-        print("no lintian: the packages are not checked for Debian's rules")
+        left_out("no lintian: the packages are not checked for Debian's rules")
         return
     subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", *first], check=True)
 
@@ -99,8 +99,11 @@ ls -d $ROOT/var/lib/penstock/orders-0
 
 
 def rpm_installs_the_same(room):
-    if shutil.which("rpmbuild") is None or not os.path.exists(os.path.join(SYSTEM, "usr/bin/rpm")):
-        print("no rpm: that package is not tried")
+    if shutil.which("rpmbuild") is None:
+        left_out("no rpm: that package is not tried")
+        return
+    if not os.path.exists(os.path.join(SYSTEM, "usr/bin/rpm")):
+        print("no rpm in PENSTOCK_ROOT: that package is not tried")
         return
     # Debian's rpm knows nothing of what dpkg has installed
     out = room.run("""

@@ -3,7 +3,7 @@
 As root, the broker runs as another user, as the service does.  An ordinary user runs everything as itself.
 The Java step runs where kafka-console-consumer.sh is on PATH, as it is in the suite secure-guide of tests/clients."""
 import base64, os, re, shlex, shutil, signal, socket, ssl, stat, subprocess, tempfile, urllib.error, urllib.request
-from penstock import BUILD, Broker, run, wait_for
+from penstock import BUILD, Broker, left_out, python_with, run, wait_for
 
 os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # a handshake's thread may still hold OpenSSL's memory at exit
 IS_ROOT = os.geteuid() == 0
@@ -12,7 +12,6 @@ OPERATOR = (61002, 61002) if IS_ROOT else SERVICE
 ROOT = os.path.realpath(tempfile.mkdtemp(prefix="penstock-root-", dir="/tmp" if IS_ROOT else None))  # the service's user must be able to reach it
 ETC, DATA, HOME = ROOT + "/etc/penstock", ROOT + "/var/lib/penstock", ROOT + "/home"
 CONFIG, ADMIN = ETC + "/penstock.properties", ETC + "/tls/admin.properties"
-SYSTEM_PYTHON = "/usr/bin/python3"  # it has the distribution's Kafka clients
 ENVIRONMENT = dict(os.environ, PATH=ROOT + "/usr/bin:" + os.environ["PATH"], no_proxy="*")
 
 
@@ -101,16 +100,19 @@ def tree(top):
     return [top] + [os.path.join(folder, name) for folder, folders, files in os.walk(top) for name in folders + files]
 
 
-def has_python(module):
-    found = os.path.exists(SYSTEM_PYTHON) and subprocess.run([SYSTEM_PYTHON, "-c", "import " + module], capture_output=True).returncode == 0
-    if not found:
-        print("left out: %s is not installed" % module)
-    return found
+def run_python(module, script, cwd):
+    """Returns False if the module that the script needs is not installed."""
+    python = python_with(module)
+    if python is None:
+        left_out("Python's %s is not installed" % module)
+        return False
+    execute([python, "-c", script], cwd=cwd)
+    return True
 
 
-def has_program(name):
+def has_program(name, report=left_out):
     if shutil.which(name) is None:
-        print("left out: %s is not installed" % name)
+        report("%s is not installed" % name)
     return shutil.which(name) is not None
 
 
@@ -153,14 +155,12 @@ def a_user_connects_with_only_the_copied_directory():
     os.rename(ETC + "/tls", ETC + "/elsewhere")
     assert shell(block("from penstock")) == "from penstock\n"
     python, java = block("import KafkaProducer"), block("kafka-console-consumer.sh")
-    if has_program("kafka-console-consumer.sh"):
+    if has_program("kafka-console-consumer.sh", report=print):
         assert "for Java" in shell(java)
     else:  # the same group must find the record that the block produces
         script = java.split("kafka-console-consumer.sh")[0] + "penstock consume -G billing orders -e -F alice.properties"
         assert shell(script) == "for Java\n"
-    if has_python("kafka"):
-        execute([SYSTEM_PYTHON, "-c", python], cwd=HOME + "/alice")
-    else:
+    if not run_python("kafka", python, HOME + "/alice"):
         shell("cd alice; echo from kafka-python | penstock produce -t orders -F alice.properties")
     assert shell("cd alice; penstock topics list -F alice.kcat") == "orders\n"
     os.rename(ETC + "/elsewhere", ETC + "/tls")
@@ -174,8 +174,7 @@ def an_old_librdkafka_connects_with_a_certificate():
     kcat, python = block("kcat -F bob.kcat"), block("confluent_kafka")
     if has_program("kcat"):
         assert "from penstock\n" in shell(kcat) and orders()[-1] == "from kcat"
-    if has_python("confluent_kafka"):
-        execute([SYSTEM_PYTHON, "-c", python], cwd=HOME + "/bob")
+    if run_python("confluent_kafka", python, HOME + "/bob"):
         assert orders()[-1] == "from confluent-kafka"
 
 
@@ -185,7 +184,7 @@ def prometheus_scrapes_with_its_own_user():
     if has_program("curl"):
         assert "penstock_build_info" in shell(check)
     write(HOME + "/prometheus.yml", config)
-    if has_program("promtool"):
+    if has_program("promtool", report=print):
         execute(["promtool", "check", "config", "prometheus.yml"])
     job = dict(re.findall(r'(\w+): \[?"?([^"\n]+)', config))
 
