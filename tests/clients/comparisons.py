@@ -6,7 +6,7 @@ from kafka import Kafka
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../integration/lib"))
 import permissions
-import questions
+import recorded_requests
 
 VECTORS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../vectors")
 RECORD = os.path.join(VECTORS, "answers.json.gz")
@@ -17,26 +17,26 @@ def differ(what, lines):
         raise Failure("%d %s: %s" % (len(lines), what, " | ".join(lines[:20])))
 
 
-def answers(suite):
+def responses(suite):
     """Checks that the recording which test_responses.py uses still matches Kafka, and that Penstock responds the same way."""
     INSTALL["java"]()
     kafka, broker = Kafka(os.path.join(suite.scratch, "kafka")), suite.broker()
     found = {}
 
     def collect(name, server):
-        found[name] = questions.answers(server.start().port)
+        found[name] = recorded_requests.responses(server.start().port)
 
     def recorded():
         with gzip.open(RECORD) as f:
             record = json.load(f)
-        differ("responses differ from the recording", questions.changes(record, found["Kafka"]))
+        differ("responses differ from the recording", recorded_requests.changes(record, found["Kafka"]))
 
     try:
         if suite.test("Apache Kafka responds", collect, "Kafka", kafka):
             suite.test("the recording is up to date", recorded)
             if suite.test("Penstock responds", collect, "Penstock", broker):
                 suite.test("the responses match Apache Kafka's",
-                           lambda: differ("differences", questions.compare(found["Kafka"], found["Penstock"])))
+                           lambda: differ("differences", recorded_requests.compare(found["Kafka"], found["Penstock"])))
                 suite.test("the daemon stops cleanly", broker.stop)
     finally:
         kafka.stop()
@@ -173,12 +173,12 @@ def record():
     INSTALL["java"]()
     kafka = Kafka(os.path.join(sys.argv[1], "answers")).start()
     try:
-        write_record("answers.json.gz", questions.answers(kafka.port))
+        write_record("answers.json.gz", recorded_requests.responses(kafka.port))
     finally:
         kafka.stop()
     guarded = Kafka(os.path.join(sys.argv[1], "permissions"), permissions.SETTINGS).start()
     try:
-        write_record("permissions.json.gz", permissions.answers([guarded.port, guarded.controller]))
+        write_record("permissions.json.gz", permissions.responses([guarded.port, guarded.controller]))
     finally:
         guarded.stop()
 

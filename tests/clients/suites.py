@@ -490,7 +490,7 @@ def mixed(suite):
 
 # These suites start an Apache Kafka broker.
 KAFKA_SUITES = {
-    "answers": comparisons.answers,
+    "answers": comparisons.responses,
     "same-tools": comparisons.tools,
     "apache-kafka": apache_kafka,
     "cleaners": cleaners.cleaners,

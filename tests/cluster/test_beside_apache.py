@@ -9,7 +9,7 @@ import re
 
 from nodes import Cluster, eventually
 from penstock import batch, run
-from questions import Asker, differences, plain_batches
+from recorded_requests import Requester, differences, plain_batches
 
 MIRROR = {0: 1, 1: 0, 2: 3, 3: 2, 4: 5, 5: 4}  # pairs of partitions in which brokers 1 and 2 swap roles
 LAYOUT = {"single": [[1], [2], [3], [3]], "double": [[1, 2], [2, 1], [1, 3], [2, 3], [3, 1], [3, 2]]}
@@ -38,7 +38,7 @@ def as_if_1(value: object, ours: bool, field: str = "") -> object:
 def compare(api: str, values: dict, versions: tuple = ()) -> None:
     common = set(apache.versions(api)) & set(ours.versions(api))
     for version in versions or (max(common),):
-        responses = [as_if_1(asker.call(api, version, values), asker is ours) for asker in (apache, ours)]
+        responses = [as_if_1(requester.call(api, version, values), requester is ours) for requester in (apache, ours)]
         assert not differences(*responses), "%s %d: %s" % (api, version, differences(*responses)[:5])
 
 
@@ -106,14 +106,14 @@ def make_topics() -> None:
     assert [topic["errorCode"] for topic in made] == [0] * len(LAYOUT), made
 
 
-def serves_what_it_leads(asker: Asker, node_id: int) -> bool:
+def serves_what_it_leads(requester: Requester, node_id: int) -> bool:
     """A broker's metadata may show a leadership shortly before the broker serves it."""
-    for topic in asker.call("Metadata", 12, {"topics": [{"name": topic} for topic in LAYOUT]})["topics"]:
+    for topic in requester.call("Metadata", 12, {"topics": [{"name": topic} for topic in LAYOUT]})["topics"]:
         parts = topic["partitions"] or []
         led = [{"partitionIndex": part["partitionIndex"], "timestamp": -1} for part in parts if part["leaderId"] == node_id]
         if not led or any(part["errorCode"] or len(part["isrNodes"]) < len(part["replicaNodes"]) for part in parts):
             return False
-        ends = asker.call("ListOffsets", 1, {"replicaId": -1, "topics": [{"name": topic["name"], "partitions": led}]})["topics"][0]
+        ends = requester.call("ListOffsets", 1, {"replicaId": -1, "topics": [{"name": topic["name"], "partitions": led}]})["topics"][0]
         if any(part["errorCode"] for part in ends["partitions"]):
             return False
     return True
@@ -122,7 +122,7 @@ def serves_what_it_leads(asker: Asker, node_id: int) -> bool:
 with Cluster() as cluster:
     apache_port = cluster.add_apache(1).port
     second, third = cluster.add(2).start(), cluster.add(3).start()
-    apache, ours = Asker(apache_port), Asker(second.port)
+    apache, ours = Requester(apache_port), Requester(second.port)
     make_topics()
     eventually(lambda: serves_what_it_leads(apache, 1) and serves_what_it_leads(ours, 2))
     run(responses_depend_only_on_the_role, kafka_tools_manage_the_cluster_through_penstock)

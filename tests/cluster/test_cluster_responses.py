@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A broker with controllers responds to every request of questions.py as Apache Kafka does.
+"""A broker with controllers responds to every request of recorded_requests.py as Apache Kafka does.
 
 The recorded responses come from a combined node. CLUSTER_DIFFERENCES lists where Kafka itself responds differently in a cluster."""
 import gzip
@@ -8,7 +8,7 @@ import os
 
 from nodes import Cluster
 from penstock import run
-from questions import OTHERWISE, answers, compare
+from recorded_requests import KNOWN_DIFFERENCES, responses, compare
 
 RECORD = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../vectors/answers.json.gz")
 ONE_REPLICA = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
@@ -24,8 +24,8 @@ CLUSTER_DIFFERENCES = [
 def responses_match_apache_kafka() -> None:
     with gzip.open(RECORD) as f:
         kafka = json.load(f)
-    OTHERWISE.extend(CLUSTER_DIFFERENCES)
-    lines = compare(kafka, answers(broker.port))
+    KNOWN_DIFFERENCES.extend(CLUSTER_DIFFERENCES)
+    lines = compare(kafka, responses(broker.port))
     assert not lines, "%d differences:\n%s" % (len(lines), "\n".join(lines[:60]))
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from history import check_replicas, check_transactions, check_writer
 from load import Member, NewTopics, Offsets, Transactions, Writer
 from testbed import BROKERS, Testbed, Violation, sanitizer_reports
-from trouble import Faults, say
+from cluster_faults import Faults, say
 
 PARTITIONS = 3
 

@@ -1,6 +1,6 @@
 """The diagnoses of `penstock doctor`, and the commands with which a new user secures a broker."""
 import json, ssl, threading
-import rooms
+import chroot
 from penstock import *
 
 # a handshake's thread may still hold OpenSSL memory when the program exits
@@ -178,12 +178,12 @@ stat -c '%a' safe/admin.properties safe/broker.pem safe/ca-key.pem
 
 def three_commands_secure_a_broker():
     """Runs in a network namespace, where the default port is free and extra addresses can be added."""
-    if rooms.lacking():
-        print("left out: " + rooms.lacking())
+    if chroot.why_unavailable():
+        print("left out: " + chroot.why_unavailable())
         return
     place = os.path.join(TMP, "place")
     os.makedirs(os.path.join(place, "proc"))
-    out = rooms.Room(place).run("cd $ROOT\n" + FIRST_STEPS + FROM_ELSEWHERE, PATH=os.path.abspath(BUILD) + ":" + os.environ["PATH"])
+    out = chroot.Chroot(place).run("cd $ROOT\n" + FIRST_STEPS + FROM_ELSEWHERE, PATH=os.path.abspath(BUILD) + ":" + os.environ["PATH"])
     lines = out.splitlines()
     assert "hello" in lines and lines[-3:] == ["600"] * 3, out
     told = next(line for line in lines if line.startswith("FAILED"))

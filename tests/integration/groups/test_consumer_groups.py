@@ -4,7 +4,7 @@ and follows members across restarts of the broker.
   test_consumer_groups.py --record PORT    rewrites consumer_groups.expected from the responses of the broker on that port
                                            (Kafka with the SETTINGS below)"""
 import concurrent.futures, os, sys
-import questions
+import recorded_requests
 from consumer_protocol import *
 
 EXPECTED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "consumer_groups.expected")
@@ -229,10 +229,10 @@ def mixture(s):
 
 def settings(s):
     """The GROUP resource; Kafka has settings for its other kinds of groups too."""
-    asker, group = questions.Asker(s.port), 32
+    requester, group = recorded_requests.Requester(s.port), 32
 
     def show(name, *keys):
-        response = asker.call("DescribeConfigs", 4, {"includeSynonyms": 1, "resources": [
+        response = requester.call("DescribeConfigs", 4, {"includeSynonyms": 1, "resources": [
             {"resourceType": group, "resourceName": name, "configurationKeys": list(keys) or None}]})["results"][0]
         s.say("%s: error %d" % (name, response["errorCode"]))
         for entry in sorted(response["configs"], key=lambda e: e["name"]):
@@ -240,7 +240,7 @@ def settings(s):
                 s.say("  %s" % " ".join("%s=%s" % item for item in sorted(entry.items())))
 
     def alter(name, key, operation, value):
-        response = asker.call("IncrementalAlterConfigs", 1, {"validateOnly": 0, "resources": [
+        response = requester.call("IncrementalAlterConfigs", 1, {"validateOnly": 0, "resources": [
             {"resourceType": group, "resourceName": name, "configs": [
                 {"name": key, "configOperation": operation, "value": value}]}]})["responses"][0]
         s.say("%s: %s %d %s -> error %d %s" % (name, key, operation, value, response["errorCode"], response["errorMessage"]))

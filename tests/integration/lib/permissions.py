@@ -6,8 +6,8 @@ may do everything, because Kafka's own nodes connect from there."""
 import collections, json
 from messages import ask, encode
 from penstock import Client, Closed, batch, wait_for
-from questions import API_KEYS, UNKNOWN_ID, Asker
-from txn_questions import TRANSACTIONAL, Producer
+from recorded_requests import API_KEYS, UNKNOWN_ID, Requester
+from txn_requests import TRANSACTIONAL, Producer
 
 SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "allow.everyone.if.no.acl.found=true", "group.initial.rebalance.delay.ms=0"]
@@ -38,7 +38,7 @@ def cases(row):
         yield "all", row.rights
 
 
-def question(row, version, case):
+def request_title(row, version, case):
     return "%s %d%s: %s" % (row.api, version, row.title and ", " + row.title, case)
 
 
@@ -55,7 +55,7 @@ def acl_filter(host):
             "hostFilter": host, "operation": ANY, "permissionType": ANY}
 
 
-class Stage(Asker):
+class Stage(Requester):
     """`ports` lists every node that checks permissions; Kafka's controller is a separate one."""
 
     def __init__(self, ports):
@@ -105,9 +105,9 @@ class Stage(Asker):
                    "subscribedTopicNames": None, "subscribedTopicRegex": "t|u"}
 
         def assigned():
-            answer = ask(self.caller, "ConsumerGroupHeartbeat", 1, joining)
-            assert answer["errorCode"] == 0, answer
-            return [self.names[part["topicId"]] for part in answer["assignment"]["topicPartitions"]]
+            response = ask(self.caller, "ConsumerGroupHeartbeat", 1, joining)
+            assert response["errorCode"] == 0, response
+            return [self.names[part["topicId"]] for part in response["assignment"]["topicPartitions"]]
 
         topics = wait_for(assigned, "an assignment")
         self.withdraw()
@@ -121,20 +121,20 @@ LEFT_OUT = {"errorMessage", "configs", "timestamp", "baseOffset", "logAppendTime
             "highWatermark", "voters", "lastStableOffset", "transactionStartTimeMs"}
 
 
-def plain_errors(answer):
-    if isinstance(answer, dict):
-        return {name: plain_errors(value) for name, value in answer.items() if name not in LEFT_OUT}
-    return [plain_errors(value) for value in answer] if isinstance(answer, list) else answer
+def plain_errors(response):
+    if isinstance(response, dict):
+        return {name: plain_errors(value) for name, value in response.items() if name not in LEFT_OUT}
+    return [plain_errors(value) for value in response] if isinstance(response, list) else response
 
 
-def answers(ports):
+def responses(ports):
     """Returns {request: response} for the whole table."""
     stage, found = Stage(ports), {}
     for one in ROWS:
         for case, granted in cases(one):
             stage.grant(granted)
             for version in stage.versions(one.api, one.least, one.most):
-                title = question(one, version, case)
+                title = request_title(one, version, case)
                 assert title not in found, title
                 wanted = one.values(stage, version) if callable(one.values) else one.values
                 found[title] = stage.ask_as_caller(one.api, version, wanted)
@@ -192,7 +192,7 @@ def metadata(*names, **more):
     return dict({"topics": [{"name": name} for name in names], "allowAutoTopicCreation": 0}, **more)
 
 
-def create_by_asking(k, version):
+def create_by_metadata(k, version):
     """This request may auto-create the topic; the next one shows whether it did."""
     k.call("DeleteTopics", 1, {"topicNames": ["auto"], "timeoutMs": 30000})
     k.settle()
@@ -206,8 +206,8 @@ row("Metadata", "READ Topic t, DESCRIBE Topic none", metadata("t", "none", inclu
 row("Metadata", "DESCRIBE Cluster", metadata(includeClusterAuthorizedOperations=1), "operations on the cluster", 8, 10)
 row("Metadata", "DESCRIBE Topic t", lambda k, v: {"topics": [
     {"name": None, "topicId": k.id_of_t}, {"name": None, "topicId": UNKNOWN_ID}], "includeTopicAuthorizedOperations": 1}, "by id", least=12)
-row("Metadata", "DESCRIBE Topic auto, CREATE Topic auto", create_by_asking, "creation", least=4)
-row("Metadata", "DESCRIBE Topic auto, CREATE Cluster", create_by_asking, "creation anywhere", least=4)
+row("Metadata", "DESCRIBE Topic auto, CREATE Topic auto", create_by_metadata, "creation", least=4)
+row("Metadata", "DESCRIBE Topic auto, CREATE Cluster", create_by_metadata, "creation anywhere", least=4)
 row("DescribeTopicPartitions", "DESCRIBE Topic t, DESCRIBE Topic none", {
     "topics": [{"name": "t"}, {"name": "none"}], "responsePartitionLimit": 100})
 row("DescribeTopicPartitions", "DESCRIBE Topic t", {"topics": [], "responsePartitionLimit": 100}, "all topics")
@@ -332,7 +332,7 @@ row("ConsumerGroupDescribe", "DESCRIBE Group new-g, DESCRIBE Topic t, DESCRIBE G
 
 # ---- transactions ----
 
-producer = lambda question: lambda k, version: question(Producer(k, "x"))
+producer = lambda make_request: lambda k, version: make_request(Producer(k, "x"))
 row("InitProducerId", "IDEMPOTENT_WRITE Cluster", {"transactionalId": None, "transactionTimeoutMs": 60000}, "idempotent")
 row("InitProducerId", "WRITE Topic none", {"transactionalId": None, "transactionTimeoutMs": 60000}, "a topic's writer")
 row("InitProducerId", "WRITE TransactionalId x", producer(lambda p: {"transactionalId": "x", "transactionTimeoutMs": 60000}), "transactional")

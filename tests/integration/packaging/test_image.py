@@ -1,7 +1,7 @@
 """The container images, unpacked and run as an engine would: read-only, unprivileged, and from Testcontainers' start script."""
 import json, os, socket, subprocess, sys, tarfile, tempfile
 
-import rooms
+import chroot
 from penstock import ROOT, BUILD, TMP, left_out, python_with, run
 
 ARCHIVE = os.path.join(TMP, "penstock-image.tar")
@@ -63,7 +63,7 @@ mount --bind /dev $ROOT/dev
 for folder in %s; do mount -t tmpfs -o $(stat -c uid=%%u,gid=%%g,mode=%%a $ROOT$folder) tmpfs $ROOT$folder; done
 run="env -i %s $(command -v chroot) --userspec=%s $ROOT"
 """ % (" ".join([*self.config["Volumes"], *writable]), words, user or self.config["User"])
-        return rooms.Room(self.folder, mounts).run(script)
+        return chroot.Chroot(self.folder, mounts).run(script)
 
 
 def make():
@@ -256,7 +256,7 @@ def the_kubernetes_manifest_matches_the_image():
     assert [mount["mountPath"]] == list(config["Volumes"]) and mount["name"] == claim["metadata"]["name"]
 
 
-missing = rooms.lacking()
+missing = chroot.why_unavailable()
 if missing or not os.path.exists(os.path.join(BUILD, "static/penstockd")):
     print(missing or "no static programs in this configuration")
     sys.exit(77)

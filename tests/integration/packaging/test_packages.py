@@ -3,7 +3,7 @@
 PENSTOCK_ROOT names another root to install into, such as one from mmdebstrap with the libraries that the packages need."""
 import functools, glob, os, shutil, subprocess, sys
 
-import rooms
+import chroot
 from penstock import ROOT, BUILD, TMP, left_out, run
 
 SYSTEM = os.environ.get("PENSTOCK_ROOT", "/")
@@ -36,7 +36,7 @@ def copy_of_the_system():
     for name in ("changes", "work", "root"):
         os.makedirs(os.path.join(TMP, name))
     subprocess.run(["cp", "-a", os.path.join(SYSTEM, "var/lib/dpkg"), TMP], check=True)
-    return rooms.Room(os.path.join(TMP, "root"), """
+    return chroot.Chroot(os.path.join(TMP, "root"), """
 mount -t overlay overlay -o lowerdir=%s,upperdir=%s/changes,workdir=%s/work $ROOT
 mount --bind %s/dpkg $ROOT/var/lib/dpkg
 mount -t tmpfs tmpfs $ROOT/run
@@ -47,8 +47,8 @@ install_packages() { for package in "$@"; do cp $package $ROOT/tmp/; done; insid
 """ % (SYSTEM, TMP, TMP, TMP))
 
 
-def an_installed_daemon_serves_this_machine(room):
-    out = room.run("""
+def an_installed_daemon_serves_this_machine(sandbox):
+    out = sandbox.run("""
 install_packages $PACKAGES
 inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
 inside ls /etc/systemd/system/multi-user.target.wants/penstock.service
@@ -71,8 +71,8 @@ wait $!
     assert "address=127.0.0.1:9092" in out, out
 
 
-def an_upgrade_keeps_what_the_administrator_wrote(room):
-    out = room.run("""
+def an_upgrade_keeps_what_the_administrator_wrote(sandbox):
+    out = sandbox.run("""
 echo num.partitions=7 >$ROOT%s
 chmod 600 $ROOT/etc/penstock/key.pem
 chmod 2770 $ROOT/etc/penstock
@@ -85,8 +85,8 @@ inside dpkg-query -W penstock libpenstock0
         assert line in out.splitlines(), (line, out)
 
 
-def only_a_purge_removes_the_configuration_and_data_always_stays(room):
-    out = room.run("""
+def only_a_purge_removes_the_configuration_and_data_always_stays(sandbox):
+    out = sandbox.run("""
 inside dpkg --remove penstock libpenstock-dev libpenstock0
 ! inside which penstockd penstock
 cat $ROOT%s
@@ -98,7 +98,7 @@ ls -d $ROOT/var/lib/penstock/orders-0
     assert "num.partitions=7\n" in out and "stay in /var/lib/penstock" in out and "/orders-0\n" in out, out
 
 
-def rpm_installs_the_same(room):
+def rpm_installs_the_same(sandbox):
     if shutil.which("rpmbuild") is None:
         left_out("no rpm: that package is not tried")
         return
@@ -106,7 +106,7 @@ def rpm_installs_the_same(room):
         print("no rpm in PENSTOCK_ROOT: that package is not tried")
         return
     # Debian's rpm knows nothing of what dpkg has installed
-    out = room.run("""
+    out = sandbox.run("""
 for package in $PACKAGES; do cp $package $ROOT/tmp/; done
 inside sh -c 'rpm --install --nodeps /tmp/*.rpm'
 inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
@@ -123,11 +123,11 @@ if os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz") or shut
     print("packages are made by Debian's tools, of a release")
     sys.exit(77)
 tests = [the_packages_pass_lintian]
-missing = rooms.lacking() or (None if shutil.which("systemd-sysusers") or SYSTEM != "/" else "no systemd-sysusers")
+missing = chroot.why_unavailable() or (None if shutil.which("systemd-sysusers") or SYSTEM != "/" else "no systemd-sysusers")
 if not missing:
-    room = copy_of_the_system()
+    sandbox = copy_of_the_system()
     try:
-        room.run("true")
+        sandbox.run("true")
     except AssertionError as error:  # for example in a container whose root cannot be overlaid
         missing = str(error).strip().splitlines()[-1]
 if missing:
@@ -135,7 +135,7 @@ if missing:
 else:
     for test in (an_installed_daemon_serves_this_machine, an_upgrade_keeps_what_the_administrator_wrote,
                  only_a_purge_removes_the_configuration_and_data_always_stays, rpm_installs_the_same):
-        step = lambda test=test: test(room)
+        step = lambda test=test: test(sandbox)
         step.__name__ = test.__name__
         tests.append(step)
 run(*tests)

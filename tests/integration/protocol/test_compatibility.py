@@ -1,7 +1,7 @@
 """The table of APIs in broker/docs/compatibility.md is what the daemon advertises."""
 import re
 from penstock import Broker, run
-from questions import API_KEYS
+from recorded_requests import API_KEYS
 
 CLUSTER_ONLY = {"AddRaftVoter", "RemoveRaftVoter"}
 

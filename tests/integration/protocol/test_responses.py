@@ -1,7 +1,7 @@
-"""Every request in questions.py gets the same response as from Apache Kafka, as recorded in tests/vectors/answers.json.gz."""
+"""Every request in recorded_requests.py gets the same response as from Apache Kafka, as recorded in tests/vectors/answers.json.gz."""
 import gzip, json, os
 from penstock import *
-import questions
+import recorded_requests
 
 RECORD = os.path.join(ROOT, "tests/vectors/answers.json.gz")
 
@@ -9,7 +9,7 @@ RECORD = os.path.join(ROOT, "tests/vectors/answers.json.gz")
 def responses_match_apache_kafka():
     with gzip.open(RECORD) as f:
         kafka = json.load(f)
-    lines = questions.compare(kafka, questions.answers(broker.port))
+    lines = recorded_requests.compare(kafka, recorded_requests.responses(broker.port))
     assert not lines, "%d differences:\n%s" % (len(lines), "\n".join(lines[:60]))
 
 

@@ -2,11 +2,11 @@
 import gzip, json, os, re
 from penstock import *
 import permissions
-from permissions import ROWS, cases, question
-from questions import API_KEYS, differences
+from permissions import ROWS, cases, request_title
+from recorded_requests import API_KEYS, differences
 
 # Responses in which Penstock differs on purpose.
-OTHERWISE = r"Metadata \d+, creation.*: all"  # the topic exists at once; Kafka creates it after responding
+KNOWN_DIFFERENCES = r"Metadata \d+, creation.*: all"  # the topic exists at once; Kafka creates it after responding
 RECORD = os.path.join(ROOT, "tests/vectors/permissions.json.gz")
 
 
@@ -25,7 +25,7 @@ def every_api_is_in_the_table():
 
 def responses_match_apache_kafka():
     lines = ["%s%s: Kafka %.200s, Penstock %.200s" % (title, *place) for title, response in ours.items()
-             for place in differences(kafka.get(title, "was not asked"), response) if not re.match(OTHERWISE, title)]
+             for place in differences(kafka.get(title, "was not asked"), response) if not re.match(KNOWN_DIFFERENCES, title)]
     assert not lines, "%d differences:\n%s" % (len(lines), "\n".join(lines[:80]))
 
 
@@ -34,20 +34,20 @@ def the_table_names_exactly_the_required_permissions():
     wrong = []
     for row in ROWS:
         for version in range(row.least, min(row.most, 30) + 1) if row.exact and row.rights else ():
-            found = {case: ours[question(row, version, case)] for case, _ in cases(row)
-                     if question(row, version, case) in ours}
+            found = {case: ours[request_title(row, version, case)] for case, _ in cases(row)
+                     if request_title(row, version, case) in ours}
             if found:
                 allowed = found.pop("all")
-                wrong += [question(row, version, case) for case, response in found.items() if response == allowed]
+                wrong += [request_title(row, version, case) for case, response in found.items() if response == allowed]
                 if set(error_codes(allowed)) & set(permissions.REFUSALS):
-                    wrong.append(question(row, version, "all"))
+                    wrong.append(request_title(row, version, "all"))
     assert not wrong, wrong
 
 
 with gzip.open(RECORD) as f:
     kafka = json.load(f)
 broker = Broker(settings=permissions.SETTINGS).start()
-ours = permissions.answers([broker.port])
+ours = permissions.responses([broker.port])
 run(every_api_is_in_the_table)
 run(responses_match_apache_kafka)
 run(the_table_names_exactly_the_required_permissions)

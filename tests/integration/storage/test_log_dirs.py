@@ -114,16 +114,16 @@ def partitions_spread_over_the_directories():
 
 def nobody_notices_a_partition_that_moves_under_load():
     assert broker.client().create_topic("moving", 1, [("segment.bytes", "1048576")])[0] == 0
-    load, questions = Load("moving"), Requests("moving")
+    load, requests = Load("moving"), Requests("moving")
     load.start()
-    questions.start()
+    requests.start()
     for i in range(6):
         to = 1 - places("moving")[0][0][0]
         wait_for(lambda: load.number > 60 * i, "load")
         wait_for(move("moving", to), "the move", 60)
         assert not os.path.exists(os.path.join(DIRS[1 - to], "moving-0"))
     load.end()
-    questions.end()
+    requests.end()
     assert read("moving") == list(range(load.number)), load.number
     broker.stop()
     broker.start()

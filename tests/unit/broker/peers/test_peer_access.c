@@ -58,50 +58,50 @@ static int start_brokers(void **state)
 
 /* ---- the connecting broker ---- */
 
-struct visitor {
+struct fixture {
     struct broker_options options;
     struct buf messages;
     struct certificates *certificates;
 };
 
-static void set(struct visitor *visitor, const char *key, const char *value)
+static void set(struct fixture *fixture, const char *key, const char *value)
 {
-    assert_int_equal(options_set(&visitor->options, key, value, "test", &visitor->messages), PST_OK);
+    assert_int_equal(options_set(&fixture->options, key, value, "test", &fixture->messages), PST_OK);
 }
 
-static void set_login(struct visitor *visitor, const char *user, const char *password)
+static void set_login(struct fixture *fixture, const char *user, const char *password)
 {
     char text[300];
 
     snprintf(text, sizeof text, JAAS_TEXT, user, password);
-    set(visitor, JAAS_KEY, text);
+    set(fixture, JAAS_KEY, text);
 }
 
-static int open_visitor(void **state)
+static int open_fixture(void **state)
 {
-    struct visitor *visitor = calloc(1, sizeof *visitor);
+    struct fixture *fixture = calloc(1, sizeof *fixture);
     char *trusted = pem_of_certificate(&ca);
 
-    buf_init(&visitor->messages, 10000);
-    assert_int_equal(options_init(&visitor->options), PST_OK);
-    set(visitor, "listener.security.protocol.map", "NODES:SASL_SSL,CONTROLLER:PLAINTEXT");
-    set(visitor, "inter.broker.listener.name", "NODES");
-    set(visitor, "sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512");
-    set(visitor, "listener.name.nodes.ssl.truststore.type", "PEM");
-    set(visitor, "listener.name.nodes.ssl.truststore.certificates", trusted);
+    buf_init(&fixture->messages, 10000);
+    assert_int_equal(options_init(&fixture->options), PST_OK);
+    set(fixture, "listener.security.protocol.map", "NODES:SASL_SSL,CONTROLLER:PLAINTEXT");
+    set(fixture, "inter.broker.listener.name", "NODES");
+    set(fixture, "sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512");
+    set(fixture, "listener.name.nodes.ssl.truststore.type", "PEM");
+    set(fixture, "listener.name.nodes.ssl.truststore.certificates", trusted);
     free(trusted);
-    *state = visitor;
+    *state = fixture;
     return 0;
 }
 
-static int close_visitor(void **state)
+static int close_fixture(void **state)
 {
-    struct visitor *visitor = *state;
+    struct fixture *fixture = *state;
 
-    certificates_free(visitor->certificates);
-    options_free(&visitor->options);
-    buf_free(&visitor->messages);
-    free(visitor);
+    certificates_free(fixture->certificates);
+    options_free(&fixture->options);
+    buf_free(&fixture->messages);
+    free(fixture);
     return 0;
 }
 
@@ -140,26 +140,26 @@ static link_err_t send_to_node(struct peers *peers, uint16_t port)
     return greeting.error;
 }
 
-static enum pst_status start_peers(struct visitor *visitor, struct peers **ret)
+static enum pst_status start_peers(struct fixture *fixture, struct peers **ret)
 {
-    struct peers_settings settings = {.clock = &real_clock, .options = &visitor->options};
+    struct peers_settings settings = {.clock = &real_clock, .options = &fixture->options};
     static const struct listener_addresses none;
 
-    certificates_free(visitor->certificates);
-    assert_int_equal(certificates_new(&visitor->options, &none, &visitor->certificates, &visitor->messages),
+    certificates_free(fixture->certificates);
+    assert_int_equal(certificates_new(&fixture->options, &none, &fixture->certificates, &fixture->messages),
                      PST_OK);
-    assert_int_equal(certificates_add_peers(visitor->certificates, &visitor->options, &visitor->messages),
+    assert_int_equal(certificates_add_peers(fixture->certificates, &fixture->options, &fixture->messages),
                      PST_OK);
-    settings.certificates = visitor->certificates;
-    return peers_start(&settings, ret, &visitor->messages);
+    settings.certificates = fixture->certificates;
+    return peers_start(&settings, ret, &fixture->messages);
 }
 
-static link_err_t connect_to_node(struct visitor *visitor, uint16_t port)
+static link_err_t connect_to_node(struct fixture *fixture, uint16_t port)
 {
     struct peers *peers;
     link_err_t error;
 
-    assert_int_equal(start_peers(visitor, &peers), PST_OK);
+    assert_int_equal(start_peers(fixture, &peers), PST_OK);
     error = send_to_node(peers, port);
     peers_stop(peers);
     peers_free(peers);
@@ -198,7 +198,7 @@ static void write_trusted(const char *path, const struct made_certificate *trust
 /* At first the trust store has the wrong CA. */
 static void reloaded_certificates_apply_to_the_next_connection(void **state)
 {
-    struct visitor *visitor = *state;
+    struct fixture *fixture = *state;
     struct made_certificate other = make_certificate(&(struct certificate_spec){.name = "another authority"});
     char *root = temp_dir_make(), path[300];
     struct peers *peers;
@@ -206,15 +206,15 @@ static void reloaded_certificates_apply_to_the_next_connection(void **state)
     snprintf(path, sizeof path, "%s/trusted.pem", root);
     write_trusted(path, &other);
     drop_certificate(&other);
-    set(visitor, "listener.name.nodes.ssl.truststore.certificates", "");
-    set(visitor, "listener.name.nodes.ssl.truststore.location", path);
-    set_login(visitor, "node", "secret");
-    assert_int_equal(start_peers(visitor, &peers), PST_OK);
+    set(fixture, "listener.name.nodes.ssl.truststore.certificates", "");
+    set(fixture, "listener.name.nodes.ssl.truststore.location", path);
+    set_login(fixture, "node", "secret");
+    assert_int_equal(start_peers(fixture, &peers), PST_OK);
     assert_int_equal(send_to_node(peers, guarded.port), LINK_ERR_TLS);
     snprintf(path, sizeof path, "%s/elsewhere.pem", root);
     write_trusted(path, &ca);
-    set(visitor, "listener.name.nodes.ssl.truststore.location", path);
-    certificates_reload(visitor->certificates, &visitor->options);
+    set(fixture, "listener.name.nodes.ssl.truststore.location", path);
+    certificates_reload(fixture->certificates, &fixture->options);
     while (send_to_node(peers, guarded.port) !=
            LINK_ERR_NONE) /* requests fail with the last error until the backoff ends */
         usleep(1000);
@@ -225,23 +225,23 @@ static void reloaded_certificates_apply_to_the_next_connection(void **state)
 
 static void a_missing_password_is_reported_at_the_start(void **state)
 {
-    struct visitor *visitor = *state;
+    struct fixture *fixture = *state;
     struct peers *peers;
 
-    assert_int_equal(start_peers(visitor, &peers), PST_INVALID);
-    assert_non_null(memmem(visitor->messages.at, visitor->messages.length, JAAS_KEY, sizeof JAAS_KEY - 1));
+    assert_int_equal(start_peers(fixture, &peers), PST_INVALID);
+    assert_non_null(memmem(fixture->messages.at, fixture->messages.length, JAAS_KEY, sizeof JAAS_KEY - 1));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_broker_authenticates_with_name_and_password, open_visitor,
-                                        close_visitor),
-        cmocka_unit_test_setup_teardown(the_certificate_must_be_for_the_host, open_visitor, close_visitor),
-        cmocka_unit_test_setup_teardown(reloaded_certificates_apply_to_the_next_connection, open_visitor,
-                                        close_visitor),
-        cmocka_unit_test_setup_teardown(a_missing_password_is_reported_at_the_start, open_visitor,
-                                        close_visitor),
+        cmocka_unit_test_setup_teardown(the_broker_authenticates_with_name_and_password, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(the_certificate_must_be_for_the_host, open_fixture, close_fixture),
+        cmocka_unit_test_setup_teardown(reloaded_certificates_apply_to_the_next_connection, open_fixture,
+                                        close_fixture),
+        cmocka_unit_test_setup_teardown(a_missing_password_is_reported_at_the_start, open_fixture,
+                                        close_fixture),
     };
 
     return cmocka_run_group_tests(tests, start_brokers, guarded_brokers_stop);

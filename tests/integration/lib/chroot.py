@@ -4,10 +4,10 @@ import os, shutil, subprocess
 NEEDED = ["unshare", "mount", "ip", "chroot"]
 
 
-def lacking():
+def why_unavailable():
     """Returns why this machine cannot create a sandbox, or None if it can."""
     if os.geteuid() != 0:
-        return "only root makes rooms"
+        return "only root can create a chroot"
     missing = [program for program in NEEDED if shutil.which(program) is None]
     if missing:
         return "no " + ", ".join(missing)
@@ -15,7 +15,7 @@ def lacking():
     return done.stderr.strip() or None
 
 
-class Room:
+class Chroot:
     """A sandbox whose root is `folder`.  `mounts` are shell commands that run first, with $ROOT set."""
 
     def __init__(self, folder, mounts=""):

@@ -1,11 +1,11 @@
 """Requests that compare Penstock with Apache Kafka: Kafka's responses are recorded, and Penstock must respond in the same way.
 
-A group of requests is a function that takes an Asker. Groups are independent of each other and of their order. Every
+A group of requests is a function that takes a Requester. Groups are independent of each other and of their order. Every
 request is sent in every supported version. tests/clients/README.md describes how to record the responses."""
 import gzip, json, re, struct, time
 from messages import MESSAGES, ask
 from penstock import Client, Closed, batch, record, varint, wait_for
-from txn_questions import transactions
+from txn_requests import transactions
 
 API_KEYS = {message.name[:-len("Request")]: int(message.key) for message in MESSAGES.values()
             if message.kind == "request"}
@@ -17,7 +17,7 @@ KAFKA_4_OLDEST = {"OffsetCommit": 2, "OffsetFetch": 1, "CreateTopics": 2, "Delet
 LAST_INT64 = (1 << 63) - 1
 
 
-class Asker:
+class Requester:
     """Sends requests to one broker, and stores the responses without the values that must differ: ids, ports and times."""
 
     def __init__(self, port, versions=None):
@@ -25,7 +25,7 @@ class Asker:
         self.served = {row["apiKey"]: range(row["minVersion"], row["maxVersion"] + 1)
                        for row in ask(self.client, "ApiVersions", 0, {})["apiKeys"]}
         self.names = {}  # maps strings that differ between brokers to placeholders
-        self.answers = {}
+        self.responses = {}
         self.names[self.call("DescribeCluster", 0, {})["clusterId"]] = "<cluster>"
 
     def close(self):
@@ -60,21 +60,21 @@ class Asker:
             return "<time>"
         return "<id>" if field in ("producerId", "sessionId") and value >= 0 + (field == "sessionId") else value
 
-    def note(self, title, answer):
-        assert title not in self.answers, title
-        self.answers[title] = answer
+    def note(self, title, response):
+        assert title not in self.responses, title
+        self.responses[title] = response
 
     def one(self, title, api, version, values):
         """Sends the request in one version. Returns the response, or None if the connection was closed."""
         try:
-            answer = self.call(api, version, values)
+            response = self.call(api, version, values)
         except Closed:
-            answer = None
+            response = None
             self.client.close()
             self.client = Client(self.port, 60)
-        self.note("%s %d: %s" % (api, version, title), "closed" if answer is None else
-                  self.plain(answer, sort=api not in ORDERED))
-        return answer
+        self.note("%s %d: %s" % (api, version, title), "closed" if response is None else
+                  self.plain(response, sort=api not in ORDERED))
+        return response
 
     def all(self, title, api, values, least=0, most=99):
         """Sends the request in all versions; `values` may be a function of the version."""
@@ -100,16 +100,16 @@ class Asker:
         assert result["errorCode"] == 0, result
         self.names[result["topicId"]] = "<id of %s>" % name
         self.settle()
-        question = {"replicaId": -1, "topics": [{"name": name, "partitions": [
+        request = {"replicaId": -1, "topics": [{"name": name, "partitions": [
             {"partitionIndex": i, "timestamp": -1} for i in range(partitions)]}]}
-        wait_for(lambda: all(part["errorCode"] == 0 for part in self.call("ListOffsets", 1, question)["topics"][0][
+        wait_for(lambda: all(part["errorCode"] == 0 for part in self.call("ListOffsets", 1, request)["topics"][0][
             "partitions"]), "leaders of " + name)
         return result["topicId"]
 
     def produce(self, topic, data, partition=0):
-        answer = self.call("Produce", 9, {"acks": -1, "timeoutMs": 30000, "topicData": [
+        response = self.call("Produce", 9, {"acks": -1, "timeoutMs": 30000, "topicData": [
             {"name": topic, "partitionData": [{"index": partition, "records": data}]}]})
-        result = answer["responses"][0]["partitionResponses"][0]
+        result = response["responses"][0]["partitionResponses"][0]
         assert result["errorCode"] == 0, result
         return result["baseOffset"]
 
@@ -137,8 +137,8 @@ def api_versions(k):
     """Compares only the errors; the caller compares the supported APIs."""
     for name, version in (("", "1"), ("-a", "1"), ("a b", "1"), ("good", "1.2-x"), ("good", "v_1")):
         for v in k.versions("ApiVersions", 3):
-            answer = k.call("ApiVersions", v, {"clientSoftwareName": name, "clientSoftwareVersion": version})
-            k.note("ApiVersions %d: client %s %s" % (v, name, version), answer["errorCode"])
+            response = k.call("ApiVersions", v, {"clientSoftwareName": name, "clientSoftwareVersion": version})
+            k.note("ApiVersions %d: client %s %s" % (v, name, version), response["errorCode"])
 
 
 def metadata(k):
@@ -283,13 +283,13 @@ def topic_config_names(k):
 def topic_config_values(k):
     """Tries every value for every topic setting, in one validate-only request each."""
     for name in sorted(topic_config_names(k)):
-        answer = k.call("CreateTopics", 7, {"validateOnly": 1, "timeoutMs": 9000, "topics": [
+        response = k.call("CreateTopics", 7, {"validateOnly": 1, "timeoutMs": 9000, "topics": [
             {"name": "tcv-%d" % i, "numPartitions": 1, "replicationFactor": 1,
              "configs": [{"name": name, "value": value}]} for i, value in enumerate(VALUES)]})
-        outcome = {topic["name"]: (topic["errorCode"], topic["errorMessage"]) for topic in answer["topics"]}
+        outcome = {topic["name"]: (topic["errorCode"], topic["errorMessage"]) for topic in response["topics"]}
         for i, value in enumerate(VALUES):
             title = "%s=%s" % (name, value)
-            if title not in k.answers:
+            if title not in k.responses:
                 k.note(title, list(outcome["tcv-%d" % i]))
 
 
@@ -356,9 +356,9 @@ def incremental_alter_configs(k):
                 ("throttled badly", [change("leader.replication.throttled.replicas", "zero", 2)]), ("nothing", [])):
             k.one(title, "IncrementalAlterConfigs", v, {"resources": [resource(name, configs=changes)]})
             k.settle()
-            answer = k.call("DescribeConfigs", 1, {"resources": [resource(name, configurationKeys=None)]})
+            response = k.call("DescribeConfigs", 1, {"resources": [resource(name, configurationKeys=None)]})
             k.note("%s afterwards, IncrementalAlterConfigs %d" % (title, v),
-                   {entry["name"]: entry["value"] for entry in answer["results"][0]["configs"]
+                   {entry["name"]: entry["value"] for entry in response["results"][0]["configs"]
                     if entry["configSource"] == 1})
         k.one("bad resources", "IncrementalAlterConfigs", v, {"resources": [
             resource("iac-none", configs=[]), resource("77", 4, configs=[]), resource("x", 4, configs=[]),
@@ -520,8 +520,8 @@ def elections(k):
         k.all("kind %d, nothing" % kind, "ElectLeaders", want(kind))
     k.all("kind 7", "ElectLeaders", want(7, ("el", (0,))), 1)
     for version in k.versions("ElectLeaders"):
-        answer = k.call("ElectLeaders", version, {"topicPartitions": None, "timeoutMs": 9000})
-        k.note("ElectLeaders %d: all" % version, [result for result in answer["replicaElectionResults"]
+        response = k.call("ElectLeaders", version, {"topicPartitions": None, "timeoutMs": 9000})
+        k.note("ElectLeaders %d: all" % version, [result for result in response["replicaElectionResults"]
                                                   if result["topic"] == "el"])
 
 
@@ -542,39 +542,39 @@ def quorum(k):
     """Ignores offsets, epochs and addresses, which differ between brokers."""
     for topic, partition in (("__cluster_metadata", 0), ("__cluster_metadata", 1), ("none", 0)):
         for version in k.versions("DescribeQuorum"):
-            answer = k.call("DescribeQuorum", version, {"topics": [
+            response = k.call("DescribeQuorum", version, {"topics": [
                 {"topicName": topic, "partitions": [{"partitionIndex": partition}]}]})
-            part = answer["topics"][0]["partitions"][0]
+            part = response["topics"][0]["partitions"][0]
             for voter in part["currentVoters"]:
                 assert voter["logEndOffset"] == part["highWatermark"]
                 voter["logEndOffset"] = part["highWatermark"] = part["leaderEpoch"] = "<number>"
-            for node in answer.get("nodes", []):
+            for node in response.get("nodes", []):
                 assert node["listeners"]
                 node["listeners"] = "<listeners>"
-            k.note("DescribeQuorum %d: %s-%d" % (version, topic, partition), k.plain(answer))
+            k.note("DescribeQuorum %d: %s-%d" % (version, topic, partition), k.plain(response))
     k.all("nothing", "DescribeQuorum", {"topics": []})
     k.all("a broker that is not there", "UnregisterBroker", {"brokerId": 7})
     for features in ([("metadata.version", 99)], [("metadata.version", 8)], [("metadata.version", 8, 2)],
                      [("metadata.version", 8, 3)], [("metadata.version", 0, 2)], [("no.such", 1)], [("no.such", 0)], [],
                      [("metadata.version", 30, 9)], [("metadata.version", -1)], [("metadata.version", 30), ("x", 1)]):
         for version in k.versions("UpdateFeatures", 1):
-            answer = k.call("UpdateFeatures", version, {"timeoutMs": 9000, "validateOnly": 1, "featureUpdates": [
+            response = k.call("UpdateFeatures", version, {"timeoutMs": 9000, "validateOnly": 1, "featureUpdates": [
                 dict(zip(("feature", "maxVersionLevel", "upgradeType"), feature)) for feature in features]})
-            answer["errorMessage"] = re.sub(r"from \d+ to", "from <level> to", answer["errorMessage"] or "")
+            response["errorMessage"] = re.sub(r"from \d+ to", "from <level> to", response["errorMessage"] or "")
             # the responses were recorded from Kafka 4.3, whose metadata.version ends at 30
-            answer["errorMessage"] = answer["errorMessage"].replace("versions 7-33", "versions 7-30")
-            k.note("UpdateFeatures %d: %s" % (version, features), answer)
+            response["errorMessage"] = response["errorMessage"].replace("versions 7-33", "versions 7-30")
+            k.note("UpdateFeatures %d: %s" % (version, features), response)
     k.all("not only checked", "UpdateFeatures", {"timeoutMs": 9000, "featureUpdates": [
         {"feature": "metadata.version", "maxVersionLevel": 30}]})
 
 
 def config_resources(k):
     k.topic("lcr")
-    own = lambda answer: [entry for entry in answer["configResources"] if entry["resourceName"] in ("lcr", "1")]
+    own = lambda response: [entry for entry in response["configResources"] if entry["resourceName"] in ("lcr", "1")]
     for types in ([], [2], [4], [8], [16], [32], [2, 8], [0], [9], [1]):
         for version in k.versions("ListConfigResources"):
-            answer = k.call("ListConfigResources", version, {"resourceTypes": types} if version else {})
-            k.note("ListConfigResources %d: %s" % (version, types), k.plain([answer["errorCode"]] + own(answer)))
+            response = k.call("ListConfigResources", version, {"resourceTypes": types} if version else {})
+            k.note("ListConfigResources %d: %s" % (version, types), k.plain([response["errorCode"]] + own(response)))
 
 
 def scram_credentials(k):
@@ -669,12 +669,12 @@ def producing(k):
     for title, topic, data, *more in cases:
         partition, acks = (more + [0, -1][len(more):])[:2]
         for v in k.versions("Produce", 3, 12):
-            answer = k.call("Produce", v, {"acks": acks, "timeoutMs": 30000, "topicData": [
+            response = k.call("Produce", v, {"acks": acks, "timeoutMs": 30000, "topicData": [
                 {"name": topic, "partitionData": [{"index": partition, "records": data}]}]})
-            for response in answer["responses"][0]["partitionResponses"]:
-                if response["errorCode"] == 0:
-                    response["baseOffset"] = "<offset>"  # depends on the versions that were sent before
-            k.note("Produce %d: %s" % (v, title), k.plain(answer))
+            for result in response["responses"][0]["partitionResponses"]:
+                if result["errorCode"] == 0:
+                    result["baseOffset"] = "<offset>"  # depends on the versions that were sent before
+            k.note("Produce %d: %s" % (v, title), k.plain(response))
     k.all("nothing", "Produce", {"acks": -1, "timeoutMs": 1000}, 3, 12)
 
 
@@ -706,9 +706,9 @@ def sequences(k):
         k.one(title, "Produce", 9, {"acks": -1, "timeoutMs": 30000, "topicData": [{"name": "seq", "partitionData": [
             {"index": 0, "records": batch([b"v"] * count, producer=identity)}]}]})
     for topics in ([("seq", [0, 5])], [("seq-none", [0])], [("a b", [0])], []):
-        answer = k.call("DescribeProducers", 0, {"topics": [{"name": name, "partitionIndexes": partitions}
+        response = k.call("DescribeProducers", 0, {"topics": [{"name": name, "partitionIndexes": partitions}
                                                             for name, partitions in topics]})
-        k.note("DescribeProducers 0: %s" % topics, k.plain(answer))
+        k.note("DescribeProducers 0: %s" % topics, k.plain(response))
     k.all("a new one", "InitProducerId", {"transactionalId": None, "transactionTimeoutMs": 60000})
     k.all("timeout 0", "InitProducerId", {"transactionalId": None, "transactionTimeoutMs": 0})
     k.all("a half given identity", "InitProducerId", {"transactionalId": None, "transactionTimeoutMs": 60000,
@@ -724,7 +724,7 @@ def fetching(k):
         k.produce("f", batch([b"v%d" % i] * 4))
     k.produce("f", batch([b"w"]), 1)
 
-    def question(v, topic="f", offset=0, partition=0, **more):
+    def request(v, topic="f", offset=0, partition=0, **more):
         part = {"partition": partition, "fetchOffset": offset, "partitionMaxBytes": more.pop("most", 1 << 20)}
         for name in ("currentLeaderEpoch", "lastFetchedEpoch"):
             if name in more:
@@ -745,7 +745,7 @@ def fetching(k):
             ("an unknown session to close", {"sessionId": 4242, "sessionEpoch": -1}),
             ("a session that cannot be", {"sessionId": 0, "sessionEpoch": 5}),
             ("replica 5", {"replicaId": 5}), ("the consumer -2", {"replicaId": -2})):
-        k.all(title, "Fetch", lambda v: question(v, **dict(more)) if "replicaId" not in more or v < 15 else question(
+        k.all(title, "Fetch", lambda v: request(v, **dict(more)) if "replicaId" not in more or v < 15 else request(
             v, replicaState=dict(replicaId=more["replicaId"], replicaEpoch=-1)))
 
 
@@ -779,21 +779,21 @@ def list_offsets(k):
     for i in range(4):
         k.produce("lo", batch([b"v"], timestamp=start + 1000 * i))
 
-    def question(topic, partitions, **more):
+    def request(topic, partitions, **more):
         return dict({"replicaId": -1, "timeoutMs": 9000, "topics": [{"name": topic, "partitions": [
             dict({"partitionIndex": partition, "timestamp": timestamp}, **part)
             for partition, timestamp, part in partitions]}]}, **more)
 
     for timestamp in (-1, -2, -3, -4, -5, -6, -7, 0, LAST_INT64):
-        k.all("timestamp %d" % timestamp, "ListOffsets", question("lo", [(0, timestamp, {}), (1, timestamp, {})]))
+        k.all("timestamp %d" % timestamp, "ListOffsets", request("lo", [(0, timestamp, {}), (1, timestamp, {})]))
     for delta in (0, 1, 1500, 3000, 3001):
-        k.all("after %d ms" % delta, "ListOffsets", question("lo", [(0, start + delta, {})]))
-    k.all("read committed", "ListOffsets", question("lo", [(0, -1, {})], isolationLevel=1), 2)
-    k.all("partitions that are not there", "ListOffsets", question("lo", [(5, -1, {}), (-1, -1, {})]))
-    k.all("an unknown topic", "ListOffsets", question("lo-none", [(0, -1, {})]))
-    k.all("a partition twice", "ListOffsets", question("lo", [(0, -1, {}), (0, -2, {})]))
+        k.all("after %d ms" % delta, "ListOffsets", request("lo", [(0, start + delta, {})]))
+    k.all("read committed", "ListOffsets", request("lo", [(0, -1, {})], isolationLevel=1), 2)
+    k.all("partitions that are not there", "ListOffsets", request("lo", [(5, -1, {}), (-1, -1, {})]))
+    k.all("an unknown topic", "ListOffsets", request("lo-none", [(0, -1, {})]))
+    k.all("a partition twice", "ListOffsets", request("lo", [(0, -1, {}), (0, -2, {})]))
     for epoch in (-5, 0, 9):
-        k.all("epoch %d" % epoch, "ListOffsets", question("lo", [(0, -1, {"currentLeaderEpoch": epoch})]), 4)
+        k.all("epoch %d" % epoch, "ListOffsets", request("lo", [(0, -1, {"currentLeaderEpoch": epoch})]), 4)
     k.all("nothing", "ListOffsets", {"replicaId": -1, "topics": []})
 
 
@@ -814,7 +814,7 @@ def delete_records(k):
         k.produce(name, batch([b"v"] * 5))
         k.produce(name, batch([b"v"] * 5))
         for offset in (0, 3, 3, 2, 11, -2, 7, -1, 10):
-            k.one("before %d, %d" % (offset, len(k.answers)), "DeleteRecords", v, {"timeoutMs": 30000, "topics": [
+            k.one("before %d, %d" % (offset, len(k.responses)), "DeleteRecords", v, {"timeoutMs": 30000, "topics": [
                 {"name": name, "partitions": [{"partitionIndex": 0, "offset": offset}]}]})
         k.one("all of an empty one, and others", "DeleteRecords", v, {"timeoutMs": 30000, "topics": [
             {"name": name, "partitions": [{"partitionIndex": 1, "offset": -1}, {"partitionIndex": 9, "offset": 0}]},
@@ -836,15 +836,15 @@ def describe_log_dirs(k):
                           ("unknown ones", [{"topic": "dld", "partitions": [7]}, {"topic": "none", "partitions": [0]}]),
                           ("no topics", [])):
         for v in k.versions("DescribeLogDirs"):
-            answer = k.call("DescribeLogDirs", v, {"topics": topics})
-            for result in answer["results"]:
+            response = k.call("DescribeLogDirs", v, {"topics": topics})
+            for result in response["results"]:
                 result["logDir"] = "<dir>"
                 for part in ("totalBytes", "usableBytes"):
                     if part in result:
                         result[part] = "<bytes>" if result[part] > 0 else result[part]
                 for replica in (replica for topic in result["topics"] for replica in topic["partitions"]):
                     replica.pop("isMapped", None)  # a field that only Penstock has
-            k.note("DescribeLogDirs %d: %s" % (v, title), k.plain(answer))
+            k.note("DescribeLogDirs %d: %s" % (v, title), k.plain(response))
 
 
 def find_coordinator(k):
@@ -920,14 +920,14 @@ def group_members(k):
 
     def enter(version, **more):
         """Joins the group as a client does, and returns the member's id."""
-        answer = k.call("JoinGroup", version, join(**more))
-        if answer["errorCode"] == 79:
-            k.names[answer["memberId"]] = "<member>"
-            k.note("JoinGroup %d: new %s" % (version, more), k.plain(answer))
-            answer = k.call("JoinGroup", version, join(memberId=answer["memberId"], **more))
-        k.names[answer["memberId"]] = "<member %d>" % len(k.names)
-        k.note("JoinGroup %d: %s" % (version, {name: k.plain(value) for name, value in more.items()}), k.plain(answer))
-        return answer["memberId"]
+        response = k.call("JoinGroup", version, join(**more))
+        if response["errorCode"] == 79:
+            k.names[response["memberId"]] = "<member>"
+            k.note("JoinGroup %d: new %s" % (version, more), k.plain(response))
+            response = k.call("JoinGroup", version, join(memberId=response["memberId"], **more))
+        k.names[response["memberId"]] = "<member %d>" % len(k.names)
+        k.note("JoinGroup %d: %s" % (version, {name: k.plain(value) for name, value in more.items()}), k.plain(response))
+        return response["memberId"]
     member = enter(9)
     agreed = {"protocolType": "consumer", "protocolName": "range"}
     who = lambda **more: dict({"groupId": "mg", "generationId": 1, "memberId": member}, **more)
@@ -995,26 +995,26 @@ def consumer_group(k):
     k.call("FindCoordinator", 4, {"keyType": 0, "coordinatorKeys": ["cg"]})
     member, group = "m" * 21 + "A", {"groupId": "cg"}
     beat = lambda epoch, **more: k.call("ConsumerGroupHeartbeat", 1, dict(group, memberId=member, memberEpoch=epoch, **more))
-    entered = wait_for(lambda: (lambda answer: answer["errorCode"] == 0 and answer)(beat(
+    entered = wait_for(lambda: (lambda response: response["errorCode"] == 0 and response)(beat(
         0, instanceId="i", rackId="r", rebalanceTimeoutMs=9000, subscribedTopicNames=["cg"], subscribedTopicRegex="c.*",
         serverAssignor="range", topicPartitions=[])), "the coordinator")
     epoch = [entered["memberEpoch"]]
     matching = {topic["name"] for topic in k.call("Metadata", 12, {"topics": None})["topics"] if topic["name"][0] == "c"}
 
     def has_all():
-        answer = beat(epoch[0], topicPartitions=[{"topicId": id, "partitions": [0, 1, 2]} for id, name in k.names.items()
+        response = beat(epoch[0], topicPartitions=[{"topicId": id, "partitions": [0, 1, 2]} for id, name in k.names.items()
                                                  if name == "<id of cg>"])
-        epoch[0] = answer["memberEpoch"]
+        epoch[0] = response["memberEpoch"]
         described = k.call("ConsumerGroupDescribe", 1, {"groupIds": ["cg"]})["groups"][0]
         return described["groupState"] == "Stable" and matching == {
             topic["topicName"] for topic in described["members"][0]["assignment"]["topicPartitions"]}
 
     def describe(title):
         for version in k.versions("ConsumerGroupDescribe"):
-            answer = k.call("ConsumerGroupDescribe", version, dict(groupIds=["cg"], includeAuthorizedOperations=1))
-            for part in (answer["groups"][0], *answer["groups"][0]["members"]):
+            response = k.call("ConsumerGroupDescribe", version, dict(groupIds=["cg"], includeAuthorizedOperations=1))
+            for part in (response["groups"][0], *response["groups"][0]["members"]):
                 part.update({name: "<epoch>" for name in part if name.endswith("Epoch")})
-            k.note("ConsumerGroupDescribe %d: %s" % (version, title), k.plain(answer))
+            k.note("ConsumerGroupDescribe %d: %s" % (version, title), k.plain(response))
         k.all(title, "DescribeGroups", {"groups": ["cg"]})
         for states, types in (([], []), (["stable"], []), (["Empty"], ["consumer"]), ([], ["classic"])):
             listed = k.call("ListGroups", 5, {"statesFilter": states, "typesFilter": types})["groups"]
@@ -1037,14 +1037,14 @@ GROUPS = [api_versions, metadata, describe_cluster, describe_topic_partitions, c
           find_coordinator, group_offsets, group_members, consumer_group, transactions]
 
 
-def answers(port):
+def responses(port):
     """Sends all requests to the broker at that port. Returns {group: {request: response}}."""
     found = {}
     for group in GROUPS:
-        k = Asker(port)
+        k = Requester(port)
         group(k)
         k.close()
-        found[group.__name__] = json.loads(json.dumps(k.answers))
+        found[group.__name__] = json.loads(json.dumps(k.responses))
     return found
 
 
@@ -1052,7 +1052,7 @@ def answers(port):
 
 GENERAL_TEXT = "This most likely occurs because of a request being malformed by the client library"
 # Intentional differences from Kafka: the request, the path in the response, and the reason.
-OTHERWISE = [
+KNOWN_DIFFERENCES = [
     (r"segment\.bytes=14$", r"", "a size that Kafka 3 took is raised to the minimum"),
     (r"Produce \d+: (an unknown codec|garbage as gzip)", r"", "INVALID_RECORD; Kafka says UNKNOWN_SERVER_ERROR"),
     (r"Produce \d+: records out of order", r"", "refused; Kafka appends records nobody can find by their offsets"),
@@ -1086,23 +1086,23 @@ def differences(kafka, ours, path=""):
 
 def changes(before, after):
     """Finds every difference between two sets of responses from one broker."""
-    return ["%s%s: before %.200s, now %.200s" % (question, place, old, new) for group in dict(before, **after)
-            for question in dict(before.get(group, {}), **after.get(group, {}))
-            for place, old, new in differences(before.get(group, {}).get(question),
-                                               after.get(group, {}).get(question))]
+    return ["%s%s: before %.200s, now %.200s" % (request, place, old, new) for group in dict(before, **after)
+            for request in dict(before.get(group, {}), **after.get(group, {}))
+            for place, old, new in differences(before.get(group, {}).get(request),
+                                               after.get(group, {}).get(request))]
 
 
 def compare(kafka, ours):
     """Returns a line for every unintended difference. Compares only the versions that both brokers serve."""
     lines, compared = [], 0
-    for group, questions in ours.items():
-        for question, answer in questions.items():
-            if question not in kafka[group]:
-                lines.append("%s: Kafka was not asked: %s" % (group, question))
+    for group, by_request in ours.items():
+        for request, response in by_request.items():
+            if request not in kafka[group]:
+                lines.append("%s: Kafka's response is not recorded: %s" % (group, request))
                 continue
             compared += 1
-            for place, expected, got in differences(kafka[group][question], answer):
-                if not any(re.match(title, question) and re.search(where, place) for title, where, _ in OTHERWISE):
-                    lines.append("%s%s: Kafka %.300s, Penstock %.300s" % (question, place, expected, got))
-    assert compared > 3000, "only %d answers to compare" % compared
+            for place, expected, got in differences(kafka[group][request], response):
+                if not any(re.match(title, request) and re.search(where, place) for title, where, _ in KNOWN_DIFFERENCES):
+                    lines.append("%s%s: Kafka %.300s, Penstock %.300s" % (request, place, expected, got))
+    assert compared > 3000, "only %d responses to compare" % compared
     return lines

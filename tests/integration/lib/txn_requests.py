@@ -1,4 +1,4 @@
-"""Transaction requests: one of the groups of questions.py."""
+"""Transaction requests: one of the groups of recorded_requests.py."""
 from penstock import batch, wait_for
 
 TRANSACTIONAL = 0x10
@@ -14,10 +14,10 @@ class Producer:
         self.id, self.epoch = self.begin()
 
     def begin(self):
-        answer = wait_for(lambda: (lambda found: found["errorCode"] not in PASSING and found)(self.k.call(
+        response = wait_for(lambda: (lambda found: found["errorCode"] not in PASSING and found)(self.k.call(
             "InitProducerId", 4, {"transactionalId": self.name, "transactionTimeoutMs": 60000})), "a producer id", 60)
-        assert OK(answer), answer
-        return answer["producerId"], answer["producerEpoch"]
+        assert OK(response), response
+        return response["producerId"], response["producerEpoch"]
 
     def who(self, **more):
         return dict({"transactionalId": self.name, "producerId": self.id, "producerEpoch": self.epoch}, **more)
@@ -36,15 +36,15 @@ class Producer:
     def open(self, partition=0, count=1):
         if not self.epochs:
             self.k.call("AddPartitionsToTxn", 3, self.partitions(partitions=[partition]))
-        answer = self.k.call("Produce", 12 if self.epochs else 9, self.records(partition=partition, count=count))
-        assert OK(answer["responses"][0]["partitionResponses"][0]), answer
+        response = self.k.call("Produce", 12 if self.epochs else 9, self.records(partition=partition, count=count))
+        assert OK(response["responses"][0]["partitionResponses"][0]), response
         return self
 
     def end(self, commit=True):
-        answer = self.k.call("EndTxn", 5 if self.epochs else 3, self.who(committed=commit))
-        assert OK(answer), answer
+        response = self.k.call("EndTxn", 5 if self.epochs else 3, self.who(committed=commit))
+        assert OK(response), response
         if self.epochs:
-            self.id, self.epoch = answer["producerId"], answer["producerEpoch"]
+            self.id, self.epoch = response["producerId"], response["producerEpoch"]
         return self.settled()
 
     def settled(self):
@@ -124,8 +124,8 @@ def writing(k):
             p = Producer(k, name)
             if prepare:
                 prepare(p)
-            answer = k.call("Produce", v, p.records(**more))["responses"][0]["partitionResponses"][0]
-            k.note("Produce %d: transactional, %s" % (v, title), {name: answer.get(name) for name in ("errorCode", "errorMessage")})
+            response = k.call("Produce", v, p.records(**more))["responses"][0]["partitionResponses"][0]
+            k.note("Produce %d: transactional, %s" % (v, title), {name: response.get(name) for name in ("errorCode", "errorMessage")})
 
 
 def offsets(k):
