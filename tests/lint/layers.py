@@ -21,7 +21,7 @@ LAYERS = {
     "common/os": "the operating system: clock, files, sockets, threads, logging",
     "common/auth": "TLS, key stores, JAAS, SCRAM",
     "common/http": "an HTTP client, for OAuth tokens and keys",
-    "protocol": "Kafka's messages and record batches; the rules of lag, resets and health",
+    "protocol": "Kafka's messages and record batches; how lag, offset resets and health are computed",
     "protocol/link": "connections to brokers, for the library and the daemon",
     "broker/net": "sockets, event loops, frames",
     "broker/log/files": "one file format each",
