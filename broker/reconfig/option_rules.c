@@ -214,7 +214,7 @@ static enum pst_status check_cluster_id(const struct broker_options *options, st
     const char *id = options->cluster_id;
     size_t length = strspn(id, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.+/=");
 
-    if (id[length] == '\0' && length <= CLUSTER_ID_LENGTH_MAX)
+    if (length <= CLUSTER_ID_LENGTH_MAX && id[length] == '\0')
         return PST_OK;
     return options_refuse(options, "penstock.cluster.id", reason,
                           "a cluster id (CLUSTER_ID) has at most %d letters, digits and characters of -_.+/=",

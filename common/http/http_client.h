@@ -39,16 +39,16 @@ struct http_client_response {
     char location[HTTP_LOCATION_BYTES_MAX]; /* "" if the header is missing or too long */
 };
 
-/* Sends the request and puts the response's body into `body`. Does not follow redirects. On PST_IO,
+/* Sends the request and puts the response's body into `ret`. Does not follow redirects. On PST_IO,
  * PST_TIMEOUT, PST_INVALID, PST_FULL, PST_DENIED (TLS) or PST_NOMEM, `reason`, which must be empty, says
  * why. */
 MUST_CHECK enum pst_status http_client_send(const struct http_client_request *request,
-                                            struct http_client_response *ret, struct buf *body,
+                                            struct http_client_response *response, struct buf *ret,
                                             struct buf *reason);
 
 /* Parses the bytes of a response that have arrived so far; `ended` means that no more will. Returns
  * PST_AGAIN if the response is incomplete, or PST_INVALID. */
-MUST_CHECK enum pst_status http_response_read(struct str bytes, bool ended, struct http_client_response *ret,
-                                              struct buf *body);
+MUST_CHECK enum pst_status http_response_read(struct str bytes, bool ended,
+                                              struct http_client_response *response, struct buf *ret);
 
 #endif
