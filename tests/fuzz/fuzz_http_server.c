@@ -60,7 +60,7 @@ static int connect_to_http(const struct target *target)
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    BUG_ON(fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0);
+    BUG_ON(fd < 0 || TEMP_FAILURE_RETRY(connect(fd, (struct sockaddr *)&address, sizeof address)) != 0);
     setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
     return fd;
 }

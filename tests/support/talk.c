@@ -24,7 +24,7 @@ struct talk talk_open(uint16_t port)
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    BUG_ON(fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0);
+    BUG_ON(fd < 0 || TEMP_FAILURE_RETRY(connect(fd, (struct sockaddr *)&address, sizeof address)) != 0);
     BUG_ON(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) != 0);
     return (struct talk){.fd = fd};
 }

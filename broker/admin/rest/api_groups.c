@@ -36,11 +36,11 @@ static void put_lag(struct http_call *call, struct str group, const struct group
     struct group_age age = group_lag_age(call->admin->api, lags, deadline_us);
     struct lag_series *history = series_lags(call->series);
     const struct lag_trend no_trend = {0};
-    struct lag_trend trend = history == NULL ? no_trend : lag_series_trend(history, group);
+    struct lag_trend recent = history == NULL ? no_trend : lag_series_trend(history, group);
     const struct lag_evidence evidence = {.total = lags->total,
                                           .has_members = has_members,
                                           .oldest_ms = age.is_complete ? age.oldest_ms : -1,
-                                          .waiting_s = trend.still_s};
+                                          .waiting_s = recent.still_s};
 
     json_put_text(to, "word", str_of(lag_verdict(&evidence)));
     json_put_known(to, "lag_records", lags->total.records);
@@ -48,7 +48,7 @@ static void put_lag(struct http_call *call, struct str group, const struct group
     json_put_bool(to, "lag_complete", lags->total.unknown == 0);
     put_age(to, age.oldest_ms);
     json_put_bool(to, "lag_s_complete", lags->total.unknown == 0 && age.is_complete);
-    json_put_number(to, "trend", trend.trend);
+    json_put_number(to, "trend", recent.trend);
 }
 
 /* ---- listing groups ---- */
