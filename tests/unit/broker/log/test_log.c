@@ -1088,7 +1088,7 @@ static void jitter_spreads_the_rolls_of_partitions(void **state)
 
     (void)state;
     for (int i = 0; i < 40; i++) {
-        char name[16];
+        char name[24];
 
         snprintf(name, sizeof name, "topic-%d", i);
         early += rolls_after(7500, 5000, name);

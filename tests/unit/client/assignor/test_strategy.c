@@ -16,8 +16,8 @@ struct fixture {
     struct strategy_topic topics[TOPICS_MAX];
     struct strategy_member members[MEMBERS_MAX];
     uint32_t subscriptions[MEMBERS_MAX][TOPICS_MAX];
-    char names[TOPICS_MAX][8];
-    char ids[MEMBERS_MAX][8];
+    char names[TOPICS_MAX][24];
+    char ids[MEMBERS_MAX][24];
     struct strategy_group group;
 };
 

@@ -300,7 +300,7 @@ static void every_partition_has_one_owner_as_members_come_and_go(void **state)
             add_topic(party, 1 + rand_r(&seed) % 40);
         for (int m = 1 + rand_r(&seed) % MEMBERS_MAX; m > 0; m--) {
             unsigned all = (1u << party->topic_count) - 1;
-            char name[8];
+            char name[16];
 
             snprintf(name, sizeof name, "m%d", m);
             add_member(party, name, NULL, equal || m == 1 ? all : 1 + (unsigned)rand_r(&seed) % all);
