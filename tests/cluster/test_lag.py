@@ -54,7 +54,7 @@ def remote_partitions_are_reported_with_their_leader() -> None:
 def an_unresponsive_leader_prevents_a_partial_reset() -> None:
     cluster.brokers[2].process.send_signal(signal.SIGSTOP)
     status, problem = reset(to="earliest")
-    assert status == 503 and "partition %d of t" % PARTITION_OF_LEADER[2] in problem["detail"], problem
+    assert status == 503 and "t %d: " % PARTITION_OF_LEADER[2] in problem["detail"], problem
     assert reset(to="earliest", topics={"t": [PARTITION_OF_LEADER[1], PARTITION_OF_LEADER[3]]})[1]["again"] == 14
     lags = {one["partition"]: one["lag"] for one in ours.get("/groups/%s/offsets" % GROUPS[0])["partitions"]}
     assert lags == {PARTITION_OF_LEADER[1]: 6, PARTITION_OF_LEADER[2]: None, PARTITION_OF_LEADER[3]: 3}, lags
