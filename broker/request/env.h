@@ -25,6 +25,7 @@ struct quotas;
 struct dir_moves;
 struct peers;
 struct add_partitions_manager;
+struct shares;
 
 /* Counts the creations of topics with many partitions, which run in steps and finish in order. Control
  * thread. */
@@ -54,6 +55,7 @@ struct api_env {
     struct producer_ids *producer_ids;
     struct coordinator *groups;
     struct coordinator *txns;
+    struct shares *shares;
     struct add_partitions_manager *add_partitions_manager;
     struct copy_limits *copy_limits;             /* replication throttles; NULL on a standalone broker */
     const struct listener_addresses *advertised; /* indexed by listener */

@@ -53,6 +53,9 @@ void api_handle_offset_for_leader_epoch(struct call *call);
 void api_handle_produce(struct call *call);
 void api_handle_sasl_authenticate(struct call *call);
 void api_handle_sasl_handshake(struct call *call);
+void api_handle_share_acknowledge(struct call *call);
+void api_handle_share_fetch(struct call *call);
+void api_handle_share_group_state(struct call *call); /* the five requests to a share coordinator */
 void api_handle_sync_group(struct call *call);
 void api_handle_txn_offset_commit(struct call *call);
 void api_handle_unregister_broker(struct call *call);

@@ -19,6 +19,8 @@ struct session {
     uint16_t listener;
     bool open;                 /* requests are served: the client has authenticated, or does not need to */
     struct sasl_session *auth; /* see sasl.h; NULL if the listener does not use SASL */
+    /* closes the connection's share sessions (broker/api/share); NULL until it has sent a ShareFetch */
+    struct share_connection *share;
     /* what the client reports about itself, for operators; null until it has done so */
     struct str client_id;
     struct str software;
