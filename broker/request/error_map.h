@@ -3,9 +3,8 @@
 #ifndef PENSTOCK_BROKER_REQUEST_ERROR_MAP_H
 #define PENSTOCK_BROKER_REQUEST_ERROR_MAP_H
 
-#include "broker/log/log.h"
+#include "broker/partition/append_error.h"
 
-int16_t error_of_append(enum append_outcome outcome);
 int16_t error_of_status(enum pst_status status);
 
 #endif

@@ -1,0 +1,91 @@
+/* Extra configs: the topic and group settings that Kafka's controllers do not know (extra_configs.def).
+ *
+ * The controllers refuse such names for a topic or a group, but accept any name for a cluster-wide broker
+ * setting. So the metadata has them as "penstock.config.topic.<topic id>.<name>" and
+ * "penstock.config.group.<group id>.<name>", and the API shows them as settings of the topic or group.
+ *
+ * A lookup is a binary search and allocates nothing. A change appears in a metadata delta as a change of the
+ * broker resource "". Strings point into the image or are static. Thread: any. */
+#ifndef PENSTOCK_BROKER_METADATA_EXTRA_CONFIGS_H
+#define PENSTOCK_BROKER_METADATA_EXTRA_CONFIGS_H
+
+#include "broker/metadata/image/image.h"
+#include "common/buf.h"
+
+#define EXTRA_CONFIGS_MAX     20000 /* of all topics and groups together */
+#define EXTRA_VALUE_BYTES_MAX 1024
+#define EXTRA_GROUP_BYTES_MAX 255 /* a group with a longer id has no extra configs */
+#define EXTRA_LIST_ITEMS_MAX  32
+#define EXTRA_KEY_BYTES_MAX   384
+
+enum extra_config {
+#define EXTRA_CONFIG(id, ...) EXTRA_##id,
+#include "broker/metadata/extra_configs.def"
+#undef EXTRA_CONFIG
+    EXTRA_CONFIG_COUNT
+};
+
+enum extra_type {
+    EXTRA_BOOL,
+    EXTRA_LONG,
+    EXTRA_LONG_LIST,  /* "1000,5000" */
+    EXTRA_TOPIC_NAME, /* empty: none */
+    EXTRA_FILTER,     /* "tag:a|b"; see extra_filter_matches */
+    EXTRA_ORDER,      /* "none" or "key" */
+    EXTRA_INDEX_LIST, /* "key,header:order-id" */
+};
+
+struct extra_config_row {
+    const char *name;
+    enum metadata_resource resource;
+    enum extra_type type;
+    int64_t min; /* of a number, or of each number of a list */
+    int64_t max;
+    const char *initial;
+    const char *text;
+};
+
+extern const struct extra_config_row extra_config_rows[EXTRA_CONFIG_COUNT];
+
+/* ---- reading ---- */
+
+/* `owner` is a group id for a group setting, and a topic's name for a topic setting.
+ *
+ * Returns the value as it was set, or a null string if it is not set or the topic does not exist. */
+struct str extra_config_stored(const struct metadata_image *image, enum extra_config which, struct str owner);
+/* Returns the value in effect, which is always valid and never null: the default replaces a value that is
+ * missing, or invalid because it was written directly to the controllers. A list comes without brackets:
+ * iterate with str_next_item over str_items(value). */
+struct str extra_config_text(const struct metadata_image *image, enum extra_config which, struct str owner);
+/* Like extra_config_text, for EXTRA_LONG and EXTRA_BOOL (0 or 1). */
+int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner);
+
+/* Returns true if the filter is empty, or if a header has the filter's name and one of its values.
+ * `raw_headers` is that of a struct record. */
+bool extra_filter_matches(struct str filter, struct str raw_headers);
+
+/* ---- validating and storing ---- */
+
+/* Returns EXTRA_CONFIG_COUNT if the name is not that of an extra config of this resource type. */
+enum extra_config extra_config_find(enum metadata_resource resource, struct str name);
+/* Returns false if the value is invalid, after appending a message to `reason`, which may be NULL. */
+bool extra_config_is_valid(enum extra_config which, struct str value, struct buf *reason);
+
+/* Returns the name of the broker setting, written to `room`. `topic_id` is read for a topic setting and
+ * `group` for a group setting. Returns a null string if the group id is too long. */
+struct str extra_config_key(enum extra_config which, const struct uuid *topic_id, struct str group,
+                            char room[EXTRA_KEY_BYTES_MAX]);
+/* Returns true for the names of broker settings that are reserved for extra configs. */
+bool extra_key_is_reserved(struct str key);
+
+struct extra_entry {
+    struct str key;
+    enum extra_config which;
+    struct uuid topic_id; /* of a topic setting; the topic may have been deleted */
+    struct str group;     /* of a group setting */
+};
+
+/* Iterates over all stored extra configs. Start with *cursor = 0; returns false at the end. */
+bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
+
+#endif
