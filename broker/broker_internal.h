@@ -5,6 +5,7 @@
 #include "broker/broker.h"
 #include "broker/http/context.h"
 #include "broker/reconfig/config_rules.h"
+#include "broker/reconfig/extra_sweep.h"
 #include "broker/security/acl/acl_authorizer.h"
 #include "broker/server/cluster.h"
 #include "broker/server/health.h"
@@ -25,6 +26,7 @@ struct broker {
     struct acl_authorizer *authorizer; /* NULL: every request is allowed */
     struct marker_router marker_router;
     struct replica_manager replicas;
+    struct extra_sweep extra_sweep;
     struct health health;
     struct admin admin;
     struct http_server *http; /* NULL: not configured */

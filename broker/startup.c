@@ -357,6 +357,10 @@ static void broker_registered(struct metadata_op *op)
         status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
     if (status == PST_OK)
         status = metadata_subscribe(broker->api.metadata, options_follow, broker);
+    broker->extra_sweep = (struct extra_sweep){
+        .metadata = broker->api.metadata, .control = broker->api.control, .node_id = broker->api.node_id};
+    if (status == PST_OK)
+        status = follow_metadata(broker, extra_sweep_follow, &broker->extra_sweep);
     if (status == PST_OK)
         status = follow_security(broker);
     if (status == PST_OK && broker->api.peers != NULL) { /* only the controllers begin leader epochs */

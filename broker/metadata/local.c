@@ -574,6 +574,7 @@ static const struct metadata_provider local_provider = {
     .assign_directories = local_assign_directories,
     .raise_leader_epochs = local_raise_leader_epochs,
     .allocate_producer_ids = local_allocate_producer_ids,
+    .store_extra_configs = local_store_extra_configs,
 };
 
 /* Loads the metadata. With `begin`, also begins a new epoch, after which the log may be written. Sets *ret

@@ -1,6 +1,7 @@
 /* Alters configurations. The rules, error codes and messages are those of Kafka's controller. */
 #include "broker/metadata/local.h"
 
+#include "broker/metadata/extra_configs.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 
@@ -224,6 +225,12 @@ static void add_config_change(struct local_write *write, const struct metadata_a
     local_write_add(write, RECORD_CONFIG, 0, &config_record_schema, &record);
 }
 
+/* Only metadata_store_extra_configs changes these. */
+static bool is_kept_apart(const struct metadata_altered_resource *resource, struct str name)
+{
+    return resource->type == METADATA_RESOURCE_BROKER && extra_key_is_reserved(name);
+}
+
 /* Adds a record for each difference between the current settings and the draft. */
 static void add_changes(struct local_write *write, const struct metadata_altered_resource *resource,
                         const struct metadata_configs *now, const struct draft *draft)
@@ -233,7 +240,7 @@ static void add_changes(struct local_write *write, const struct metadata_altered
             add_config_change(write, resource, draft->configs[i].name, draft->configs[i].value);
     }
     for (unsigned i = 0; now != NULL && i < now->count; i++) {
-        if (draft_find(draft, now->configs[i].name) == NULL)
+        if (!is_kept_apart(resource, now->configs[i].name) && draft_find(draft, now->configs[i].name) == NULL)
             add_config_change(write, resource, now->configs[i].name, str_null());
     }
 }
@@ -258,8 +265,10 @@ static void alter_resource(struct metadata *md, struct local_write *write,
         refuse_resource(resource, KAFKA_POLICY_VIOLATION, no_memory);
         return;
     }
-    for (unsigned i = 0; now != NULL && !resource->replace && i < now->count; i++)
-        draft.configs[draft.count++] = now->configs[i];
+    for (unsigned i = 0; now != NULL && !resource->replace && i < now->count; i++) {
+        if (!is_kept_apart(resource, now->configs[i].name))
+            draft.configs[draft.count++] = now->configs[i];
+    }
     for (int32_t i = 0; i < resource->change_count && resource->error == KAFKA_NONE; i++)
         change_one(md, resource, &resource->changes[i], &draft, arena);
     if (resource->error == KAFKA_NONE && draft.count > METADATA_CONFIGS_MAX)
@@ -291,5 +300,19 @@ void metadata_alter_configs(struct metadata *md, struct metadata_altered_resourc
         if (resources[i].error == KAFKA_NONE)
             refuse_resource(&resources[i], op->error, op->error_text);
     }
+    metadata_complete(md, op);
+}
+
+void local_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
+                               struct arena *arena, struct metadata_op *op)
+{
+    const struct metadata_altered_resource all = {.type = METADATA_RESOURCE_BROKER, .name = STR_LITERAL("")};
+    struct local_write write;
+
+    (void)arena;
+    local_write_begin(md, &write);
+    for (unsigned i = 0; i < count; i++)
+        add_config_change(&write, &all, configs[i].name, configs[i].value);
+    local_write_end(&write, false, op);
     metadata_complete(md, op);
 }

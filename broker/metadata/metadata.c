@@ -1,5 +1,6 @@
 #include "broker/metadata/metadata_internal.h"
 
+#include "broker/metadata/extra_configs.h"
 #include "broker/metadata/local_log.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
@@ -233,4 +234,20 @@ void metadata_raise_leader_epochs(struct metadata *md, const struct metadata_lea
 void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op)
 {
     md->provider->allocate_producer_ids(md, ret_first, op);
+}
+
+void metadata_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
+                                  struct arena *arena, struct metadata_op *op)
+{
+    const struct metadata_configs *all =
+        metadata_configs_find(md->image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+    unsigned added = 0;
+
+    for (unsigned i = 0; i < count; i++)
+        added += !str_is_null(configs[i].value) && str_is_null(metadata_config_get(all, configs[i].name));
+    if (added > 0 && added + (all == NULL ? 0 : all->count) > EXTRA_CONFIGS_MAX)
+        metadata_complete_with(md, op, KAFKA_POLICY_VIOLATION,
+                               "The cluster has too many such settings; delete some first.");
+    else
+        md->provider->store_extra_configs(md, configs, count, arena, op);
 }

@@ -32,6 +32,8 @@ struct metadata_provider {
     void (*raise_leader_epochs)(struct metadata *md, const struct metadata_leader_epoch *epochs,
                                 unsigned count, struct metadata_op *op);
     void (*allocate_producer_ids)(struct metadata *md, int64_t *ret_first, struct metadata_op *op);
+    void (*store_extra_configs)(struct metadata *md, const struct metadata_config *configs, unsigned count,
+                                struct arena *arena, struct metadata_op *op);
 };
 
 struct subscription {

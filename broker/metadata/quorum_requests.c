@@ -6,6 +6,7 @@
 #include "msg/allocate_producer_ids.h"
 #include "msg/assign_replicas_to_dirs.h"
 #include "msg/create_topics.h"
+#include "msg/incremental_alter_configs.h"
 
 #include <stdlib.h>
 
@@ -43,6 +44,11 @@ struct quorum_call {
             unsigned count;
             unsigned sent; /* assignments sent so far, including the current request */
         } assign;
+        struct {
+            struct incremental_alter_configs_request body;
+            struct incremental_alter_configs_request_alter_configs_resource resource;
+            struct arena *arena;
+        } extra;
     } of;
 };
 
@@ -295,6 +301,78 @@ void quorum_create_topics(struct metadata *md, struct metadata_new_topic *topics
     }
     call->is_misdirected = create_is_misdirected;
     send_call(call, API_CREATE_TOPICS, CREATE_TOPICS_SENT, body, topics_created);
+}
+
+/* ---- extra configs ---- */
+
+static bool alter_is_misdirected(const void *message)
+{
+    const struct incremental_alter_configs_response *response = message;
+
+    return response->responses_count > 0 && response->responses[0].error_code == KAFKA_NOT_CONTROLLER;
+}
+
+static void extra_configs_stored(struct peer_request *request, link_err_t error, const char *text,
+                                 const void *message)
+{
+    struct quorum_call *call = CONTAINER_OF(request, struct quorum_call, request);
+    const struct incremental_alter_configs_response *response = message;
+
+    (void)text;
+    if (error != LINK_ERR_NONE || response->responses_count != 1)
+        settle_call(call, KAFKA_REQUEST_TIMED_OUT, no_response);
+    else if (response->responses[0].error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+        settle_call(call, KAFKA_CLUSTER_AUTHORIZATION_FAILED,
+                    "The brokers' own user needs the permission AlterConfigs on the cluster.");
+    else
+        settle_call(call, response->responses[0].error_code,
+                    arena_str_dup(call->of.extra.arena, response->responses[0].error_message));
+}
+
+static bool image_has_extra_configs(struct quorum_metadata *quorum, struct quorum_wait *wait)
+{
+    const struct incremental_alter_configs_request_alter_configs_resource *resource =
+        &CONTAINER_OF(wait, struct quorum_call, wait)->of.extra.resource;
+    const struct metadata_configs *all =
+        metadata_configs_find(quorum->md.image, METADATA_RESOURCE_BROKER, resource->resource_name);
+
+    for (int32_t i = 0; i < resource->configs_count; i++) {
+        if (!str_equal(metadata_config_get(all, resource->configs[i].name), resource->configs[i].value))
+            return false;
+    }
+    return true;
+}
+
+static void wait_for_extra_configs(struct quorum_call *call)
+{
+    wait_for_image(call, image_has_extra_configs);
+}
+
+void quorum_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
+                                struct arena *arena, struct metadata_op *op)
+{
+    struct quorum_call *call = new_call(md, op);
+    struct incremental_alter_configs_request_alterable_config *changes;
+
+    if (call == NULL)
+        return;
+    call->memory = changes = calloc(count + 1, sizeof *changes);
+    if (changes == NULL) {
+        end_quorum_call(call, KAFKA_UNKNOWN_SERVER_ERROR, "out of memory");
+        return;
+    }
+    for (unsigned i = 0; i < count; i++)
+        changes[i] = (struct incremental_alter_configs_request_alterable_config){
+            configs[i].name, str_is_null(configs[i].value) ? METADATA_CONFIG_DELETE : METADATA_CONFIG_SET,
+            configs[i].value};
+    call->of.extra.arena = arena;
+    call->of.extra.resource = (struct incremental_alter_configs_request_alter_configs_resource){
+        METADATA_RESOURCE_BROKER, STR_LITERAL(""), changes, (int32_t)count};
+    call->of.extra.body = (struct incremental_alter_configs_request){.resources = &call->of.extra.resource,
+                                                                     .resources_count = 1};
+    call->next = wait_for_extra_configs;
+    call->is_misdirected = alter_is_misdirected;
+    send_call(call, API_INCREMENTAL_ALTER_CONFIGS, 1, &call->of.extra.body, extra_configs_stored);
 }
 
 /* ---- directories ---- */

@@ -181,8 +181,8 @@ static void relay_controller_response(struct forwarding *forwarding, int16_t err
 
 /* The controller does not see this broker's defaults and would apply its own. A default of 1 is left to
  * the controller, because Kafka's sample configuration files set that value. */
-static void fill_topic_defaults(const struct broker_options *options,
-                                const struct create_topics_request *request)
+void forward_fill_topic_defaults(const struct broker_options *options,
+                                 const struct create_topics_request *request)
 {
     int64_t partitions = OPTION_NOW(options, num_partitions);
 
@@ -237,7 +237,7 @@ void forward_call(struct call *call)
                                       .timeout_ms = FORWARD_TIMEOUT_MS,
                                       .on_response = relay_controller_response};
     if (call->row->key == API_CREATE_TOPICS)
-        fill_topic_defaults(call->env->options, call->request);
+        forward_fill_topic_defaults(call->env->options, call->request);
     if (call->row->key == API_CREATE_TOPICS || forwarding->version != call->version) {
         forwarding->body = call->request;
         forward_request(forwarding);

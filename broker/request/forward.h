@@ -15,6 +15,11 @@
  * that Kafka 4 supports. */
 void forward_call(struct call *call);
 
+/* Puts this broker's num.partitions and default.replication.factor into the request, as forward_call does. */
+struct create_topics_request;
+void forward_fill_topic_defaults(const struct broker_options *options,
+                                 const struct create_topics_request *request);
+
 /* Narrows a row's version range to the versions that forward_call can get served. *low > *high means that
  * there are none. */
 void forward_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, int16_t *high);

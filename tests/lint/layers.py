@@ -38,6 +38,7 @@ LAYERS = {
     "broker/quota": "client quotas",
     "broker/partition": "a served partition: leadership, ISR, high watermark",
     "broker/replication": "fetches from leaders, reports ISR changes, repairs replicas",
+    "broker/relay": "delayed delivery and derived topics",
     "broker/coordinator": "state machines on internal topics, for groups and transactions",
     "broker/share": "share groups' records: acquisition, acknowledgement, the share coordinator",
     "broker/group/core": "a group and its offsets",

@@ -5,8 +5,9 @@
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
-#include "broker/metadata/image/image.h"
+#include "broker/metadata/extra_configs.h"
 #include "broker/options/options.h"
+#include "broker/partition/topic_config.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"
 #include "protocol/api.h"
@@ -49,6 +50,21 @@ static struct owner topic_of_path(const struct http_call *call)
 
 /* ---- describing settings ---- */
 
+/* DescribeConfigs lists an extra config that is not set only if the request names it. */
+static void name_topic_settings(struct arena *arena, struct describe_configs_request_resource *resource)
+{
+    unsigned count;
+    const struct topic_config_row *rows = topic_config_rows(&count);
+    struct str *names = arena_array(arena, count + EXTRA_CONFIG_COUNT, sizeof *names);
+
+    if (names == NULL)
+        return;
+    for (unsigned i = 0; i < count + EXTRA_CONFIG_COUNT; i++)
+        names[i] = str_of(i < count ? rows[i].name : extra_config_rows[i - count].name);
+    resource->configuration_keys = names;
+    resource->configuration_keys_count = (int32_t)(count + EXTRA_CONFIG_COUNT);
+}
+
 static bool fetch_settings(struct http_call *call, struct owner owner, struct describe_configs_response *ret)
 {
     struct describe_configs_request_resource resource;
@@ -58,6 +74,8 @@ static bool fetch_settings(struct http_call *call, struct owner owner, struct de
     resource.resource_type = (int8_t)owner.type;
     resource.resource_name = owner.name;
     resource.configuration_keys_count = -1;
+    if (owner.type == METADATA_RESOURCE_TOPIC)
+        name_topic_settings(call->arena, &resource);
     message_init(&describe_configs_request_schema, &request);
     request.resources = &resource;
     request.resources_count = 1;
@@ -350,7 +368,11 @@ struct made_changes {
 static struct str stored_value(const struct metadata_image *image, enum metadata_resource type,
                                struct str resource, struct str name)
 {
-    return metadata_config_get(metadata_configs_find(image, type, resource), name);
+    enum extra_config extra = extra_config_find(type, name);
+
+    return extra != EXTRA_CONFIG_COUNT
+               ? extra_config_stored(image, extra, resource)
+               : metadata_config_get(metadata_configs_find(image, type, resource), name);
 }
 
 static bool has_changes(const struct metadata_image *image, const void *arg)

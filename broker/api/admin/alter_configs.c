@@ -1,6 +1,8 @@
 /* AlterConfigs, IncrementalAlterConfigs.  Thread: control. */
+#include "broker/api/admin/alter_request.h"
 #include "broker/api/admin/broker_loggers.h"
 #include "broker/api/admin/config_resource.h"
+#include "broker/api/admin/extra_changes.h"
 #include "broker/reconfig/broker_config_rules.h"
 #include "broker/request/change_log.h"
 #include "broker/request/forward.h"
@@ -114,6 +116,7 @@ struct alteration {
     bool validate_only;
     void *results; /* the response's results, allocated before anything is changed */
     struct forwarding forwarding;
+    struct extra_changes extras;
 };
 
 typedef struct incremental_alter_configs_response_alter_configs_resource_response incremental_result;
@@ -188,9 +191,9 @@ static struct alteration *read_alteration(struct call *call)
     return alteration;
 }
 
-static void respond_to_alteration(struct metadata_op *op)
+static void respond_to_alteration(struct extra_changes *extras)
 {
-    const struct alteration *alteration = CONTAINER_OF(op, struct alteration, op);
+    const struct alteration *alteration = CONTAINER_OF(extras, struct alteration, extras);
     struct call *call = alteration->call;
 
     CALL_RESPONSE(incremental_alter_configs_response, incremental);
@@ -202,8 +205,6 @@ static void respond_to_alteration(struct metadata_op *op)
         const struct metadata_altered_resource *resource = &alteration->resources[i];
         struct str message = resource->error == KAFKA_NONE ? str_null() : str_of(resource->error_text);
 
-        if (resource->error == KAFKA_NONE && !alteration->validate_only)
-            change_log_configs(call, resource);
         if (is_incremental(call))
             incremental.responses[i] =
                 (incremental_result){resource->error, message, (int8_t)resource->type, resource->name};
@@ -214,32 +215,32 @@ static void respond_to_alteration(struct metadata_op *op)
     call_respond(call, is_incremental(call) ? (const void *)&incremental : (const void *)&whole);
 }
 
+static void store_altered_extras(struct call *call)
+{
+    extra_changes_store(&((struct alteration *)call->state)->extras);
+}
+
+/* Runs on the control thread, or on the peers' thread. */
+static void end_alteration(struct metadata_op *op)
+{
+    struct alteration *alteration = CONTAINER_OF(op, struct alteration, op);
+
+    for (size_t i = 0; i < alteration->count && !alteration->validate_only; i++) {
+        if (alteration->resources[i].error == KAFKA_NONE)
+            change_log_configs(alteration->call, &alteration->resources[i]);
+    }
+    alteration->call->state = alteration;
+    if (alteration->validate_only || alteration->extras.first == NULL)
+        respond_to_alteration(&alteration->extras);
+    else if (alteration->call->env->peers == NULL)
+        store_altered_extras(alteration->call);
+    else
+        call_on_control(alteration->call, store_altered_extras);
+}
+
 static bool is_resource_settled(const struct metadata_altered_resource *resource)
 {
     return resource->done || resource->error != KAFKA_NONE;
-}
-
-/* Removes the resources that already have a result from call->request, which then goes to the controller.
- * Returns how many remain. */
-static int32_t drop_settled(const struct alteration *alteration)
-{
-    struct incremental_alter_configs_request *incremental = alteration->call->request;
-    struct alter_configs_request *whole = alteration->call->request;
-    int32_t left = 0;
-
-    for (size_t i = 0; i < alteration->count; i++) {
-        if (is_resource_settled(&alteration->resources[i]))
-            continue;
-        if (is_incremental(alteration->call))
-            incremental->resources[left++] = incremental->resources[i];
-        else
-            whole->resources[left++] = whole->resources[i];
-    }
-    if (is_incremental(alteration->call))
-        incremental->resources_count = left;
-    else
-        whole->resources_count = left;
-    return left;
 }
 
 static void settle_resource(struct alteration *alteration, int8_t type, struct str name, int16_t error,
@@ -262,7 +263,7 @@ static void read_controller_response(struct alteration *alteration, const void *
     const struct incremental_alter_configs_response *incremental = response;
     const struct alter_configs_response *whole = response;
 
-    if (is_incremental(alteration->call)) {
+    if (alteration->forwarding.api_key == API_INCREMENTAL_ALTER_CONFIGS) {
         for (int32_t i = 0; i < incremental->responses_count; i++)
             settle_resource(alteration, incremental->responses[i].resource_type,
                             incremental->responses[i].resource_name, incremental->responses[i].error_code,
@@ -315,7 +316,25 @@ static void alteration_forwarded(struct forwarding *forwarding, int16_t error, c
         resource->error = error == KAFKA_NONE ? KAFKA_UNKNOWN_SERVER_ERROR : error;
         resource->error_text = kafka_error_text(resource->error);
     }
-    respond_to_alteration(&alteration->op);
+    end_alteration(&alteration->op);
+}
+
+static void forward_alteration(struct alteration *alteration)
+{
+    struct forwarding *forwarding = &alteration->forwarding;
+    size_t left = 0;
+
+    for (size_t i = 0; i < alteration->count; i++)
+        left += !is_resource_settled(&alteration->resources[i]);
+    *forwarding = (struct forwarding){
+        .call = alteration->call, .timeout_ms = FORWARD_TIMEOUT_MS, .on_response = alteration_forwarded};
+    if (left == 0)
+        end_alteration(&alteration->op);
+    else if (alter_request_fill(forwarding, alteration->resources, alteration->count,
+                                alteration->validate_only))
+        forward_request(forwarding);
+    else
+        call_fail(alteration->call, "out of memory");
 }
 
 void api_handle_alter_configs(struct call *call)
@@ -327,19 +346,13 @@ void api_handle_alter_configs(struct call *call)
         return;
     }
     alter_loggers(alteration);
-    if (call->env->peers == NULL) {
-        alteration->op.done = respond_to_alteration;
+    alteration->extras = (struct extra_changes){.call = call, .stored = respond_to_alteration};
+    for (size_t i = 0; i < alteration->count; i++)
+        extra_changes_take(&alteration->extras, &alteration->resources[i], false);
+    alteration->op.done = end_alteration;
+    if (call->env->peers == NULL)
         metadata_alter_configs(call->env->metadata, alteration->resources, (unsigned)alteration->count,
                                alteration->validate_only, call->arena, &alteration->op);
-    } else if (drop_settled(alteration) == 0) {
-        respond_to_alteration(&alteration->op);
-    } else {
-        alteration->forwarding = (struct forwarding){.call = call,
-                                                     .api_key = call->row->key,
-                                                     .version = call->version,
-                                                     .body = call->request,
-                                                     .timeout_ms = FORWARD_TIMEOUT_MS,
-                                                     .on_response = alteration_forwarded};
-        forward_request(&alteration->forwarding);
-    }
+    else
+        forward_alteration(alteration);
 }

@@ -302,6 +302,26 @@ bool config_entry_of_kept(const struct config_sources *sources, const struct kep
     return finish_entry(sources, ret);
 }
 
+bool config_entry_of_extra(const struct config_sources *sources, const struct extra_config_row *row,
+                           struct str stored, config_entry *ret)
+{
+    int8_t own = row->resource == METADATA_RESOURCE_TOPIC ? SOURCE_TOPIC : SOURCE_GROUP;
+
+    if (!begin_entry(sources, row->name, row->text, ret))
+        return false;
+    ret->value = str_is_null(stored) ? str_of(row->initial) : stored;
+    ret->config_source = str_is_null(stored) ? SOURCE_DEFAULT : own;
+    ret->config_type = row->type == EXTRA_BOOL                                         ? TYPE_BOOLEAN
+                       : row->type == EXTRA_LONG                                       ? TYPE_LONG
+                       : row->type == EXTRA_LONG_LIST || row->type == EXTRA_INDEX_LIST ? TYPE_LIST
+                                                                                       : TYPE_STRING;
+    if (sources->synonyms) {
+        add_synonym(ret, ret->name, stored, own);
+        add_synonym(ret, ret->name, str_of(row->initial), SOURCE_DEFAULT);
+    }
+    return finish_entry(sources, ret);
+}
+
 bool config_entry_of_client_metrics(const struct config_sources *sources,
                                     const struct client_metrics_row *row, const struct metadata_configs *own,
                                     config_entry *ret)

@@ -5,7 +5,7 @@
 
 #include "broker/group/core/group_config.h"
 #include "broker/group/core/kept_configs.h"
-#include "broker/metadata/image/image.h"
+#include "broker/metadata/extra_configs.h"
 #include "broker/options/options.h"
 #include "broker/partition/topic_config.h"
 #include "broker/reconfig/client_metrics.h"
@@ -60,6 +60,9 @@ bool config_entry_of_group(const struct config_sources *sources, const struct gr
 /* For a group setting that is stored but has no effect. */
 bool config_entry_of_kept(const struct config_sources *sources, const struct kept_config *row,
                           struct str value, config_entry *ret);
+/* `stored` is the topic's or group's own value, or null. */
+bool config_entry_of_extra(const struct config_sources *sources, const struct extra_config_row *row,
+                           struct str stored, config_entry *ret);
 /* For a client metrics subscription; `own` is as for groups. */
 bool config_entry_of_client_metrics(const struct config_sources *sources,
                                     const struct client_metrics_row *row, const struct metadata_configs *own,

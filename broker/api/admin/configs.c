@@ -74,7 +74,7 @@ static bool add_altered(const struct config_sources *sources, const struct metad
 
         if (key == NULL)
             return false;
-        if (is_config_wanted(resource, config->name) && !shown &&
+        if (is_config_wanted(resource, config->name) && !shown && !extra_key_is_reserved(config->name) &&
             (!unknown_only || !is_in_force(sources, key)) &&
             !config_entry_of_altered(sources, config, !unknown_only,
                                      &result->configs[result->configs_count++]))
@@ -222,6 +222,36 @@ static bool describe_client_metrics(const struct config_sources *sources, const 
     return true;
 }
 
+/* Adds the extra configs that are set, or that the request names. The others are left out, because tools copy
+ * the whole list to other clusters. */
+static bool add_extra_configs(const struct config_sources *sources, const struct metadata_image *image,
+                              const describe_resource *resource, describe_result *result)
+{
+    size_t count = (size_t)result->configs_count;
+    config_entry *grown = NULL;
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT && result->error_code == KAFKA_NONE; i++) {
+        const struct extra_config_row *row = &extra_config_rows[i];
+        struct str stored;
+
+        if ((int8_t)row->resource != resource->resource_type ||
+            !is_config_wanted(resource, str_of(row->name)))
+            continue;
+        stored = extra_config_stored(image, (enum extra_config)i, resource->resource_name);
+        if (str_is_null(stored) && resource->configuration_keys_count <= 0)
+            continue;
+        if (grown == NULL) {
+            grown = arena_array(sources->call->arena, count + EXTRA_CONFIG_COUNT, sizeof *grown);
+            if (grown == NULL)
+                return false;
+            result->configs = memcpy(grown, result->configs, count * sizeof *grown);
+        }
+        if (!config_entry_of_extra(sources, row, stored, &grown[result->configs_count++]))
+            return false;
+    }
+    return true;
+}
+
 static bool describe_resource_configs(const struct config_sources *sources,
                                       const struct metadata_image *image, const describe_resource *resource,
                                       describe_result *result)
@@ -239,13 +269,15 @@ static bool describe_resource_configs(const struct config_sources *sources,
     }
     switch (resource->resource_type) {
     case METADATA_RESOURCE_TOPIC:
-        return describe_topic_configs(sources, image, resource, result);
+        return describe_topic_configs(sources, image, resource, result) &&
+               add_extra_configs(sources, image, resource, result);
     case METADATA_RESOURCE_BROKER:
         return describe_broker(sources, resource, result);
     case METADATA_RESOURCE_BROKER_LOGGER:
         return describe_loggers(sources->call, resource, result);
     case METADATA_RESOURCE_GROUP:
-        return describe_group_configs(sources, image, resource, result);
+        return describe_group_configs(sources, image, resource, result) &&
+               add_extra_configs(sources, image, resource, result);
     case METADATA_RESOURCE_CLIENT_METRICS:
         return describe_client_metrics(sources, image, resource, result);
     default:

@@ -1,4 +1,5 @@
 /* ListConfigResources: the resources that have, or can have, their own settings. */
+#include "broker/metadata/extra_configs.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
@@ -52,6 +53,23 @@ static bool add_configs(void *arg, const struct metadata_configs *configs)
     return configs->type != list->type || add_resource(list, configs->name);
 }
 
+/* Adds the groups that have only extra configs, each for the first one that it has. */
+static void add_extra_groups(struct resource_list *list, const struct metadata_image *image)
+{
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; !list->failed && extra_config_next(image, &cursor, &entry);) {
+        bool is_listed = str_is_null(entry.group) ||
+                         metadata_configs_find(image, METADATA_RESOURCE_GROUP, entry.group) != NULL;
+
+        for (int i = 0; i < (int)entry.which && !is_listed; i++)
+            is_listed = extra_config_rows[i].resource == METADATA_RESOURCE_GROUP &&
+                        !str_is_null(extra_config_stored(image, (enum extra_config)i, entry.group));
+        if (!is_listed)
+            add_resource(list, entry.group);
+    }
+}
+
 /* Returns the requested types as a bit set in *ret; each type is a power of two. Returns false if a type
  * is unknown. */
 static bool wanted_types(const struct call *call, unsigned *ret)
@@ -100,6 +118,8 @@ void api_handle_list_config_resources(struct call *call)
             add_resource(&list, str_of(arena_printf(call->arena, "%d", call->env->node_id)));
         else
             metadata_configs_each(image, add_configs, &list);
+        if (types[i] == METADATA_RESOURCE_GROUP)
+            add_extra_groups(&list, image);
     }
     if (list.failed)
         call_fail(call, "out of memory");

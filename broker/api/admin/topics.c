@@ -1,6 +1,7 @@
 /* CreateTopics, CreatePartitions: turn the request into metadata operations and report their results.
  * Thread: control. */
 #include "broker/api/admin/config_entries.h"
+#include "broker/api/admin/extra_creation.h"
 #include "broker/options/options.h"
 #include "broker/partition/topic_config.h"
 #include "broker/request/call_access.h"
@@ -104,6 +105,7 @@ struct topic_creation {
     const struct repeated *repeated;
     struct metadata_new_topic *topics;
     struct create_topics_response response;
+    struct extra_creation *extras; /* NULL: the request has no extra config */
 };
 
 static bool add_result(struct call *call, struct topic_creation *creation, uint32_t index)
@@ -164,10 +166,15 @@ static bool add_created(struct call *call, struct sliced *sliced, uint32_t from,
 
 static void end_creation(struct call *call, struct sliced *sliced)
 {
-    call_respond(call, &CONTAINER_OF(sliced, struct topic_creation, sliced)->response);
+    struct topic_creation *creation = CONTAINER_OF(sliced, struct topic_creation, sliced);
+
+    if (creation->extras != NULL)
+        extra_creation_end(creation->extras, &creation->response);
+    else
+        call_respond(call, &creation->response);
 }
 
-void api_handle_create_topics(struct call *call)
+static void create_topics_here(struct call *call, struct extra_creation *extras)
 {
     const struct create_topics_request *request = call->request;
     uint32_t count = (uint32_t)request->topics_count;
@@ -183,6 +190,7 @@ void api_handle_create_topics(struct call *call)
                                        .end = end_creation,
                                        .count = count};
     creation->request = request;
+    creation->extras = extras;
     creation->repeated = repeated_topics(call);
     creation->topics = arena_array(call->arena, count, sizeof *creation->topics);
     creation->response.topics = arena_array(call->arena, count, sizeof *creation->response.topics);
@@ -193,12 +201,28 @@ void api_handle_create_topics(struct call *call)
 
         if (!prepare_topic(call, operation, &request->topics[i], repeated, &creation->topics[i]))
             goto fail;
+        if (extras != NULL && creation->topics[i].error == KAFKA_NONE)
+            creation->topics[i].error = extra_creation_fault(extras, i, &creation->topics[i].error_text);
     }
     sliced_begin(call, &creation->sliced);
     return;
 
 fail:
     call_fail(call, "out of memory");
+}
+
+/* In a cluster, only a request with extra configs comes here. */
+void api_handle_create_topics(struct call *call)
+{
+    bool has_extras = extra_creation_is_needed(call);
+    struct extra_creation *extras = has_extras ? extra_creation_begin(call) : NULL;
+
+    if (has_extras && extras == NULL)
+        call_fail(call, "out of memory");
+    else if (has_extras && call->env->peers != NULL)
+        extra_creation_forward(extras);
+    else
+        create_topics_here(call, extras);
 }
 
 static struct str override_of(const void *overrides, struct str name)

@@ -1,0 +1,381 @@
+#include "broker/api/admin/extra_changes.h"
+
+#include "broker/request/change_log.h"
+#include "broker/request/lookup.h"
+#include "protocol/error_codes.h"
+
+#define REASON_BYTES_MAX 4096
+
+/* Always returns false. */
+static bool refuse_extras(struct metadata_altered_resource *resource, int16_t error, const char *text)
+{
+    resource->error = error;
+    resource->error_text = text;
+    return false;
+}
+
+static bool lack_extra_memory(struct metadata_altered_resource *resource)
+{
+    return refuse_extras(resource, KAFKA_POLICY_VIOLATION, "The request needs too much memory.");
+}
+
+/* ---- the values after the change ---- */
+
+static bool apply_extra_change(struct arena *arena, struct extra_change *change, enum extra_config which,
+                               const struct metadata_config_change *wanted)
+{
+    struct buf reason;
+    bool is_valid;
+
+    change->values[which] = wanted->op == METADATA_CONFIG_DELETE ? str_null() : wanted->value;
+    if (wanted->op == METADATA_CONFIG_DELETE)
+        return true;
+    if (wanted->op != METADATA_CONFIG_SET)
+        return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
+                             arena_printf(arena, "Configuration %s can only be set as a whole, or deleted.",
+                                          extra_config_rows[which].name));
+    buf_init(&reason, REASON_BYTES_MAX);
+    is_valid = extra_config_is_valid(which, wanted->value, &reason);
+    if (!is_valid)
+        refuse_extras(change->resource, KAFKA_INVALID_CONFIG, arena_str_dup(arena, buf_view(&reason)));
+    buf_free(&reason);
+    return is_valid;
+}
+
+/* Leaves the resource with its other changes. */
+static bool split_extra_changes(const struct extra_changes *changes, struct extra_change *change, bool is_new)
+{
+    struct metadata_altered_resource *resource = change->resource;
+    struct arena *arena = changes->call->arena;
+    struct metadata_config_change *others =
+        arena_array(arena, (size_t)resource->change_count, sizeof *others);
+    struct str before[EXTRA_CONFIG_COUNT] = {{0}};
+    int32_t other_count = 0;
+
+    if (others == NULL)
+        return lack_extra_memory(resource);
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        if (!is_new && extra_config_rows[i].resource == resource->type)
+            before[i] = extra_config_stored(changes->image, (enum extra_config)i, resource->name);
+        change->values[i] = resource->replace ? str_null() : before[i];
+    }
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        enum extra_config which = extra_config_find(resource->type, resource->changes[i].name);
+
+        if (which == EXTRA_CONFIG_COUNT)
+            others[other_count++] = resource->changes[i];
+        else if (!apply_extra_change(arena, change, which, &resource->changes[i]))
+            return false;
+        else /* written even if it looks unchanged, because this broker's image may be behind */
+            change->is_changed[which] = changes->call->env->peers != NULL && !resource->replace;
+    }
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
+        change->is_changed[i] |= !str_equal(before[i], change->values[i]);
+    resource->changes = others;
+    resource->change_count = other_count;
+    return true;
+}
+
+/* ---- links between topics ---- */
+
+static bool authorize_linked(const struct extra_changes *changes, struct extra_change *change,
+                             enum extra_config which, enum acl_operation operation, struct str topic)
+{
+    if (call_authorize(changes->call, operation, ACL_TOPIC, topic) == KAFKA_NONE)
+        return true;
+    return refuse_extras(change->resource, KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                         arena_printf(changes->call->arena,
+                                      "Setting %s needs the permission to %s topic %.*s.",
+                                      extra_config_rows[which].name,
+                                      operation == ACL_READ ? "read" : "write to", STR_FORMAT(topic)));
+}
+
+static void free_request_links(void *links)
+{
+    relay_links_free(links);
+}
+
+/* The links include those that the request has set so far. */
+static bool note_request_link(struct extra_changes *changes, struct extra_change *change,
+                              enum extra_config which)
+{
+    struct arena *arena = changes->call->arena;
+
+    if (changes->links == NULL) {
+        struct relay_links *links = arena_alloc_zero(arena, sizeof *links);
+
+        if (links == NULL || arena_on_clear(arena, free_request_links, links) != PST_OK ||
+            !relay_links_read(links, changes->image))
+            return lack_extra_memory(change->resource);
+        changes->links = links;
+    }
+    return relay_links_set(changes->links, which, change->resource->name, change->values[which]) ||
+           lack_extra_memory(change->resource);
+}
+
+/* The broker moves the records with its own rights, so the user must have the rights to move them. */
+static bool check_topic_link(struct extra_changes *changes, struct extra_change *change,
+                             enum extra_config which)
+{
+    struct arena *arena = changes->call->arena;
+    const char *name = extra_config_rows[which].name;
+    struct str other = change->values[which];
+    struct str from = which == EXTRA_TOPIC_DELIVER_TO ? change->resource->name : other;
+    struct str to = which == EXTRA_TOPIC_DELIVER_TO ? other : change->resource->name;
+
+    if (other.length == 0)
+        return note_request_link(changes, change, which);
+    if (!authorize_linked(changes, change, which, ACL_READ, from) ||
+        !authorize_linked(changes, change, which, ACL_WRITE, to) ||
+        !note_request_link(changes, change, which))
+        return false;
+    if (relay_links_reach(changes->links, to, from))
+        return refuse_extras(
+            change->resource, KAFKA_INVALID_CONFIG,
+            arena_printf(arena,
+                         "Invalid value %.*s for configuration %s: The records would come back "
+                         "to topic %.*s in a cycle",
+                         STR_FORMAT(other), name, STR_FORMAT(from)));
+    /* In a cluster this broker may not have seen the topic yet; the relay waits for it. */
+    if (changes->call->env->peers == NULL && metadata_topic_find(changes->image, other) == NULL)
+        return refuse_extras(
+            change->resource, KAFKA_INVALID_CONFIG,
+            arena_printf(arena,
+                         "Invalid value %.*s for configuration %s: The topic does not exist; create it first",
+                         STR_FORMAT(other), name));
+    return true;
+}
+
+static bool would_be_compacted(const struct extra_changes *changes,
+                               const struct metadata_altered_resource *resource)
+{
+    const struct metadata_configs *own =
+        resource->replace ? NULL : metadata_configs_find(changes->image, resource->type, resource->name);
+    bool compacts =
+        str_list_has(metadata_config_get(own, STR_LITERAL("cleanup.policy")), STR_LITERAL("compact"));
+
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        const struct metadata_config_change *change = &resource->changes[i];
+        bool names_it = str_list_has(change->value, STR_LITERAL("compact"));
+
+        if (str_equal_text(change->name, "cleanup.policy"))
+            compacts = change->op == METADATA_CONFIG_SET        ? names_it
+                       : change->op == METADATA_CONFIG_APPEND   ? compacts || names_it
+                       : change->op == METADATA_CONFIG_SUBTRACT ? compacts && !names_it
+                                                                : false;
+    }
+    return compacts;
+}
+
+static bool check_extra_topic(struct extra_changes *changes, struct extra_change *change)
+{
+    const bool *is_changed = change->is_changed;
+    struct metadata_altered_resource *resource = change->resource;
+
+    if (metadata_name_is_internal(resource->name))
+        return refuse_extras(resource, KAFKA_INVALID_CONFIG, "An internal topic has only Kafka's settings.");
+    if (change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 && would_be_compacted(changes, resource))
+        return refuse_extras(resource, KAFKA_INVALID_CONFIG,
+                             "A topic with penstock.deliver.to cannot be compacted, because waiting records "
+                             "would be lost. Set cleanup.policy=delete.");
+    if (is_changed[EXTRA_TOPIC_DELIVER_TO] && !check_topic_link(changes, change, EXTRA_TOPIC_DELIVER_TO))
+        return false;
+    /* A wider filter shows more of the source. */
+    return (!is_changed[EXTRA_TOPIC_COPY_OF] && !is_changed[EXTRA_TOPIC_COPY_FILTER]) ||
+           check_topic_link(changes, change, EXTRA_TOPIC_COPY_OF);
+}
+
+static bool check_extra_group(const struct extra_changes *changes, struct extra_change *change)
+{
+    struct str topic = change->values[EXTRA_GROUP_DEAD_LETTERS_TOPIC];
+
+    if (change->resource->name.length == 0 || change->resource->name.length > EXTRA_GROUP_BYTES_MAX)
+        return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
+                             "These settings need a group id of 1 to 255 bytes.");
+    if (topic.length == 0 || (!change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
+                              !change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY]))
+        return true;
+    if (!authorize_linked(changes, change, EXTRA_GROUP_DEAD_LETTERS_TOPIC, ACL_WRITE, topic))
+        return false;
+    return extra_config_number(changes->image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, topic) != 0 ||
+           refuse_extras(
+               change->resource, KAFKA_INVALID_CONFIG,
+               arena_printf(changes->call->arena,
+                            "Invalid value %.*s for configuration errors.deadletterqueue.topic.name: %s "
+                            "errors.deadletterqueue.group.enable=true first",
+                            STR_FORMAT(topic),
+                            metadata_topic_find(changes->image, topic) == NULL
+                                ? "The topic does not exist; create it with"
+                                : "Give that topic the setting"));
+}
+
+/* ---- one resource ---- */
+
+static void refuse_reserved_keys(struct arena *arena, struct metadata_altered_resource *resource)
+{
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        if (extra_key_is_reserved(resource->changes[i].name)) {
+            refuse_extras(resource, KAFKA_INVALID_CONFIG,
+                          arena_printf(arena,
+                                       "The name %.*s is reserved. Alter the topic or the group instead.",
+                                       STR_FORMAT(resource->changes[i].name)));
+            return;
+        }
+    }
+}
+
+static bool concerns_extras(const struct extra_changes *changes,
+                            const struct metadata_altered_resource *resource, bool is_new)
+{
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        if (extra_config_find(resource->type, resource->changes[i].name) != EXTRA_CONFIG_COUNT)
+            return true;
+    }
+    for (int i = 0; i < EXTRA_CONFIG_COUNT && !is_new; i++) {
+        if (extra_config_rows[i].resource == resource->type &&
+            !str_is_null(extra_config_stored(changes->image, (enum extra_config)i, resource->name)))
+            return true;
+    }
+    return false;
+}
+
+/* The controller authorizes the rest of the resource, but it never sees these changes. */
+static bool admit_extra_alteration(const struct extra_changes *changes, struct extra_change *change)
+{
+    struct metadata_altered_resource *resource = change->resource;
+    bool of_topic = resource->type == METADATA_RESOURCE_TOPIC;
+    const struct metadata_topic *topic =
+        of_topic ? metadata_topic_find(changes->image, resource->name) : NULL;
+    int16_t error =
+        call_authorize(changes->call, ACL_ALTER_CONFIGS, of_topic ? ACL_TOPIC : ACL_GROUP, resource->name);
+
+    if (error != KAFKA_NONE)
+        return refuse_extras(resource, error,
+                             of_topic ? "Topic authorization failed." : "Group authorization failed.");
+    if (of_topic && topic == NULL)
+        return refuse_extras(resource, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                             arena_printf(changes->call->arena, "The topic '%.*s' does not exist.",
+                                          STR_FORMAT(resource->name)));
+    if (of_topic)
+        change->topic_id = topic->id;
+    resource->error = metadata_changes_fault(resource, changes->call->arena, &resource->error_text);
+    return resource->error == KAFKA_NONE;
+}
+
+struct extra_change *extra_changes_take(struct extra_changes *changes,
+                                        struct metadata_altered_resource *resource, bool is_new)
+{
+    struct extra_change *change;
+
+    if (resource->error == KAFKA_NONE && resource->type == METADATA_RESOURCE_BROKER)
+        refuse_reserved_keys(changes->call->arena, resource);
+    if (resource->error != KAFKA_NONE)
+        return NULL;
+    if (changes->image == NULL)
+        changes->image = call_image(changes->call);
+    if (changes->image != NULL && !concerns_extras(changes, resource, is_new))
+        return NULL;
+    change = arena_alloc_zero(changes->call->arena, sizeof *change);
+    if (change == NULL || changes->image == NULL) {
+        lack_extra_memory(resource);
+        return NULL;
+    }
+    change->resource = resource;
+    if ((!is_new && !admit_extra_alteration(changes, change)) ||
+        !split_extra_changes(changes, change, is_new) ||
+        !(resource->type == METADATA_RESOURCE_TOPIC ? check_extra_topic(changes, change)
+                                                    : check_extra_group(changes, change)))
+        return NULL;
+    change->next = changes->first;
+    changes->first = change;
+    return change;
+}
+
+/* ---- storing ---- */
+
+static unsigned count_extra_writes(const struct extra_change *change)
+{
+    unsigned count = 0;
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++)
+        count += change->is_changed[i];
+    return count;
+}
+
+static void log_extra_change(const struct call *call, const struct extra_change *change)
+{
+    struct metadata_config_change made[EXTRA_CONFIG_COUNT];
+    struct metadata_altered_resource shown = {
+        .type = change->resource->type, .name = change->resource->name, .changes = made};
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        if (change->is_changed[i])
+            made[shown.change_count++] = (struct metadata_config_change){
+                str_of(extra_config_rows[i].name), change->values[i],
+                str_is_null(change->values[i]) ? METADATA_CONFIG_DELETE : METADATA_CONFIG_SET};
+    }
+    change_log_configs(call, &shown);
+}
+
+static void end_extra_store(struct metadata_op *op)
+{
+    struct extra_changes *changes = CONTAINER_OF(op, struct extra_changes, op);
+
+    for (const struct extra_change *change = changes->first; change != NULL; change = change->next) {
+        if (count_extra_writes(change) == 0)
+            continue;
+        if (op->error == KAFKA_NONE)
+            log_extra_change(changes->call, change);
+        else
+            refuse_extras(
+                change->resource, op->error,
+                arena_printf(changes->call->arena,
+                             "The rest of the change was made, but set the penstock.* and errors.* "
+                             "settings again: %s",
+                             op->error_text != NULL ? op->error_text : kafka_error_text(op->error)));
+    }
+    changes->stored(changes);
+}
+
+/* Returns false if out of memory. */
+static bool list_extra_writes(const struct extra_changes *changes, struct metadata_config *writes)
+{
+    for (const struct extra_change *change = changes->first; change != NULL; change = change->next) {
+        for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++) {
+            char *room;
+
+            if (!change->is_changed[i])
+                continue;
+            room = arena_alloc(changes->call->arena, EXTRA_KEY_BYTES_MAX);
+            if (room == NULL)
+                return false;
+            *writes++ = (struct metadata_config){
+                extra_config_key((enum extra_config)i, &change->topic_id, change->resource->name, room),
+                change->values[i]};
+        }
+    }
+    return true;
+}
+
+void extra_changes_store(struct extra_changes *changes)
+{
+    struct metadata_config *writes;
+    unsigned count = 0;
+
+    for (const struct extra_change *change = changes->first; change != NULL; change = change->next)
+        count += count_extra_writes(change);
+    if (count == 0) {
+        changes->stored(changes);
+        return;
+    }
+    changes->op.done = end_extra_store;
+    writes = arena_array(changes->call->arena, count, sizeof *writes);
+    if (writes != NULL && list_extra_writes(changes, writes)) {
+        metadata_store_extra_configs(changes->call->env->metadata, writes, count, changes->call->arena,
+                                     &changes->op);
+        return;
+    }
+    changes->op.error = KAFKA_UNKNOWN_SERVER_ERROR;
+    changes->op.error_text = "out of memory";
+    end_extra_store(&changes->op);
+}

@@ -1,0 +1,25 @@
+/* Removes the extra configs of deleted topics. They are keyed by topic id, so until then they only take up
+ * room. In a cluster the unfenced broker with the lowest id does it. Thread: control. */
+#ifndef PENSTOCK_BROKER_RECONFIG_EXTRA_SWEEP_H
+#define PENSTOCK_BROKER_RECONFIG_EXTRA_SWEEP_H
+
+#include "broker/metadata/metadata.h"
+#include "common/os/workers.h"
+
+struct extra_sweep { /* begins zeroed, except for the first three fields */
+    struct metadata *metadata;
+    struct workers *control;
+    int32_t node_id;
+
+    /* private */
+    struct worker_job job;
+    struct metadata_op op;
+    struct arena *arena;
+    bool is_busy;
+    bool is_wanted_again;
+};
+
+/* A metadata subscriber; `arg` is the struct. */
+void extra_sweep_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
+
+#endif
