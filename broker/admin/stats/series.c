@@ -12,6 +12,7 @@
 #include "broker/server/socket_server.h"
 #include "common/hashmap.h"
 #include "common/meter/histogram.h"
+#include "common/os/monotonic_cond.h"
 #include "protocol/api.h"
 
 #include <math.h>
@@ -288,7 +289,6 @@ static void *keep_series(void *arg)
 struct series *series_start(const struct admin *admin)
 {
     struct series *series = calloc(1, sizeof *series);
-    pthread_condattr_t attributes;
 
     if (series == NULL)
         return NULL;
@@ -296,10 +296,7 @@ struct series *series_start(const struct admin *admin)
     series->lags = lag_series_new();
     series->started_ms = clock_wall_ms(admin->api->clock);
     pthread_mutex_init(&series->lock, NULL);
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(&series->changed, &attributes);
-    pthread_condattr_destroy(&attributes);
+    monotonic_cond_init(&series->changed);
     if (series->lags != NULL && pthread_create(&series->thread, NULL, keep_series, series) == 0) {
         pthread_setname_np(series->thread, "series");
         return series;

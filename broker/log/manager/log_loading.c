@@ -5,6 +5,7 @@
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/files/set_aside.h"
 #include "broker/log/manager/log_manager_internal.h"
+#include "common/os/monotonic_cond.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -385,12 +386,9 @@ static void report_load_failure(struct log_manager *manager, const struct log_re
 enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver)
 {
     struct load load = {.manager = manager, .mutex = PTHREAD_MUTEX_INITIALIZER};
-    pthread_condattr_t monotonic;
     enum pst_status status = list_jobs(&load);
 
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&load.idle, &monotonic);
+    monotonic_cond_init(&load.idle);
     if (status == PST_OK) {
         log_manager_begin(manager);
         keep_ours(&load, resolver);
@@ -412,7 +410,6 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     }
     free(load.jobs);
     pthread_cond_destroy(&load.idle);
-    pthread_condattr_destroy(&monotonic);
     return status;
 }
 

@@ -86,7 +86,7 @@ def stop_while_starting(broker):
     wait_for(blocks_signals, "the daemon starts", 60)
     process.send_signal(signal.SIGTERM)
     assert process.wait(60) == -signal.SIGTERM
-    assert "while still starting" in broker.text().splitlines()[-1]
+    assert "while still starting" in broker.text()  # the start's own thread may log after it
     os.rename(path + ".kept", path)
 
 
