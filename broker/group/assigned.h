@@ -1,4 +1,4 @@
-/* The partitions that a group's members have been assigned, under either protocol.  Thread: the shard's. */
+/* The partitions that a group's members have been assigned.  Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_GROUP_ASSIGNED_H
 #define PENSTOCK_BROKER_GROUP_ASSIGNED_H
 

@@ -43,7 +43,7 @@ void group_join(struct shard *shard, struct shard_request *request)
         shard_refuse(shard, request, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
-    if (group->protocol != &classic_protocol && group->protocol->is_empty(group)) {
+    if (group->protocol->reverts_to_classic && group->protocol->is_empty(group)) {
         group->protocol->write_tombstones(shard, group); /* no member of the other protocol is left */
         group_clear_members(shard, group, KAFKA_NONE);
     }

@@ -34,6 +34,13 @@ static const struct option_order orders[] = {
     MIN_DEFAULT_MAX("group.consumer.", "heartbeat.interval.ms"),
     MIN_DEFAULT_MAX("group.consumer.", "assignment.interval.ms"),
     {"group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms", 1, true},
+    MIN_DEFAULT_MAX("group.share.", "session.timeout.ms"),
+    MIN_DEFAULT_MAX("group.share.", "heartbeat.interval.ms"),
+    MIN_DEFAULT_MAX("group.share.", "assignment.interval.ms"),
+    MIN_DEFAULT_MAX("group.share.", "record.lock.duration.ms"),
+    MIN_DEFAULT_MAX("group.share.", "delivery.count.limit"),
+    MIN_DEFAULT_MAX("group.share.", "partition.max.record.locks"),
+    {"group.share.heartbeat.interval.ms", "group.share.session.timeout.ms", 1, true},
 };
 
 #define ORDER_COUNT (sizeof orders / sizeof orders[0])

@@ -3,11 +3,11 @@
  *
  * Input: parts, each the body of a ListOffsets response. Topics "a" and "b" have three partitions, led by
  * brokers 2, 3 and 2. This file replaces the peers module and the metadata. */
-#include "broker/admin/stats/leader_offsets.h"
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/peers/peers.h"
 #include "broker/request/env.h"
+#include "broker/request/leader_offsets.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_GROUP_LAG_H
 #define PENSTOCK_BROKER_ADMIN_STATS_GROUP_LAG_H
 
-#include "broker/admin/stats/leader_offsets.h"
 #include "broker/group/core/partition_set.h"
+#include "broker/request/leader_offsets.h"
 #include "protocol/consumer_lag.h"
 
 #define AGES_US_MAX 1000000 /* time per response for reading markers, and again for reading ages */

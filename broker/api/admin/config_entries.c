@@ -271,12 +271,30 @@ bool config_entry_of_listener(const struct config_sources *sources, const struct
     return finish_entry(sources, ret);
 }
 
+/* For a setting that has no broker option. */
+static bool config_entry_of_group_choice(const struct config_sources *sources,
+                                         const struct group_config_row *row, struct str value,
+                                         config_entry *ret)
+{
+    if (!begin_entry(sources, row->name, row->text, ret))
+        return false;
+    ret->value = str_is_null(value) ? str_of(row->fallback) : value;
+    ret->config_source = str_is_null(value) ? SOURCE_DEFAULT : SOURCE_GROUP;
+    ret->config_type =
+        row == &group_config_rows[GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE] ? TYPE_BOOLEAN : TYPE_STRING;
+    if (sources->synonyms)
+        add_synonym(ret, ret->name, value, SOURCE_GROUP);
+    return finish_entry(sources, ret);
+}
+
 bool config_entry_of_group(const struct config_sources *sources, const struct group_config_row *row,
                            const struct metadata_configs *own, config_entry *ret)
 {
-    const struct option_row *option = options_find(row->option);
+    const struct option_row *option = row->option == NULL ? NULL : options_find(row->option);
     struct str value = metadata_config_get(own, str_of(row->name));
 
+    if (option == NULL)
+        return config_entry_of_group_choice(sources, row, value, ret);
     if (!begin_entry(sources, row->name, option->text, ret))
         return false;
     ret->value = str_is_null(value) ? value_in(sources, sources->call->env->options, option) : value;
@@ -296,7 +314,7 @@ bool config_entry_of_kept(const struct config_sources *sources, const struct kep
         return false;
     ret->value = value;
     ret->config_source = SOURCE_GROUP;
-    ret->config_type = row->allowed_values == NULL ? TYPE_INT : TYPE_STRING;
+    ret->config_type = TYPE_INT;
     if (sources->synonyms)
         add_synonym(ret, ret->name, value, SOURCE_GROUP);
     return finish_entry(sources, ret);

@@ -339,6 +339,7 @@ static void clear_classic_group(struct shard *shard, struct group *group, int16_
 
 const struct group_protocol classic_protocol = {
     .type = "classic",
+    .upgrades_to_consumer = true,
     .state = classic_group_state,
     .protocol_type = classic_protocol_type,
     .is_empty = is_classic_group_empty,
@@ -348,6 +349,7 @@ const struct group_protocol classic_protocol = {
     .check_fetch = check_classic_fetch,
     .check_offset_delete = check_classic_offset_delete,
     .offset_idle_since_ms = classic_offset_idle_since_ms,
+    .list_assigned = classic_list_assigned,
     .describe = describe_classic_group,
     .join = classic_join,
     .sync = classic_sync,

@@ -5,6 +5,7 @@
  *   classic_join.c       JoinGroup for new, known and returning static members
  *   classic_rebalance.c  from the first join to the new generation; session timeouts
  *   classic_member.c     SyncGroup, Heartbeat, LeaveGroup
+ *   classic_assigned.c   the partitions in the assignments of consumers
  *   classic_group.c      the data structures
  *
  * Thread: the shard's. */
@@ -25,6 +26,9 @@ void classic_write(struct shard *shard, struct group *group);
 int16_t classic_check_member(const struct classic_group *classic, struct str member_id,
                              struct str instance_id);
 void classic_set_state(struct shard *shard, struct group *group, enum classic_state state);
+/* See list_assigned in struct group_protocol. */
+void classic_list_assigned(const struct group *group, const struct metadata_image *image, struct arena *arena,
+                           struct buf *to);
 
 /* ---- requests ---- */
 

@@ -10,7 +10,6 @@
 #include "protocol/error_codes.h"
 
 #include "msg/consumer_group_describe.h"
-#include "msg/describe_groups.h"
 
 #define VERSION_OF_COMMIT_BY_EPOCH 9 /* of OffsetCommit */
 
@@ -135,13 +134,17 @@ static int64_t consumer_offset_idle_since_ms(const struct group *group, int64_t 
     return commit_ms;
 }
 
-/* DescribeGroups covers only classic groups, so it reports a consumer group as dead. */
-static void describe_dead_group(const struct group *group, struct arena *arena,
-                                struct describe_groups_response_described_group *ret)
+static void list_consumer_assigned(const struct group *group, const struct metadata_image *image,
+                                   struct arena *arena, struct buf *to)
 {
-    (void)group;
+    (void)image;
     (void)arena;
-    ret->group_state = STR_LITERAL("Dead");
+    LIST_FOR_EACH (link, &group->consumer->members) {
+        const struct partition_set *set = &CONSUMER_MEMBER(link)->assigned;
+
+        if (set->count > 0)
+            buf_append(to, set->items, set->count * sizeof *set->items);
+    }
 }
 
 /* ---- lifecycle ---- */
@@ -364,6 +367,7 @@ fail:
 
 const struct group_protocol consumer_protocol = {
     .type = "consumer",
+    .reverts_to_classic = true,
     .state = consumer_group_state,
     .protocol_type = consumer_protocol_type,
     .is_empty = is_consumer_group_empty,
@@ -374,7 +378,7 @@ const struct group_protocol consumer_protocol = {
     .check_fetch = check_consumer_fetch,
     .check_offset_delete = check_consumer_offset_delete,
     .offset_idle_since_ms = consumer_offset_idle_since_ms,
-    .describe = describe_dead_group,
+    .list_assigned = list_consumer_assigned,
     .join = consumer_classic_join,
     .sync = consumer_classic_sync,
     .heartbeat = consumer_classic_heartbeat,

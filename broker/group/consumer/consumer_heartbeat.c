@@ -69,22 +69,14 @@ static void respond_consumer_heartbeat(struct heartbeat *heartbeat, const struct
 
 /* ---- validating the request ---- */
 
-static bool is_blank_id(struct str s)
-{
-    for (size_t i = 0; i < s.length; i++)
-        if ((unsigned char)s.at[i] > ' ')
-            return false;
-    return !str_is_null(s);
-}
-
 /* Returns the error message for an invalid request, or NULL. */
 static const char *validate_heartbeat_request(const heartbeat_request *body, int16_t version)
 {
     bool needs_id =
         version >= VERSION_OF_OWN_IDS || body->member_epoch > 0 || body->member_epoch == CONSUMER_EPOCH_LEFT;
 
-    if ((needs_id && is_blank_id(body->member_id)) || is_blank_id(body->group_id) ||
-        is_blank_id(body->instance_id) || is_blank_id(body->rack_id))
+    if ((needs_id && group_id_is_blank(body->member_id)) || group_id_is_blank(body->group_id) ||
+        group_id_is_blank(body->instance_id) || group_id_is_blank(body->rack_id))
         return "member, group, instance and rack ids must not be empty";
     if (body->member_epoch < CONSUMER_EPOCH_LEFT_STATIC)
         return "the member epoch is below -2";
@@ -203,7 +195,8 @@ static int16_t check_heartbeat(struct heartbeat *heartbeat, struct group *group)
         if (is_consumer_group_full(heartbeat, group->consumer))
             return KAFKA_GROUP_MAX_SIZE_REACHED;
         error = find_member(heartbeat, group->consumer, &member);
-    } else if (heartbeat->body->member_epoch != EPOCH_JOIN) {
+    } else if (heartbeat->body->member_epoch != EPOCH_JOIN ||
+               (group != NULL && !group->protocol->upgrades_to_consumer)) {
         return KAFKA_GROUP_ID_NOT_FOUND;
     } else if (group != NULL && !group->protocol->is_empty(group)) {
         error = consumer_check_upgrade(heartbeat->shard, group);

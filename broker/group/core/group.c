@@ -4,6 +4,14 @@
 
 #include <stdlib.h>
 
+bool group_id_is_blank(struct str id)
+{
+    for (size_t i = 0; i < id.length; i++)
+        if ((unsigned char)id.at[i] > ' ')
+            return false;
+    return !str_is_null(id);
+}
+
 struct group *group_find(const struct shard *shard, struct str id)
 {
     return hashmap_get(group_table(shard)->groups, id);

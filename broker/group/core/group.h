@@ -1,8 +1,8 @@
-/* A group: its committed offsets, and its members under one of two protocols.
+/* A group: its committed offsets, and its members under one protocol.
  *
- * A request finds the group and calls its protocol through struct group_protocol. This is either the
- * classic protocol (classic.h) or the consumer protocol of KIP-848 (consumer.h). A "simple" group, which
- * has no members and only commits offsets, uses the classic protocol.
+ * A request finds the group and calls its protocol through struct group_protocol: the classic protocol
+ * (classic.h), the consumer protocol of KIP-848 (consumer.h) or the share protocol of KIP-932 (share.h). A
+ * "simple" group, which has no members and only commits offsets, uses the classic protocol.
  *
  * Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_GROUP_H
@@ -27,7 +27,11 @@ struct group_caller {
 };
 
 struct group_protocol {
-    const char *type; /* "classic" or "consumer", as in ListGroups v5 */
+    const char *type;          /* "classic", "consumer" or "share", as in ListGroups v5 */
+    bool reverts_to_classic;   /* a JoinGroup turns the group into a classic one once it is empty */
+    bool upgrades_to_consumer; /* a ConsumerGroupHeartbeat may convert the group */
+    /* Share coordinators hold state of the group, which must be deleted first. Such a group never expires. */
+    bool has_share_state;
 
     /* ---- queries and checks; only check_commit has a side effect ---- */
     const char *(*state)(const struct group *group);        /* a static string, such as "Stable" */
@@ -47,7 +51,12 @@ struct group_protocol {
     /* Returns when the retention period began for an offset committed at commit_ms, or INT64_MAX if the
      * offset cannot expire in the group's current state. */
     int64_t (*offset_idle_since_ms)(const struct group *group, int64_t commit_ms);
-    /* Fills the group's DescribeGroups entry, allocating in the arena. */
+    /* Appends a struct owned_partition to `to` for each partition that a member consumes with committed
+     * offsets, in any order. They need not exist. NULL if the protocol has no committed offsets. */
+    void (*list_assigned)(const struct group *group, const struct metadata_image *image, struct arena *arena,
+                          struct buf *to);
+    /* Fills the group's DescribeGroups entry, allocating in the arena. NULL: the group is reported as dead.
+     */
     void (*describe)(const struct group *group, struct arena *arena,
                      struct describe_groups_response_described_group *ret);
 
@@ -59,6 +68,7 @@ struct group_protocol {
 
     /* ---- lifecycle ---- */
     void (*loaded)(struct shard *shard, struct group *group); /* after the log's replay: starts timers */
+    void (*topics_deleted)(struct shard *shard, struct group *group); /* see shard->image; may be NULL */
     /* Writes tombstones for all of the group's records except its offsets. */
     void (*write_tombstones)(struct shard *shard, struct group *group);
     /* Frees the protocol's state and members. Their waiting requests fail with `error`. */
@@ -70,6 +80,7 @@ struct group {
     union { /* NULL: the group has never had members */
         struct classic_group *classic;
         struct consumer_group *consumer;
+        struct share_group *share;
     };
     struct offsets offsets;
     struct list txns;    /* struct txn_offsets: offsets committed by open transactions */
@@ -93,6 +104,9 @@ static inline struct str group_id(const struct group *group)
 {
     return str_of_bytes(group->id, group->id_length);
 }
+
+/* Returns true if an id is not null but has only white space, which Kafka takes for empty. */
+bool group_id_is_blank(struct str id);
 
 /* Returns NULL if the group does not exist. */
 struct group *group_find(const struct shard *shard, struct str id);

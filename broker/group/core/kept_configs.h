@@ -1,4 +1,4 @@
-/* Settings of share and streams groups. Penstock does not support such groups, but it stores their
+/* Settings of streams groups. Penstock does not support such groups, but it stores their
  * settings, so that tools can set them and a Kafka broker that takes over the directory finds them.
  * Thread: any. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_KEPT_CONFIGS_H
@@ -11,7 +11,6 @@
 
 struct kept_config {
     const char *name;
-    const char *allowed_values; /* the allowed values, surrounded by spaces; NULL for a number */
     int64_t min, max;
 };
 

@@ -233,7 +233,7 @@ static void expire_groups(struct shard *shard, struct shard_timer *timer)
     for (size_t i = 0; i < count; i++) {
         expire_offsets(shard, groups[i]);
         if (offsets_is_empty(&groups[i]->offsets) && list_is_empty(&groups[i]->txns) &&
-            groups[i]->protocol->is_empty(groups[i])) {
+            !groups[i]->protocol->has_share_state && groups[i]->protocol->is_empty(groups[i])) {
             group_delete_with_offsets(shard, groups[i]);
             deleted++;
         }

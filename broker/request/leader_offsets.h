@@ -1,10 +1,10 @@
 /* Looks up offsets of partitions that other brokers lead. Lookups are collected and then sent to all
  * leaders at once.
  *
- * The broker sends the requests as itself, so the caller must check permissions. Thread: any that may
- * block. */
-#ifndef PENSTOCK_BROKER_ADMIN_STATS_LEADER_OFFSETS_H
-#define PENSTOCK_BROKER_ADMIN_STATS_LEADER_OFFSETS_H
+ * The broker sends the requests as itself, so the caller must check permissions. Thread: any, except
+ * where a function blocks. */
+#ifndef PENSTOCK_BROKER_REQUEST_LEADER_OFFSETS_H
+#define PENSTOCK_BROKER_REQUEST_LEADER_OFFSETS_H
 
 #include "common/buf.h"
 #include "protocol/offset_times.h"
@@ -12,6 +12,7 @@
 #define LEADER_OFFSETS_MS 2000 /* how long to wait for a leader's response */
 
 struct api_env;
+struct arena;
 struct metadata_image;
 
 struct leader_offsets {
@@ -20,6 +21,10 @@ struct leader_offsets {
     /* private */
     const struct metadata_image *image;
     struct buf lookups;
+    struct arena *arena;
+    _Atomic unsigned under_way;
+    void (*done)(void *arg);
+    void *arg;
 };
 
 void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api);
@@ -29,7 +34,10 @@ void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *
  * partition. */
 bool leader_offsets_want(struct leader_offsets *offsets, struct str topic, int32_t partition, int64_t time_ms,
                          int64_t *ret);
-/* Sends the requests, waits for the responses, and frees the lookups. */
+/* Sends the requests, frees the lookups after the last response, and calls `done`. It runs on the peers
+ * thread or before this function returns, must not block, and may free *offsets. */
+void leader_offsets_send(struct leader_offsets *offsets, void (*done)(void *arg), void *arg);
+/* Like leader_offsets_send, but blocks until the end. */
 void leader_offsets_end(struct leader_offsets *offsets);
 
 #endif

@@ -1,4 +1,4 @@
-#include "broker/admin/stats/leader_offsets.h"
+#include "broker/request/leader_offsets.h"
 
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
@@ -11,6 +11,7 @@
 #include "msg/list_offsets.h"
 
 #include <semaphore.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #define LOOKUPS_BYTES_MAX (256u << 20)
@@ -26,13 +27,13 @@ struct offset_lookup {
 };
 
 /* One ListOffsets request, for one leader and one timestamp, because a request may name a partition only
- * once. The peers' thread owns it until `done` is posted. */
+ * once. The peers' thread owns it until the response has come. */
 struct offsets_request {
     struct peer_request peer;
     struct list_offsets_request body;
     const struct offset_lookup *lookups; /* sorted; several groups may need the same offset */
     size_t count;
-    sem_t *done;
+    struct leader_offsets *owner;
 };
 
 void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api)
@@ -92,6 +93,16 @@ static void complete_lookups(const struct offsets_request *request, struct str t
         *at->result = found->offset;
 }
 
+static void end_offsets_request(struct leader_offsets *offsets)
+{
+    if (atomic_fetch_sub(&offsets->under_way, 1) > 1)
+        return;
+    arena_free(offsets->arena);
+    buf_free(&offsets->lookups);
+    metadata_release(offsets->image);
+    offsets->done(offsets->arg);
+}
+
 static void leader_listed_offsets(struct peer_request *peer, link_err_t error, const char *text,
                                   const void *body)
 {
@@ -103,13 +114,14 @@ static void leader_listed_offsets(struct peer_request *peer, link_err_t error, c
         for (int32_t k = 0; k < response->topics[i].partitions_count; k++)
             complete_lookups(request, response->topics[i].name, &response->topics[i].partitions[k]);
     }
-    sem_post(request->done);
+    end_offsets_request(request->owner);
 }
 
 /* Returns NULL if out of memory. */
-static struct offsets_request *make_offsets_request(struct arena *arena, const struct offset_lookup *lookups,
-                                                    size_t count, sem_t *done)
+static struct offsets_request *make_offsets_request(struct leader_offsets *owner,
+                                                    const struct offset_lookup *lookups, size_t count)
 {
+    struct arena *arena = owner->arena;
     struct offsets_request *request = arena_alloc_zero(arena, sizeof *request);
     struct list_offsets_request_topic *topic = arena_array(arena, count, sizeof *topic);
     struct list_offsets_request_partition *partition = arena_array(arena, count, sizeof *partition);
@@ -124,7 +136,7 @@ static struct offsets_request *make_offsets_request(struct arena *arena, const s
                                                  .on_response = leader_listed_offsets},
                                         .lookups = lookups,
                                         .count = count,
-                                        .done = done};
+                                        .owner = owner};
     message_init(&list_offsets_request_schema, &request->body);
     request->body.replica_id = CONSUMER;
     request->body.topics = topic;
@@ -146,40 +158,44 @@ static struct offsets_request *make_offsets_request(struct arena *arena, const s
     return request;
 }
 
-static void send_lookups_to_leaders(struct peers *peers, struct offset_lookup *lookups, size_t count)
+void leader_offsets_send(struct leader_offsets *offsets, void (*done)(void *arg), void *arg)
 {
-    struct arena *arena = arena_new(LOOKUPS_BYTES_MAX);
-    unsigned under_way = 0;
-    sem_t done;
+    struct offset_lookup *lookups = (void *)offsets->lookups.at;
+    size_t count = offsets->lookups.length / sizeof *lookups;
 
-    if (arena == NULL)
-        return;
-    sem_init(&done, 0, 0);
-    qsort(lookups, count, sizeof *lookups, compare_lookups);
-    for (size_t from = 0, to = 0; from < count; from = to) {
+    offsets->done = done;
+    offsets->arg = arg;
+    offsets->under_way = 1; /* this function */
+    offsets->arena = count == 0 ? NULL : arena_new(LOOKUPS_BYTES_MAX);
+    if (offsets->arena != NULL)
+        qsort(lookups, count, sizeof *lookups, compare_lookups);
+    for (size_t from = 0, to = 0; from < count && offsets->arena != NULL; from = to) {
         const struct offset_lookup *first = &lookups[from];
         struct offsets_request *request;
 
         while (to < count && lookups[to].leader == first->leader && lookups[to].time_ms == first->time_ms)
             to++;
-        request = make_offsets_request(arena, first, to - from, &done);
+        request = make_offsets_request(offsets, first, to - from);
         if (request == NULL)
             break;
-        under_way++;
-        peers_send(peers, first->leader, &request->peer);
+        offsets->under_way++;
+        peers_send(offsets->api->peers, first->leader, &request->peer);
     }
-    while (under_way > 0)
-        under_way -= sem_wait(&done) == 0; /* retries after a signal */
-    sem_destroy(&done);
-    arena_free(arena);
+    end_offsets_request(offsets);
+}
+
+static void wake_offsets_waiter(void *arg)
+{
+    sem_post(arg);
 }
 
 void leader_offsets_end(struct leader_offsets *offsets)
 {
-    size_t count = offsets->lookups.length / sizeof(struct offset_lookup);
+    sem_t done;
 
-    if (count > 0)
-        send_lookups_to_leaders(offsets->api->peers, (void *)offsets->lookups.at, count);
-    buf_free(&offsets->lookups);
-    metadata_release(offsets->image);
+    sem_init(&done, 0, 0);
+    leader_offsets_send(offsets, wake_offsets_waiter, &done);
+    while (sem_wait(&done) != 0)
+        continue; /* after a signal */
+    sem_destroy(&done);
 }
