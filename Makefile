@@ -351,10 +351,27 @@ demo: ## start a broker, produce a file, consume it back, stop
 	$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) $(BUILD)/penstockd $(BUILD)/penstock
 	tests/demo.sh $(BUILD)
 
+# --- Apache Kafka's controller: the daemon looks for its jars in ../controller/libs and ../share/penstock/controller/libs ---
+CONTROLLER ?= build/controller
+HAS_JARS    = $(wildcard $(CONTROLLER)/libs/*.jar)
+.PHONY: controller install-controller
+controller: ## download and verify the jars that a node of a cluster needs; install, deb, rpm and image then include them
+	$(Q)conf/controller/fetch.sh $(CONTROLLER)/libs
+install deb rpm image: $(filter controller,$(MAKECMDGOALS))
+
+# Does nothing before `make controller`. The jars of another release must not stay on the class path.
+install-controller:
+ifneq ($(HAS_JARS),)
+	rm -rf $(DATA)/penstock/controller/libs
+	install -D -m 644 -t $(DATA)/penstock/controller/libs $(CONTROLLER)/libs/*.jar
+	install -m 644 conf/controller/jars.txt conf/controller/LICENSES $(DATA)/penstock/controller/
+	install -D -m 644 -t $(UNIT)/penstock.service.d conf/controller/controller.conf
+endif
+
 # Files that `sudo make install` built are handed to the owner of the tree, so that the next build needs no sudo.
 install: all ## install below $(DESTDIR)$(PREFIX): programs, library, manuals, completion, unit file
 	@find $(BUILD) -user root -exec chown -h --reference=Makefile {} + 2>/dev/null || true
-	$(Q)$(MAKE) --no-print-directory install-files
+	$(Q)$(MAKE) --no-print-directory install-files install-controller
 	$(if $(DESTDIR),,$(Q)conf/installed.sh $(LIBDIR)/libpenstock.so.$(SOVERSION) $(PREFIX)/lib/sysusers.d/penstock.conf)
 
 # install-files installs without building. The packages and the installation test use it.
@@ -395,7 +412,7 @@ install-files:
 
 uninstall: ## undo `make install` with the same PREFIX and DESTDIR; keeps the configuration, the data and the system user
 	rm -f $(BIN)/penstock $(BIN)/penstockd $(SBIN)/penstockd $(LIB)/libpenstock.* $(LIB)/pkgconfig/penstock.pc \
-	    $(UNIT)/penstock.service $(SYSUSERS)/penstock.conf $(DATA)/bash-completion/completions/penstock $(DATA)/bash-completion/completions/penstockd \
+	    $(UNIT)/penstock.service $(UNIT)/penstock.service.d/controller.conf $(SYSUSERS)/penstock.conf $(DATA)/bash-completion/completions/penstock $(DATA)/bash-completion/completions/penstockd \
 	    $(DATA)/zsh/site-functions/_penstock $(foreach page,$(notdir $(MANUALS)),$(DATA)/man/man$(subst .,,$(suffix $(page)))/$(page))
 	rm -rf $(LIB)/cmake/Penstock $(DESTDIR)$(PREFIX)/include/penstock $(DATA)/doc/penstock $(DATA)/penstock
 	$(if $(DESTDIR),,ldconfig || true)
@@ -416,19 +433,19 @@ image: $(STATIC) ## build container images for `docker load`; needs no Docker
 
 deb-files:
 	@rm -rf $(PACKAGES)/tree
-	$(Q)$(MAKE) -s install-files DESTDIR=$(PACKAGES)/tree PREFIX=/usr LIBDIR=/usr/lib/$$(dpkg-architecture -q DEB_HOST_MULTIARCH)
+	$(Q)$(MAKE) -s install-files install-controller DESTDIR=$(PACKAGES)/tree PREFIX=/usr LIBDIR=/usr/lib/$$(dpkg-architecture -q DEB_HOST_MULTIARCH)
 	$(Q)conf/packages/deb.sh $(PACKAGES)/tree $(VERSION) $(PACKAGES)
 
 rpm-files:
 	@rm -rf $(PACKAGES)/tree
-	$(Q)$(MAKE) -s install-files DESTDIR=$(PACKAGES)/tree PREFIX=/usr LIBDIR=$$(rpm --eval %_libdir)
+	$(Q)$(MAKE) -s install-files install-controller DESTDIR=$(PACKAGES)/tree PREFIX=/usr LIBDIR=$$(rpm --eval %_libdir)
 	$(Q)rpmbuild -bb --quiet --define "_topdir $(abspath $(PACKAGES))/rpm" --define "_rpmdir $(abspath $(PACKAGES))" \
-	    --define "tree $(abspath $(PACKAGES))/tree" --define "number $(VERSION)" conf/packages/penstock.spec
+	    --define "tree $(abspath $(PACKAGES))/tree" --define "number $(VERSION)" $(if $(HAS_JARS),--with controller) conf/packages/penstock.spec
 	@ls $(PACKAGES)/*/*-$(VERSION)-*.rpm
 
 image-files:
 	@mkdir -p $(PACKAGES)
-	$(Q)conf/packages/image.py $(BUILD)/static $(VERSION) $(PACKAGES)/penstock-image.tar
+	$(Q)conf/packages/image.py $(BUILD)/static $(VERSION) $(PACKAGES)/penstock-image.tar $(if $(HAS_JARS),$(CONTROLLER)/libs)
 	@echo $(PACKAGES)/penstock-image.tar
 
 -include $(shell find $(BUILD) -name '*.d' -type f 2>/dev/null)

@@ -38,7 +38,7 @@ finish() {
     root=$work/$1
     doc=$root/usr/share/doc/$1
     mkdir -p "$doc" "$root/DEBIAN"
-    cp "$here/debian/copyright" "$doc/"
+    [ -e "$doc/copyright" ] || cp "$here/debian/copyright" "$doc/"
     {
         echo "penstock ($version) unstable; urgency=medium"
         echo
@@ -65,6 +65,7 @@ finish() {
         echo "Depends: $3"
         echo "Section: $2"
         echo "Priority: optional"
+        [ "$1" != penstock ] || echo "Suggests: penstock-controller"
         [ "$1" != libpenstock0 ] || echo "Multi-Arch: same"
         echo "Description: $4"
         sed 's/^$/./; s/^/ /'
@@ -83,6 +84,8 @@ libdir=$(cd "$tree" && echo usr/lib/*-linux-*)
 chmod 644 "$tree/$libdir/libpenstock.so.0"
 take libpenstock0 "$libdir/libpenstock.so.0"
 take libpenstock-dev "$libdir" usr/include usr/share/man/man3
+[ ! -d "$tree/usr/share/penstock/controller" ] ||
+    take penstock-controller usr/share/penstock/controller usr/lib/systemd/system/penstock.service.d
 take penstock etc usr
 
 mkdir -p "$out"
@@ -106,4 +109,24 @@ finish libpenstock-dev libdevel "libpenstock0 (= $version), libssl-dev, zlib1g-d
 libpenstock produces to and consumes from Penstock, Apache Kafka and everything
 that speaks Kafka's protocol. This package contains the files needed to compile
 programs and link them dynamically or statically.
+END
+[ -d "$work/penstock-controller" ] || exit 0
+
+jars=$work/penstock-controller/usr/share/penstock/controller
+mkdir -p "$work/penstock-controller/usr/share/doc/penstock-controller"
+{
+    echo "Copyright 2026 the Penstock authors, The Apache Software Foundation, and the authors that each jar names."
+    echo "On Debian systems the text of Apache-2.0 is in /usr/share/common-licenses/Apache-2.0."
+    echo
+    awk '!/^#/ { print $2 ": " $3 }' "$jars/jars.txt"
+    echo
+    cat "$jars/LICENSES"
+} >"$work/penstock-controller/usr/share/doc/penstock-controller/copyright"
+architecture=all
+finish penstock-controller net "penstock (= $version), default-jre-headless (>= 2:1.17) | java17-runtime-headless" \
+    "Apache Kafka's KRaft controller, for a cluster of Penstock nodes" <<'END'
+The nodes of a Penstock cluster agree on their metadata through Apache Kafka's
+KRaft controller, which penstockd runs as a child process.
+
+This package has the controller's jars. A single node does not need it.
 END

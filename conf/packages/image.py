@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Writes container images without an engine: image.py PROGRAMS VERSION ARCHIVE
+"""Writes container images without an engine: image.py PROGRAMS VERSION ARCHIVE [JARS]
 
 PROGRAMS is a folder with penstockd and penstock, linked statically.  ARCHIVE is a tar file with an OCI layout and Docker's
 manifest, so that `docker load`, `podman load` and skopeo all read it.  It holds penstock:VERSION and, where this machine
-has Debian's busybox-static, penstock:VERSION-testcontainers, which stands in for apache/kafka in tests.
+has Debian's busybox-static, penstock:VERSION-testcontainers, which stands in for apache/kafka in tests.  With JARS, the folder
+of the controller's jars, it also holds penstock:VERSION-controller, with a Java runtime that this machine's jlink makes.
 """
-import gzip, hashlib, io, json, os, subprocess, sys, tarfile
+import glob, gzip, hashlib, io, json, os, re, shutil, subprocess, sys, tarfile, tempfile
 from datetime import datetime, timezone
 from typing import Any
 
@@ -16,6 +17,9 @@ DATA_FOLDERS = ["var/lib/penstock", "var/lib/kafka", "var/lib/kafka/data", "bitn
                 "tmp/kraft-combined-logs", "tmp/kafka-logs"]  # this image's, then Confluent's, Bitnami's and Apache's
 DATE = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))  # keeps the image reproducible
 MACHINES = {62: "amd64", 183: "arm64"}  # e_machine of an ELF file
+CONTROLLER = "usr/share/penstock/controller"
+JAVA_MODULES = ["java.base", "java.logging", "java.management", "java.naming", "java.security.jgss", "java.security.sasl", "java.xml",
+                "jdk.crypto.ec", "jdk.management", "jdk.security.auth", "jdk.unsupported"]
 
 
 def read(path: str) -> bytes:
@@ -125,7 +129,45 @@ def testcontainers_layer() -> bytes:
     return layer.done()
 
 
-def main(programs: str, version: str, path: str) -> None:
+def system_libraries(runtime: str) -> list[str]:
+    """Returns the paths of the shared libraries that the runtime needs from this machine, with the dynamic loader."""
+    programs = [runtime + "/bin/java", *glob.glob(runtime + "/lib/**/*.so", recursive=True)]
+    listed = subprocess.run(["ldd", *programs], check=True, capture_output=True, text=True).stdout
+    return sorted({path for path in re.findall(r"(/\S+) \(0x", listed) if not path.startswith(runtime)})
+
+
+def library_licences(libraries: list[str]) -> list[str]:
+    """Returns the copyright files of the libraries' Debian packages, and the licences that they refer to."""
+    if shutil.which("dpkg") is None:
+        return []
+    patterns = ["*/" + os.path.basename(os.path.realpath(path)) for path in libraries]
+    owners = subprocess.run(["dpkg", "--search", *patterns], check=False, capture_output=True, text=True).stdout
+    paths = {"/usr/share/doc/%s/copyright" % line.split(":")[0] for line in owners.splitlines()}
+    return [path for path in [*paths, *glob.glob("/usr/share/common-licenses/*")] if os.path.isfile(path)]
+
+
+def controller_layer(jars: str) -> bytes:
+    """The jars, a Java runtime with only the modules that they need, and the C libraries of that runtime."""
+    with tempfile.TemporaryDirectory() as scratch:
+        runtime = os.path.realpath(scratch) + "/runtime"
+        subprocess.run(["jlink", "--add-modules", ",".join(JAVA_MODULES), "--strip-debug", "--no-man-pages", "--no-header-files",
+                        "--output", runtime], check=True)
+        libraries = system_libraries(runtime)
+        files = {path[1:]: path for path in libraries + library_licences(libraries)}
+        files |= {CONTROLLER + "/libs/" + os.path.basename(path): path for path in glob.glob(jars + "/*.jar")}
+        files |= {CONTROLLER + "/" + name: os.path.join(HERE, "../controller", name) for name in ("jars.txt", "LICENSES")}
+        files["usr/share/doc/penstock/LICENSE"] = os.path.join(HERE, "../../LICENSE")
+        files |= {CONTROLLER + "/runtime" + path[len(runtime):]: path for path in glob.glob(runtime + "/**", recursive=True)
+                  if os.path.isfile(path)}
+        layer = Layer()
+        for folder in sorted({name[:slash.start()] for name in files for slash in re.finditer("/", name)}):
+            layer.folder(folder)
+        for name, path in sorted(files.items()):
+            layer.file(name, read(path), 0o755 if os.stat(path).st_mode & 0o100 else 0o644)
+        return layer.done()
+
+
+def main(programs: str, version: str, path: str, jars: str = "") -> None:
     daemon = read(os.path.join(programs, "penstockd"))
     machine = MACHINES[int.from_bytes(daemon[18:20], "little")]
     config: dict[str, Any] = {
@@ -143,7 +185,15 @@ def main(programs: str, version: str, path: str) -> None:
     }
     archive = Archive(path)
     layers = [daemon_layer(programs)]
-    archive.image([version, "latest"], machine, dict(config, Entrypoint=["penstockd", "--environment"]), layers)
+    daemon_config = dict(config, Entrypoint=["penstockd", "--environment"])
+    archive.image([version, "latest"], machine, daemon_config, layers)
+    if jars and shutil.which("jlink"):
+        licences = {"org.opencontainers.image.licenses": "Apache-2.0 AND MIT AND BSD-2-Clause AND BSD-3-Clause AND Zlib AND "
+                    "GPL-2.0-only WITH Classpath-exception-2.0 AND LGPL-2.1-or-later AND GPL-3.0-or-later WITH GCC-exception-3.1"}
+        node = dict(daemon_config, ExposedPorts=config["ExposedPorts"] | {"9093/tcp": {}}, Labels=config["Labels"] | licences)
+        archive.image([version + "-controller", "controller"], machine, node, [*layers, controller_layer(jars)])
+    elif jars:
+        print("jlink (of a JDK 17 or later) is missing, so the image with the controller is not built", file=sys.stderr)
     if os.path.exists(BUSYBOX):
         layers.append(testcontainers_layer())
         archive.image([version + "-testcontainers", "testcontainers"], machine, dict(config, Cmd=["/etc/kafka/docker/run"]), layers)
@@ -152,6 +202,6 @@ def main(programs: str, version: str, path: str) -> None:
     archive.done()
 
 
-if len(sys.argv) != 4:
+if len(sys.argv) not in (4, 5):
     sys.exit(__doc__)
 main(*sys.argv[1:])

@@ -1,5 +1,6 @@
 # `make rpm` defines `tree` (the output of make install-files) and `number`.  The scriptlets use no macros, because
 # not every rpmbuild has systemd's macros, and the steps that follow %install on Fedora fail with Debian's.
+%bcond_with controller
 %global debug_package %{nil}
 %global _build_id_links none
 %global __os_install_post %{nil}
@@ -30,6 +31,20 @@ Requires: %{name}-libs%{?_isa} = %{version}-%{release}
 
 %description devel
 Header, manual, and the library for static linking.
+
+%if %{with controller}
+%package controller
+Summary: Apache Kafka's KRaft controller, for a cluster of Penstock nodes
+License: Apache-2.0 AND MIT AND BSD-2-Clause AND BSD-3-Clause
+BuildArch: noarch
+Requires: %{name} = %{version}-%{release}
+Requires: (jre-17-headless or jre-21-headless or jre-25-headless)
+
+%description controller
+The nodes of a Penstock cluster agree on their metadata through Apache Kafka's
+KRaft controller, which penstockd runs as a child process. A single node does
+not need this package.
+%endif
 
 %install
 cp -a %{tree}/. %{buildroot}
@@ -75,7 +90,9 @@ fi
 /usr/sbin/penstockd
 /usr/lib/systemd/system/penstock.service
 /usr/lib/sysusers.d/penstock.conf
-/usr/share/penstock
+%dir /usr/share/penstock
+/usr/share/penstock/grafana
+/usr/share/penstock/prometheus
 /usr/share/bash-completion/completions/penstock*
 /usr/share/zsh/site-functions/_penstock
 /usr/share/man/man1/penstock.1*
@@ -92,3 +109,18 @@ fi
 %{_libdir}/pkgconfig/penstock.pc
 %{_libdir}/cmake/Penstock
 /usr/share/man/man3/libpenstock.3*
+
+%if %{with controller}
+%post controller
+[ ! -d /run/systemd/system ] || systemctl daemon-reload
+
+%postun controller
+[ ! -d /run/systemd/system ] || systemctl daemon-reload
+
+%files controller
+%dir /usr/share/penstock/controller
+%license /usr/share/penstock/controller/LICENSES
+/usr/share/penstock/controller/jars.txt
+/usr/share/penstock/controller/libs
+/usr/lib/systemd/system/penstock.service.d
+%endif

@@ -68,8 +68,8 @@ run="env -i %s $(command -v chroot) --userspec=%s $ROOT"
 
 def make():
     environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
-    subprocess.run(["make", "-s", "image-files", "BUILD=" + os.path.relpath(BUILD, ROOT), "PACKAGES=" + TMP], check=True, cwd=ROOT,
-                   env=environment)
+    subprocess.run(["make", "-s", "image-files", "BUILD=" + os.path.relpath(BUILD, ROOT), "PACKAGES=" + TMP, "CONTROLLER=" + TMP],
+                   check=True, cwd=ROOT, env=environment)
 
 
 def the_daemon_serves_in_an_image_of_a_few_megabytes():

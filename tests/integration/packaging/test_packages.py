@@ -16,8 +16,8 @@ def make(version, target="deb-files"):
     """Returns the packages' paths."""
     folder = os.path.join(TMP, target + version)
     environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
-    subprocess.run(["make", "-s", target, "BUILD=" + os.path.relpath(BUILD, ROOT), "VERSION=" + version, "PACKAGES=" + folder],
-                   check=True, cwd=ROOT, env=environment)
+    subprocess.run(["make", "-s", target, "BUILD=" + os.path.relpath(BUILD, ROOT), "VERSION=" + version, "PACKAGES=" + folder,
+                    "CONTROLLER=" + TMP], check=True, cwd=ROOT, env=environment)
     return sorted(glob.glob(folder + "/*.deb") + glob.glob(folder + "/*/*.rpm"))
 
 
