@@ -44,7 +44,7 @@ struct dir_list {
     unsigned count;
 };
 
-static char *default_dir(void)
+char *broker_default_dir(void)
 {
     const char *data = getenv("XDG_DATA_HOME");
     const char *home = getenv("HOME");
@@ -66,7 +66,7 @@ static enum pst_status split_dirs(const struct broker_options *options, struct d
     char *save = NULL;
 
     ret->count = 0;
-    ret->text = options->log_dirs[0] != '\0' ? strdup(options->log_dirs) : default_dir();
+    ret->text = options->log_dirs[0] != '\0' ? strdup(options->log_dirs) : broker_default_dir();
     if (ret->text == NULL)
         return PST_NOMEM;
     for (char *dir = strtok_r(ret->text, ",", &save); dir != NULL && ret->count < LOG_DIRS_MAX;

@@ -15,6 +15,8 @@ struct broker;
  * the effective options, including reloads and dynamic configs. */
 MUST_CHECK enum pst_status broker_start(struct broker_options *options, struct broker **ret,
                                         struct buf *messages);
+/* Returns the malloc'ed path that applies if log.dirs is empty, or NULL if out of memory. */
+char *broker_default_dir(void);
 /* Logs the addresses on which the broker listens. */
 void broker_announce(const struct broker *broker);
 /* Stops serving, closes every log cleanly and frees everything. PST_IO means that the next start has to

@@ -1,7 +1,10 @@
 /* penstockd: reads the command line, runs the broker and waits for signals. */
 #include "broker/broker.h"
+#include "broker/controller/supervisor.h"
+#include "broker/options/cluster_options.h"
 #include "broker/options/cmdline.h"
 #include "broker/options/environment.h"
+#include "broker/options/kafka_keys.h"
 #include "broker/options/restart_needed.h"
 #include "broker/reconfig/option_rules.h"
 #include "common/os/logger.h"
@@ -59,7 +62,30 @@ static void *end_while_starting(void *arg)
     _exit(128 + SIGTERM); /* PID 1 of a container survives the signal */
 }
 
-static enum pst_status start(struct broker_options *options, struct broker **ret, struct buf *messages)
+/* The parts that process.roles asks for. One of them may be NULL. */
+struct node {
+    struct supervisor *controller;
+    struct broker *broker;
+};
+
+static enum pst_status start_node(struct broker_options *options, struct node *node, struct buf *messages)
+{
+    enum pst_status status = PST_OK;
+
+    if (options_run_controller(options)) {
+        char *dir = broker_default_dir();
+
+        status = dir == NULL ? PST_NOMEM : supervisor_start(options, dir, &node->controller, messages);
+        free(dir);
+    }
+    if (status == PST_OK && options_run_broker(options))
+        status = broker_start(options, &node->broker, messages);
+    if (status != PST_OK)
+        supervisor_stop(node->controller);
+    return status;
+}
+
+static enum pst_status start(struct broker_options *options, struct node *node, struct buf *messages)
 {
     struct pollfd ends = {.events = POLLIN};
     enum pst_status status;
@@ -72,7 +98,7 @@ static enum pst_status start(struct broker_options *options, struct broker **ret
         close(ends.fd);
         return PST_NOMEM;
     }
-    status = broker_start(options, ret, messages);
+    status = start_node(options, node, messages);
     pthread_cancel(thread);
     pthread_join(thread, NULL);
     close(ends.fd);
@@ -132,22 +158,27 @@ static void reload(struct broker *broker, const struct broker_options *started, 
     } else {
         apply_logger(&fresh);
         warn_of_restart(started, &fresh);
-        broker_reload(broker, &fresh);
+        if (options_run_controller(&fresh))
+            kafka_keys_withdraw_controller_notes(&messages);
+        if (broker != NULL)
+            broker_reload(broker, &fresh);
+        else
+            options_free(&fresh);
         LOG_INFO("daemon.reloaded", "warnings=\"%.*s\"", STR_FORMAT(buf_view(&messages)));
     }
     buf_free(&messages);
 }
 
-/* Returns true after SIGTERM or SIGINT, or false if the broker cannot continue. */
+/* Returns true after SIGTERM or SIGINT, or false if the broker cannot continue. `broker` may be NULL. */
 static bool serve_broker(struct broker *broker, const struct broker_options *started, int signals, int argc,
                          char **argv)
 {
     for (;;) {
         struct pollfd poll_fd = {.fd = signals, .events = POLLIN};
         struct signalfd_siginfo info;
-        int64_t delay_ms = broker_tick(broker);
+        int64_t delay_ms = broker == NULL ? INT64_MAX : broker_tick(broker);
 
-        if (broker_failure(broker) != NULL) {
+        if (broker != NULL && broker_failure(broker) != NULL) {
             LOG_ERROR("daemon.failed", "reason=\"%s\"", broker_failure(broker));
             return false;
         }
@@ -167,7 +198,7 @@ static int run_daemon(struct broker_options *options, const struct broker_option
                       char **argv)
 {
     struct buf messages;
-    struct broker *broker;
+    struct node node = {NULL, NULL};
     enum pst_status status;
     int signals = open_signals();
     bool served, has_wrong_options;
@@ -180,7 +211,7 @@ static int run_daemon(struct broker_options *options, const struct broker_option
     if (status == PST_OK) {
         print_start_messages(&messages);
         buf_reset(&messages);
-        status = start(options, &broker, &messages);
+        status = start(options, &node, &messages);
     }
     if (status != PST_OK) {
         print_start_messages(&messages);
@@ -189,12 +220,17 @@ static int run_daemon(struct broker_options *options, const struct broker_option
         return has_wrong_options ? EXIT_USAGE : EXIT_FAILURE;
     }
     buf_free(&messages);
-    broker_announce(broker);
+    if (node.broker != NULL)
+        broker_announce(node.broker);
+    else
+        LOG_INFO("daemon.ready", "version=%s roles=controller", PENSTOCK_VERSION);
     environment_announce();
     notify_service("READY=1\nSTATUS=Serving"); /* replaces the recovery progress */
-    served = serve_broker(broker, started, signals, argc, argv);
+    served = serve_broker(node.broker, started, signals, argc, argv);
     notify_service("STOPPING=1");
-    status = broker_stop(broker);
+    if (node.broker != NULL)
+        status = broker_stop(node.broker);
+    supervisor_stop(node.controller); /* last: the broker needs the quorum to hand over its partitions */
     LOG_INFO("daemon.stopped", status == PST_OK ? "clean=true" : "clean=false");
     close(signals);
     return status == PST_OK && served ? EXIT_SUCCESS : EXIT_FAILURE;
@@ -217,6 +253,8 @@ int main(int argc, char **argv)
     if (options_init(&options) != PST_OK)
         return EXIT_FAILURE;
     action = cmdline_read(argc, argv, &options, &messages);
+    if (options_run_controller(&options))
+        kafka_keys_withdraw_controller_notes(&messages);
     print_start_messages(&messages);
     buf_reset(&messages);
     switch (action) {
@@ -234,6 +272,8 @@ int main(int argc, char **argv)
             printf("the options are valid\n");
         else
             code = EXIT_USAGE;
+        if (options_run_controller(&options))
+            supervisor_warn(&options, &messages);
         print_start_messages(&messages);
         break;
     case CMDLINE_SAMPLE:

@@ -221,7 +221,8 @@ enum pst_status metadata_encode_snapshot(const struct snapshot_source *source, s
 
     buf_init(&snapshot.frame, METADATA_BATCH_BYTES_MAX);
     put_header(&snapshot);
-    put_image(&snapshot);
+    if (source->image->feature_count > 0) /* the first snapshot of a quorum has only the voters */
+        put_image(&snapshot);
     put_footer(&snapshot);
     buf_free(&snapshot.frame);
     return snapshot.status;

@@ -46,7 +46,8 @@ struct observer {
 
     struct peer_request request; /* one at a time */
     struct tail_fetch fetch;
-    bool is_no_voter; /* this broker's node.id was checked against the voters */
+    int32_t replica_id; /* in fetches */
+    bool is_no_voter;   /* this broker's node.id was checked against the voters */
     struct describe_quorum_request voters_request;
     struct describe_quorum_request_topic_data voters_topic;
     struct describe_quorum_request_partition_data voters_partition;
@@ -314,7 +315,7 @@ static void fetch_metadata_snapshot(struct observer *observer)
                                                        .partitions = &observer->snapshot_part,
                                                        .partitions_count = 1};
     observer->snapshot_request.cluster_id = str_of(observer->settings.cluster_id);
-    observer->snapshot_request.replica_id = observer->settings.node_id;
+    observer->snapshot_request.replica_id = observer->replica_id;
     observer->snapshot_request.max_bytes = SNAPSHOT_PART_BYTES;
     observer->snapshot_request.topics = &observer->snapshot_topic;
     observer->snapshot_request.topics_count = 1;
@@ -412,8 +413,8 @@ static void fetch_metadata_records(struct observer *observer)
         request_quorum_voters(observer);
         return;
     }
-    quorum_tail_fill_request(&observer->tail, settings->node_id, settings->cluster_id, &settings->directory,
-                             &observer->fetch);
+    quorum_tail_fill_request(&observer->tail, observer->replica_id, settings->cluster_id,
+                             &settings->directory, &observer->fetch);
     observer->request =
         (struct peer_request){.api_key = API_FETCH,
                               .version_min = FETCH_VERSION_MIN,
@@ -445,6 +446,9 @@ enum pst_status observer_start(const struct observer_settings *settings, struct 
     if (observer == NULL)
         return PST_NOMEM;
     observer->settings = *settings;
+    /* a broker that shares its id with its node's controller fetches as a consumer does */
+    observer->is_no_voter = options_run_controller(settings->options);
+    observer->replica_id = observer->is_no_voter ? -1 : settings->node_id;
     observer->last_response_us = observer_now_us(observer);
     quorum_tail_init(&observer->tail, from);
     timer_init(&observer->timer, on_observer_timer);

@@ -28,9 +28,53 @@ static bool names_controllers(const struct broker_options *options)
            options->controller_quorum_voters[0] != '\0';
 }
 
+static unsigned count_controllers(const char *list, struct str *ret_last)
+{
+    unsigned count = 0;
+    struct str one;
+
+    for (struct str rest = str_items(str_of(list)); str_next_item(&rest, &one);) {
+        if (one.length > 0) {
+            *ret_last = one;
+            count++;
+        }
+    }
+    return count;
+}
+
+bool options_run_broker(const struct broker_options *options)
+{
+    struct listener_addresses listeners;
+    struct buf ignored;
+    bool runs;
+
+    if (!str_equal_text(option_trim(str_of(options->process_roles)), "controller"))
+        return true;
+    buf_init(&ignored, 0);
+    runs = listeners_parse(options->listeners, &listeners, &ignored) != PST_OK;
+    for (unsigned i = 0; !runs && i < listeners.count; i++)
+        runs = !listener_is_for_controllers(options, listeners.at[i].name);
+    buf_free(&ignored);
+    return runs;
+}
+
+bool options_run_controller(const struct broker_options *options)
+{
+    const char *list = options->controller_quorum_voters[0] != '\0'
+                           ? options->controller_quorum_voters
+                           : options->controller_quorum_bootstrap_servers;
+    struct str roles = str_of(options->process_roles);
+    struct str last;
+
+    if (!options_run_broker(options))
+        return count_controllers(list, &last) > 0;
+    return str_list_has(roles, STR_LITERAL("broker")) && str_list_has(roles, STR_LITERAL("controller")) &&
+           count_controllers(list, &last) > 1;
+}
+
 bool options_join_cluster(const struct broker_options *options)
 {
-    return has_role_of_broker(options) && names_controllers(options);
+    return (has_role_of_broker(options) && names_controllers(options)) || options_run_controller(options);
 }
 
 /* Parses HOST:PORT or [HOST]:PORT. */
@@ -58,7 +102,9 @@ static bool read_controller(struct str text, struct controller_address *ret)
 enum pst_status options_controllers(const struct broker_options *options, struct controller_addresses *ret,
                                     struct buf *reason)
 {
-    bool has_ids = options->controller_quorum_bootstrap_servers[0] == '\0';
+    /* the bootstrap servers may be only some of the voters, which must not found a quorum of their own */
+    bool has_ids = options->controller_quorum_bootstrap_servers[0] == '\0' ||
+                   (options->controller_quorum_voters[0] != '\0' && options_run_controller(options));
     const char *key = has_ids ? VOTERS : SERVERS;
     struct str rest =
         str_of(has_ids ? options->controller_quorum_voters : options->controller_quorum_bootstrap_servers);
@@ -68,6 +114,7 @@ enum pst_status options_controllers(const struct broker_options *options, struct
     for (rest = str_items(rest); str_next_item(&rest, &one);) {
         const char *at = memchr(one.at, '@', one.length);
         struct str address = one;
+        int64_t id = -1;
 
         if (one.length == 0)
             continue;
@@ -80,7 +127,10 @@ enum pst_status options_controllers(const struct broker_options *options, struct
             return options_refuse(options, key, reason, "'%.*s': expected %sHOST:PORT, separated by commas",
                                   STR_FORMAT(one), has_ids ? "ID@" : "");
         }
-        ret->count++;
+        if (has_ids &&
+            (!str_parse_i64(str_of_bytes(one.at, (size_t)(at - one.at)), &id) || id < 0 || id > INT32_MAX))
+            id = -1;
+        ret->at[ret->count++].id = (int32_t)id;
     }
     return PST_OK;
 }
@@ -99,20 +149,6 @@ static enum pst_status check_selector(const struct broker_options *options, stru
 }
 
 /* ---- a standalone broker, which may name no controller but itself ---- */
-
-static unsigned count_controllers(const char *list, struct str *ret_last)
-{
-    unsigned count = 0;
-    struct str one;
-
-    for (struct str rest = str_items(str_of(list)); str_next_item(&rest, &one);) {
-        if (one.length > 0) {
-            *ret_last = one;
-            count++;
-        }
-    }
-    return count;
-}
 
 static bool is_own_voter(const struct broker_options *options, struct str voter)
 {
@@ -229,6 +265,10 @@ enum pst_status cluster_options_check(const struct broker_options *options, stru
     struct buf error;
     enum pst_status status;
 
+    if (!options_run_broker(options))
+        return options_run_controller(options) ? PST_OK
+                                               : options_refuse(options, "process.roles", reason,
+                                                                "no controllers are named; set " VOTERS);
     if (!options_join_cluster(options))
         return check_standalone(options, reason);
     if (options_controllers(options, &controllers, reason) != PST_OK ||
@@ -261,6 +301,14 @@ void cluster_options_warn(const struct broker_options *options, struct buf *mess
 
 void cluster_options_normalize(struct broker_options *options)
 {
-    if (!options_join_cluster(options))
+    if (!options_join_cluster(options)) {
         options->default_replication_factor = 1;
+        return;
+    }
+    if (!options_is_set(options, options_find("broker.heartbeat.interval.ms")))
+        options->broker_heartbeat_interval_ms = CLUSTER_HEARTBEAT_MS;
+    /* a broker that gave up would take its controller down, which the other nodes need for a quorum */
+    if (options_run_controller(options) &&
+        !options_is_set(options, options_find("initial.broker.registration.timeout.ms")))
+        options->initial_broker_registration_timeout_ms = INT32_MAX;
 }

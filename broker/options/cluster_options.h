@@ -4,19 +4,27 @@
 
 #include "broker/options/options.h"
 
-#define CONTROLLERS_MAX     64u
-#define CONTROLLER_HOST_MAX 256u
+#define CONTROLLERS_MAX      64u
+#define CONTROLLER_HOST_MAX  256u
 
-/* The reason for refusing a setting that would make this node one of several controllers. */
+/* The default of broker.heartbeat.interval.ms in a cluster. It suits the sessions of Penstock's controllers.
+ */
+#define CLUSTER_HEARTBEAT_MS 500
+
+#define CONTROLLER_DIR_NAME  "controller" /* in one of the log directories */
+
+/* The reason for refusing a setting that names controllers which a single node would ignore. */
 #define CLUSTER_NO_QUORUM_MEMBER                                                                             \
-    "this names controllers other than this node, but penstockd cannot be a member of a controller "         \
-    "quorum and would start a separate cluster. To join these controllers, run them with Apache Kafka "      \
-    "and set process.roles=broker here, with a node.id that no controller has. For a single node, "          \
-    "delete this setting"
+    "this names other controllers, but with these settings the node would start a separate cluster. To "     \
+    "join them, "                                                                                            \
+    "set process.roles=broker. To be one of them, set process.roles=broker,controller and list all "         \
+    "controllers in "                                                                                        \
+    "controller.quorum.voters. For a single node, delete this setting"
 
 struct controller_address {
     char host[CONTROLLER_HOST_MAX];
     uint16_t port;
+    int32_t id; /* -1 unless controller.quorum.voters gives it */
 };
 
 struct controller_addresses {
@@ -24,7 +32,13 @@ struct controller_addresses {
     unsigned count;
 };
 
-/* Returns true if process.roles is "broker" and the options name controllers. */
+/* Returns true if this node runs a controller: it has that role, and either the options name several
+ * controllers or the node has no broker. */
+bool options_run_controller(const struct broker_options *options);
+/* Returns false if process.roles is "controller" and there is no listener for clients. */
+bool options_run_broker(const struct broker_options *options);
+/* Returns true if the node runs a controller, or if process.roles is "broker" and the options name
+ * controllers. */
 bool options_join_cluster(const struct broker_options *options);
 /* Parses the controllers that the options name; the broker discovers the others from these. Returns
  * PST_INVALID, with "key=value: what is wrong" appended to `reason`. */
@@ -35,7 +49,7 @@ MUST_CHECK enum pst_status options_controllers(const struct broker_options *opti
 MUST_CHECK enum pst_status cluster_options_check(const struct broker_options *options, struct buf *reason);
 /* Warns of cluster settings that a standalone broker ignores. */
 void cluster_options_warn(const struct broker_options *options, struct buf *messages);
-/* Sets default.replication.factor to 1 on a standalone broker. */
+/* Sets default.replication.factor to 1 on a standalone broker, and the defaults that differ in a cluster. */
 void cluster_options_normalize(struct broker_options *options);
 
 #endif

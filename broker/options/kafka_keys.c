@@ -17,10 +17,9 @@
 #define ADVERTISED                       "use advertised.listeners instead"
 #define BROKER_LOGIN                     "Penstock authenticates to other nodes with PLAIN, SCRAM or a certificate"
 #define CONFLUENT                        "the setting belongs to Confluent's broker"
-#define CONTROLLERS                      "only Kafka's controllers use it"
+#define CONTROLLERS                      "only a node that runs a controller uses it"
 #define FIXED                            "Penstock chooses this itself"
 #define INTERNAL                         "the setting tunes a part of Kafka that Penstock does not have"
-#define METADATA_LOG                     "metadata.log.max.record.bytes.between.snapshots limits the metadata log"
 #define METRICS                          "Penstock serves its metrics to Prometheus, at /metrics"
 #define NO_SHARE_GROUPS                  "Penstock has no share groups"
 #define NO_TIERED_STORAGE                "Penstock has no tiered storage, and does not open topics that use it"
@@ -93,4 +92,25 @@ bool kafka_key_is_static(const char *key)
     const struct kafka_key *row = kafka_key_find(key);
 
     return row != NULL && (row->verdict == KAFKA_KEY_REFUSE || str_list_has(str_of(read_only), str_of(key)));
+}
+
+bool kafka_key_is_for_controllers(const struct kafka_key *row)
+{
+    return strcmp(row->reason, CONTROLLERS) == 0;
+}
+
+void kafka_keys_withdraw_controller_notes(struct buf *messages)
+{
+    static const char ending[] = ": " CONTROLLERS "\n";
+    uint8_t *found;
+
+    while (messages->length > 0 &&
+           (found = memmem(messages->at, messages->length, ending, strlen(ending))) != NULL) {
+        uint8_t *before = memrchr(messages->at, '\n', (size_t)(found - messages->at));
+        uint8_t *line = before == NULL ? messages->at : before + 1;
+        const uint8_t *next = found + strlen(ending);
+
+        memmove(line, next, messages->length - (size_t)(next - messages->at));
+        messages->length -= (size_t)(next - line);
+    }
 }

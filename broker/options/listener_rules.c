@@ -1,6 +1,7 @@
 #include "broker/options/listener_rules.h"
 
 #include "broker/options/cluster_options.h"
+#include "broker/options/controller_options.h"
 #include "broker/options/listener_options.h"
 
 #include <ctype.h>
@@ -165,7 +166,7 @@ static void warn_of_controllers(const struct broker_options *options,
 
     buf_init(&reason, REASON_BYTES_MAX);
     if (listeners_parse(options->listeners, &all, &reason) == PST_OK && all.count != listeners->count)
-        buf_printf(messages, "warning: listeners: %s is ignored: penstockd opens no controller listener\n",
+        buf_printf(messages, "warning: listeners: %s is ignored: this node runs no controller\n",
                    options->controller_listener_names);
     buf_free(&reason);
 }
@@ -225,7 +226,12 @@ static void warn_of_http_authentication(const struct broker_options *options,
 void listener_rules_warn(const struct broker_options *options, const struct listener_addresses *listeners,
                          struct buf *messages)
 {
-    warn_of_controllers(options, listeners, messages);
+    struct controller_listeners controller;
+
+    if (!options_run_controller(options))
+        warn_of_controllers(options, listeners, messages);
+    else if (options_controller_listeners(options, &controller, messages) == PST_OK)
+        warn_of_open_listener(options, &controller.bound, messages);
     warn_of_open_listener(options, listeners, messages);
     warn_of_unknown_listeners(options, listeners, messages);
     warn_of_http_authentication(options, listeners, messages);

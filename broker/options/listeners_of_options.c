@@ -184,7 +184,7 @@ static enum pst_status find_listeners(const struct broker_options *options, stru
     if (status != PST_OK)
         return status;
     remove_controller_listeners(options, ret);
-    if (ret->count == 0)
+    if (ret->count == 0 && !str_equal_text(option_trim(str_of(options->process_roles)), "controller"))
         return options_refuse(options, "listeners", reason,
                               "every listener is in controller.listener.names; add one for clients, such as "
                               "PLAINTEXT://HOST:9092");
@@ -324,6 +324,10 @@ enum pst_status listeners_check(const struct broker_options *options, struct lis
 {
     enum pst_status status = find_listeners(options, ret, reason);
 
+    if (status == PST_OK && ret->count == 0) { /* a node without a broker */
+        ret_advertised->count = 0;
+        return PST_OK;
+    }
     if (status == PST_OK)
         status = check_advertised(options, ret, ret_advertised, reason);
     if (status == PST_OK)

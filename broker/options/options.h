@@ -37,7 +37,7 @@ struct listener_setting {
 };
 
 /* A setting as it was written. Kept for values that contain a config provider reference, for
- * "config.providers...", and for the settings that options_check_ignored examines. */
+ * "config.providers...", for the settings that options_check_ignored examines, and for the controller's. */
 struct written_text {
     char *key;
     char *text;

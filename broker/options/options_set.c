@@ -314,7 +314,8 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
     if (strcmp(key, "zookeeper.connect") == 0)
         options->names_zookeeper = option_trim(source.text).length > 0;
     verdict = find_verdict(key);
-    if (verdict != NULL && verdict->condition != KAFKA_KEY_ALWAYS &&
+    if (verdict != NULL &&
+        (verdict->condition != KAFKA_KEY_ALWAYS || kafka_key_is_for_controllers(verdict)) &&
         options_keep_written(options, key, value) != PST_OK)
         return PST_NOMEM;
     if (verdict != NULL)

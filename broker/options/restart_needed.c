@@ -1,6 +1,8 @@
 #include "broker/options/restart_needed.h"
 
+#include "broker/options/cluster_options.h"
 #include "broker/options/config_providers.h"
+#include "broker/options/kafka_keys.h"
 
 static void append_restart_key(struct buf *keys, const char *key)
 {
@@ -37,8 +39,10 @@ static void append_missing_keys(const struct broker_options *a, const struct bro
     for (unsigned i = 0; i < a->written_count; i++) {
         const struct written_text *own = &a->written[i];
         const char *other = options_written(b, own->key);
+        const struct kafka_key *row = kafka_key_find(own->key);
 
-        if (strncmp(own->key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0 &&
+        if ((strncmp(own->key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0 ||
+             (row != NULL && kafka_key_is_for_controllers(row) && options_run_controller(a))) &&
             (other == NULL || (changed && strcmp(own->text, other) != 0)))
             append_restart_key(keys, own->key);
     }

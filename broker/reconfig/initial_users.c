@@ -1,6 +1,7 @@
 #include "broker/reconfig/initial_users.h"
 
 #include "broker/metadata/credentials.h"
+#include "broker/options/cluster_options.h"
 #include "common/auth/jaas.h"
 #include "common/auth/scram.h"
 #include "common/os/logger.h"
@@ -10,8 +11,8 @@
 #define KEY         "penstock.scram.initial.users"
 #define ARENA_BYTES (64u << 20)
 
-static enum pst_status parse_users(const struct broker_options *options, struct arena *arena,
-                                   struct jaas_module *ret)
+enum pst_status initial_users_parse(const struct broker_options *options, struct arena *arena,
+                                    struct jaas_module *ret)
 {
     const char *text =
         arena == NULL ? NULL : arena_printf(arena, "users required %s;", options->scram_initial_users);
@@ -34,7 +35,7 @@ enum pst_status initial_users_check(const struct broker_options *options, struct
 {
     struct arena *arena = arena_new(ARENA_BYTES);
     struct jaas_module users;
-    enum pst_status status = parse_users(options, arena, &users);
+    enum pst_status status = initial_users_parse(options, arena, &users);
 
     arena_free(arena);
     return status == PST_OK ? PST_OK
@@ -132,14 +133,14 @@ enum pst_status initial_users_create(const struct broker_options *options, struc
     struct arena *arena;
     enum pst_status status;
 
-    if (options->scram_initial_users[0] == '\0')
-        return PST_OK;
+    if (options->scram_initial_users[0] == '\0' || options_run_controller(options))
+        return PST_OK; /* a controller begins its log with the users */
     if (!metadata_is_standalone(metadata)) {
         LOG_WARN("users.initial", "reason=\"" KEY " has no effect: the controllers store the SCRAM users\"");
         return PST_OK;
     }
     arena = arena_new(ARENA_BYTES);
-    status = parse_users(options, arena, &users);
+    status = initial_users_parse(options, arena, &users);
     if (status == PST_OK && users.option_count > 0)
         status = add_or_compare(metadata, &users, arena);
     if (status != PST_OK)

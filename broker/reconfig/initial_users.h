@@ -4,8 +4,13 @@
 
 #include "broker/options/options.h"
 
+struct arena;
+struct jaas_module;
 struct metadata;
 
+/* Parses the option: each option of *ret is a user with its password. Fails with PST_INVALID or PST_NOMEM. */
+MUST_CHECK enum pst_status initial_users_parse(const struct broker_options *options, struct arena *arena,
+                                               struct jaas_module *ret);
 /* Validates the option. Fails with PST_INVALID and appends "key=[hidden]: what is wrong" to `reason`. Any
  * thread. */
 MUST_CHECK enum pst_status initial_users_check(const struct broker_options *options, struct buf *reason);

@@ -2,6 +2,7 @@
 
 #include "broker/log/files/meta_properties.h"
 #include "broker/options/cluster_options.h"
+#include "broker/options/controller_options.h"
 #include "broker/options/listener_rules.h"
 #include "broker/reconfig/initial_users.h"
 #include "broker/security/certificates.h"
@@ -250,9 +251,9 @@ static enum pst_status check_congestion_control(const struct broker_options *opt
 
 /* Each check appends its message to `reason`, beginning with the option's key. */
 static enum pst_status (*const checks[])(const struct broker_options *options, struct buf *reason) = {
-    check_listeners,  check_authorizer,    check_super_users,        check_http_listener,
-    check_log_dirs,   check_cordoned,      check_congestion_control, cluster_options_check,
-    check_cluster_id, initial_users_check,
+    check_listeners,          check_authorizer, check_super_users,        check_http_listener,
+    check_log_dirs,           check_cordoned,   check_congestion_control, cluster_options_check,
+    controller_options_check, check_cluster_id, initial_users_check,
 };
 
 /* Checks the SASL settings by building the mechanisms and freeing them again. */

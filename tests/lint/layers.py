@@ -47,6 +47,7 @@ LAYERS = {
     "broker/group": "the group coordinator, which chooses the protocol",
     "broker/txn": "the transaction coordinator",
     "broker/reconfig": "validates settings and applies them at run time",
+    "broker/controller": "runs Apache Kafka's controller as a child process",
     "broker/request": "one request's life: session, authorization, errors, forwarding",
     "broker/api/data": "Produce, Fetch and other requests about records",
     "broker/api/group": "requests about groups",

@@ -183,7 +183,7 @@ def another_images_data_is_found_and_keeps_its_cluster_id():
 
 def several_nodes_never_start_as_separate_clusters():
     both = {"KAFKA_PROCESS_ROLES": "broker,controller", "KAFKA_NODE_ID": "1"}
-    for variables in (dict(both, KAFKA_CONTROLLER_QUORUM_VOTERS="1@a:9093,2@b:9093"),
+    for variables in (dict(KAFKA_CONTROLLER_QUORUM_VOTERS="1@a:9093,2@b:9093"),
                       dict(both, KAFKA_CONTROLLER_QUORUM_VOTERS="1@a:9093", KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS="a:9093,b:9093"),
                       dict(both, KAFKA_INITIAL_CONTROLLERS="1@a:9093:x,2@b:9093:y"),
                       {"KAFKA_ZOOKEEPER_CONNECT": "z:2181", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "3"}):

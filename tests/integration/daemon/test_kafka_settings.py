@@ -35,7 +35,7 @@ KAFKA_ZOOKEEPER_TLS_KEYSTORE_PASSWORD KAFKA_ZOOKEEPER_TLS_TRUSTSTORE_FILE KAFKA_
 KAFKA_ZOOKEEPER_TLS_TYPE KAFKA_ZOOKEEPER_TLS_VERIFY_HOSTNAME KAFKA_ZOOKEEPER_USER""".split()
 
 MUST_BE_REFUSED = """
-alter.config.policy.class.name client.quota.callback.class controller.quorum.auto.join.enable create.topic.policy.class.name
+alter.config.policy.class.name client.quota.callback.class create.topic.policy.class.name
 principal.builder.class sasl.oauthbearer.jwt.validator.class ssl.engine.factory.class""".split()
 
 

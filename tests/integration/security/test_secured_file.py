@@ -84,7 +84,7 @@ class Encrypted(Client):
 
 def only_the_controller_listener_causes_a_warning():
     said = [line for line in broker.text().splitlines() if line.startswith(("warning", "error"))]
-    assert said == ["warning: listeners: CONTROLLER is ignored: penstockd opens no controller listener"], said
+    assert said == ["warning: listeners: CONTROLLER is ignored: this node runs no controller"], said
 
 
 def authenticated_users_get_the_configured_permissions():

@@ -152,7 +152,7 @@ static void addresses_that_nobody_can_use_are_refused(void **state)
          "advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093\n"
          "controller.listener.names=CONTROLLER\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT,"
          "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
-         "warning: listeners: CONTROLLER is ignored: penstockd opens no controller listener"},
+         "warning: listeners: CONTROLLER is ignored: this node runs no controller"},
         {"listener.name.plaintext.ssl.keystore.type=PEM\nlistener.name.plaintext.plain.connections.max."
          "reauth.ms=1\n"
          "listener.name.controller.ssl.keystore.type=PEM",
@@ -172,10 +172,10 @@ static void addresses_that_nobody_can_use_are_refused(void **state)
 static void a_cluster_is_joined_by_its_controllers(void **state)
 {
     static const struct row refused[] = {
-        {"process.roles=broker,controller\ncontroller.quorum.voters=1@a:1,2@b:1,3@c:1", "separate cluster"},
+        {"controller.quorum.voters=1@a:1,2@b:1,3@c:1", "separate cluster"},
         {"process.roles=broker,controller\nnode.id=2\ncontroller.quorum.voters=1@a:1", "separate cluster"},
         {"process.roles=controller,broker\ncontroller.quorum.bootstrap.servers=localhost:1,localhost:2",
-         "separate cluster"},
+         "add CONTROLLER://HOST:9093"},
         {"process.roles=broker,controller\ncontroller.quorum.bootstrap.servers=other.invalid:1",
          "separate cluster"},
         {"controller.quorum.bootstrap.servers=localhost:9093", "set process.roles=broker"},

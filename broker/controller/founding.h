@@ -1,0 +1,16 @@
+/* Decides whether a node without a metadata log founds the quorum or joins it. README.md has the reasoning.
+ */
+#ifndef PENSTOCK_BROKER_CONTROLLER_FOUNDING_H
+#define PENSTOCK_BROKER_CONTROLLER_FOUNDING_H
+
+#include "broker/controller/storage.h"
+#include "broker/options/controller_options.h"
+
+/* Queries the other nodes, and responds to them on `listen_fd`, until the controller may start. The founder's
+ * storage has the voters by then. Blocks without a time limit.
+ *
+ * Returns PST_CLOSED when `stop_fd` becomes readable. After any other failure the call may be repeated. */
+MUST_CHECK enum pst_status founding_await(struct controller_storage *storage,
+                                          const struct broker_options *options, int listen_fd, int stop_fd);
+
+#endif

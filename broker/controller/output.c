@@ -1,0 +1,73 @@
+#include "broker/controller/output.h"
+
+static bool take_line_prefix(struct str *line, const char *prefix)
+{
+    size_t length = strlen(prefix);
+
+    if (line->length < length || memcmp(line->at, prefix, length) != 0)
+        return false;
+    *line = str_of_bytes(line->at + length, line->length - length);
+    return true;
+}
+
+/* Stack frames, and the complaint of Log4j's API that it has no implementation. */
+static bool is_controller_detail(struct str line)
+{
+    return line.at[0] == '\t' || memmem(line.at, line.length, "Log4j", 5) != NULL;
+}
+
+/* slf4j-simple prints "WARN Class - text". The JVM's own lines have no level. */
+static enum logger_level take_line_level(struct controller_output *output, struct str *line)
+{
+    static const char *const prefixes[] = {[LOGGER_ERROR] = "ERROR ",
+                                           [LOGGER_WARN] = "WARN ",
+                                           [LOGGER_INFO] = "INFO ",
+                                           [LOGGER_DEBUG] = "DEBUG "};
+
+    for (enum logger_level level = LOGGER_ERROR; level <= LOGGER_DEBUG; level++) {
+        if (take_line_prefix(line, prefixes[level])) {
+            output->has_level = true;
+            return output->level = level;
+        }
+    }
+    if (is_controller_detail(*line))
+        return LOGGER_DEBUG;
+    if (take_line_prefix(line, "Terminating due to ")) /* an OutOfMemoryError */
+        return LOGGER_ERROR;
+    return output->has_level ? output->level : LOGGER_WARN;
+}
+
+/* Each level has its own call, and thereby its own rate limit. */
+static void log_controller_line(struct controller_output *output)
+{
+    struct str line = str_of_bytes(output->line, output->length);
+
+    switch (take_line_level(output, &line)) {
+    case LOGGER_ERROR:
+        LOG_ERROR("controller.log", "text=\"%.*s\"", STR_FORMAT(line));
+        break;
+    case LOGGER_WARN:
+        LOG_WARN("controller.log", "text=\"%.*s\"", STR_FORMAT(line));
+        break;
+    case LOGGER_INFO:
+        LOG_INFO("controller.log", "text=\"%.*s\"", STR_FORMAT(line));
+        break;
+    case LOGGER_DEBUG:
+        LOG_DEBUG("controller.log", "text=\"%.*s\"", STR_FORMAT(line));
+        break;
+    }
+}
+
+void controller_output_take(struct controller_output *output, struct str bytes)
+{
+    for (size_t i = 0; i < bytes.length; i++) {
+        if (bytes.at[i] == '\n') {
+            if (output->length > 0)
+                log_controller_line(output);
+            output->length = 0;
+        } else if (output->length < sizeof output->line) {
+            /* a quote could end the value, so that a client's text would become a field of the event */
+            output->line[output->length++] = bytes.at[i] == '"' ? '\'' : bytes.at[i];
+        }
+    }
+}

@@ -1,0 +1,370 @@
+#include "broker/controller/storage.h"
+
+#include "broker/log/files/log_dir.h"
+#include "broker/log/manager/log_manager.h"
+#include "broker/metadata/export.h"
+#include "broker/metadata/metadata.h"
+#include "broker/options/cluster_options.h"
+#include "common/os/logger.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define FOUNDING_SNAPSHOT  "00000000000000000000-0000000000.checkpoint"
+#define PENDING_FILE       "log-pending" /* beside the log, so that it is lost together with the log */
+#define EXPORTED_BYTES_MAX (1u << 30)
+#define BUSY_ATTEMPTS      600 /* the controller of a killed daemon needs a moment to die */
+#define BUSY_PAUSE_US      50000
+
+/* What a directory has in __cluster_metadata-0. */
+struct metadata_folder {
+    bool has_records;
+    bool has_snapshot;
+    bool has_founding_snapshot;
+    bool is_log_pending;
+    bool has_incarnation;
+    bool has_broker_epoch;
+};
+
+static const char *storage_path(const char *dir, const char *name, char ret[PATH_MAX])
+{
+    snprintf(ret, PATH_MAX, "%.*s/%s", CONTROLLER_PATH_BYTES, dir, name);
+    return ret;
+}
+
+/* Returns false if the folder exists but cannot be read. */
+static bool read_metadata_folder(const char *dir, struct metadata_folder *ret)
+{
+    char path[PATH_MAX];
+    DIR *folder = opendir(storage_path(dir, METADATA_DIR_NAME, path));
+    const struct dirent *entry;
+    struct stat file;
+    bool is_whole;
+
+    *ret = (struct metadata_folder){0};
+    if (folder == NULL)
+        return errno == ENOENT;
+    while (errno = 0, (entry = readdir(folder)) != NULL) {
+        const char *name = entry->d_name;
+        bool is_empty = fstatat(dirfd(folder), name, &file, 0) == 0 && file.st_size == 0;
+
+        ret->has_records |= fnmatch("*.log", name, 0) == 0 && !is_empty;
+        ret->has_founding_snapshot |= strcmp(name, FOUNDING_SNAPSHOT) == 0;
+        ret->has_snapshot |= fnmatch("*.checkpoint", name, 0) == 0 && strcmp(name, FOUNDING_SNAPSHOT) != 0;
+        ret->is_log_pending |= strcmp(name, PENDING_FILE) == 0;
+        ret->has_incarnation |= strcmp(name, "incarnation") == 0;
+        ret->has_broker_epoch |= strcmp(name, "incarnation") == 0 && !is_empty;
+    }
+    is_whole = errno == 0;
+    closedir(folder);
+    return is_whole;
+}
+
+/* ---- the broker's directories ---- */
+
+static bool has_partition_folders(const char *dir)
+{
+    DIR *folder = opendir(dir);
+    const struct dirent *entry;
+    bool found = folder == NULL && errno != ENOENT; /* an unreadable directory may have some */
+    struct str topic;
+    int32_t partition;
+
+    while (folder != NULL && !found && (entry = readdir(folder)) != NULL)
+        found = strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
+                log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
+    if (folder != NULL)
+        closedir(folder);
+    return found;
+}
+
+static enum pst_status retire_bootstrap_file(const struct controller_storage *storage, const char *path)
+{
+    char other[PATH_MAX + 8];
+
+    snprintf(other, sizeof other, "%s.old", path);
+    if (storage->files->rename(path, other) != 0)
+        return errno == ENOENT ? PST_OK : PST_IO;
+    *strrchr(other, '/') = '\0';
+    return file_sync_dir(storage->files, other);
+}
+
+/* Sets the cluster id, the node's past and `dir`, as far as this directory tells. */
+static enum pst_status survey_log_dir(struct controller_storage *storage, const char *dir,
+                                      struct buf *messages)
+{
+    struct metadata_folder folder;
+    struct meta_properties meta;
+    char path[PATH_MAX];
+    const char *reason;
+
+    if (read_metadata_folder(dir, &folder) && folder.has_records) {
+        buf_printf(
+            messages,
+            "error: log.dirs: %s has the metadata log of a single node or of Apache Kafka, which a new "
+            "quorum would not know. For a single node, run \"penstock cluster promote %s\" first. "
+            "Otherwise use an empty directory\n",
+            dir, dir);
+        return PST_INVALID;
+    }
+    if (storage->meta.cluster_id[0] == '\0' && meta_properties_load(dir, &meta, &reason) == PST_OK)
+        memcpy(storage->meta.cluster_id, meta.cluster_id, sizeof meta.cluster_id);
+    if (has_partition_folders(dir))
+        storage->past = NODE_MEMBER;
+    if (access(storage_path(dir, BOOTSTRAP_FILE, path), F_OK) == 0) {
+        if (folder.has_incarnation && !folder.has_broker_epoch && !folder.has_snapshot)
+            memcpy(storage->exported, path, sizeof path);
+        else if (!folder.has_incarnation && retire_bootstrap_file(storage, path) == PST_OK)
+            LOG_WARN("controller.bootstrap",
+                     "file=%s reason=\"the features and users of kafka-storage.sh format are not used\" "
+                     "help=\"set penstock.scram.initial.users for the first users\"",
+                     path);
+    }
+    if (storage->dir[0] == '\0' && access(storage_path(dir, CONTROLLER_DIR_NAME, path), F_OK) == 0)
+        snprintf(storage->dir, sizeof storage->dir, "%.*s", CONTROLLER_PATH_BYTES - 1, path);
+    return PST_OK;
+}
+
+static enum pst_status survey_log_dirs(struct controller_storage *storage,
+                                       const struct broker_options *options, const char *log_dirs,
+                                       struct buf *messages)
+{
+    struct str home = str_of(options->metadata_log_dir);
+    enum pst_status status = home.length == 0 ? PST_OK : survey_log_dir(storage, home.at, messages);
+    char path[PATH_MAX];
+    struct str dir;
+
+    for (struct str rest = str_items(str_of(log_dirs)); status == PST_OK && str_next_item(&rest, &dir);) {
+        snprintf(path, sizeof path, "%.*s", STR_FORMAT(dir));
+        home = home.length == 0 ? dir : home;
+        if (dir.length > 0)
+            status = survey_log_dir(storage, path, messages);
+    }
+    if (status == PST_OK && (home.length == 0 || home.length > CONTROLLER_PATH_BYTES - 16)) {
+        buf_append_text(messages, "error: log.dirs: no directory for the controller\n");
+        return PST_INVALID;
+    }
+    if (storage->dir[0] == '\0')
+        snprintf(storage->dir, sizeof storage->dir, "%.*s/" CONTROLLER_DIR_NAME, STR_FORMAT(home));
+    if (storage->exported[0] != '\0')
+        storage->past = NODE_PROMOTED;
+    return status;
+}
+
+/* ---- the controller's directory ---- */
+
+/* Creates the directory, and waits until no controller has it. */
+static enum pst_status await_free_directory(const struct controller_storage *storage, struct buf *messages)
+{
+    enum pst_status status = PST_BUSY;
+    struct log_dir *dir = NULL;
+    char *text = NULL;
+
+    for (unsigned i = 0; i < BUSY_ATTEMPTS && status == PST_BUSY; i++) {
+        if (i > 0)
+            usleep(BUSY_PAUSE_US);
+        free(text);
+        text = NULL;
+        status = log_dir_open(storage->files, storage->dir, &dir, &text);
+    }
+    if (status == PST_OK)
+        log_dir_close(dir);
+    else
+        buf_printf(messages, "error: the controller's directory: %s\n",
+                   text != NULL ? text : pst_status_text(status));
+    free(text);
+    return status;
+}
+
+/* The controller takes the lock of log_dir_open itself, so daemons exclude each other with another. */
+static enum pst_status lock_controller_dir(struct controller_storage *storage, struct buf *messages)
+{
+    enum pst_status status =
+        access(storage->dir, F_OK) == 0 ? PST_OK : await_free_directory(storage, messages);
+
+    if (status != PST_OK)
+        return status;
+    storage->lock_fd = open(storage->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (storage->lock_fd < 0 || flock(storage->lock_fd, LOCK_EX | LOCK_NB) != 0) {
+        bool is_busy = errno == EWOULDBLOCK;
+
+        buf_printf(messages, "error: %s: %s\n", storage->dir,
+                   is_busy ? "another penstockd uses this directory; stop it, or change log.dirs"
+                           : strerror(errno));
+        return is_busy ? PST_BUSY : PST_IO;
+    }
+    (void)fchmod(storage->lock_fd, 0700); /* the metadata log has the SCRAM credentials */
+    return await_free_directory(storage, messages);
+}
+
+static enum pst_status clear_metadata_folder(const struct controller_storage *storage, const char *path)
+{
+    DIR *folder = opendir(path);
+    const struct dirent *entry;
+    bool cleared = true;
+
+    if (folder == NULL)
+        return storage->files->mkdir(path, 0700) == 0 ? file_sync_dir(storage->files, storage->dir) : PST_IO;
+    while ((entry = readdir(folder)) != NULL) {
+        if (entry->d_name[0] != '.')
+            cleared &= unlinkat(dirfd(folder), entry->d_name, 0) == 0;
+    }
+    closedir(folder);
+    return cleared ? file_sync_dir(storage->files, path) : PST_IO;
+}
+
+/* The pending file comes last. After an interruption, the next start therefore takes yet another identity. */
+static enum pst_status take_new_identity(struct controller_storage *storage)
+{
+    char path[PATH_MAX];
+    enum pst_status status =
+        clear_metadata_folder(storage, storage_path(storage->dir, METADATA_DIR_NAME, path));
+
+    storage->meta.directory_id = uuid_random();
+    if (status == PST_OK)
+        status = meta_properties_save(storage->files, storage->dir, &storage->meta);
+    if (status == PST_OK)
+        status = controller_storage_put(storage, METADATA_DIR_NAME "/" PENDING_FILE, STR_LITERAL(""));
+    if (status == PST_OK) { /* the directory itself may be new */
+        snprintf(path, sizeof path, "%s/..", storage->dir);
+        status = file_sync_dir(storage->files, path);
+    }
+    storage->is_log_pending = true;
+    return status;
+}
+
+static enum pst_status settle_identity(struct controller_storage *storage, struct buf *messages)
+{
+    struct meta_properties found = {.node_id = NO_NODE_ID};
+    struct metadata_folder folder;
+    const char *reason;
+    enum pst_status status = read_metadata_folder(storage->dir, &folder) ? PST_OK : PST_IO;
+    bool is_ours = meta_properties_load(storage->dir, &found, &reason) == PST_OK &&
+                   found.node_id == storage->meta.node_id &&
+                   strcmp(found.cluster_id, storage->meta.cluster_id) == 0;
+    bool has_log = folder.has_records || folder.has_snapshot;
+
+    if (has_log && !is_ours) {
+        buf_printf(messages,
+                   "error: %s: meta.properties does not name node %" PRId32
+                   " of the cluster %s. Correct node.id, "
+                   "penstock.cluster.id or log.dirs\n",
+                   storage->dir, storage->meta.node_id, storage->meta.cluster_id);
+        return PST_INVALID;
+    }
+    if (status == PST_OK && is_ours && (has_log || folder.is_log_pending)) {
+        storage->meta.directory_id = found.directory_id;
+        storage->is_log_pending = folder.is_log_pending;
+        if (has_log || folder.has_founding_snapshot)
+            storage->past = NODE_VOTER;
+    } else if (status == PST_OK) {
+        status = take_new_identity(storage);
+    }
+    if (status == PST_OK && storage->past == NODE_VOTER && storage->exported[0] != '\0')
+        status = retire_bootstrap_file(storage, storage->exported); /* the founding was interrupted */
+    if (status != PST_OK)
+        buf_printf(messages, "error: %s: %s\n", storage->dir, pst_status_text(status));
+    return status;
+}
+
+enum pst_status controller_storage_open(struct controller_storage *storage, const struct file_ops *files,
+                                        const struct broker_options *options, const char *log_dirs,
+                                        struct buf *messages)
+{
+    enum pst_status status;
+
+    *storage = (struct controller_storage){
+        .files = files, .lock_fd = -1, .meta = {.version = 1, .node_id = (int32_t)options->node_id}};
+    status = survey_log_dirs(storage, options, log_dirs, messages);
+    if (storage->meta.cluster_id[0] == '\0')
+        snprintf(storage->meta.cluster_id, sizeof storage->meta.cluster_id, "%s", options->cluster_id);
+    if (status == PST_OK && storage->meta.cluster_id[0] == '\0') {
+        buf_append_text(messages,
+                        "error: penstock.cluster.id: a new node needs the id of its cluster. Set this "
+                        "option, or the variable CLUSTER_ID, to the same name on all nodes\n");
+        status = PST_INVALID;
+    }
+    if (status == PST_OK)
+        status = lock_controller_dir(storage, messages);
+    if (status == PST_OK)
+        status = settle_identity(storage, messages);
+    if (status == PST_OK)
+        controller_storage_watch(storage);
+    else
+        controller_storage_close(storage);
+    return status;
+}
+
+void controller_storage_close(struct controller_storage *storage)
+{
+    if (storage->lock_fd >= 0)
+        close(storage->lock_fd);
+    storage->lock_fd = -1;
+}
+
+enum pst_status controller_storage_put(const struct controller_storage *storage, const char *name,
+                                       struct str content)
+{
+    char path[PATH_MAX], part[PATH_MAX + 8];
+    int fd;
+
+    /* file_replace writes to this file, and keeps its mode */
+    snprintf(part, sizeof part, "%s.tmp", storage_path(storage->dir, name, path));
+    (void)storage->files->unlink(part);
+    fd = storage->files->open(part, O_WRONLY | O_CREAT | O_EXCL, 0600);
+    if (fd < 0)
+        return pst_status_of_errno(errno);
+    storage->files->close(fd);
+    return file_replace(storage->files, path, content);
+}
+
+enum pst_status controller_storage_found(struct controller_storage *storage, struct str snapshot)
+{
+    enum pst_status status = PST_OK;
+    size_t length;
+    char *exported;
+
+    if (storage->past == NODE_PROMOTED) {
+        status = file_read_all(storage->exported, EXPORTED_BYTES_MAX, &exported, &length);
+        if (status != PST_OK)
+            return status;
+        status = controller_storage_put(storage, BOOTSTRAP_FILE, str_of_bytes(exported, length));
+        free(exported);
+    }
+    if (status == PST_OK)
+        status = controller_storage_put(storage, METADATA_DIR_NAME "/" FOUNDING_SNAPSHOT, snapshot);
+    if (status != PST_OK)
+        return status;
+    storage->past = NODE_VOTER;
+    /* otherwise the node could found the cluster again, after it has lost this directory */
+    return storage->exported[0] == '\0' ? PST_OK : retire_bootstrap_file(storage, storage->exported);
+}
+
+void controller_storage_watch(struct controller_storage *storage)
+{
+    struct metadata_folder folder;
+    char path[PATH_MAX];
+
+    if (!storage->is_log_pending || !read_metadata_folder(storage->dir, &folder) ||
+        !(folder.has_records || folder.has_snapshot))
+        return;
+    storage->past = NODE_VOTER;
+    storage->is_log_pending =
+        storage->files->unlink(storage_path(storage->dir, METADATA_DIR_NAME "/" PENDING_FILE, path)) != 0;
+}
+
+bool controller_storage_is_lost(const struct controller_storage *storage)
+{
+    struct metadata_folder folder;
+
+    return read_metadata_folder(storage->dir, &folder) && !folder.has_records && !folder.has_snapshot &&
+           !folder.is_log_pending;
+}

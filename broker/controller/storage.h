@@ -1,0 +1,52 @@
+/* The controller's directory, and the identity under which the controller votes. README.md has the rules.
+ *
+ * Thread: one at a time. All functions block. */
+#ifndef PENSTOCK_BROKER_CONTROLLER_STORAGE_H
+#define PENSTOCK_BROKER_CONTROLLER_STORAGE_H
+
+#include "broker/log/files/meta_properties.h"
+#include "broker/options/options.h"
+
+#include <limits.h>
+
+#define CONTROLLER_PATH_BYTES (PATH_MAX - 128) /* leaves room for the names of the files inside */
+
+/* What a node has that bears on the founding of a cluster. */
+enum node_past {
+    NODE_NEW,      /* nothing */
+    NODE_PROMOTED, /* the exported metadata of a single node */
+    NODE_MEMBER,   /* partitions of a cluster, but no metadata log */
+    NODE_VOTER,    /* a metadata log, or the voters of a quorum that it has founded */
+};
+
+struct controller_storage {
+    const struct file_ops *files;
+    char dir[CONTROLLER_PATH_BYTES];
+    char exported[PATH_MAX]; /* what `penstock cluster promote` has written, or "" */
+    int lock_fd;
+    struct meta_properties meta;
+    enum node_past past;
+    bool is_log_pending; /* the controller has not written to its log yet */
+};
+
+/* Finds or creates the directory, locks it, and gives it a new identity if it has lost its log. `log_dirs` is
+ * the comma-separated list in effect. Call it before the broker opens those. `messages` explains every
+ * failure, after which nothing needs closing. */
+MUST_CHECK enum pst_status controller_storage_open(struct controller_storage *storage,
+                                                   const struct file_ops *files,
+                                                   const struct broker_options *options, const char *log_dirs,
+                                                   struct buf *messages);
+void controller_storage_close(struct controller_storage *storage);
+
+/* Durably replaces the file `name` of the directory with one of mode 0600. */
+MUST_CHECK enum pst_status controller_storage_put(const struct controller_storage *storage, const char *name,
+                                                  struct str content);
+/* Makes this node the founder. `snapshot` names the voters. A promoted node's exported metadata becomes the
+ * content of the new log. May be repeated after a failure. */
+MUST_CHECK enum pst_status controller_storage_found(struct controller_storage *storage, struct str snapshot);
+/* Notes whether the controller has written to its log. From then on, a missing log means a lost one. */
+void controller_storage_watch(struct controller_storage *storage);
+/* Returns whether the log has disappeared since controller_storage_open. */
+bool controller_storage_is_lost(const struct controller_storage *storage);
+
+#endif

@@ -1,0 +1,308 @@
+#include "broker/controller/supervisor.h"
+
+#include "broker/controller/child.h"
+#include "broker/controller/format.h"
+#include "broker/controller/founding.h"
+#include "broker/controller/java.h"
+#include "broker/controller/output.h"
+#include "broker/controller/settings.h"
+#include "broker/controller/survey.h"
+#include "broker/metadata/export.h"
+#include "common/os/clock.h"
+#include "common/os/thread.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SETTINGS_FILE  "controller.properties"
+#define FILE_BYTES_MAX (64u << 20)
+#define TICK_MS        1000
+#define BACKOFF_MIN_MS 250
+#define BACKOFF_MAX_MS 30000
+#define STEADY_US      60000000 /* a controller that has run this long is restarted without the backoff */
+#define ARCHIVE_US     20000000 /* the controller has loaded its classes this long after it has a log */
+#define STOP_US        20000000 /* after the broker's minute, this fits into a service manager's 90 s */
+
+/* Owned by the thread while that runs, except for stop_fd. */
+struct supervisor {
+    struct broker_options options;
+    struct controller_storage storage;
+    struct java *java;
+    int listen_fd; /* the controller's port, until the controller needs it; else -1 */
+    int stop_fd;
+    pthread_t thread;
+};
+
+static bool supervisor_is_stopped(const struct supervisor *supervisor, int pause_ms)
+{
+    return poll(&(struct pollfd){.fd = supervisor->stop_fd, .events = POLLIN}, 1, pause_ms) > 0;
+}
+
+static void release_controller_port(struct supervisor *supervisor)
+{
+    if (supervisor->listen_fd >= 0)
+        close(supervisor->listen_fd);
+    supervisor->listen_fd = -1;
+}
+
+/* ---- one run of the controller ---- */
+
+/* Passes on the controller's output until it has exited. Returns its wait status. */
+static int attend_controller(struct supervisor *supervisor, pid_t pid, int output_fd)
+{
+    struct pollfd fds[] = {{.fd = output_fd, .events = POLLIN},
+                           {.fd = supervisor->stop_fd, .events = POLLIN}};
+    struct controller_output output = {0};
+    int64_t archive_at_us = clock_monotonic_us(&real_clock) + ARCHIVE_US;
+    int64_t kill_at_us = INT64_MAX;
+    char bytes[4096];
+    ssize_t length = 1;
+
+    while (length > 0) {
+        int64_t now_us = clock_monotonic_us(&real_clock);
+
+        if (now_us >= kill_at_us) {
+            LOG_WARN("controller.killed", "reason=\"the controller has not stopped in time\"");
+            break;
+        }
+        controller_storage_watch(&supervisor->storage);
+        if (supervisor->storage.is_log_pending)
+            archive_at_us = now_us + ARCHIVE_US;
+        if (now_us >= archive_at_us)
+            java_make_archive(supervisor->java);
+        if (poll(fds, 2, TICK_MS) <= 0)
+            continue;
+        if (fds[1].revents != 0) {
+            kill(pid, SIGTERM);
+            kill_at_us = clock_monotonic_us(&real_clock) + STOP_US;
+            fds[1].fd = -1;
+        }
+        if (fds[0].revents != 0 && (length = read(output_fd, bytes, sizeof bytes)) > 0)
+            controller_output_take(&output, str_of_bytes(bytes, (size_t)length));
+    }
+    controller_output_take(&output, STR_LITERAL("\n"));
+    return child_kill(pid); /* a process that is already exiting keeps its status */
+}
+
+static void run_controller_once(struct supervisor *supervisor)
+{
+    char settings[PATH_MAX];
+    int output[2] = {-1, -1};
+    pid_t pid = -1;
+    int status;
+
+    snprintf(settings, sizeof settings, "%s/" SETTINGS_FILE, supervisor->storage.dir);
+    if (pipe2(output, O_CLOEXEC) == 0)
+        pid = java_start_controller(supervisor->java, supervisor->storage.dir, settings, output[1]);
+    if (pid < 0)
+        LOG_ERROR("controller.failed", "reason=\"Java cannot be started: %s\"", strerror(errno));
+    if (output[1] >= 0)
+        close(output[1]);
+    if (pid > 0) {
+        LOG_INFO("controller.started", "pid=%d dir=%s", (int)pid, supervisor->storage.dir);
+        status = attend_controller(supervisor, pid, output[0]);
+        if (supervisor_is_stopped(supervisor, 0))
+            LOG_INFO("controller.stopped", "pid=%d", (int)pid);
+        else if (WIFSIGNALED(status))
+            LOG_ERROR("controller.ended", "pid=%d signal=%d then=\"it is restarted\"", (int)pid,
+                      WTERMSIG(status));
+        else
+            LOG_ERROR("controller.ended", "pid=%d status=%d then=\"it is restarted\"", (int)pid,
+                      WEXITSTATUS(status));
+        if (WIFSIGNALED(status) && WTERMSIG(status) != SIGKILL && WTERMSIG(status) != SIGTERM)
+            java_discard_archive(supervisor->java);
+    }
+    if (output[0] >= 0)
+        close(output[0]);
+    controller_storage_watch(&supervisor->storage);
+}
+
+/* ---- the thread ---- */
+
+static int next_controller_backoff(int backoff_ms)
+{
+    return 2 * backoff_ms < BACKOFF_MAX_MS ? 2 * backoff_ms : BACKOFF_MAX_MS;
+}
+
+/* Returns false if the daemon stops first. */
+static bool await_founding(struct supervisor *supervisor)
+{
+    for (int backoff_ms = BACKOFF_MIN_MS; supervisor->storage.past != NODE_VOTER;
+         backoff_ms = next_controller_backoff(backoff_ms)) {
+        enum pst_status status = founding_await(&supervisor->storage, &supervisor->options,
+                                                supervisor->listen_fd, supervisor->stop_fd);
+
+        if (status == PST_OK)
+            break;
+        if (status != PST_CLOSED)
+            LOG_ERROR("controller.failed", "dir=%s reason=\"the cluster cannot be founded: %s\"",
+                      supervisor->storage.dir, pst_status_text(status));
+        if (supervisor_is_stopped(supervisor, backoff_ms))
+            return false;
+    }
+    return !supervisor_is_stopped(supervisor, 0);
+}
+
+/* The directory may have been emptied under the running daemon. Only a new start takes a new identity. */
+static bool has_lost_its_log(const struct supervisor *supervisor)
+{
+    if (!controller_storage_is_lost(&supervisor->storage))
+        return false;
+    LOG_ERROR("controller.failed",
+              "dir=%s reason=\"the metadata log is gone, so the controller is not restarted\" "
+              "help=\"restart penstockd; it then joins the quorum as a new voter\"",
+              supervisor->storage.dir);
+    return true;
+}
+
+static void *run_supervisor(void *arg)
+{
+    struct supervisor *supervisor = arg;
+    int backoff_ms = BACKOFF_MIN_MS;
+    bool is_running;
+
+    pthread_setname_np(pthread_self(), "controller");
+    is_running = await_founding(supervisor);
+    release_controller_port(supervisor);
+    while (is_running) {
+        int64_t began_us = clock_monotonic_us(&real_clock);
+
+        run_controller_once(supervisor);
+        if (clock_monotonic_us(&real_clock) >= began_us + STEADY_US)
+            backoff_ms = BACKOFF_MIN_MS;
+        is_running = !supervisor_is_stopped(supervisor, backoff_ms) && !has_lost_its_log(supervisor);
+        backoff_ms = next_controller_backoff(backoff_ms);
+    }
+    return NULL;
+}
+
+/* ---- starting and stopping ---- */
+
+static enum pst_status find_supervised_java(const struct broker_options *options, const char *severity,
+                                            struct java **ret, struct buf *messages)
+{
+    struct buf reason;
+    enum pst_status status;
+
+    buf_init(&reason, FILE_BYTES_MAX);
+    status = java_find(options, ret, &reason);
+    if (status == PST_NOT_FOUND)
+        buf_printf(messages, "%s: %.*s\n", severity, STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    return status;
+}
+
+void supervisor_warn(const struct broker_options *options, struct buf *messages)
+{
+    struct java *java;
+
+    if (find_supervised_java(options, "warning", &java, messages) == PST_OK)
+        java_free(java);
+}
+
+static enum pst_status reserve_controller_port(struct supervisor *supervisor, struct buf *messages)
+{
+    struct controller_listeners listeners;
+    const struct listener_address *first = &listeners.bound.at[0];
+    enum pst_status status = options_controller_listeners(&supervisor->options, &listeners, messages);
+
+    if (status != PST_OK)
+        return status;
+    supervisor->listen_fd = survey_listen(first);
+    if (supervisor->listen_fd >= 0)
+        return PST_OK;
+    buf_printf(messages, "error: listeners: cannot listen on %s://%s:%u: %s\n", first->name, first->host,
+               first->port, strerror(errno));
+    return PST_IO;
+}
+
+/* A node with a full disk still starts if its files need no change. */
+static enum pst_status write_controller_files(const struct supervisor *supervisor, struct buf *messages)
+{
+    const struct controller_storage *storage = &supervisor->storage;
+    char path[PATH_MAX], *old = NULL;
+    struct buf content;
+    size_t length;
+    enum pst_status status;
+
+    buf_init(&content, FILE_BYTES_MAX);
+    snprintf(path, sizeof path, "%s/" SETTINGS_FILE, storage->dir);
+    status = controller_settings_write(&supervisor->options, storage->dir, &content);
+    if (status == PST_OK &&
+        (file_read_all(path, FILE_BYTES_MAX, &old, &length) != PST_OK ||
+         !str_equal(str_of_bytes(old, length), buf_view(&content)) || chmod(path, 0600) != 0))
+        status = controller_storage_put(storage, SETTINGS_FILE, buf_view(&content));
+    buf_reset(&content);
+    if (status == PST_OK && storage->past != NODE_VOTER) {
+        status = format_bootstrap(&supervisor->options, &content);
+        if (status == PST_OK)
+            status = controller_storage_put(storage, BOOTSTRAP_FILE, buf_view(&content));
+    }
+    if (status != PST_OK)
+        buf_printf(messages, "error: %s: the controller's files cannot be written: %s\n", storage->dir,
+                   pst_status_text(status));
+    free(old);
+    buf_free(&content);
+    return status;
+}
+
+static void free_supervisor(struct supervisor *supervisor)
+{
+    java_free(supervisor->java);
+    release_controller_port(supervisor);
+    controller_storage_close(&supervisor->storage);
+    if (supervisor->stop_fd >= 0)
+        close(supervisor->stop_fd);
+    options_free(&supervisor->options);
+    free(supervisor);
+}
+
+enum pst_status supervisor_start(const struct broker_options *options, const char *default_dir,
+                                 struct supervisor **ret, struct buf *messages)
+{
+    struct supervisor *supervisor = calloc(1, sizeof *supervisor);
+    enum pst_status status;
+
+    if (supervisor == NULL)
+        return PST_NOMEM;
+    signal(SIGCHLD, SIG_DFL); /* if it were ignored, a child's pid could be reused before it is waited for */
+    supervisor->listen_fd = supervisor->storage.lock_fd = -1;
+    supervisor->stop_fd = eventfd(0, EFD_CLOEXEC);
+    status = supervisor->stop_fd < 0 ? PST_IO : options_init(&supervisor->options);
+    if (status == PST_OK)
+        status = options_copy(&supervisor->options, options);
+    if (status == PST_OK)
+        status = find_supervised_java(&supervisor->options, "error", &supervisor->java, messages);
+    if (status == PST_OK)
+        status =
+            controller_storage_open(&supervisor->storage, &posix_files, options,
+                                    options->log_dirs[0] != '\0' ? options->log_dirs : default_dir, messages);
+    if (status == PST_OK)
+        status = reserve_controller_port(supervisor, messages);
+    if (status == PST_OK)
+        status = write_controller_files(supervisor, messages);
+    if (status == PST_OK && !thread_start_without_signals(&supervisor->thread, run_supervisor, supervisor))
+        status = PST_NOMEM;
+    if (status == PST_OK)
+        *ret = supervisor;
+    else
+        free_supervisor(supervisor);
+    return status;
+}
+
+void supervisor_stop(struct supervisor *supervisor)
+{
+    if (supervisor == NULL)
+        return;
+    eventfd_write(supervisor->stop_fd, 1);
+    pthread_join(supervisor->thread, NULL);
+    free_supervisor(supervisor);
+}

@@ -1,0 +1,254 @@
+#include "broker/controller/survey.h"
+
+#include "common/os/thread.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define GREETING        "penstock-founding/1"
+#define CORRELATION_ID  "PENS"
+#define TIMEOUT_SECONDS 2
+#define CONNECTIONS_MAX 32u /* another connection replaces the oldest */
+#define PAUSE_US        10000
+
+/* ApiVersions v0, to which a controller responds before any authentication. A TLS listener sends an alert. */
+static const char query[] = "\0\0\0\x1d"
+                            "\0\x12\0\0" CORRELATION_ID "\0\x13" GREETING;
+#define QUERY_BYTES (sizeof query - 1)
+_Static_assert(QUERY_BYTES == 4 + 0x1d, "the size at the start of the request");
+
+static const char *const past_names[] = {
+    [NODE_NEW] = "new", [NODE_PROMOTED] = "promoted", [NODE_MEMBER] = "member", [NODE_VOTER] = "voter"};
+
+void survey_encode(const struct node_state *state, char ret[SURVEY_RESPONSE_BYTES])
+{
+    char directory[UUID_TEXT_LENGTH + 1];
+
+    uuid_format(&state->directory, directory);
+    snprintf(ret, SURVEY_RESPONSE_BYTES, GREETING " %" PRIu32 " %" PRId32 " %s %s\n", state->quorum,
+             state->id, directory, past_names[state->past]);
+}
+
+enum survey_result survey_decode(struct str response, struct node_state *ret)
+{
+    struct str words[5];
+    int64_t quorum, id;
+
+    if (response.length >= 8 && response.at[0] == '\0' && memcmp(response.at + 4, CORRELATION_ID, 4) == 0)
+        return SURVEY_CONTROLLER;
+    if (response.length >= 2 && memcmp(response.at, "\x15\x03", 2) == 0)
+        return SURVEY_CONTROLLER;
+    if (response.length == 0 || response.at[--response.length] != '\n')
+        return SURVEY_SILENT;
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (!str_next_part(&response, ' ', &words[i]))
+            return SURVEY_SILENT;
+    }
+    if (!str_equal_text(words[0], GREETING) || !str_parse_i64(words[1], &quorum) || quorum < 0 ||
+        quorum > UINT32_MAX || !str_parse_i64(words[2], &id) || id < 0 || id > INT32_MAX ||
+        !uuid_parse(words[3], &ret->directory) || uuid_is_zero(&ret->directory))
+        return SURVEY_SILENT;
+    ret->quorum = (uint32_t)quorum;
+    ret->id = (int32_t)id;
+    for (ret->past = NODE_NEW; ret->past <= NODE_VOTER; ret->past++) {
+        if (str_equal_text(words[4], past_names[ret->past]))
+            return SURVEY_NODE;
+    }
+    return SURVEY_SILENT;
+}
+
+/* ---- querying ---- */
+
+static struct addrinfo *resolve_survey_address(const char *host, uint16_t port)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
+    struct addrinfo *found;
+    char service[8];
+
+    snprintf(service, sizeof service, "%u", port);
+    return getaddrinfo(host, service, &hints, &found) == 0 ? found : NULL;
+}
+
+static enum survey_result query_one_address(const struct addrinfo *address, struct node_state *ret)
+{
+    const struct timeval timeout = {.tv_sec = TIMEOUT_SECONDS}; /* the one for sending also limits connect */
+    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    char response[SURVEY_RESPONSE_BYTES];
+    ssize_t length = 0;
+
+    if (fd < 0)
+        return SURVEY_SILENT;
+    if (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) == 0 &&
+        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
+        connect(fd, address->ai_addr, address->ai_addrlen) == 0 &&
+        send(fd, query, QUERY_BYTES, MSG_NOSIGNAL) == (ssize_t)QUERY_BYTES)
+        length = recv(fd, response, sizeof response, MSG_WAITALL);
+    close(fd);
+    return length <= 0 ? SURVEY_SILENT : survey_decode(str_of_bytes(response, (size_t)length), ret);
+}
+
+enum survey_result survey_query(const struct controller_address *address, struct node_state *ret)
+{
+    struct addrinfo *found = resolve_survey_address(address->host, address->port);
+    enum survey_result result = SURVEY_SILENT;
+
+    for (const struct addrinfo *one = found; one != NULL && result == SURVEY_SILENT; one = one->ai_next)
+        result = query_one_address(one, ret);
+    if (found != NULL)
+        freeaddrinfo(found);
+    return result;
+}
+
+/* ---- responding ---- */
+
+/* Like Java, prefers an IPv4 address of the host. */
+static int listen_at_host(const char *host, uint16_t port)
+{
+    struct addrinfo *found = resolve_survey_address(host, port);
+    const struct addrinfo *chosen = found;
+    const int on = 1, off = 0;
+    int fd, error;
+
+    if (found == NULL) {
+        errno = EADDRNOTAVAIL;
+        return -1;
+    }
+    while (chosen != NULL && chosen->ai_family != AF_INET)
+        chosen = chosen->ai_next;
+    chosen = chosen == NULL ? found : chosen;
+    fd = socket(chosen->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    error = errno;
+    if (fd >= 0 && chosen->ai_family == AF_INET6)
+        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    if (fd >= 0 && (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+                    bind(fd, chosen->ai_addr, chosen->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0)) {
+        error = errno;
+        close(fd);
+        fd = -1;
+    }
+    freeaddrinfo(found);
+    errno = error;
+    return fd;
+}
+
+int survey_listen(const struct listener_address *address)
+{
+    int fd;
+
+    if (!listener_host_is_wildcard(address->host))
+        return listen_at_host(address->host, address->port);
+    fd = listen_at_host("::", address->port);
+    return fd >= 0 || errno == EADDRINUSE ? fd : listen_at_host("0.0.0.0", address->port);
+}
+
+enum { POLL_STOP = CONNECTIONS_MAX, POLL_LISTENER, POLL_COUNT };
+
+/* Owned by its thread, except for `past` and `stop_fd`. */
+struct survey_responder {
+    pthread_t thread;
+    struct node_state state;
+    _Atomic int past;
+    int stop_fd;
+    struct pollfd fds[POLL_COUNT];
+    size_t matched[CONNECTIONS_MAX]; /* how many bytes of the query each connection has sent */
+    unsigned next;
+};
+
+/* Brokers and controllers connect too. Their connections are closed, so that they try again. */
+static void read_survey_query(struct survey_responder *responder, unsigned i)
+{
+    char bytes[SURVEY_RESPONSE_BYTES];
+    int fd = responder->fds[i].fd;
+    ssize_t length = recv(fd, bytes, QUERY_BYTES - responder->matched[i], 0);
+
+    if (length > 0 && memcmp(bytes, query + responder->matched[i], (size_t)length) == 0) {
+        responder->matched[i] += (size_t)length;
+        if (responder->matched[i] < QUERY_BYTES)
+            return;
+        responder->state.past = (enum node_past)atomic_load(&responder->past);
+        survey_encode(&responder->state, bytes);
+        (void)send(fd, bytes, strlen(bytes), MSG_NOSIGNAL);
+    }
+    close(fd);
+    responder->fds[i].fd = -1;
+}
+
+static void accept_survey_query(struct survey_responder *responder)
+{
+    int fd = accept4(responder->fds[POLL_LISTENER].fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    unsigned i = responder->next;
+
+    if (fd < 0) {
+        usleep(PAUSE_US); /* descriptors may have run out */
+        return;
+    }
+    if (responder->fds[i].fd >= 0)
+        close(responder->fds[i].fd);
+    responder->fds[i].fd = fd;
+    responder->matched[i] = 0;
+    responder->next = (i + 1) % CONNECTIONS_MAX;
+}
+
+static void *run_survey_responder(void *arg)
+{
+    struct survey_responder *responder = arg;
+
+    pthread_setname_np(pthread_self(), "founding");
+    while (responder->fds[POLL_STOP].revents == 0) {
+        if (poll(responder->fds, POLL_COUNT, -1) <= 0)
+            continue;
+        for (unsigned i = 0; i < CONNECTIONS_MAX; i++) {
+            if (responder->fds[i].revents != 0)
+                read_survey_query(responder, i);
+        }
+        if (responder->fds[POLL_LISTENER].revents != 0)
+            accept_survey_query(responder);
+    }
+    return NULL;
+}
+
+struct survey_responder *survey_responder_start(int fd, const struct node_state *state)
+{
+    struct survey_responder *responder = calloc(1, sizeof *responder);
+
+    if (responder == NULL)
+        return NULL;
+    responder->state = *state;
+    responder->past = (int)state->past;
+    for (unsigned i = 0; i < POLL_COUNT; i++)
+        responder->fds[i] = (struct pollfd){.fd = -1, .events = POLLIN};
+    responder->fds[POLL_LISTENER].fd = fd;
+    responder->stop_fd = responder->fds[POLL_STOP].fd = eventfd(0, EFD_CLOEXEC);
+    if (responder->stop_fd >= 0 &&
+        thread_start_without_signals(&responder->thread, run_survey_responder, responder))
+        return responder;
+    if (responder->stop_fd >= 0)
+        close(responder->stop_fd);
+    free(responder);
+    return NULL;
+}
+
+void survey_responder_set_past(struct survey_responder *responder, enum node_past past)
+{
+    atomic_store(&responder->past, (int)past);
+}
+
+void survey_responder_stop(struct survey_responder *responder)
+{
+    eventfd_write(responder->stop_fd, 1);
+    pthread_join(responder->thread, NULL);
+    for (unsigned i = 0; i <= POLL_STOP; i++) {
+        if (responder->fds[i].fd >= 0)
+            close(responder->fds[i].fd);
+    }
+    free(responder);
+}

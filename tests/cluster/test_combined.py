@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""Three nodes with Kafka's usual settings form one cluster, lose their founder and its disk, and take it back as a new voter."""
+import os
+import shutil
+
+from combined import (START_SECONDS, CombinedCluster, controller_pid, directory_id, wait_for_replicas, wait_for_values, wait_for_whole_quorum,
+                      write)
+from nodes import eventually
+from penstock import run
+from routes import Routes
+
+TOPIC = "orders"
+TOPIC_RESOURCE = 2
+
+
+def the_nodes_form_one_cluster_with_the_files_defaults() -> None:
+    wait_for_whole_quorum(routes, cluster.brokers.values())
+    eventually(lambda: routes.create_topic(TOPIC, 1, -1) or True, START_SECONDS)
+    wait_for_replicas(routes, TOPIC, 3)
+    configs = routes.ask_any("DescribeConfigs", 4, {"resources": [
+        {"resourceType": TOPIC_RESOURCE, "resourceName": TOPIC, "configurationKeys": ["min.insync.replicas"]}]})["results"][0]["configs"]
+    assert [config["value"] for config in configs] == ["2"], configs
+    write(routes, TOPIC, b"first")
+
+
+def writes_go_on_without_a_node() -> None:
+    founder.kill()
+    write(routes, TOPIC, b"second")
+
+
+def an_emptied_founder_joins_as_a_new_voter() -> None:
+    old = directory_id(founder.dir)
+    eventually(lambda: shutil.rmtree(founder.dir) or True, START_SECONDS)  # its controller may still be dying
+    founder.start()
+    assert directory_id(founder.dir) != old and founder.text().count(" controller.founded ") == 1
+    wait_for_whole_quorum(routes, cluster.brokers.values())
+    wait_for_replicas(routes, TOPIC, 3)
+
+
+def the_new_voter_stands_in_for_a_stopped_node() -> None:
+    pid = controller_pid(cluster.brokers[2])
+    cluster.brokers[2].stop()
+    assert pid and not os.path.exists("/proc/%d" % pid)
+    eventually(lambda: routes.create_topic("later", 1, 2) or True, START_SECONDS)
+    write(routes, TOPIC, b"third")
+    wait_for_values(routes, TOPIC, [b"first", b"second", b"third"])
+
+
+# Longer timeouts than the defaults, so that a slow machine still gets a leader.
+with CombinedCluster(["default.replication.factor=3", "min.insync.replicas=2", "broker.session.timeout.ms=6000",
+                      "controller.quorum.fetch.timeout.ms=4000", "controller.quorum.request.timeout.ms=4000"]) as cluster:
+    routes, founder = Routes(cluster), cluster.brokers[1]
+    run(the_nodes_form_one_cluster_with_the_files_defaults, writes_go_on_without_a_node, an_emptied_founder_joins_as_a_new_voter,
+        the_new_voter_stands_in_for_a_stopped_node)
