@@ -1,5 +1,5 @@
 /* Creates, deletes and describes topics, adds partitions, and describes the cluster. */
-#include "client/core/call.h"
+#include "client/admin/controller_call.h"
 #include "client/core/result.h"
 #include "msg/api_versions.h"
 #include "msg/create_partitions.h"
@@ -18,34 +18,6 @@ static pst_err_t check_items(struct pst_client *client, const void *items, size_
     if (client == NULL || (items == NULL && count > 0) || count > ITEMS_MAX)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "client and items must be given");
     return PST_ERR_NONE;
-}
-
-/* Returns the timeout to send to the broker: the caller's remaining time, at most request.timeout.ms. */
-static int32_t broker_timeout_ms(const struct pst_client *client, int64_t deadline_us)
-{
-    int64_t left_ms = (deadline_us - client_now_us(client)) / 1000;
-
-    if (left_ms > client_option(client, OPTION_REQUEST_TIMEOUT))
-        left_ms = client_option(client, OPTION_REQUEST_TIMEOUT);
-    return left_ms < 1 ? 1 : (int32_t)left_ms;
-}
-
-/* Sends the request to the controller, and retries while the response is NOT_CONTROLLER. */
-static pst_err_t send_to_controller(struct pst_client *client, const struct call *call,
-                                    bool (*is_not_controller)(const void *response), struct reply *ret,
-                                    struct pst_error *error)
-{
-    for (unsigned attempt = 0;; attempt++) {
-        pst_err_t code = call_send(client, call, ret, error);
-
-        if (code != PST_ERR_NONE || !is_not_controller(ret->message))
-            return code;
-        reply_free(ret);
-        cluster_refresh(&client->cluster);
-        code = call_pause(client, attempt, call->deadline_us, "the controller is changing", error);
-        if (code != PST_ERR_NONE)
-            return code;
-    }
 }
 
 /* ---- waiting until a change is visible ---- */
@@ -204,9 +176,9 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
     call.deadline_us = call_deadline_us(client, timeout_ms);
-    request.timeout_ms = broker_timeout_ms(client, call.deadline_us);
+    request.timeout_ms = controller_call_timeout_ms(client, call.deadline_us);
     request.validate_only = validate_only;
-    code = send_to_controller(client, &call, create_not_controller, &reply, error);
+    code = controller_call_send(client, &call, create_not_controller, &reply, error);
     if (code == PST_ERR_NONE) {
         take_create(topics, count, reply.message);
         reply_free(&reply);
@@ -294,8 +266,8 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
     request.topics_count = (int32_t)count;
     request.topic_names_count = (int32_t)count;
     call.deadline_us = call_deadline_us(client, timeout_ms);
-    request.timeout_ms = broker_timeout_ms(client, call.deadline_us);
-    code = send_to_controller(client, &call, delete_not_controller, &reply, error);
+    request.timeout_ms = controller_call_timeout_ms(client, call.deadline_us);
+    code = controller_call_send(client, &call, delete_not_controller, &reply, error);
     if (code == PST_ERR_NONE) {
         take_delete(topics, count, reply.message);
         reply_free(&reply);
@@ -349,8 +321,8 @@ pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_parti
     request.topics_count = (int32_t)count;
     request.validate_only = validate_only;
     call.deadline_us = call_deadline_us(client, timeout_ms);
-    request.timeout_ms = broker_timeout_ms(client, call.deadline_us);
-    code = send_to_controller(client, &call, grow_not_controller, &reply, error);
+    request.timeout_ms = controller_call_timeout_ms(client, call.deadline_us);
+    code = controller_call_send(client, &call, grow_not_controller, &reply, error);
     free(request.topics);
     if (code != PST_ERR_NONE)
         return code;

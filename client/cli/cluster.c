@@ -1,4 +1,6 @@
-/* penstock cluster: ping, describe, status, api-versions, promote. */
+/* penstock cluster: the flags and verbs, and ping, describe and api-versions. */
+#include "client/cli/cluster_members.h"
+#include "client/cli/cluster_settings.h"
 #include "client/cli/cluster_status.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
@@ -12,17 +14,38 @@ static const char usage[] =
     "       penstock cluster describe [-J]\n"
     "       penstock cluster status [-J]\n"
     "       penstock cluster api-versions [-J]\n"
+    "       penstock cluster quorum [-J]\n"
+    "       penstock cluster add-voter ID HOST:PORT\n"
+    "       penstock cluster remove-voter ID\n"
+    "       penstock cluster drain ID...\n"
+    "       penstock cluster remove ID\n"
+    "       penstock cluster defaults [KEY=VALUE]...\n"
+    "       penstock cluster upgrade\n"
     "       penstock cluster promote [OPTION]... DIRECTORY\n"
     "\n"
     "status shows the controllers, the brokers, and partitions that are offline, under-replicated or being\n"
     "reassigned.  It exits with 1 if something is wrong.  A reassignment is not an error.\n"
-    "promote prepares the data directory of a stopped standalone broker to join Apache Kafka's controllers,\n"
-    "with all its topics, users and settings, and prints the next steps.\n";
+    "quorum shows the controllers that vote, and the nodes that only follow their log.\n"
+    "\n"
+    "The following commands only show their plan unless --execute is given.\n"
+    "add-voter and remove-voter change the quorum.  drain moves all replicas off brokers, as penstock "
+    "partitions\n"
+    "does.  remove takes a drained and stopped node out of the cluster and the quorum.  defaults shows or "
+    "sets\n"
+    "settings for all brokers, which override their files; KEY= removes one.  upgrade raises "
+    "metadata.version\n"
+    "and the other features to the highest levels that all nodes support, after which older releases cannot "
+    "join.\n"
+    "\n"
+    "promote prepares the data directory of a stopped standalone broker to found a cluster, with all its\n"
+    "topics, users and settings, and prints the next steps.\n";
 
 static const char examples[] = "  penstock cluster status -b 127.0.0.1:9092\n"
+                               "  penstock cluster quorum\n"
+                               "  penstock cluster drain 4 --throttle 50MB --execute\n"
+                               "  penstock cluster defaults log.retention.ms=30d --execute\n"
                                "  penstock cluster promote -n /var/lib/penstock\n"
-                               "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n"
-                               "  penstock cluster api-versions\n";
+                               "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n";
 
 static int ping(void *arg)
 {
@@ -120,15 +143,21 @@ static int run_cluster_status(void *arg)
     return cluster_status(arg);
 }
 
-/* ---- promote ---- */
-
 struct cluster_command {
     struct cli cli;
     const char *controllers;
-    bool dry_run;
+    const char *directory_id;
+    int64_t throttle_bytes;
+    bool dry_run, execute;
 };
 
 static const struct cli_flag flags[] = {
+    {0, "execute", NULL, CLI_SWITCH(struct cluster_command, execute),
+     "add-voter,remove-voter,drain,remove,defaults,upgrade", "carry out the plan"},
+    {0, "throttle", "SIZE", CLI_SIZE(struct cluster_command, throttle_bytes, 1000, INT64_MAX), "drain",
+     "the most that a broker copies per second, such as 50MB"},
+    {0, "directory-id", "UUID", CLI_TEXT(struct cluster_command, directory_id), "add-voter",
+     "chooses among observers with the same ID"},
     {'n', "dry-run", NULL, CLI_SWITCH(struct cluster_command, dry_run), "promote",
      "show what would be done and change nothing"},
     {0, "controllers", "LIST", CLI_TEXT(struct cluster_command, controllers), "promote",
@@ -142,10 +171,64 @@ static int promote(void *arg)
     return promote_directory(&command->cli, command->cli.argv[1], command->controllers, command->dry_run);
 }
 
+static int run_quorum(void *arg)
+{
+    return cluster_show_quorum(arg);
+}
+
+static int run_add_voter(void *arg)
+{
+    struct cluster_command *command = arg;
+
+    return cluster_add_voter(&command->cli, command->directory_id, command->execute);
+}
+
+static int run_remove_voter(void *arg)
+{
+    struct cluster_command *command = arg;
+
+    return cluster_remove_voter(&command->cli, command->execute);
+}
+
+static int run_drain(void *arg)
+{
+    struct cluster_command *command = arg;
+
+    return cluster_drain(&command->cli, command->throttle_bytes, command->execute);
+}
+
+static int run_remove_node(void *arg)
+{
+    struct cluster_command *command = arg;
+
+    return cluster_remove_node(&command->cli, command->execute);
+}
+
+static int run_defaults(void *arg)
+{
+    struct cluster_command *command = arg;
+
+    return cluster_defaults(&command->cli, command->execute);
+}
+
+static int run_upgrade(void *arg)
+{
+    struct cluster_command *command = arg;
+
+    return cluster_upgrade(&command->cli, command->execute);
+}
+
 static const struct cli_verb verbs[] = {{"ping", "", ping},
                                         {"describe", "", cluster_describe},
                                         {"status", "", run_cluster_status},
                                         {"api-versions", "", api_versions},
+                                        {"quorum", "", run_quorum},
+                                        {"add-voter", "ID HOST:PORT", run_add_voter},
+                                        {"remove-voter", "ID", run_remove_voter},
+                                        {"drain", "ID...", run_drain},
+                                        {"remove", "ID", run_remove_node},
+                                        {"defaults", "[KEY=VALUE]...", run_defaults},
+                                        {"upgrade", "", run_upgrade},
                                         {"promote", "DIRECTORY", promote},
                                         {NULL, NULL, NULL}};
 

@@ -15,7 +15,7 @@ static const char usage[] =
     "       penstock configs append|subtract (-t TOPIC | -n BROKER) KEY=VALUE...   (for list settings)\n";
 
 static const char examples[] = "  penstock configs describe -t orders --all --docs\n"
-                               "  penstock configs set -t orders retention.ms=3600000 flush.messages=1\n"
+                               "  penstock configs set -t orders retention.ms=12h retention.bytes=10GB\n"
                                "  penstock configs set -n default min.insync.replicas=1\n"
                                "  penstock configs delete -t orders retention.ms\n";
 
@@ -158,20 +158,25 @@ static int configs_describe(void *arg)
 }
 
 /* Turns KEY=VALUE words (KEY alone for DELETE) into changes; the '=' in argv becomes a NUL. */
-static int read_changes(struct configs *configs, int op, struct pst_config_change *changes)
+static int read_changes(struct configs *configs, int op, struct pst_config_change *changes,
+                        char numbers[][UNITS_TEXT_BYTES])
 {
     if (configs->cli.argc - 1 > CHANGES_MAX)
         return cli_usage(&configs->cli, "at most %d settings at once", CHANGES_MAX);
     for (int i = 1; i < configs->cli.argc; i++) {
         char *equals = strchr(configs->cli.argv[i], '=');
+        const char *value = NULL;
 
         if ((equals == NULL) != (op == PST_CONFIG_DELETE))
             return cli_usage(&configs->cli, "%s: expected %s", configs->cli.argv[i],
                              op == PST_CONFIG_DELETE ? "KEY" : "KEY=VALUE");
-        if (equals != NULL)
+        if (equals != NULL) {
             *equals = '\0';
-        changes[i - 1] =
-            (struct pst_config_change){configs->cli.argv[i], op, equals == NULL ? NULL : equals + 1};
+            value = cli_setting_value(&configs->cli, configs->cli.argv[i], equals + 1, numbers[i - 1]);
+            if (value == NULL)
+                return CLI_USAGE;
+        }
+        changes[i - 1] = (struct pst_config_change){configs->cli.argv[i], op, value};
     }
     return CLI_OK;
 }
@@ -182,7 +187,8 @@ static int alter(struct configs *configs, int op)
     struct pst_config_change changes[CHANGES_MAX];
     struct pst_resource_changes all = {.type = resource.type, .name = resource.name, .changes = changes};
     struct pst_error error;
-    int code = read_changes(configs, op, changes);
+    char numbers[CHANGES_MAX][UNITS_TEXT_BYTES];
+    int code = read_changes(configs, op, changes, numbers);
 
     if (code == CLI_OK)
         code = find_resource(configs);

@@ -14,7 +14,7 @@ static const char offsets_usage[] = "usage: penstock offsets TOPIC... [-p PARTIT
                                     "Without --time, shows the start and end offsets of every partition.\n";
 
 static const char offsets_examples[] = "  penstock offsets orders\n"
-                                       "  penstock offsets orders --time $(date -d '1 hour ago' +%s000)\n";
+                                       "  penstock offsets orders --time -1h\n";
 
 static const char records_usage[] = "usage: penstock records delete TOPIC -p PARTITION -o OFFSET\n"
                                     "\n"
@@ -34,7 +34,7 @@ static const struct cli_flag offsets_flags[] = {
     {'p', "partition", "N", CLI_NUMBER(struct offsets, partition, 0, INT32_MAX), NULL, "only this partition"},
     {'T', "time", "WHEN", CLI_TEXT(struct offsets, time), NULL,
      "earliest, latest, max-timestamp, or the first record at or after a time: 2024-05-01T13:00 (UTC, or "
-     "followed by +02:00) or milliseconds since 1970"},
+     "followed by +02:00), -1h for an hour ago, or milliseconds since 1970"},
 };
 
 static const struct cli_flag records_flags[] = {

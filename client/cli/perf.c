@@ -67,7 +67,7 @@ static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct perf, topic), NULL, "the topic"},
     {'n', "count", "N", CLI_NUMBER(struct perf, count, 1, INT64_MAX), NULL,
      "number of records (default: 1000000; latency: 10000; consume: all)"},
-    {'s', "size", "BYTES", CLI_NUMBER(struct perf, size_bytes, SIZE_MIN, SIZE_MAX_BYTES), "produce,latency",
+    {'s', "size", "BYTES", CLI_SIZE(struct perf, size_bytes, SIZE_MIN, SIZE_MAX_BYTES), "produce,latency",
      "size of each value (default: 100)"},
     {'r', "rate", "N", CLI_NUMBER(struct perf, rate, 1, 100000000), "produce,latency",
      "records per second (default: no limit; latency: 1000)"},

@@ -148,8 +148,11 @@ static bool check_key(const struct quotas *quotas, const char *key)
 
 static bool read_rate(const struct quotas *quotas, const char *key, const char *text, double *ret)
 {
-    char *end;
+    char number[UNITS_TEXT_BYTES], *end;
 
+    text = cli_setting_value(&quotas->cli, key, text, number);
+    if (text == NULL)
+        return false;
     errno = 0;
     *ret = strtod(text, &end);
     if (end != text && *end == '\0' && errno == 0 && isfinite(*ret) && *ret > 0)

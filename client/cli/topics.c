@@ -18,7 +18,7 @@ static const char usage[] =
     "       penstock topics partitions TOPIC COUNT\n";
 
 static const char examples[] =
-    "  penstock topics create orders -p 3 -c retention.ms=86400000\n"
+    "  penstock topics create orders -p 3 -c retention.ms=7d -c retention.bytes=10GB\n"
     "  penstock topics create ledger -c flush.messages=1     # acknowledged when on disk\n"
     "  penstock topics describe orders\n"
     "  penstock topics partitions orders 6\n";
@@ -28,6 +28,7 @@ struct topics {
     int64_t partitions;
     int64_t replicas;
     struct pst_setting settings[SETTINGS_MAX];
+    char numbers[SETTINGS_MAX][UNITS_TEXT_BYTES]; /* the values that had a unit */
     size_t setting_count;
     bool if_not_exists;
     bool if_exists;
@@ -37,6 +38,7 @@ struct topics {
 static bool add_setting(void *arg, const char *pair)
 {
     struct topics *topics = arg;
+    struct pst_setting *setting = &topics->settings[topics->setting_count];
     char *copy = strdup(pair);
     char *equals = copy == NULL ? NULL : strchr(copy, '=');
 
@@ -46,9 +48,11 @@ static bool add_setting(void *arg, const char *pair)
         return false;
     }
     *equals = '\0';
-    topics->settings[topics->setting_count++] = (struct pst_setting){copy, equals + 1};
+    setting->name = copy;
+    setting->value =
+        cli_setting_value(&topics->cli, copy, equals + 1, topics->numbers[topics->setting_count++]);
     /* cppcheck-suppress memleak ; the settings own it, cli_topics frees them */
-    return true;
+    return setting->value != NULL;
 }
 
 static const struct cli_flag flags[] = {

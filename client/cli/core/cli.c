@@ -40,6 +40,13 @@ bool cli_confirm(const struct cli *cli, const char *prompt)
     return false;
 }
 
+bool cli_executes(const struct cli *cli, bool execute)
+{
+    if (!execute && !cli->quiet && !cli->json)
+        puts("Nothing was changed.  Add --execute to carry out this plan.");
+    return execute;
+}
+
 /* Returns "" if no advice is right in every case. */
 static const char *advice_for(pst_err_t code)
 {
@@ -106,6 +113,35 @@ bool cli_number(const struct cli *cli, const char *name, const char *text, int64
     }
     cli_error(cli, "%s %s: expected a whole number from %lld to %lld", name, text, (long long)min,
               (long long)max);
+    return false;
+}
+
+const char *cli_setting_value(const struct cli *cli, const char *key, const char *value,
+                              char number[UNITS_TEXT_BYTES])
+{
+    const char *converted = units_convert_setting(key, value, number);
+    int64_t ms;
+
+    if (converted != NULL)
+        return converted;
+    if (units_of_setting(key) == UNIT_BYTES)
+        cli_error(cli, "%s=%s: expected " UNITS_SIZE_FORMS, key, value);
+    else if (units_parse_duration(str_of(value), &ms))
+        cli_error(cli, "%s=%s: the duration is not a whole number of %s", key, value, strrchr(key, '.') + 1);
+    else
+        cli_error(cli, "%s=%s: expected a number, or " UNITS_DURATION_FORMS, key, value);
+    return NULL;
+}
+
+bool cli_is_secret_key(const char *key)
+{
+    static const char *const endings[] = {"password", "secret",   "jaas.config", ".token",
+                                          ".key",     ".key.pem", "user.info"};
+    size_t length = strlen(key);
+
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++)
+        if (length >= strlen(endings[i]) && strcmp(key + length - strlen(endings[i]), endings[i]) == 0)
+            return true;
     return false;
 }
 

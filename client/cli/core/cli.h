@@ -7,6 +7,7 @@
 
 #include "client/cli/core/flags.h"
 #include "client/include/penstock/penstock.h"
+#include "common/text/units.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -120,12 +121,21 @@ void cli_report_error(const struct cli *cli, const char *what, const struct pst_
 /* Asks at a terminal before a risky step.  True if the reply is yes, or if standard input or standard error
  * is not a terminal. */
 bool cli_confirm(const struct cli *cli, const char *prompt);
+/* Returns `execute`.  If it is false, tells the user that the command has only shown its plan. */
+bool cli_executes(const struct cli *cli, bool execute);
 /* Prints an error about the command line, and returns CLI_USAGE. */
 int cli_usage(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Parses an integer in [min, max]. Returns false after printing an error. */
 bool cli_number(const struct cli *cli, const char *name, const char *text, int64_t min, int64_t max,
                 int64_t *ret);
+
+/* Converts a value with a unit, such as the 7d of retention.ms=7d, to the number that the setting takes.
+ * Returns `value` or `number`, or NULL after printing an error. */
+const char *cli_setting_value(const struct cli *cli, const char *key, const char *value,
+                              char number[UNITS_TEXT_BYTES]);
+/* Returns whether the name of a setting suggests that its value must not be printed. */
+bool cli_is_secret_key(const char *key);
 
 /* Reports a completed action as "created orders" or {"topic":"orders","outcome":"created"}. Prints nothing
  * with -q. */
@@ -156,6 +166,7 @@ int cli_dump(int argc, char **argv);
 int cli_du(int argc, char **argv);
 int cli_recover(int argc, char **argv);
 int cli_cluster(int argc, char **argv);
+int cli_partitions(int argc, char **argv);
 int cli_users(int argc, char **argv);
 int cli_acls(int argc, char **argv);
 int cli_quotas(int argc, char **argv);

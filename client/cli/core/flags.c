@@ -1,11 +1,41 @@
 #include "client/cli/core/flags.h"
 
 #include "client/cli/core/cli.h"
+#include "common/text/units.h"
 
 #include <string.h>
 
 #define HELP_COLUMNS 100
 #define LABEL_BYTES  64
+
+static bool take_flag_duration(const struct cli *cli, const struct cli_flag *flag, const char *value,
+                               int64_t *ret_ms)
+{
+    char low[UNITS_TEXT_BYTES], high[UNITS_TEXT_BYTES];
+
+    if (!units_parse_duration(str_of(value), ret_ms))
+        cli_error(cli, "--%s %s: expected " UNITS_DURATION_FORMS, flag->name, value);
+    else if (*ret_ms < flag->target.min || *ret_ms > flag->target.max)
+        cli_error(cli, "--%s %s: expected a duration from %s to %s", flag->name, value,
+                  units_format_duration(flag->target.min, low),
+                  units_format_duration(flag->target.max, high));
+    else
+        return true;
+    return false;
+}
+
+static bool take_flag_size(const struct cli *cli, const struct cli_flag *flag, const char *value,
+                           int64_t *ret_bytes)
+{
+    if (!units_parse_size(str_of(value), ret_bytes))
+        cli_error(cli, "--%s %s: expected " UNITS_SIZE_FORMS, flag->name, value);
+    else if (*ret_bytes < flag->target.min || *ret_bytes > flag->target.max)
+        cli_error(cli, "--%s %s: expected a size from %lld to %lld bytes", flag->name, value,
+                  (long long)flag->target.min, (long long)flag->target.max);
+    else
+        return true;
+    return false;
+}
 
 bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const char *value, void *arg)
 {
@@ -23,6 +53,10 @@ bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const ch
     case CLI_TO_NUMBER:
         snprintf(name, sizeof name, "--%s", flag->name);
         return cli_number(cli, name, value, target->min, target->max, field);
+    case CLI_TO_DURATION:
+        return take_flag_duration(cli, flag, value, field);
+    case CLI_TO_SIZE:
+        return take_flag_size(cli, flag, value, field);
     case CLI_TO_SETTING:
         return cli_set(cli, target->key, target->fixed != NULL ? target->fixed : value);
     case CLI_TO_CALL:

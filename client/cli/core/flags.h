@@ -14,7 +14,15 @@
 
 /* Where a flag's value goes.  Written with one of the macros below. */
 struct cli_target {
-    enum { CLI_TO_SWITCH, CLI_TO_TEXT, CLI_TO_NUMBER, CLI_TO_SETTING, CLI_TO_CALL } type;
+    enum {
+        CLI_TO_SWITCH,
+        CLI_TO_TEXT,
+        CLI_TO_NUMBER,
+        CLI_TO_DURATION,
+        CLI_TO_SIZE,
+        CLI_TO_SETTING,
+        CLI_TO_CALL
+    } type;
     size_t offset;
     int64_t min, max;
     const char *key, *fixed;
@@ -30,6 +38,12 @@ struct cli_target {
 /* Stores an integer from low to high. */
 #define CLI_NUMBER(owner, field, low, high) \
     {.type = CLI_TO_NUMBER, .offset = CLI_FIELD(owner, field, int64_t), .min = (low), .max = (high)}
+/* Stores a duration such as 1h30m, in milliseconds from low to high. */
+#define CLI_DURATION(owner, field, low, high) \
+    {.type = CLI_TO_DURATION, .offset = CLI_FIELD(owner, field, int64_t), .min = (low), .max = (high)}
+/* Stores a size such as 512 or 10MB, in bytes from low to high. */
+#define CLI_SIZE(owner, field, low, high) \
+    {.type = CLI_TO_SIZE, .offset = CLI_FIELD(owner, field, int64_t), .min = (low), .max = (high)}
 /* Sets a client setting to `value`, or to the flag's value if that is NULL. */
 #define CLI_SETTING(name, value) {.type = CLI_TO_SETTING, .key = (name), .fixed = (value)}
 /* Calls a function with the command's struct and the value (NULL: the flag has none).  The function prints an

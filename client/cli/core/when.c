@@ -1,6 +1,7 @@
 #include "client/cli/core/when.h"
 
-#include "common/str.h"
+#include "common/os/clock.h"
+#include "common/text/units.h"
 
 #include <time.h>
 
@@ -60,6 +61,18 @@ static bool read_clock(const char **at, struct tm *tm, int *ret_ms)
     return !skip(at, '.') || read_digits(at, 3, 999, ret_ms);
 }
 
+/* Reads "now", -DURATION or +DURATION.  A time before 1970 becomes 0. */
+static bool read_relative_time(const char *text, int64_t *ret_ms)
+{
+    int64_t ms = 0;
+
+    if (strcmp(text, "now") != 0 && (!units_parse_duration(str_of(text + 1), &ms) || ms > NUMBER_MS_MAX))
+        return false;
+    ms = clock_wall_ms(&real_clock) + (text[0] == '-' ? -ms : ms);
+    *ret_ms = ms < 0 ? 0 : ms;
+    return true;
+}
+
 bool when_parse(const char *text, int64_t *ret_ms)
 {
     struct tm tm = {0}, checked;
@@ -70,6 +83,8 @@ bool when_parse(const char *text, int64_t *ret_ms)
 
     if (str_parse_i64(str_of(text), ret_ms))
         return *ret_ms == 0 || (*ret_ms >= NUMBER_MS_MIN && *ret_ms <= NUMBER_MS_MAX);
+    if (text[0] == '-' || text[0] == '+' || strcmp(text, "now") == 0)
+        return read_relative_time(text, ret_ms);
     if (!read_digits(&at, 4, 9999, &tm.tm_year) || !skip(&at, '-') || !read_digits(&at, 2, 12, &tm.tm_mon) ||
         !skip(&at, '-') || !read_digits(&at, 2, 31, &tm.tm_mday))
         return false;
@@ -104,7 +119,7 @@ bool when_parse_duration(const char *text, int64_t *ret_ms)
     size_t unit = 0;
 
     if (!skip(&at, 'P'))
-        return false;
+        return units_parse_duration(str_of(text), ret_ms);
     while (*at != '\0') {
         int64_t number = 0, thousandths = 0, scale = 100;
         bool digits = false;

@@ -5,13 +5,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define WHEN_FORMS "2024-05-01T13:00[:00[.000]][Z|+02:00] or milliseconds since 1970 (1714568400000)"
+#define WHEN_FORMS                                                                                           \
+    "2024-05-01T13:00[:00[.000]][Z|+02:00], -1h30m (ago), now, or milliseconds since 1970 (1714568400000)"
 
 /* Parses milliseconds since 1970, or YYYY-MM-DD[Thh:mm[:ss[.mmm]]] followed by Z, +hh, +hh:mm or +hhmm.
- * Without a zone the time is UTC, as in Kafka's tools. Returns false for anything else, including a number
- * that is evidently in another unit. */
+ * Without a zone the time is UTC, as in Kafka's tools. Also parses "now", and a sign with a duration, such as
+ * -1h, as a time relative to now. Returns false for anything else, including a number that is evidently in
+ * another unit. */
 bool when_parse(const char *text, int64_t *ret_ms);
-/* Parses an ISO 8601 duration such as P1DT2H3M4.5S, PT90M or P2W. Returns false if it is invalid. */
+/* Parses a duration such as 1h30m, or in ISO 8601, such as P1DT2H3M4.5S, PT90M or P2W. Returns false if it is
+ * invalid. */
 bool when_parse_duration(const char *text, int64_t *ret_ms);
 
 #endif

@@ -642,6 +642,14 @@ struct pst_quorum_node {
     int64_t caught_up_ms; /* when it was last caught up; -1 if not reported */
 };
 
+/* Tells apart the replicas of the metadata log that have had the same node id, as after a new disk. */
+struct pst_quorum_identity {
+    uint8_t directory_id[PST_UUID_BYTES]; /* zeros if not reported, and in a static quorum */
+    const char *listener;                 /* the name of a voter's first listener; NULL if not reported */
+    const char *host;                     /* of that listener; NULL if not reported */
+    int32_t port;
+};
+
 struct pst_quorum {
     int32_t leader; /* the active controller; -1 if there is none */
     int32_t leader_epoch;
@@ -650,10 +658,42 @@ struct pst_quorum {
     size_t voter_count;
     const struct pst_quorum_node *observers; /* sorted by id */
     size_t observer_count;
+    const struct pst_quorum_identity *voter_identities;    /* one per voter */
+    const struct pst_quorum_identity *observer_identities; /* one per observer */
 };
 
 PST_PUBLIC pst_err_t pst_describe_quorum(struct pst_client *client, int64_t timeout_ms,
                                          const struct pst_quorum **ret, struct pst_error *error);
+
+/* Makes a controller that has caught up as an observer a voter of a dynamic quorum (KIP-853). */
+PST_PUBLIC pst_err_t pst_add_voter(struct pst_client *client, int32_t id,
+                                   const struct pst_quorum_identity *identity, int64_t timeout_ms,
+                                   struct pst_error *error);
+/* Removes a voter.  Uses only the identity's directory_id. */
+PST_PUBLIC pst_err_t pst_remove_voter(struct pst_client *client, int32_t id,
+                                      const struct pst_quorum_identity *identity, int64_t timeout_ms,
+                                      struct pst_error *error);
+/* Removes a broker's registration.  Does not move its replicas. */
+PST_PUBLIC pst_err_t pst_unregister_broker(struct pst_client *client, int32_t id, int64_t timeout_ms,
+                                           struct pst_error *error);
+
+struct pst_feature {
+    const char *name;  /* such as "metadata.version" */
+    int16_t level;     /* in use in the cluster; 0 if the feature is off */
+    int16_t level_max; /* the highest that the responding broker supports */
+};
+
+struct pst_features {
+    const struct pst_feature *features; /* sorted by name */
+    size_t count;
+};
+
+/* Describes the features that one broker supports, or any broker if `broker` is -1. */
+PST_PUBLIC pst_err_t pst_describe_features(struct pst_client *client, int32_t broker, int64_t timeout_ms,
+                                           const struct pst_features **ret, struct pst_error *error);
+/* Raises the level of a feature.  Fails if a registered node does not support the level. */
+PST_PUBLIC pst_err_t pst_upgrade_feature(struct pst_client *client, const char *name, int16_t level,
+                                         bool validate_only, int64_t timeout_ms, struct pst_error *error);
 
 /* A partition whose replicas are being moved to other brokers. */
 struct pst_reassignment {
@@ -672,6 +712,31 @@ struct pst_reassignments {
 
 PST_PUBLIC pst_err_t pst_list_reassignments(struct pst_client *client, int64_t timeout_ms,
                                             const struct pst_reassignments **ret, struct pst_error *error);
+
+struct pst_partition_move {
+    const char *topic;
+    int32_t partition;
+    const int32_t *replicas; /* broker ids, the preferred leader first; NULL cancels the reassignment */
+    size_t replica_count;
+    struct pst_outcome outcome; /* set by the call */
+};
+
+/* Starts or cancels reassignments, and does not wait for the data to be copied.  The items of one topic
+ * must be adjacent. */
+PST_PUBLIC pst_err_t pst_alter_reassignments(struct pst_client *client, struct pst_partition_move *moves,
+                                             size_t count, int64_t timeout_ms, struct pst_error *error);
+
+struct pst_election {
+    const char *topic;
+    int32_t partition;
+    struct pst_outcome outcome; /* set by the call; ELECTION_NOT_NEEDED if there was nothing to do */
+};
+
+/* Makes the first replica of each partition its leader.  With `unclean`, instead gives partitions without a
+ * leader any replica that is online, which can lose records.  The items of one topic must be adjacent. */
+PST_PUBLIC pst_err_t pst_elect_leaders(struct pst_client *client, struct pst_election *elections,
+                                       size_t count, bool unclean, int64_t timeout_ms,
+                                       struct pst_error *error);
 
 enum pst_resource_type {
     PST_RESOURCE_TOPIC = 2,
@@ -858,6 +923,49 @@ PST_PUBLIC pst_err_t pst_describe_producers(struct pst_client *client,
                                             const struct pst_partition_name *partitions, size_t count,
                                             int64_t timeout_ms, const struct pst_producers **ret,
                                             struct pst_error *error);
+
+struct pst_transaction_listing {
+    const char *transactional_id;
+    const char *state; /* "Empty", "Ongoing", "PrepareCommit", "CompleteAbort", ... */
+    int64_t producer_id;
+    int32_t coordinator; /* broker id */
+};
+
+struct pst_transaction_list {
+    const struct pst_transaction_listing *transactions; /* sorted by transactional id */
+    size_t count;
+};
+
+/* Lists the transactional ids that the coordinators of all brokers know. */
+PST_PUBLIC pst_err_t pst_list_transactions(struct pst_client *client, int64_t timeout_ms,
+                                           const struct pst_transaction_list **ret, struct pst_error *error);
+
+struct pst_transaction_info {
+    const char *state;
+    int64_t producer_id;
+    int32_t producer_epoch;
+    int32_t coordinator; /* broker id */
+    int32_t timeout_ms;
+    int64_t started_ms;                          /* -1 if not reported */
+    const struct pst_partition_name *partitions; /* of the open transaction; sorted */
+    size_t partition_count;
+};
+
+/* Fails with TRANSACTIONAL_ID_NOT_FOUND if the coordinator does not know the id. */
+PST_PUBLIC pst_err_t pst_describe_transaction(struct pst_client *client, const char *transactional_id,
+                                              int64_t timeout_ms, const struct pst_transaction_info **ret,
+                                              struct pst_error *error);
+/* Fences the producer that uses this transactional id.  The coordinator aborts its open transaction, and
+ * completes one whose commit has begun. */
+PST_PUBLIC pst_err_t pst_fence_producer(struct pst_client *client, const char *transactional_id,
+                                        int64_t timeout_ms, struct pst_error *error);
+/* Writes an abort marker into one partition, for a transaction that no coordinator knows any more.
+ * `producer` comes from pst_describe_producers.  Aborting a part of any other transaction breaks its
+ * atomicity. */
+PST_PUBLIC pst_err_t pst_abort_hanging_transaction(struct pst_client *client, const char *topic,
+                                                   int32_t partition,
+                                                   const struct pst_producer_state *producer,
+                                                   int64_t timeout_ms, struct pst_error *error);
 
 /* ---- administration of consumer groups ---- */
 

@@ -52,7 +52,11 @@ static void invalid_times_are_rejected(void **state)
                                         "20261222",
                                         "1766400000000000",
                                         "1766400000000000000",
-                                        "now",
+                                        "-1",
+                                        "-h",
+                                        "- 1h",
+                                        "--1h",
+                                        "1h",
                                         "2023-13-01",
                                         "2023-02-30",
                                         "2023-1-1",
@@ -72,16 +76,45 @@ static void invalid_times_are_rejected(void **state)
             fail_msg("'%s' was taken for a time", texts[i]);
 }
 
+static void relative_times_count_from_now(void **state)
+{
+    int64_t before, hour_ago, after;
+
+    (void)state;
+    assert_true(when_parse("now", &before));
+    assert_true(when_parse("-1h", &hour_ago));
+    assert_true(when_parse("+0s", &after));
+    assert_in_range(hour_ago + 3600000, before, after);
+    assert_true(when_parse("-99999d", &before));
+    assert_int_equal(before, 0);
+}
+
 static void durations_are_iso_8601(void **state)
 {
     static const struct {
         const char *text;
         int64_t ms; /* -1: refused */
-    } durations[] = {{"P1D", 86400000},   {"PT1H", 3600000}, {"PT90M", 5400000}, {"P1DT2H3M4.5S", 93784500},
-                     {"P2W", 1209600000}, {"PT0.001S", 1},   {"PT0S", 0},        {"", -1},
-                     {"P", -1},           {"PT", -1},        {"1D", -1},         {"P1H", -1},
-                     {"PT1D", -1},        {"PT5S3M", -1},    {"P1M", -1},        {"PT1.5H", -1},
-                     {"PT5", -1},         {"PTS", -1},       {"P1DT", -1},       {"PT999999999999H", -1}};
+    } durations[] = {{"P1D", 86400000},
+                     {"1h30m", 5400000},
+                     {"PT1H", 3600000},
+                     {"PT90M", 5400000},
+                     {"P1DT2H3M4.5S", 93784500},
+                     {"P2W", 1209600000},
+                     {"PT0.001S", 1},
+                     {"PT0S", 0},
+                     {"", -1},
+                     {"P", -1},
+                     {"PT", -1},
+                     {"1D", -1},
+                     {"P1H", -1},
+                     {"PT1D", -1},
+                     {"PT5S3M", -1},
+                     {"P1M", -1},
+                     {"PT1.5H", -1},
+                     {"PT5", -1},
+                     {"PTS", -1},
+                     {"P1DT", -1},
+                     {"PT999999999999H", -1}};
 
     (void)state;
     for (size_t i = 0; i < sizeof durations / sizeof durations[0]; i++) {
@@ -99,6 +132,7 @@ int main(void)
         cmocka_unit_test(times_with_a_zone_are_the_same_everywhere),
         cmocka_unit_test(times_without_a_zone_are_utc_as_in_kafkas_tools),
         cmocka_unit_test(invalid_times_are_rejected),
+        cmocka_unit_test(relative_times_count_from_now),
         cmocka_unit_test(durations_are_iso_8601),
     };
 

@@ -1,0 +1,351 @@
+#include "client/cli/cluster_members.h"
+
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/moves.h"
+#include "common/text/units.h"
+#include "common/uuid.h"
+#include "protocol/error_codes.h"
+#include "protocol/health_report.h"
+#include "protocol/link/address.h"
+
+#include <inttypes.h>
+
+#define DRAINED_MAX 256
+
+/* Returns false after printing an error. */
+static bool read_node_id(const struct cli *cli, const char *text, int32_t *ret)
+{
+    int64_t id = 0;
+    bool is_valid = cli_number(cli, "ID", text, 0, INT32_MAX, &id);
+
+    *ret = (int32_t)id;
+    return is_valid;
+}
+
+/* Returns NULL after printing an error. */
+static const struct pst_quorum *fetch_quorum(const struct cli *cli)
+{
+    const struct pst_quorum *quorum = NULL;
+    struct pst_error error;
+
+    if (pst_describe_quorum(cli->client, CLI_TIMEOUT_MS, &quorum, &error) != 0)
+        cli_report_error(cli, "quorum", &error);
+    return quorum;
+}
+
+/* Returns voter_count if the node is not a voter. */
+static size_t find_voter(const struct pst_quorum *quorum, int32_t id)
+{
+    size_t i = 0;
+
+    while (i < quorum->voter_count && quorum->voters[i].id != id)
+        i++;
+    return i;
+}
+
+/* Returns the time since the node's last fetch, by the active controller's clock; -1 if it has not fetched.
+ */
+static int64_t node_silence_ms(const struct pst_quorum *quorum, const struct pst_quorum_node *node)
+{
+    size_t leader = find_voter(quorum, quorum->leader);
+
+    if (leader == quorum->voter_count || node->fetched_ms < 0)
+        return -1;
+    return quorum->voters[leader].fetched_ms > node->fetched_ms
+               ? quorum->voters[leader].fetched_ms - node->fetched_ms
+               : 0;
+}
+
+static bool is_node_fetching(const struct pst_quorum *quorum, const struct pst_quorum_node *node)
+{
+    int64_t silence_ms = node_silence_ms(quorum, node);
+
+    return silence_ms >= 0 && silence_ms <= HEALTH_SILENCE_MS;
+}
+
+/* Returns NULL if the node has reported no directory id. */
+static const char *format_directory_id(const struct pst_quorum_identity *identity,
+                                       char text[UUID_TEXT_LENGTH + 1])
+{
+    struct uuid id;
+
+    memcpy(id.bytes, identity->directory_id, sizeof id.bytes);
+    uuid_format(&id, text);
+    return uuid_is_zero(&id) ? NULL : text;
+}
+
+/* ---- showing the quorum ---- */
+
+static void print_quorum_node(const struct cli *cli, const struct pst_quorum *quorum, const char *role,
+                              const struct pst_quorum_node *node, const struct pst_quorum_identity *identity)
+{
+    char directory_text[UUID_TEXT_LENGTH + 1], address[320] = "-", lag_text[24] = "-",
+                                               silence[UNITS_TEXT_BYTES] = "never";
+    const char *directory = format_directory_id(identity, directory_text);
+    int64_t lag = node->end_offset < 0                        ? -1
+                  : node->end_offset < quorum->high_watermark ? quorum->high_watermark - node->end_offset
+                                                              : 0;
+    int64_t silence_ms = node_silence_ms(quorum, node);
+
+    if (identity->host != NULL)
+        snprintf(address, sizeof address, strchr(identity->host, ':') != NULL ? "[%s]:%d" : "%s:%d",
+                 identity->host, identity->port);
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_number(json, "node", node->id);
+        json_put_text(json, "role", str_of(role));
+        json_put_text(json, "directory_id", str_of(directory));
+        json_put_text(json, "address", str_of(identity->host == NULL ? NULL : address));
+        json_put_known(json, "lag", lag);
+        json_put_known(json, "last_fetch_ms_ago", silence_ms);
+        json_line_end(stdout);
+        return;
+    }
+    if (lag >= 0)
+        snprintf(lag_text, sizeof lag_text, "%" PRId64, lag);
+    if (silence_ms >= 0)
+        units_format_duration(silence_ms < 1000 ? silence_ms : silence_ms / 1000 * 1000, silence);
+    cli_printf(stdout, "%-6d %-9s %-22s %8s %11s  %s\n", node->id, role, directory != NULL ? directory : "-",
+               lag_text, silence, address);
+}
+
+int cluster_show_quorum(struct cli *cli)
+{
+    const struct pst_quorum *quorum = cli_connect(cli) ? fetch_quorum(cli) : NULL;
+
+    if (quorum == NULL)
+        return CLI_FAILED;
+    if (!cli->json)
+        printf("%-6s %-9s %-22s %8s %11s  %s\n", "NODE", "ROLE", "DIRECTORY-ID", "LAG", "LAST-FETCH",
+               "ADDRESS");
+    for (size_t i = 0; i < quorum->voter_count; i++)
+        print_quorum_node(cli, quorum, quorum->voters[i].id == quorum->leader ? "leader" : "voter",
+                          &quorum->voters[i], &quorum->voter_identities[i]);
+    for (size_t i = 0; i < quorum->observer_count; i++)
+        print_quorum_node(cli, quorum, "observer", &quorum->observers[i], &quorum->observer_identities[i]);
+    pst_result_free(quorum);
+    return CLI_OK;
+}
+
+/* ---- voters ---- */
+
+/* Prints the plan to add or remove one voter that is or is not fetching.  Returns false after printing an
+ * error if no majority would be left. */
+static bool preview_voter_change(const struct cli *cli, const struct pst_quorum *quorum, int32_t id,
+                                 int change, bool is_fetching)
+{
+    int voters = (int)quorum->voter_count + change, fetching = is_fetching ? change : 0, spare;
+
+    for (size_t i = 0; i < quorum->voter_count; i++)
+        fetching += is_node_fetching(quorum, &quorum->voters[i]);
+    spare = fetching - (voters / 2 + 1);
+    if (spare < 0) {
+        cli_error(cli,
+                  "only %d of the then %d voters would be running, which is no majority; start or remove the "
+                  "missing voters first",
+                  fetching, voters);
+        return false;
+    }
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "plan", str_of(change > 0 ? "add-voter" : "remove-voter"));
+        json_put_number(json, "node", id);
+        json_put_number(json, "voters", voters);
+        json_put_number(json, "may_fail", spare);
+        json_line_end(stdout);
+    } else {
+        printf("%s voter %d; voters afterwards: %d, of which %d may fail\n", change > 0 ? "add" : "remove",
+               id, voters, spare);
+    }
+    return true;
+}
+
+static int report_member_change(const struct cli *cli, pst_err_t code, const struct pst_error *error,
+                                const char *kind, const char *done)
+{
+    char words[32];
+
+    if (code != 0) {
+        cli_report_code(cli, code, error->text, "%s %s", kind, cli->argv[1]);
+        return CLI_FAILED;
+    }
+    snprintf(words, sizeof words, "%s %s", done, kind);
+    cli_print_done(cli, cli->json ? done : words, kind, cli->argv[1]);
+    return CLI_OK;
+}
+
+/* Returns the identity of the observer that should become a voter, or NULL after printing an error. */
+static const struct pst_quorum_identity *
+find_candidate(const struct cli *cli, const struct pst_quorum *quorum, int32_t id, const char *directory_id)
+{
+    const struct pst_quorum_identity *found = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < quorum->observer_count; i++) {
+        char text[UUID_TEXT_LENGTH + 1];
+
+        if (quorum->observers[i].id == id && is_node_fetching(quorum, &quorum->observers[i]) &&
+            format_directory_id(&quorum->observer_identities[i], text) != NULL &&
+            (directory_id == NULL || strcmp(text, directory_id) == 0)) {
+            found = &quorum->observer_identities[i];
+            count++;
+        }
+    }
+    if (find_voter(quorum, id) < quorum->voter_count)
+        cli_error(cli, "node %d is a voter already; if it has a new disk, run remove-voter first", id);
+    else if (count == 0)
+        cli_error(cli,
+                  "no such controller %d is following the quorum; start it, and wait until penstock cluster "
+                  "quorum shows it as an observer",
+                  id);
+    else if (count > 1)
+        cli_error(cli, "several observers have the id %d; choose the controller with --directory-id", id);
+    else
+        return found;
+    return NULL;
+}
+
+int cluster_add_voter(struct cli *cli, const char *directory_id, bool execute)
+{
+    const struct pst_quorum_identity *candidate;
+    const struct pst_quorum *quorum;
+    const char *rest = cli->argv[2];
+    struct address address;
+    int code = CLI_FAILED;
+    char host[256];
+    int32_t id;
+
+    if (!read_node_id(cli, cli->argv[1], &id))
+        return CLI_USAGE;
+    if (strchr(rest, ',') != NULL || !address_next(&rest, &address) || address.port == 0)
+        return cli_usage(cli, "%s: expected the HOST:PORT of the controller's listener", cli->argv[2]);
+    snprintf(host, sizeof host, "%.*s", STR_FORMAT(address.host));
+    quorum = cli_connect(cli) ? fetch_quorum(cli) : NULL;
+    candidate = quorum == NULL ? NULL : find_candidate(cli, quorum, id, directory_id);
+    if (candidate != NULL && preview_voter_change(cli, quorum, id, 1, true)) {
+        struct pst_quorum_identity identity = *candidate;
+        struct pst_error error;
+
+        identity.listener = quorum->voter_identities[0].listener; /* all voters use the same name */
+        identity.host = host;
+        identity.port = address.port;
+        code =
+            !cli_executes(cli, execute)
+                ? CLI_OK
+                : report_member_change(cli, pst_add_voter(cli->client, id, &identity, CLI_TIMEOUT_MS, &error),
+                                       &error, "voter", "added");
+    }
+    pst_result_free(quorum);
+    return code;
+}
+
+static int remove_voter_at(const struct cli *cli, const struct pst_quorum *quorum, size_t at)
+{
+    struct pst_error error;
+    pst_err_t code = pst_remove_voter(cli->client, quorum->voters[at].id, &quorum->voter_identities[at],
+                                      CLI_TIMEOUT_MS, &error);
+
+    return report_member_change(cli, code, &error, "voter", "removed");
+}
+
+int cluster_remove_voter(struct cli *cli, bool execute)
+{
+    const struct pst_quorum *quorum;
+    int code = CLI_FAILED;
+    int32_t id;
+    size_t at;
+
+    if (!read_node_id(cli, cli->argv[1], &id))
+        return CLI_USAGE;
+    quorum = cli_connect(cli) ? fetch_quorum(cli) : NULL;
+    if (quorum == NULL)
+        return CLI_FAILED;
+    at = find_voter(quorum, id);
+    if (at == quorum->voter_count)
+        cli_error(cli, "node %d is not a voter; penstock cluster quorum lists them", id);
+    else if (preview_voter_change(cli, quorum, id, -1, is_node_fetching(quorum, &quorum->voters[at])))
+        code = cli_executes(cli, execute) ? remove_voter_at(cli, quorum, at) : CLI_OK;
+    pst_result_free(quorum);
+    return code;
+}
+
+/* ---- brokers ---- */
+
+int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool execute)
+{
+    const struct move_request request = {.cli = cli, .execute = execute, .throttle_bytes = throttle_bytes};
+    int32_t ids[DRAINED_MAX];
+    struct move_goal goal = {.leaving = {ids, 0}};
+
+    if (cli->argc - 1 > DRAINED_MAX)
+        return cli_usage(cli, "at most %d brokers can be drained at once", DRAINED_MAX);
+    for (int i = 1; i < cli->argc; i++)
+        if (!read_node_id(cli, cli->argv[i], &ids[goal.leaving.count++]))
+            return CLI_USAGE;
+    return moves_run(&request, &goal);
+}
+
+/* Returns false after printing an error. */
+static bool is_broker_removable(struct cli *cli, int32_t id)
+{
+    struct layout layout;
+    bool is_removable = layout_load(&layout, cli, NULL, 0, 0);
+    size_t replicas = 0;
+
+    for (size_t i = 0; i < layout.row_count; i++)
+        replicas += broker_ids_has(layout_replicas(&layout.rows[i]), id);
+    if (replicas > 0)
+        cli_error(cli, "broker %d still has replicas (%zu); run penstock cluster drain %d first", id,
+                  replicas, id);
+    else if (is_removable && layout_broker(&layout, id) != NULL)
+        cli_error(cli, "broker %d is online; stop it first", id);
+    is_removable = is_removable && replicas == 0 && layout_broker(&layout, id) == NULL;
+    layout_free(&layout);
+    return is_removable;
+}
+
+static int remove_voter_and_broker(const struct cli *cli, const struct pst_quorum *quorum, int32_t id,
+                                   bool execute)
+{
+    size_t at = find_voter(quorum, id);
+    bool is_voter = at < quorum->voter_count;
+    struct pst_error error;
+    pst_err_t code;
+
+    if (is_voter && !preview_voter_change(cli, quorum, id, -1, is_node_fetching(quorum, &quorum->voters[at])))
+        return CLI_FAILED;
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "plan", STR_LITERAL("unregister"));
+        json_put_number(json, "node", id);
+        json_line_end(stdout);
+    } else {
+        printf("unregister broker %d, which is offline and has no replicas\n", id);
+    }
+    if (!cli_executes(cli, execute))
+        return CLI_OK;
+    if (is_voter && remove_voter_at(cli, quorum, at) != CLI_OK)
+        return CLI_FAILED;
+    code = pst_unregister_broker(cli->client, id, CLI_TIMEOUT_MS, &error);
+    if (is_voter && code == KAFKA_BROKER_ID_NOT_REGISTERED) /* the node was only a controller */
+        return CLI_OK;
+    return report_member_change(cli, code, &error, "broker", "removed");
+}
+
+int cluster_remove_node(struct cli *cli, bool execute)
+{
+    const struct pst_quorum *quorum;
+    int32_t id;
+    int code;
+
+    if (!read_node_id(cli, cli->argv[1], &id))
+        return CLI_USAGE;
+    quorum = cli_connect(cli) && is_broker_removable(cli, id) ? fetch_quorum(cli) : NULL;
+    code = quorum == NULL ? CLI_FAILED : remove_voter_and_broker(cli, quorum, id, execute);
+    pst_result_free(quorum);
+    return code;
+}

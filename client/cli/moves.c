@@ -1,0 +1,483 @@
+#include "client/cli/moves.h"
+
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/moves_throttle.h"
+#include "common/text/units.h"
+#include "protocol/error_codes.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <unistd.h>
+
+#define POLL_MIN_US      100000
+#define POLL_MAX_US      2000000  /* unless a poll itself takes long */
+#define PROGRESS_LINE_US 10000000 /* between lines of progress that do not go to a terminal */
+#define REPORTED_MAX     10u      /* refused partitions that are named */
+
+static volatile sig_atomic_t stop_signal;
+
+static void on_move_interrupt(int signal_number)
+{
+    stop_signal = signal_number;
+}
+
+/* The first signal ends the wait, and the second ends the program. */
+static void catch_move_interrupts(void)
+{
+    struct sigaction action = {.sa_handler = on_move_interrupt, .sa_flags = (int)SA_RESETHAND | SA_RESTART};
+
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+}
+
+static void pause_unless_stopped(int64_t us)
+{
+    for (; us > 0 && stop_signal == 0; us -= POLL_MIN_US)
+        usleep(POLL_MIN_US);
+}
+
+/* Prints "moved 3 partitions" or {"outcome":"moved","partitions":3}. */
+static void print_move_outcome(const struct cli *cli, const char *outcome, const char *words, size_t count)
+{
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "outcome", str_of(outcome));
+        json_put_number(json, "partitions", (int64_t)count);
+        json_line_end(stdout);
+    } else {
+        printf("%s %zu partition%s\n", words, count, count == 1 ? "" : "s");
+    }
+}
+
+static void report_refused_partition(const struct cli *cli, const char *topic, int32_t partition,
+                                     const struct pst_outcome *outcome, size_t *refused)
+{
+    if (++*refused <= REPORTED_MAX)
+        cli_report_code(cli, outcome->code, outcome->text, "%s %d", topic, partition);
+    else if (*refused == REPORTED_MAX + 1)
+        cli_error(cli, "more partitions were refused");
+}
+
+/* ---- progress ---- */
+
+/* Returns -1 if a size is unknown. */
+static int64_t row_bytes_left(const struct layout_row *row)
+{
+    int64_t left = row->bytes * (int64_t)row->adding.count - row->added_bytes;
+
+    return row->adding.count > 0 && row->bytes < 0 ? -1 : left < 0 ? 0 : left;
+}
+
+static void print_move_progress(const struct layout *layout, bool in_place)
+{
+    char size[UNITS_TEXT_BYTES];
+    int64_t left = 0;
+
+    for (size_t i = 0; i < layout->row_count && left >= 0; i++)
+        left = row_bytes_left(&layout->rows[i]) < 0 ? -1 : left + row_bytes_left(&layout->rows[i]);
+    if (layout->cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_number(json, "moving", (int64_t)layout->moving->count);
+        json_put_known(json, "bytes_left", left);
+        json_line_end(stdout);
+    } else {
+        fprintf(in_place ? stderr : stdout, "%spartitions moving: %zu; left to copy: %s%s",
+                in_place ? "\r\033[K" : "", layout->moving->count,
+                left < 0 ? "unknown" : units_format_size(left, size), in_place ? "" : "\n");
+    }
+    fflush(stdout);
+}
+
+/* Returns true once no partition is moving, and false after an error or a signal. */
+static bool await_moves(struct cli *cli)
+{
+    bool in_place = !cli->json && !cli->quiet && isatty(STDERR_FILENO) == 1, is_loaded = true,
+         is_done = false;
+    int64_t first_us = cli_now_us(), next_line_us = 0;
+
+    while (is_loaded && !is_done && stop_signal == 0) {
+        int64_t started_us = cli_now_us(), pause_us = POLL_MIN_US + (started_us - first_us) / 10;
+        struct layout now;
+
+        is_loaded = layout_load(&now, cli, NULL, 0, cli->quiet ? LAYOUT_MOVES : LAYOUT_MOVES | LAYOUT_SIZES);
+        is_done = is_loaded && now.moving->count == 0;
+        if (is_loaded && !is_done && !cli->quiet && (in_place || started_us >= next_line_us)) {
+            print_move_progress(&now, in_place);
+            next_line_us = started_us + PROGRESS_LINE_US;
+        }
+        layout_free(&now);
+        if (is_loaded && !is_done)
+            pause_unless_stopped((pause_us < POLL_MAX_US ? pause_us : POLL_MAX_US) +
+                                 (cli_now_us() - started_us));
+    }
+    if (in_place)
+        fputs("\r\033[K", stderr);
+    return is_done;
+}
+
+/* Brokers show a change some time after the controllers have made it.  Loads the layout into *now until
+ * `is_shown` holds for each selected row of `layout` that still exists.  Returns false after printing an
+ * error.  The caller frees *now in both cases. */
+static bool await_shown(const struct layout *layout, struct layout *now, const char *problem,
+                        bool (*is_shown)(const struct layout_row *old, const struct layout_row *now))
+{
+    int64_t deadline_us = cli_now_us() + CLI_TIMEOUT_MS * INT64_C(1000);
+
+    while (layout_load(now, layout->cli, NULL, 0, 0)) {
+        const struct layout_row *lacking = NULL;
+
+        for (size_t i = 0; i < layout->row_count && lacking == NULL; i++) {
+            const struct layout_row *old = &layout->rows[i];
+            struct layout_row *row =
+                old->is_selected ? layout_find(now, old->topic, old->info->partition) : NULL;
+
+            if (row != NULL && !is_shown(old, row))
+                lacking = old;
+            if (row != NULL)
+                row->is_selected = true;
+        }
+        if (lacking == NULL)
+            return true;
+        if (cli_now_us() > deadline_us || stop_signal != 0) {
+            cli_error(layout->cli, "%s %d %s", lacking->topic, lacking->info->partition, problem);
+            return false;
+        }
+        layout_free(now);
+        usleep(POLL_MIN_US);
+    }
+    return false;
+}
+
+/* ---- elections ---- */
+
+static bool needs_election(const struct layout_row *row, bool unclean)
+{
+    const struct pst_partition_info *info = row->info;
+
+    if (!row->is_selected || info->replica_count == 0)
+        return false;
+    return unclean
+               ? info->leader < 0
+               : info->leader != info->replicas[0] && broker_ids_has(layout_in_sync(row), info->replicas[0]);
+}
+
+static bool has_new_leader(const struct layout_row *old, const struct layout_row *now)
+{
+    return now->info->leader != old->info->leader;
+}
+
+/* Narrows the selection to the partitions that need an election, and returns their number. */
+static size_t select_elections(struct layout *layout, bool unclean)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < layout->row_count; i++) {
+        layout->rows[i].is_selected = needs_election(&layout->rows[i], unclean);
+        count += layout->rows[i].is_selected;
+    }
+    return count;
+}
+
+static bool run_elections(struct layout *layout, bool unclean)
+{
+    size_t count = select_elections(layout, unclean), at = 0, refused = 0;
+    struct pst_election *elections = layout_array(layout, count, sizeof *elections);
+    struct layout now = {0};
+    struct pst_error error;
+    bool is_done;
+
+    if (count == 0)
+        return true;
+    for (size_t i = 0; i < layout->row_count; i++)
+        if (layout->rows[i].is_selected)
+            elections[at++] = (struct pst_election){layout->rows[i].topic, layout->rows[i].info->partition};
+    if (pst_elect_leaders(layout->cli->client, elections, count, unclean, CLI_TIMEOUT_MS + (int64_t)count,
+                          &error) != 0) {
+        cli_report_error(layout->cli, "elect", &error);
+        return false;
+    }
+    for (size_t i = 0; i < count; i++)
+        if (elections[i].outcome.code != 0 && elections[i].outcome.code != KAFKA_ELECTION_NOT_NEEDED)
+            report_refused_partition(layout->cli, elections[i].topic, elections[i].partition,
+                                     &elections[i].outcome, &refused);
+    is_done = refused == 0 && await_shown(layout, &now, "still has its old leader", has_new_leader);
+    layout_free(&now);
+    print_move_outcome(layout->cli, "elected", "elected the leaders of", count - refused);
+    return is_done;
+}
+
+static void print_planned_election(const struct cli *cli, const struct layout_row *row, bool unclean)
+{
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "topic", str_of(row->topic));
+        json_put_number(json, "partition", row->info->partition);
+        json_put_known(json, "leader", row->info->leader);
+        json_put_known(json, "new_leader", unclean ? -1 : row->info->replicas[0]);
+        json_line_end(stdout);
+    } else if (unclean) {
+        cli_printf(stdout, "%s %d  no leader -> any replica that is online, which may lack records\n",
+                   row->topic, row->info->partition);
+    } else {
+        cli_printf(stdout, "%s %d  leader %d -> %d\n", row->topic, row->info->partition, row->info->leader,
+                   row->info->replicas[0]);
+    }
+}
+
+int moves_elect(const struct move_request *request, bool unclean)
+{
+    struct cli *cli = request->cli;
+    struct layout layout = {0};
+    bool is_done = cli_connect(cli) && layout_load(&layout, cli, NULL, 0, 0) &&
+                   layout_select(&layout, request->words, request->word_count);
+
+    if (is_done && select_elections(&layout, unclean) > 0) {
+        for (size_t i = 0; i < layout.row_count; i++)
+            if (layout.rows[i].is_selected)
+                print_planned_election(cli, &layout.rows[i], unclean);
+        is_done = !cli_executes(cli, request->execute) || run_elections(&layout, unclean);
+    } else if (is_done && !cli->json) {
+        puts(unclean ? "every partition has a leader"
+                     : "every preferred leader that is in sync leads already");
+    }
+    layout_free(&layout);
+    return is_done ? CLI_OK : CLI_FAILED;
+}
+
+/* ---- starting and cancelling ---- */
+
+/* Starts the planned moves, or cancels the moves of the selected rows.  *ret_count is how many the
+ * controllers accepted.  A row that they refuse is no longer selected.  Returns false after printing an
+ * error. */
+static bool alter_moves(struct layout *layout, bool cancels, size_t *ret_count)
+{
+    struct pst_partition_move *moves;
+    size_t count = 0, refused = 0;
+    struct pst_error error;
+
+    *ret_count = 0;
+    for (size_t i = 0; i < layout->row_count; i++)
+        count += layout->rows[i].is_selected;
+    moves = layout_array(layout, count, sizeof *moves);
+    count = 0;
+    for (size_t i = 0; i < layout->row_count; i++) {
+        const struct layout_row *row = &layout->rows[i];
+
+        if (row->is_selected && (cancels || row->wanted.count > 0))
+            moves[count++] = (struct pst_partition_move){row->topic, row->info->partition,
+                                                         cancels ? NULL : row->wanted.at, row->wanted.count};
+    }
+    if (pst_alter_reassignments(layout->cli->client, moves, count, CLI_TIMEOUT_MS + (int64_t)count, &error) !=
+        0) {
+        cli_report_error(layout->cli, cancels ? "cancel" : "move", &error);
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        *ret_count += moves[i].outcome.code == 0;
+        if (moves[i].outcome.code == 0 || moves[i].outcome.code == KAFKA_NO_REASSIGNMENT_IN_PROGRESS)
+            continue;
+        report_refused_partition(layout->cli, moves[i].topic, moves[i].partition, &moves[i].outcome,
+                                 &refused);
+        layout_find(layout, moves[i].topic, moves[i].partition)->is_selected = false;
+    }
+    return refused == 0;
+}
+
+static void report_moves_continue(const struct cli *cli)
+{
+    cli_error(cli, "moves that have begun continue; penstock partitions wait follows them and then removes "
+                   "any throttle");
+}
+
+/* Removes the throttle unless partitions are still moving.  Returns false after printing an error. */
+static bool end_throttle(const struct layout *layout, bool was_set)
+{
+    const struct pst_reassignments *moving = NULL;
+    struct pst_error error;
+    bool is_ended = pst_list_reassignments(layout->cli->client, CLI_TIMEOUT_MS, &moving, &error) == 0;
+
+    if (!is_ended)
+        cli_report_error(layout->cli, "reassignments", &error);
+    else if (moving->count == 0)
+        is_ended = moves_throttle_remove(layout, was_set);
+    if (!is_ended || moving->count > 0)
+        report_moves_continue(layout->cli);
+    pst_result_free(moving);
+    return is_ended;
+}
+
+static bool cancel_selected_moves(struct layout *layout, bool was_throttled)
+{
+    size_t count;
+    bool is_cancelled = alter_moves(layout, true, &count);
+
+    print_move_outcome(layout->cli, "cancelled", "cancelled the moves of", count);
+    return end_throttle(layout, was_throttled) && is_cancelled;
+}
+
+static bool has_wanted_replicas(const struct layout_row *old, const struct layout_row *now)
+{
+    return old->wanted.count == 0 || broker_ids_equal(old->wanted, layout_replicas(now));
+}
+
+static bool execute_plan(struct layout *layout, int64_t throttle_bytes)
+{
+    struct layout now = {0};
+    bool is_throttled = false, is_done, is_shown;
+    size_t count = 0;
+
+    for (size_t i = 0; i < layout->row_count; i++)
+        is_throttled |= throttle_bytes > 0 && layout->rows[i].adding.count > 0;
+    fflush(stdout);
+    catch_move_interrupts();
+    if (!is_throttled && !moves_throttle_remove(layout, false))
+        return false;
+    if ((is_throttled && !moves_throttle_set(layout, throttle_bytes)) || stop_signal != 0) {
+        (void)moves_throttle_remove(layout, is_throttled);
+        cli_error(layout->cli, "no partition was moved");
+        return false;
+    }
+    is_done = alter_moves(layout, false, &count);
+    if (!await_moves(layout->cli)) {
+        for (size_t i = 0; i < layout->row_count; i++)
+            layout->rows[i].is_selected &= layout->rows[i].wanted.count > 0;
+        if (stop_signal != 0)
+            (void)cancel_selected_moves(layout, is_throttled);
+        else
+            report_moves_continue(layout->cli);
+        return false;
+    }
+    is_done &= !is_throttled || end_throttle(layout, true);
+    if (!is_done && count == 0)
+        return false;
+    is_shown =
+        await_shown(layout, &now, "does not have the planned replicas; its move was cancelled or replaced",
+                    has_wanted_replicas);
+    if (is_shown && count > 0)
+        print_move_outcome(layout->cli, "moved", "moved", count);
+    is_done &= is_shown && run_elections(&now, false);
+    layout_free(&now);
+    return is_done;
+}
+
+/* ---- commands ---- */
+
+/* Dies from a signal that was caught, so that a shell script stops too. */
+static int end_move_command(struct layout *layout, bool is_done)
+{
+    layout_free(layout);
+    if (stop_signal != 0) {
+        fflush(stdout);
+        raise(stop_signal);
+    }
+    return is_done ? CLI_OK : CLI_FAILED;
+}
+
+int moves_run(const struct move_request *request, const struct move_goal *goal)
+{
+    struct cli *cli = request->cli;
+    struct layout layout = {0};
+    bool has_work = false;
+
+    if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES) ||
+        !layout_select(&layout, request->words, request->word_count) || !moves_plan(&layout, goal) ||
+        !moves_preview(&layout))
+        return end_move_command(&layout, false);
+    for (size_t i = 0; i < layout.row_count; i++) {
+        struct layout_row *row = &layout.rows[i];
+
+        if (row->wanted.count == 0 && goal->rebalances && needs_election(row, false))
+            print_planned_election(cli, row, false);
+        else
+            row->is_selected = row->wanted.count > 0;
+        has_work |= row->is_selected;
+    }
+    if (!has_work) /* an earlier run may have ended before it removed its throttle */
+        return end_move_command(&layout, !request->execute || moves_throttle_remove(&layout, false));
+    return end_move_command(&layout, !cli_executes(cli, request->execute) ||
+                                         execute_plan(&layout, request->throttle_bytes));
+}
+
+static void print_moving_row(const struct cli *cli, const struct layout_row *row)
+{
+    char size[UNITS_TEXT_BYTES];
+    int64_t left = row_bytes_left(row);
+
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "topic", str_of(row->topic));
+        json_put_number(json, "partition", row->info->partition);
+        broker_ids_put(json, "replicas", layout_replicas(row));
+        broker_ids_put(json, "adding", row->adding);
+        json_put_known(json, "bytes_left", left);
+        json_line_end(stdout);
+        return;
+    }
+    cli_printf(stdout, "%s %d  replicas ", row->topic, row->info->partition);
+    broker_ids_print(layout_replicas(row));
+    printf("  adding ");
+    broker_ids_print(row->adding);
+    printf("  left to copy: %s\n", left < 0 ? "unknown" : units_format_size(left, size));
+}
+
+int moves_status(struct cli *cli)
+{
+    struct layout layout = {0};
+    size_t throttled;
+
+    if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES) ||
+        !moves_throttle_count_topics(&layout, &throttled))
+        return end_move_command(&layout, false);
+    for (size_t i = 0; i < layout.row_count; i++)
+        if (layout.rows[i].is_moving)
+            print_moving_row(cli, &layout.rows[i]);
+    print_move_progress(&layout, false);
+    if (cli->json) {
+        json_put_number(json_line_begin(), "throttled_topics", (int64_t)throttled);
+        json_line_end(stdout);
+    } else if (throttled > 0) {
+        printf("throttled topics: %zu; penstock partitions wait removes the throttle once nothing moves\n",
+               throttled);
+    }
+    return end_move_command(&layout, true);
+}
+
+int moves_wait(const struct move_request *request)
+{
+    struct cli *cli = request->cli;
+    struct layout layout = {0};
+    bool is_throttled;
+
+    if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES))
+        return end_move_command(&layout, false);
+    is_throttled = request->throttle_bytes > 0 && layout.moving->count > 0;
+    catch_move_interrupts();
+    if ((is_throttled && !moves_throttle_set(&layout, request->throttle_bytes)) || !await_moves(cli)) {
+        report_moves_continue(cli);
+        return end_move_command(&layout, false);
+    }
+    print_move_outcome(cli, "ended", "waited for", layout.moving->count);
+    return end_move_command(&layout, end_throttle(&layout, is_throttled));
+}
+
+int moves_cancel(const struct move_request *request)
+{
+    struct cli *cli = request->cli;
+    struct layout layout = {0};
+
+    if (!cli_connect(cli) || !layout_load(&layout, cli, NULL, 0, LAYOUT_MOVES | LAYOUT_SIZES) ||
+        !layout_select(&layout, request->words, request->word_count))
+        return end_move_command(&layout, false);
+    for (size_t i = 0; i < layout.row_count; i++) {
+        layout.rows[i].is_selected &= layout.rows[i].is_moving;
+        if (layout.rows[i].is_selected)
+            print_moving_row(cli, &layout.rows[i]);
+    }
+    return end_move_command(&layout,
+                            !cli_executes(cli, request->execute) || cancel_selected_moves(&layout, false));
+}

@@ -1,0 +1,58 @@
+#include "client/cli/topic_settings.h"
+
+#include "common/str.h"
+
+#define TOPICS_PER_REQUEST 500u
+
+bool topic_settings_each(const struct cli *cli, const struct pst_topics *topics, topic_settings_fn fn,
+                         void *arg)
+{
+    for (size_t first = 0; first < topics->count; first += TOPICS_PER_REQUEST) {
+        struct pst_resource resources[TOPICS_PER_REQUEST];
+        const struct pst_configs *configs;
+        struct pst_error error;
+        size_t count = 0;
+
+        for (; count < TOPICS_PER_REQUEST && first + count < topics->count; count++)
+            resources[count] = (struct pst_resource){PST_RESOURCE_TOPIC, topics->topics[first + count].name};
+        if (pst_describe_configs(cli->client, resources, count, false, false, CLI_TIMEOUT_MS, &configs,
+                                 &error) != 0) {
+            cli_report_error(cli, "settings", &error);
+            return false;
+        }
+        for (size_t i = 0; i < count; i++)
+            fn(arg, first + i, &configs->resources[i]);
+        pst_result_free(configs);
+    }
+    return true;
+}
+
+const struct pst_config_value *topic_settings_find(const struct pst_resource_configs *settings,
+                                                   const char *name)
+{
+    for (size_t i = 0; i < settings->value_count; i++)
+        if (strcmp(settings->values[i].name, name) == 0)
+            return &settings->values[i];
+    return NULL;
+}
+
+bool topic_settings_number(const struct cli *cli, const char *topic, const char *name, int64_t *ret)
+{
+    const struct pst_resource resource = {PST_RESOURCE_TOPIC, topic};
+    const struct pst_config_value *value;
+    const struct pst_configs *configs;
+    struct pst_error error;
+    bool is_known;
+
+    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_TIMEOUT_MS, &configs, &error) !=
+        0) {
+        cli_report_error(cli, topic, &error);
+        return false;
+    }
+    value = topic_settings_find(configs->resources, name);
+    is_known = value != NULL && value->value != NULL && str_parse_i64(str_of(value->value), ret);
+    if (!is_known)
+        cli_error(cli, "%s: %s cannot be read: %s", topic, name, configs->resources->text);
+    pst_result_free(configs);
+    return is_known;
+}

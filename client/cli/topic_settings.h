@@ -1,0 +1,19 @@
+/* Reads the settings of many topics.  Main thread; cli must be connected. */
+#ifndef PENSTOCK_CLIENT_CLI_TOPIC_SETTINGS_H
+#define PENSTOCK_CLIENT_CLI_TOPIC_SETTINGS_H
+
+#include "client/cli/core/cli.h"
+
+/* `settings` is valid during the call.  It has an error code and no values if the broker refused. */
+typedef void (*topic_settings_fn)(void *arg, size_t topic_index, const struct pst_resource_configs *settings);
+
+/* Calls fn for each topic, in order.  Returns false after printing an error. */
+bool topic_settings_each(const struct cli *cli, const struct pst_topics *topics, topic_settings_fn fn,
+                         void *arg);
+/* Returns NULL if the setting is missing. */
+const struct pst_config_value *topic_settings_find(const struct pst_resource_configs *settings,
+                                                   const char *name);
+/* Fetches one numeric setting.  Returns false after printing an error. */
+bool topic_settings_number(const struct cli *cli, const char *topic, const char *name, int64_t *ret);
+
+#endif
