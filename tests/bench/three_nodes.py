@@ -1,0 +1,325 @@
+#!/usr/bin/env python3
+"""Measures three combined nodes (broker and controller), compared with three combined Apache Kafka nodes.
+
+  tests/bench/three_nodes.py cost         start, memory and CPU time; about three minutes
+  tests/bench/three_nodes.py failover     kill -9 and SIGSTOP of each kind of node; about three minutes
+  tests/bench/three_nodes.py saturated    counts false failovers of Penstock under saturating load, for 30 minutes (--minutes)
+
+Both clusters have their default timeouts. Records are produced with acks=all to topics of three replicas, min.insync.replicas=2.
+A Penstock node's memory and CPU time include its controller's."""
+import argparse
+import contextlib
+import functools
+import glob
+import json
+import os
+import random
+import re
+import signal
+import statistics
+import subprocess
+import sys
+import threading
+import time
+import types
+from concurrent.futures import ThreadPoolExecutor
+
+from brokers import DELETE_SOON, HERE, RDKAFKA_SETTINGS, ROOT, Conditions, build, level_ground
+from method import Failed, Meter, Series, add_arguments
+from tables import number, record, spread, table
+
+sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
+import install
+import nodes
+import penstock
+from combined import START_SECONDS, CombinedCluster, controller_pid, describe_quorum, signal_node, wait_for_replicas, write
+from routes import Routes
+
+RECORD_BYTES = 1024
+SETTINGS = ["default.replication.factor=3", "min.insync.replicas=2", DELETE_SOON]
+FIRST_START, RESTART = "first start to the first acknowledgement, s", "start of all three after kill -9, s"
+IDLE, LOADED, BULK = "resident memory of a node after its start, MB", "the same after the load, MB", "produce 1 KB, CPU-s/GB of all three"
+DEATHS = {"%s of %s, s" % (name, "the active controller's node" if active else "another node"): (death, active)
+          for active in (False, True) for name, death in (("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP))}
+FAILOVER_TARGET_SECONDS = 4
+
+
+class Ours:
+    name = "auto"
+
+    def __init__(self, folder: str, settings: tuple[str, ...] = ()) -> None:
+        penstock.TMP, self.cache = folder, os.path.join(folder, "cache")
+        self.cluster = CombinedCluster([*SETTINGS, "penstock.controller.cache.dir=" + self.cache, *settings])
+        self.nodes, self.routes, self.topics = self.cluster.brokers, Routes(self.cluster), 0
+
+    def format(self) -> None:
+        """penstockd formats by itself."""
+
+    def launch(self, node_id: int) -> None:
+        self.nodes[node_id].launch()
+
+    def signal(self, node_id: int, death: signal.Signals) -> None:
+        signal_node(self.nodes[node_id], death)
+
+    def pids(self) -> list[int]:
+        return [pid for node in self.nodes.values() for pid in (node.process.pid, controller_pid(node))]
+
+    def settle(self) -> None:
+        """Waits for the class archive, so that its making disturbs no measurement."""
+        nodes.eventually(lambda: glob.glob(self.cache + "/*.jsa"), START_SECONDS, "the class archive")
+
+
+class Theirs(Ours):
+    name = "kafka"
+
+    def __init__(self, folder: str) -> None:
+        self.cluster = nodes.Cluster(os.path.join(folder, "kafka"), controllers=0)
+        ports = dict(enumerate(nodes.free_ports(3), 1))
+        voters = ",".join("%d@127.0.0.1:%d" % pair for pair in ports.items())
+        for node_id, port in zip(ports, nodes.free_ports(3)):
+            node = self.cluster.apache[node_id] = nodes.Node(os.path.join(self.cluster.folder, str(node_id)), "\n".join([
+                "process.roles=broker,controller", "node.id=%d" % node_id, "controller.quorum.voters=" + voters,
+                "listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d" % (port, ports[node_id]), *SETTINGS, ""]), install.SERVER_JVM)
+            node.port = port
+        self.nodes, self.routes, self.topics = self.cluster.apache, Routes(self.cluster), 0
+
+    def format(self) -> None:
+        with ThreadPoolExecutor(3) as pool:
+            list(pool.map(lambda node: node.format([]), self.nodes.values()))
+
+    def launch(self, node_id: int) -> None:
+        self.nodes[node_id].start()
+
+    def signal(self, node_id: int, death: signal.Signals) -> None:
+        self.nodes[node_id].signal(death)
+
+    def pids(self) -> list[int]:
+        return [node.process.pid for node in self.nodes.values()]
+
+    def settle(self) -> None:
+        """Kafka does no such work after its start."""
+
+
+def create(three: Ours, leaders: list[int], settings: dict[str, str] | None = None) -> str:
+    """Creates a topic with one partition for each leader."""
+    three.topics += 1
+    topic = {"name": "bench-%d" % three.topics, "numPartitions": -1, "replicationFactor": -1,
+             "configs": [{"name": key, "value": value} for key, value in (settings or {}).items()],
+             "assignments": [{"partitionIndex": index, "brokerIds": [leader, *(other for other in three.nodes if other != leader)]}
+                             for index, leader in enumerate(leaders)]}
+    nodes.eventually(lambda: three.routes.ask_any("CreateTopics", 5, {"timeoutMs": 10000, "topics": [topic]})["topics"][0]["errorCode"] in (0, 36),
+                     START_SECONDS, "a new topic")
+    return topic["name"]
+
+
+def partitions(three: Ours, topic: str) -> list[dict]:
+    found = three.routes.ask_any("Metadata", 9, {"topics": [{"name": topic}], "allowAutoTopicCreation": False})["topics"][0]
+    assert found["errorCode"] == 0, found
+    return found["partitions"]
+
+
+def wait_until_whole(three: Ours, topic: str) -> None:
+    """Waits until all replicas are in sync and all voters have caught up."""
+    def whole() -> bool:
+        quorum = describe_quorum(three.routes)
+        return (all(len(part["isrNodes"]) == 3 for part in partitions(three, topic)) and
+                all(voter["logEndOffset"] >= quorum["highWatermark"] for voter in quorum["currentVoters"]))
+    nodes.eventually(whole, START_SECONDS, "all three nodes")
+
+
+def start(three: Ours, topic: str | None) -> tuple[float, str]:
+    """Returns the seconds to the first acknowledgement. Without a topic the nodes are new: they are formatted, and a topic is created."""
+    began = time.monotonic()
+    if not topic:
+        three.format()
+    for node_id in three.nodes:
+        three.launch(node_id)
+    topic = topic or create(three, [1])
+    write(three.routes, topic, b"x")
+    seconds = time.monotonic() - began
+    wait_until_whole(three, topic)
+    return seconds, topic
+
+
+def resident_mb(three: Ours) -> float:
+    total = 0
+    for pid in three.pids():
+        with open("/proc/%d/status" % pid) as f:
+            total += int(re.search(r"^VmRSS:\s+(\d+)", f.read(), re.M)[1])
+    return total * 1024 / 1e6 / 3
+
+
+def starts(three: Ours) -> dict:
+    first, topic = start(three, None)
+    three.settle()
+    three.cluster.stop()
+    three.routes.forget()
+    again, _ = start(three, topic)
+    return {FIRST_START: {"total": first}, RESTART: {"total": again}, IDLE: {"total": resident_mb(three)}}
+
+
+def bulk_load(three: Ours, conditions: Conditions, rdkafka: str, count: int) -> dict:
+    topic = create(three, [1, 2, 3])
+    write(three.routes, topic, b"x")
+    wait_until_whole(three, topic)
+    level_ground(3 * count * RECORD_BYTES)
+    meter = Meter(*(types.SimpleNamespace(process=types.SimpleNamespace(pid=pid)) for pid in three.pids()))
+    out = subprocess.run([rdkafka, "-b", three.cluster.bootstrap(), "-t", topic, "-q", "-c", str(count), "-P", "-s", str(RECORD_BYTES), "-a", "-1",
+                          *RDKAFKA_SETTINGS], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=90, text=True,
+                         preexec_fn=conditions.on_client_cpu, check=False).stdout
+    if not re.search(r"\b%d delivered \(offset -?\d+, 0 failed\)" % count, out):
+        raise Failed("not all records went through: " + out.strip()[-300:])
+    rows = {BULK: meter.stop(1e9 / (count * RECORD_BYTES)), LOADED: {"total": resident_mb(three)}}
+    three.routes.ask_any("DeleteTopics", 4, {"timeoutMs": 5000, "topicNames": [topic]})
+    # or the next load would pay for the deletion
+    nodes.eventually(lambda: not glob.glob(os.path.join(conditions.folder, "**", topic + "-*"), recursive=True), 90, "the deletion")
+    return rows
+
+
+def measure_cost(clusters: list[Ours], series: Series, options: argparse.Namespace, conditions: Conditions) -> str:
+    rdkafka, why_not = build.rdkafka_performance(conditions.folder)
+    if why_not:
+        sys.exit(why_not)
+    for three in clusters:
+        series.measure(three.name, "starts", functools.partial(starts, three))
+    load = functools.partial(bulk_load, conditions=conditions, rdkafka=rdkafka, count=options.records)
+    if not options.no_kafka:
+        series.warm_up({BULK: lambda: {BULK: load(clusters[-1])[BULK]}})
+    for _ in series.turns():
+        for three in series.in_order(clusters):
+            series.measure(three.name, BULK, functools.partial(load, three))
+    rows = [["", "Penstock", "Kafka", "ratio", "target"]]
+    for row, target in ((FIRST_START, 1), (RESTART, 1), (IDLE, 0.5), (LOADED, 0.5), (BULK, 0.2)):
+        cells = [series.cost(row, name) if row == BULK else spread(series.values(row, name, "total")) for name in ("auto", "kafka")]
+        rows.append([row, *cells, *series.judged(row, "kafka", "total", target)])
+    return "%s\n\n%s A pass has %s records. Each start was measured once." % (table(rows), series.describe(conditions), format(options.records, ","))
+
+
+def acknowledges(port: int, topic: str) -> bool:
+    with contextlib.closing(penstock.Client(port, 0.5)) as client:
+        return client.produce(topic, penstock.batch([b"x"]), acks=-1)[0] == 0
+
+
+def failover(three: Ours, row: str) -> dict:
+    """Measures from the death of a partition's leader to the next acknowledgement by another node."""
+    death, is_active = DEATHS[row]
+    active = describe_quorum(three.routes)["leaderId"]
+    victim = active if is_active else active % 3 + 1
+    topic = create(three, [victim])
+    write(three.routes, topic, b"x")
+    wait_until_whole(three, topic)
+    time.sleep(random.uniform(0, 2))  # any moment between two heartbeats
+    if three.routes.leader(topic, 0) != victim or describe_quorum(three.routes)["leaderId"] != active:
+        raise Failed("a leader has changed before the fault")
+    three.signal(victim, death)
+    began = time.monotonic()
+    try:
+        nodes.eventually(lambda: any(acknowledges(node.port, topic) for node_id, node in three.nodes.items() if node_id != victim), 120, "a leader")
+        return {row: {"total": time.monotonic() - began}}
+    finally:
+        three.nodes[victim].kill()
+        three.routes.forget()
+        three.launch(victim)
+        wait_until_whole(three, topic)
+
+
+def measure_failover(clusters: list[Ours], series: Series, options: argparse.Namespace, conditions: Conditions) -> str:
+    for three in clusters:
+        start(three, None)
+    if not options.quick:
+        clusters[0].settle()
+    for turn in series.turns():
+        for three in clusters if turn == 1 else clusters[:1]:  # Kafka takes most of the time
+            for row in DEATHS:
+                series.measure(three.name, row, functools.partial(failover, three, row))
+    rows = [["From the fault to the next acknowledgement", "Penstock", "Kafka", "target"]]
+    for row, (_, is_active) in DEATHS.items():
+        ours = series.values(row, "auto", "total")
+        verdict = "" if is_active or not ours else "%d: %s" % (
+            FAILOVER_TARGET_SECONDS, "reached" if max(ours) <= FAILOVER_TARGET_SECONDS else "**missed**")
+        rows.append([row, spread(ours, 2), spread(series.values(row, "kafka", "total"), 2), verdict])
+    return "%s\n\n%s Kafka had one pass. The verdict judges the slowest pass." % (table(rows), series.describe(conditions))
+
+
+def saturate(command: list[str], ending: threading.Event) -> tuple[list[dict], int]:
+    """Repeats a producer's run. Returns the reports, and the number of runs that failed."""
+    reports, failed = [], 0
+    while not ending.is_set():
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600, check=False)
+        if done.returncode:
+            failed += 1
+            print("# a producer has failed: " + done.stderr.strip()[-300:], file=sys.stderr, flush=True)
+            ending.wait(1)
+        else:
+            reports.append(json.loads(done.stdout.splitlines()[-1]))
+    return reports, failed
+
+
+def measure_saturated(clusters: list[Ours], series: Series, options: argparse.Namespace, conditions: Conditions) -> str:
+    """Retention keeps 128 MB of each of the 18 replicas, and up to a segment and two seconds of load more."""
+    (three,) = clusters
+    start(three, None)
+    topic = create(three, [1, 2, 3] * 2, {"retention.bytes": str(128 << 20), "segment.bytes": str(64 << 20)})
+    wait_for_replicas(three.routes, topic, 3)
+
+    def counts() -> list[int]:
+        logs = "".join(node.text() for node in three.nodes.values())
+        return [logs.count(" cluster.fenced "), sum(part["leaderEpoch"] for part in partitions(three, topic)),
+                describe_quorum(three.routes)["leaderEpoch"], logs.count(" controller.ended ")]
+    before, ending, began = counts(), threading.Event(), time.monotonic()
+    command = [os.path.join(options.build, "penstock"), "perf", "produce", "-J", "-q", "-b", three.cluster.bootstrap(), "-t", topic,
+               "-n", str(options.records), "-s", str(RECORD_BYTES), "-a", "all"]
+    with ThreadPoolExecutor(3) as pool:
+        producers = [pool.submit(saturate, command, ending) for _ in range(3)]
+        try:
+            while (left := began + options.minutes * 60 - time.monotonic()) > 0:
+                time.sleep(min(left, 60))
+                series.say("fenced brokers, leader epochs, controller epoch, controller restarts: %s, at first %s" % (
+                    nodes.eventually(counts, 120), before))
+        finally:
+            ending.set()
+    seconds, reports = time.monotonic() - began, [report for producer in producers for report in producer.result()[0]]
+    found = [after - earlier for after, earlier in zip(nodes.eventually(counts, 120), before)]
+    found.append(sum(producer.result()[1] for producer in producers))
+    series.failures += any(found) or not reports
+    rows = [["minutes", "MB/s acknowledged", "p99, ms", "fenced brokers", "partition elections", "controller elections", "controller restarts",
+             "failed producers"],
+            [number(seconds / 60), number(len(reports) * options.records * RECORD_BYTES / 1e6 / seconds),
+             number(statistics.median(report["latency_ms"]["p99"] for report in reports)) if reports else "", *map(str, found)]]
+    return "%s\n\n%s. Three producers and all nodes shared the CPUs and one disk." % (table(rows), conditions.describe())
+
+
+PARTS = {"cost": measure_cost, "failover": measure_failover, "saturated": measure_saturated}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add_arguments(parser, ROOT, passes=3)
+    parser.add_argument("--records", type=int, default=300000, help="1 KB records per pass")
+    parser.add_argument("part", choices=PARTS)
+    options = parser.parse_args()
+    penstock.BUILD = options.build = os.path.abspath(options.build)
+    is_saturated = options.part == "saturated"
+    if is_saturated and options.minutes == float("inf"):
+        options.minutes = 0.05 if options.quick else 30
+    if options.quick:
+        options.records = 10000
+    series, clusters = Series(options.quick, options.passes, options.minutes), []
+    with Conditions(tune=not options.quick) as conditions:
+        try:
+            clusters.append(Ours(conditions.folder, ("log.retention.check.interval.ms=1000",) if is_saturated else ()))
+            if not options.no_kafka and not is_saturated:
+                clusters.append(Theirs(conditions.folder))
+            text = PARTS[options.part](clusters, series, options, conditions)
+        except install.Skip as why:
+            sys.exit(str(why))
+        finally:
+            for three in clusters:
+                three.cluster.stop()
+    print(text)
+    if options.record:
+        record(os.path.join(HERE, "README.md"), "combined %s figures" % options.part, text, "tests/bench/three_nodes.py " + options.part)
+    return 1 if series.failures else 0
+
+
+sys.exit(main())
