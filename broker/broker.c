@@ -22,6 +22,7 @@
 #include "broker/security/sasl/logins.h"
 #include "broker/server/readiness.h"
 #include "broker/server/tiered_storage.h"
+#include "broker/share/shares.h"
 #include "broker/txn/add_partitions.h"
 #include "common/os/logger.h"
 
@@ -364,10 +365,11 @@ enum pst_status broker_stop(struct broker *broker)
     series_stop(broker->admin.series);
     socket_server_stop(&broker->network);
 
-    /* 3. Stop the parts that submit work to the control thread: directory moves, the transaction coordinator
-     * (for producer ids) and the peers thread.  The add-partitions manager sends through the peers thread, so
-     * it stops before that thread.  Then the control thread can finish. */
+    /* 3. Stop the parts that submit work to the control thread: directory moves, share groups, the
+     * transaction coordinator (for producer ids) and the peers thread.  The add-partitions manager sends
+     * through the peers thread, so it stops before that thread.  Then the control thread can finish. */
     dir_moves_stop(broker->api.moves);
+    shares_stop(broker->api.shares);
     coordinator_stop(broker->api.txns);
     add_partitions_stop(broker->api.add_partitions_manager);
     cluster_stop(&broker->cluster);
@@ -386,6 +388,7 @@ enum pst_status broker_stop(struct broker *broker)
 
     /* 5. Free the parts that still hold requests.  The group coordinator returns requests to the transaction
      * coordinator, so it goes first.  All of them post their last responses to the loops, which go last. */
+    shares_drain(broker->api.shares);
     coordinator_free(broker->api.groups);
     coordinator_free(broker->api.txns);
     add_partitions_free(broker->api.add_partitions_manager);
@@ -405,6 +408,7 @@ enum pst_status broker_stop(struct broker *broker)
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);
     registry_free(broker->api.registry);
+    shares_free(broker->api.shares);
     fetch_sessions_free(broker->api.fetch_sessions);
     acl_authorizer_free(broker->authorizer);
     quotas_free(broker->api.quotas);

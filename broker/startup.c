@@ -12,6 +12,7 @@
 #include "broker/reconfig/stored_settings.h"
 #include "broker/security/sasl/logins.h"
 #include "broker/server/leader_epochs.h"
+#include "broker/share/shares.h"
 #include "broker/txn/add_partitions.h"
 #include "broker/txn/kind.h"
 #include "common/os/logger.h"
@@ -131,6 +132,20 @@ static enum pst_status start_coordinator(struct broker *broker, const struct sha
     return status;
 }
 
+static enum pst_status start_shares(struct api_env *api)
+{
+    struct shares_settings settings = {.clock = api->clock,
+                                       .options = api->options,
+                                       .metadata = api->metadata,
+                                       .registry = api->registry,
+                                       .peers = api->peers,
+                                       .workers = api->workers,
+                                       .control = api->control,
+                                       .node_id = api->node_id};
+
+    return shares_start(&settings, &api->shares);
+}
+
 /* The two coordinators call each other, so both must exist before either begins to load. */
 static enum pst_status start_coordinators(struct broker *broker)
 {
@@ -139,9 +154,11 @@ static enum pst_status start_coordinators(struct broker *broker)
                                                      .options = broker->options,
                                                      .node_id = broker->api.node_id};
     const struct metadata_image *image;
-    enum pst_status status = start_coordinator(
-        broker, &group_shard_kind, NULL, broker->options->group_coordinator_threads, &broker->api.groups);
+    enum pst_status status = start_shares(&broker->api);
 
+    if (status == PST_OK)
+        status = start_coordinator(broker, &group_shard_kind, NULL,
+                                   broker->options->group_coordinator_threads, &broker->api.groups);
     if (status == PST_OK)
         status =
             start_coordinator(broker, &txn_shard_kind, &broker->marker_router.context, 1, &broker->api.txns);

@@ -11,6 +11,7 @@
 #include "broker/request/refusals.h"
 #include "broker/request/session.h"
 #include "broker/security/audit.h"
+#include "broker/share/share_request.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -105,8 +106,20 @@ static const struct api_row rows[] = {
      api_handle_list_config_resources},
     {API_DESCRIBE_TOPIC_PARTITIONS, 0, 0, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_TOPIC,
      api_handle_describe_topic_partitions},
+    {API_SHARE_FETCH, 1, 2, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_share_fetch},
+    {API_SHARE_ACKNOWLEDGE, 1, 2, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_share_acknowledge},
     {API_ADD_RAFT_VOTER, 0, 1, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, NULL},
     {API_REMOVE_RAFT_VOTER, 0, 0, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, NULL},
+    {API_INITIALIZE_SHARE_GROUP_STATE, 0, 0, API_ON_LOOP, 0, ACL_CLUSTER_ACTION, ACL_CLUSTER,
+     api_handle_share_group_state},
+    {API_READ_SHARE_GROUP_STATE, 0, 0, API_ON_LOOP, 0, ACL_CLUSTER_ACTION, ACL_CLUSTER,
+     api_handle_share_group_state},
+    {API_WRITE_SHARE_GROUP_STATE, 0, 1, API_ON_LOOP, API_OVERLAP, ACL_CLUSTER_ACTION, ACL_CLUSTER,
+     api_handle_share_group_state},
+    {API_DELETE_SHARE_GROUP_STATE, 0, 0, API_ON_LOOP, 0, ACL_CLUSTER_ACTION, ACL_CLUSTER,
+     api_handle_share_group_state},
+    {API_READ_SHARE_GROUP_STATE_SUMMARY, 0, 1, API_ON_LOOP, 0, ACL_CLUSTER_ACTION, ACL_CLUSTER,
+     api_handle_share_group_state},
 };
 
 bool dispatch_is_served(const struct api_row *row, const struct api_env *env)
@@ -134,6 +147,7 @@ void session_free(struct session *session)
     if (session == NULL)
         return;
     sasl_session_free(session->auth);
+    share_connection_close(session->share);
     principal_unref(session->principal);
     free((char *)(uintptr_t)session->client_id.at);
     free((char *)(uintptr_t)session->software.at);
@@ -190,7 +204,7 @@ static struct session *session_of(struct conn *conn)
     return session;
 }
 
-/* A connection has one request in progress, except that Produce requests may overlap each other. */
+/* A connection has one request in progress, except that requests with API_OVERLAP may overlap each other. */
 static bool must_wait(const struct session *session, const struct api_row *row)
 {
     if (session->calls_exclusive > 0)

@@ -67,13 +67,18 @@ static void run_request(struct mail *mail)
 
 int16_t coordinator_submit(struct coordinator *coordinator, int32_t partition, struct shard_request *request)
 {
-    if (partition < 0 || atomic_load_explicit(&coordinator->stopping, memory_order_relaxed))
+    if (partition < 0 || !coordinator_run(coordinator))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     request->partition = partition;
     request->thread = &coordinator->threads[(unsigned)partition % coordinator->settings.thread_count];
     request->mail.deliver = run_request;
     mailbox_post(request->thread->box, &request->mail);
     return KAFKA_NONE;
+}
+
+void coordinator_post(struct coordinator *coordinator, struct mail *mail)
+{
+    mailbox_post(coordinator->threads[0].box, mail);
 }
 
 int32_t coordinator_partition_count(const struct coordinator *coordinator)
@@ -173,6 +178,7 @@ static void take_update(struct mail *mail)
 {
     struct image_update *update = CONTAINER_OF(mail, struct image_update, mail);
     struct shard_thread *thread = update->thread;
+    const struct coordinator_guest *guest = thread->coordinator->settings.guest;
     const struct metadata_image *before = thread->image;
     const struct metadata_topic *topic =
         metadata_topic_find(update->image, internal_topic(thread->coordinator));
@@ -191,6 +197,8 @@ static void take_update(struct mail *mail)
         if (update->deleted_count > 0)
             shard_topics_deleted(slot->shard, update->deleted, update->deleted_count);
     }
+    if (guest != NULL && update->is_applied)
+        guest->image_changed(guest->arg);
     metadata_release(before);
     free(update);
 }
@@ -252,6 +260,9 @@ static uint32_t batch_bytes_max(const struct coordinator *coordinator, const str
 static void post_updates(struct coordinator *coordinator, const struct metadata_image *image,
                          const struct metadata_delta *delta, bool is_applied)
 {
+    if (!atomic_load(&coordinator->is_running) &&
+        (metadata_topic_find(image, internal_topic(coordinator)) == NULL || !coordinator_run(coordinator)))
+        return;
     for (unsigned i = 0; i < coordinator->settings.thread_count; i++) {
         struct image_update *update = update_new(&coordinator->threads[i], image, delta);
 
@@ -288,6 +299,7 @@ static void *thread_main(void *arg)
 {
     struct shard_thread *thread = arg;
     struct coordinator *coordinator = thread->coordinator;
+    const struct coordinator_guest *guest = coordinator->settings.guest;
 
     while (!atomic_load(&coordinator->stopping)) {
         int64_t now_ms = coordinator_time_ms(coordinator);
@@ -298,6 +310,11 @@ static void *thread_main(void *arg)
 
             due_ms = slot_due_ms < due_ms ? slot_due_ms : due_ms;
         }
+        if (guest != NULL) {
+            int64_t guest_due_ms = guest->serve(guest->arg, now_ms);
+
+            due_ms = guest_due_ms < due_ms ? guest_due_ms : due_ms;
+        }
         mailbox_wait(thread->box, due_ms <= now_ms ? 0 : (int)(due_ms - now_ms));
         mailbox_deliver(thread->box);
     }
@@ -307,16 +324,24 @@ static void *thread_main(void *arg)
 static enum pst_status start_shard_thread(struct shard_thread *thread)
 {
     char name[16];
-    enum pst_status status = mailbox_new(&thread->box);
 
-    if (status != PST_OK)
-        return status;
     if (pthread_create(&thread->id, NULL, thread_main, thread) != 0)
         return PST_IO;
     thread->started = true;
     snprintf(name, sizeof name, "%.10s-%u", thread->coordinator->settings.kind->name, thread->index % 1000);
     pthread_setname_np(thread->id, name);
     return PST_OK;
+}
+
+bool coordinator_run(struct coordinator *coordinator)
+{
+    if (!atomic_load(&coordinator->is_running)) {
+        pthread_mutex_lock(&coordinator->start_lock);
+        if (!atomic_load(&coordinator->is_running) && !atomic_load(&coordinator->stopping))
+            atomic_store(&coordinator->is_running, start_shard_thread(&coordinator->threads[0]) == PST_OK);
+        pthread_mutex_unlock(&coordinator->start_lock);
+    }
+    return atomic_load(&coordinator->is_running) && !atomic_load(&coordinator->stopping);
 }
 
 enum pst_status coordinator_start(const struct coordinator_settings *settings, struct coordinator **ret)
@@ -327,6 +352,8 @@ enum pst_status coordinator_start(const struct coordinator_settings *settings, s
     if (coordinator == NULL)
         return PST_NOMEM;
     coordinator->settings = *settings;
+    coordinator->is_running = settings->guest == NULL;
+    pthread_mutex_init(&coordinator->start_lock, NULL);
     coordinator->env = (struct shard_env){.kind = settings->kind,
                                           .clock = settings->clock,
                                           .options = settings->options,
@@ -343,7 +370,9 @@ enum pst_status coordinator_start(const struct coordinator_settings *settings, s
     for (unsigned i = 0; i < settings->thread_count && status == PST_OK; i++) {
         coordinator->threads[i].coordinator = coordinator;
         coordinator->threads[i].index = i;
-        status = start_shard_thread(&coordinator->threads[i]);
+        status = mailbox_new(&coordinator->threads[i].box);
+        if (status == PST_OK && settings->guest == NULL)
+            status = start_shard_thread(&coordinator->threads[i]);
     }
     if (status != PST_OK) {
         coordinator_stop(coordinator);
@@ -363,7 +392,9 @@ void coordinator_stop(struct coordinator *coordinator)
 {
     if (coordinator == NULL || coordinator->threads == NULL)
         return;
+    pthread_mutex_lock(&coordinator->start_lock);
     atomic_store(&coordinator->stopping, true);
+    pthread_mutex_unlock(&coordinator->start_lock);
     for (unsigned i = 0; i < coordinator->settings.thread_count; i++) {
         struct shard_thread *thread = &coordinator->threads[i];
 
@@ -402,5 +433,6 @@ void coordinator_free(struct coordinator *coordinator)
         metadata_release(thread->image);
     }
     free(coordinator->threads);
+    pthread_mutex_destroy(&coordinator->start_lock);
     free(coordinator);
 }

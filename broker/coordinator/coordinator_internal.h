@@ -66,6 +66,8 @@ struct coordinator {
     _Atomic int32_t partition_count;
     _Atomic unsigned loading; /* number of slots being loaded */
     _Atomic bool stopping;
+    _Atomic bool is_running;    /* the threads have been started */
+    pthread_mutex_t start_lock; /* orders a late start before coordinator_stop */
     struct shard_thread *threads;
 };
 

@@ -109,6 +109,7 @@ enum pst_status shard_load(struct shard *shard, struct log *log, const _Atomic b
     while (loading.offset < loading.end && status == PST_OK)
         status = atomic_load_explicit(stop, memory_order_relaxed) ? PST_CLOSED : load_next(&loading);
     buf_free(&loading.bytes);
+    shard->end_offset = loading.end;
     if (status == PST_OK)
         shard_loaded(shard);
     return status;

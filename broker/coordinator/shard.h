@@ -34,7 +34,8 @@ struct shard_task;
 struct shard_thread;
 struct txn_marker;
 
-/* The type of state in a topic's shards: groups (broker/group) or transactions (broker/txn). */
+/* The type of state in a topic's shards: groups (broker/group), transactions (broker/txn) or share
+ * partitions (broker/share). */
 struct shard_kind {
     const char *topic;
     const char *name; /* for thread names and diagnostics */
@@ -154,6 +155,7 @@ struct shard {
     uint64_t serial; /* unique in this process; a reloaded partition gets a new one */
     int32_t partition;
     int32_t leader_epoch;               /* the leader epoch in which the shard was loaded */
+    int64_t end_offset;                 /* of the log, without the records in the outbox */
     void *state;                        /* owned by the shard kind */
     struct heap timers;                 /* struct shard_timer */
     const struct metadata_image *image; /* the latest image; NULL before the first */

@@ -52,6 +52,8 @@ static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log
     partition_append_across_move(partition, append);
     error = error_of_write(append->outcome);
     ack = pending_ack_of(append);
+    if (error == KAFKA_NONE)
+        shard->end_offset = ack.end_offset;
     if (error == KAFKA_NONE && pending_ack_must_wait(&ack)) {
         shard_await(shard, ack.end_offset);
         slot->commit.is_synced |= ack.synced;

@@ -21,7 +21,6 @@
 #define FIXED                            "Penstock chooses this itself"
 #define INTERNAL                         "the setting tunes a part of Kafka that Penstock does not have"
 #define METRICS                          "Penstock serves its metrics to Prometheus, at /metrics"
-#define NO_SHARE_GROUPS                  "Penstock has no share groups"
 #define NO_TIERED_STORAGE                "Penstock has no tiered storage, and does not open topics that use it"
 #define REMOVED                          "Kafka 4 has removed the setting"
 

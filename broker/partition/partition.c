@@ -1,5 +1,6 @@
 #include "broker/partition/partition_internal.h"
 
+#include "broker/metadata/image/image.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
 #include "protocol/error_codes.h"
@@ -25,8 +26,7 @@ struct partition *partition_new(const struct partition_env *env, struct str topi
     partition->topic_id = *topic_id;
     partition->index = index;
     atomic_init(&partition->log, log);
-    partition->internal = str_equal(topic, STR_LITERAL("__consumer_offsets")) ||
-                          str_equal(topic, STR_LITERAL("__transaction_state"));
+    partition->internal = metadata_name_is_internal(topic);
     atomic_init(&partition->references, 1);
     atomic_init(&partition->leader, METADATA_NO_LEADER);
     atomic_init(&partition->is_led, env == NULL);

@@ -49,7 +49,7 @@ struct partition {
     size_t topic_length; /* of the name, in bytes */
     struct uuid topic_id;
     int32_t index;
-    bool internal;                  /* __consumer_offsets or __transaction_state */
+    bool internal;                  /* the topic of a coordinator */
     _Atomic bool deleted;           /* set before the log is deleted */
     _Atomic uint8_t throttled;      /* one bit per enum throttled_side; written by the control thread */
     _Atomic uint64_t written_bytes; /* batch bytes appended since startup */

@@ -1,5 +1,6 @@
 #include "broker/request/refusals.h"
 
+#include "broker/share/state_messages.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -348,6 +349,23 @@ static bool refuse_credentials(struct call *call, int16_t error, void *to)
     return true;
 }
 
+/* ---- the share coordinator ---- */
+
+static bool refuse_share_states(struct call *call, int16_t error, void *to)
+{
+    struct share_state_call state = {0};
+    const void *response;
+
+    if (!share_state_read_request(call->row->key, call->request, call->arena, &state))
+        return false;
+    for (uint32_t i = 0; i < state.item_count; i++)
+        state.items[i].error = error;
+    response = share_state_response_of(&state, call->arena);
+    if (response != NULL)
+        memcpy(to, response, message_struct_size(api_find(call->row->key)->response));
+    return response != NULL;
+}
+
 /* ---- the request ---- */
 
 static fill_refusal find_refusal(int16_t key)
@@ -379,6 +397,12 @@ static fill_refusal find_refusal(int16_t key)
         return refuse_credential_description;
     case API_ELECT_LEADERS:
         return refuse_elections;
+    case API_INITIALIZE_SHARE_GROUP_STATE:
+    case API_READ_SHARE_GROUP_STATE:
+    case API_WRITE_SHARE_GROUP_STATE:
+    case API_DELETE_SHARE_GROUP_STATE:
+    case API_READ_SHARE_GROUP_STATE_SUMMARY:
+        return refuse_share_states;
     case API_TXN_OFFSET_COMMIT:
         return refuse_txn_offsets;
     case API_WRITE_TXN_MARKERS:

@@ -48,13 +48,15 @@ struct share_state_item {
     int16_t error;
 };
 
-/* The owner embeds the call, and keeps it and everything it points to until `done`. */
+/* The owner embeds and zeroes the call, and keeps it and everything it points to until `done`. */
 struct share_state_call {
     enum share_state_operation operation;
     struct str group_id;
     struct share_state_item *items;
     uint32_t item_count; /* may be 0 */
     int64_t timeout_ms;  /* no attempt begins after this time */
+    /* For a request of another broker: there is one attempt, and only on this broker's coordinator. */
+    bool is_from_peer;
     /* Called once, when every item has its result. It runs on the share thread or, while the broker stops,
      * on any thread and possibly before share_state_submit returns. It must not block, and may free the
      * call. */
@@ -67,5 +69,14 @@ struct share_state_call {
 };
 
 void share_state_submit(struct shares *shares, struct share_state_call *call);
+
+/* ---- for this folder, on the share thread ---- */
+
+/* Like share_state_submit, without mail. `done` may run before this returns. */
+void share_state_begin(struct shares *shares, struct share_state_call *call);
+/* Sends the requests of this turn to the coordinators on other brokers. */
+void share_state_send(struct shares *shares);
+/* Ends the wait of all items that are to be retried, because the metadata has changed or the broker stops. */
+void share_state_retry_now(struct shares *shares);
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/admin/metrics/metrics_partitions.h"
 #include "broker/admin/metrics/metrics_quorum.h"
 #include "broker/admin/metrics/metrics_replicas.h"
+#include "broker/admin/metrics/metrics_shares.h"
 #include "broker/admin/search/search.h"
 #include "broker/admin/stats/health_checks.h"
 #include "broker/admin/stats/series.h"
@@ -299,6 +300,7 @@ void handle_get_metrics(struct http_call *call)
     metrics_write_health(admin->api, call->series, to);
     if (groups != NULL)
         metrics_write_groups(groups, to);
+    metrics_write_shares(admin->api->shares, to);
     write_transactions(admin, to);
     write_coordinators(admin->api, to);
     write_quotas(admin->api->quotas, to);

@@ -1,10 +1,12 @@
-/* FindCoordinator: returns the leader of the partition that holds the state of a group or transactional
- * id. The first request creates the coordinator's topic. */
+/* FindCoordinator: returns the leader of the partition that holds the state of a group, a transactional
+ * id or a share partition. The first request creates the coordinator's topic. */
 #include "broker/coordinator/coordinator.h"
 #include "broker/group/core/table.h"
 #include "broker/options/options.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
+#include "broker/share/state_call.h"
+#include "broker/share/state_topic.h"
 #include "broker/txn/table.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -13,18 +15,40 @@
 
 #include <string.h>
 
-#define KEY_GROUP       0
-#define KEY_TRANSACTION 1
+#define KEY_GROUP             0
+#define KEY_TRANSACTION       1
+#define KEY_SHARE             2
+
+#define VERSION_OF_SHARE_KEYS 6
 
 static const struct metadata_topic *topic_of_type(const struct metadata_image *image, int8_t key_type)
 {
+    if (key_type == KEY_SHARE)
+        return metadata_topic_find(image, STR_LITERAL(SHARE_STATE_TOPIC));
     return metadata_topic_find(image,
                                key_type == KEY_GROUP ? STR_LITERAL(OFFSETS_TOPIC) : STR_LITERAL(TXN_TOPIC));
 }
 
-/* Finding a coordinator requires DESCRIBE on the group or transactional id. */
+/* Returns true for "group:topicId:partition". The group id may contain colons. */
+static bool is_share_key(struct str key)
+{
+    const char *colon = key.length == 0 ? NULL : memrchr(key.at, ':', key.length);
+    size_t at = colon == NULL ? 0 : (size_t)(colon - key.at);
+    struct uuid topic_id;
+    int64_t partition;
+
+    return at > UUID_TEXT_LENGTH + 1 && colon[-UUID_TEXT_LENGTH - 1] == ':' &&
+           uuid_parse(str_of_bytes(colon - UUID_TEXT_LENGTH, UUID_TEXT_LENGTH), &topic_id) &&
+           str_parse_i64(str_of_bytes(colon + 1, key.length - at - 1), &partition) &&
+           partition <= INT32_MAX && partition >= INT32_MIN;
+}
+
+/* Finding a coordinator requires DESCRIBE on the group or transactional id. Only brokers look for share
+ * coordinators. */
 static int16_t authorize_key(const struct call *call, struct str key, int8_t key_type)
 {
+    if (key_type == KEY_SHARE && call->version >= VERSION_OF_SHARE_KEYS)
+        return call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
     if (key_type != KEY_GROUP && key_type != KEY_TRANSACTION)
         return KAFKA_NONE;
     return call_authorize(call, ACL_DESCRIBE, key_type == KEY_GROUP ? ACL_GROUP : ACL_TXN_ID, key);
@@ -70,9 +94,18 @@ static void fill_coordinator(struct call *call, const struct metadata_image *ima
         ret->error_message = call->version < 4 ? str_of(kafka_error_text(refusal)) : STR_LITERAL("");
         return;
     }
-    if (key_type != KEY_GROUP && key_type != KEY_TRANSACTION) {
+    if (key_type != KEY_GROUP && key_type != KEY_TRANSACTION &&
+        !(key_type == KEY_SHARE && call->version >= VERSION_OF_SHARE_KEYS && is_share_key(key))) {
         ret->error_code = KAFKA_INVALID_REQUEST;
-        ret->error_message = STR_LITERAL("Only group and transaction coordinators can be found.");
+        ret->error_message =
+            STR_LITERAL("The key must be a group id, a transactional id or, from version 6 on, "
+                        "group:topicId:partition for a share coordinator.");
+        return;
+    }
+    if (key_type == KEY_SHARE && topic_of_type(image, key_type) == NULL) {
+        share_state_topic_create(call->env->shares);
+        ret->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        ret->error_message = STR_LITERAL("The coordinator's topic is being created.");
         return;
     }
     endpoint = find_endpoint(call, image, topic_of_type(image, key_type), key, &id, &ret->error_message);

@@ -1,0 +1,378 @@
+#include "broker/share/dead_letters.h"
+
+#include "broker/options/options.h"
+#include "broker/replication/internal_producer.h"
+#include "broker/share/batch_scan.h"
+#include "protocol/error_codes.h"
+#include "protocol/record_batch_builder.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LETTER_RANGES_MAX   512
+#define LETTER_BATCH_BYTES  (256u << 10)
+#define LETTER_RETRY_MS     1000
+#define LETTER_WARMINGS_MAX 10
+#define HEADER_PREFIX       "__dlq.errors."
+#define OWN_HEADERS         6
+
+struct letter_range {
+    int64_t first;
+    int64_t last;
+    int16_t delivery_count;
+    enum archive_cause cause;
+};
+
+/* One batch of dead letters. A worker builds it, and the share thread produces it. */
+struct letter_batch {
+    struct share_partition *share;
+    struct worker_job job;
+    struct mail mail;
+    struct internal_produce produce;
+    struct record_batch_builder *builder;
+    bool copies_records;
+    int64_t now_ms;
+    int16_t error;
+    int64_t end;   /* the offsets of the ranges below this one are dealt with */
+    unsigned next; /* the first range that reaches `end` */
+    unsigned range_count;
+    struct letter_range ranges[LETTER_RANGES_MAX];
+};
+
+/* ---- building, on a worker ---- */
+
+static const char *const cause_texts[] = {
+    [CAUSE_UNKNOWN] = "The record was rejected, reached the delivery count limit, or expired.",
+    [CAUSE_REJECTED] = "The record was rejected by a member.",
+    [CAUSE_EXHAUSTED] = "The record reached the delivery count limit.",
+    [CAUSE_EXPIRED] = "The record expired.",
+};
+
+static bool is_letter_header(struct str key)
+{
+    return key.length >= sizeof HEADER_PREFIX - 1 &&
+           memcmp(key.at, HEADER_PREFIX, sizeof HEADER_PREFIX - 1) == 0;
+}
+
+/* `record` is NULL if it is deleted or damaged. Returns PST_FULL if the batch is full. */
+static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t offset,
+                                       const struct record *record)
+{
+    const struct share_partition *share = letters->share;
+    const struct letter_range *range = &letters->ranges[letters->next];
+    bool is_copied = record != NULL && letters->copies_records;
+    struct record_header *headers =
+        malloc((OWN_HEADERS + (size_t)(is_copied ? record->header_count : 0)) * sizeof *headers);
+    struct str original = is_copied ? record->raw_headers : STR_LITERAL("");
+    char partition[16], offset_text[24], count[8], message[160];
+    int32_t used = 0;
+    enum pst_status status;
+
+    if (headers == NULL)
+        return PST_NOMEM;
+    while (record_header_next(&original, &headers[used]))
+        used += !is_letter_header(headers[used].key);
+    snprintf(partition, sizeof partition, "%d", share->key.index);
+    snprintf(offset_text, sizeof offset_text, "%" PRId64, offset);
+    snprintf(count, sizeof count, "%d", range->delivery_count);
+    snprintf(message, sizeof message, "%s%s", cause_texts[range->cause],
+             record == NULL ? " It can no longer be read." : "");
+    headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "topic"), str_of(share->topic)};
+    headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "partition"), str_of(partition)};
+    headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "offset"), str_of(offset_text)};
+    headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "group"), share->group->id};
+    headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "delivery.count"), str_of(count)};
+    headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "message"), str_of(message)};
+    status = record_batch_builder_add(letters->builder, letters->now_ms, is_copied ? record->key : str_null(),
+                                      is_copied ? record->value : str_null(), headers, used);
+    free(headers);
+    if (status == PST_OK)
+        letters->end = offset + 1;
+    return status;
+}
+
+/* Moves `end` to the first offset of a range at or after `offset`. Returns false if there is none. */
+static bool seek_dead_letter(struct letter_batch *letters, int64_t offset)
+{
+    letters->end = offset > letters->end ? offset : letters->end;
+    while (letters->next < letters->range_count && letters->ranges[letters->next].last < letters->end)
+        letters->next++;
+    if (letters->next == letters->range_count)
+        return false;
+    if (letters->ranges[letters->next].first > letters->end)
+        letters->end = letters->ranges[letters->next].first;
+    return true;
+}
+
+static enum pst_status add_letters_without_records(struct letter_batch *letters, int64_t last)
+{
+    enum pst_status status = PST_OK;
+
+    while (status == PST_OK && seek_dead_letter(letters, letters->end) && letters->end <= last)
+        status = add_dead_letter(letters, letters->end, NULL);
+    return status;
+}
+
+static enum pst_status add_letters_of_batch(struct letter_batch *letters, struct batch_scan *scan)
+{
+    struct record_walker *walker;
+    struct record record;
+    enum pst_status status = scan->is_hidden ? PST_EOF : batch_scan_records(scan, &walker);
+
+    if (status == PST_OK) {
+        while (status == PST_OK && (status = record_walker_next(walker, &record)) == PST_OK) {
+            if (record.offset <= scan->batch.last_offset && seek_dead_letter(letters, record.offset) &&
+                record.offset == letters->end)
+                status = add_dead_letter(letters, record.offset, &record);
+        }
+        record_walker_close(walker);
+    }
+    if (status == PST_CORRUPT && seek_dead_letter(letters, scan->batch.base_offset))
+        return add_letters_without_records(letters, scan->batch.last_offset);
+    if (status != PST_EOF && status != PST_CORRUPT)
+        return status;
+    seek_dead_letter(letters, scan->batch.last_offset + 1);
+    return PST_OK;
+}
+
+static enum pst_status read_dead_letters(struct letter_batch *letters, struct batch_scan *scan)
+{
+    enum pst_status status = PST_OK;
+    unsigned warmings = 0;
+
+    while (status == PST_OK && seek_dead_letter(letters, letters->end)) {
+        status = batch_scan_open(scan, letters->end, 0);
+        if (status == PST_OK && (status = batch_scan_next(scan)) == PST_OK) {
+            status = add_letters_of_batch(letters, scan);
+        } else if (status == PST_OUT_OF_RANGE && letters->end < scan->read.offsets.start) {
+            status = add_letters_without_records(letters, scan->read.offsets.start - 1);
+        } else if (status == PST_AGAIN && warmings++ < LETTER_WARMINGS_MAX) {
+            partition_warm(scan->partition, letters->end, scan->view);
+            status = PST_OK;
+        }
+        batch_scan_close(scan);
+    }
+    return status;
+}
+
+static void build_dead_letters(struct worker_job *job)
+{
+    struct letter_batch *letters = CONTAINER_OF(job, struct letter_batch, job);
+    struct buf bytes;
+    struct batch_scan scan = {.partition = share_partition_source(letters->share),
+                              .view = VIEW_HIGH_WATERMARK,
+                              .bytes = &bytes,
+                              .may_block = true};
+    enum pst_status status;
+    struct str batch;
+
+    buf_init(&bytes, INT32_MAX);
+    status = scan.partition == NULL ? PST_NOT_FOUND : read_dead_letters(letters, &scan);
+    partition_unref(scan.partition);
+    buf_free(&bytes);
+    if (record_batch_builder_count(letters->builder) > 0 && status != PST_NOMEM)
+        status = record_batch_builder_finish(letters->builder, &batch);
+    if (status != PST_OK) {
+        letters->error = KAFKA_OFFSET_NOT_AVAILABLE;
+    } else if (record_batch_builder_count(letters->builder) > 0) {
+        letters->produce.batch = (uint8_t *)(uintptr_t)batch.at;
+        letters->produce.batch_bytes = (uint32_t)batch.length;
+    }
+    shares_post_result(shares_of(letters->share), &letters->mail);
+}
+
+/* ---- producing ---- */
+
+static const char *advice_on_letter_error(int16_t error)
+{
+    switch (error) {
+    case KAFKA_UNKNOWN_TOPIC_ID:
+    case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
+        return "the dead letter topic does not exist: create it, or change errors.deadletterqueue.topic.name";
+    case KAFKA_POLICY_VIOLATION:
+        return "the name of a dead letter topic must begin with errors.deadletterqueue.topic.name.prefix";
+    case KAFKA_INVALID_CONFIG:
+        return "the topic does not accept dead letters: set errors.deadletterqueue.group.enable=true on it";
+    case KAFKA_INVALID_TOPIC_EXCEPTION:
+        return "a group cannot read its own dead letter topic: change errors.deadletterqueue.topic.name";
+    case KAFKA_TOPIC_AUTHORIZATION_FAILED:
+        return "give the brokers' principal WRITE on the dead letter topic";
+    case KAFKA_MESSAGE_TOO_LARGE:
+    case KAFKA_RECORD_LIST_TOO_LARGE:
+        return "raise max.message.bytes of the dead letter topic";
+    case KAFKA_INVALID_RECORD:
+        return "the dead letter topic rejects the record: it must not be compacted";
+    case KAFKA_OFFSET_NOT_AVAILABLE:
+        return "the record cannot be read at the moment";
+    default:
+        return "check the leaders, in-sync replicas and disks of the dead letter topic";
+    }
+}
+
+static void note_letter_error(struct share_partition *share, int16_t error)
+{
+    struct shares *shares = shares_of(share);
+    struct str target =
+        extra_config_text(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
+
+    if (error != share->letter_error)
+        LOG_SHARE(LOGGER_ERROR, "coordinator.share.dead_letters", share,
+                  "target=%.*s error=%s reason=\"%s; %s\"", STR_FORMAT(target), kafka_error_name(error),
+                  advice_on_letter_error(error), "the records wait until then");
+    share->letter_error = error;
+    share->letter_retry_ms = shares_time_ms(shares) + LETTER_RETRY_MS;
+}
+
+static void apply_letter_result(struct letter_batch *letters)
+{
+    struct share_partition *share = letters->share;
+    int32_t count = record_batch_builder_count(letters->builder);
+
+    if (letters->error == KAFKA_NONE) {
+        for (unsigned i = 0; i < letters->range_count; i++) {
+            const struct letter_range *range = &letters->ranges[i];
+
+            in_flight_archive(&share->flight, range->first,
+                              range->last < letters->end ? range->last : letters->end - 1);
+        }
+        shares_of(share)->counts.dead_letters += (uint64_t)count;
+        share->letter_error = KAFKA_NONE;
+    } else if (count > 1 &&
+               (letters->error == KAFKA_MESSAGE_TOO_LARGE || letters->error == KAFKA_RECORD_LIST_TOO_LARGE)) {
+        share->sends_single_letters = true;
+    } else {
+        note_letter_error(share, letters->error);
+    }
+    share->is_sending_letters = false;
+    share_partition_wake(share);
+}
+
+static void end_dead_letters(struct mail *mail)
+{
+    struct letter_batch *letters = CONTAINER_OF(mail, struct letter_batch, mail);
+
+    if (letters->share->phase == SHARE_READY)
+        apply_letter_result(letters);
+    share_partition_unref(letters->share);
+    record_batch_builder_free(letters->builder);
+    free(letters);
+}
+
+/* Any thread. */
+static void dead_letters_produced(struct internal_produce *produce, int16_t error)
+{
+    struct letter_batch *letters = CONTAINER_OF(produce, struct letter_batch, produce);
+
+    letters->error = error;
+    shares_post_result(shares_of(letters->share), &letters->mail);
+}
+
+static void produce_dead_letters(struct mail *mail)
+{
+    struct letter_batch *letters = CONTAINER_OF(mail, struct letter_batch, mail);
+    const struct shares_settings *settings = &shares_of(letters->share)->settings;
+    struct internal_producer producer = {.clock = settings->clock,
+                                         .metadata = settings->metadata,
+                                         .registry = settings->registry,
+                                         .peers = settings->peers,
+                                         .node_id = settings->node_id};
+
+    mail->deliver = end_dead_letters;
+    if (letters->produce.batch == NULL || letters->share->phase != SHARE_READY)
+        end_dead_letters(mail);
+    else
+        internal_produce(&producer, &letters->produce);
+}
+
+static int16_t find_letter_target(struct share_partition *share, struct internal_produce *ret)
+{
+    const struct metadata_image *image = shares_image(shares_of(share));
+    struct str name = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
+    const struct metadata_topic *target = metadata_topic_find(image, name);
+    const char *prefix = shares_of(share)->settings.options->errors_deadletterqueue_topic_name_prefix;
+
+    if (target == NULL)
+        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (strncmp(target->name, prefix, strlen(prefix)) != 0)
+        return KAFKA_POLICY_VIOLATION;
+    if (target->internal || extra_config_number(image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, name) == 0)
+        return KAFKA_INVALID_CONFIG;
+    if (uuid_equal(&target->id, &share->key.topic_id))
+        return KAFKA_INVALID_TOPIC_EXCEPTION;
+    *ret = (struct internal_produce){.topic_id = target->id,
+                                     .partition = share->key.index % target->partition_count,
+                                     .done = dead_letters_produced};
+    return KAFKA_NONE;
+}
+
+/* Takes only spans whose state is committed, so a leader that has been replaced writes no dead letters. */
+static struct letter_batch *letter_batch_new(struct share_partition *share)
+{
+    struct record_batch_settings settings = {.codec = COMPRESS_NONE,
+                                             .producer_id = NO_PRODUCER_ID,
+                                             .producer_epoch = -1,
+                                             .base_sequence = NO_SEQUENCE,
+                                             .size_max =
+                                                 share->sends_single_letters ? 1 : LETTER_BATCH_BYTES};
+    struct letter_batch *letters = calloc(1, sizeof *letters);
+
+    if (letters == NULL)
+        return NULL;
+    for (const struct span *span = share->flight.head;
+         span != NULL && letters->range_count < LETTER_RANGES_MAX; span = span->next) {
+        if (span->state == RECORD_ARCHIVING && !span->is_dirty)
+            letters->ranges[letters->range_count++] = (struct letter_range){
+                span->first, span->last, span->delivery_count, (enum archive_cause)span->cause};
+    }
+    letters->builder = letters->range_count == 0 ? NULL : record_batch_builder_new();
+    if (letters->builder == NULL) {
+        free(letters);
+        return NULL;
+    }
+    record_batch_builder_reset(letters->builder, &settings);
+    return letters;
+}
+
+void dead_letters_send(struct share_partition *share)
+{
+    struct shares *shares = shares_of(share);
+    struct internal_produce produce;
+    struct letter_batch *letters;
+    int16_t error;
+
+    if (share->is_sending_letters)
+        return;
+    if (share->flight.by_state[RECORD_ARCHIVING] > 0 && !share->group->delivery.has_dead_letters) {
+        in_flight_archive(&share->flight, share->flight.start, share->flight.end - 1);
+        share_partition_wake(share);
+        share->has_more_work = true;
+    }
+    if (share->flight.by_state[RECORD_ARCHIVING] == 0) {
+        share->sends_single_letters = false;
+        share->letter_error = KAFKA_NONE;
+        share->letter_retry_ms = 0;
+        return;
+    }
+    if (share->letter_retry_ms > shares_time_ms(shares))
+        return;
+    share->letter_retry_ms = 0;
+    error = find_letter_target(share, &produce);
+    if (error != KAFKA_NONE) {
+        note_letter_error(share, error);
+        return;
+    }
+    letters = letter_batch_new(share);
+    if (letters == NULL)
+        return;
+    letters->share = share;
+    letters->produce = produce;
+    letters->copies_records =
+        extra_config_number(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_COPY, share->group->id) != 0;
+    letters->now_ms = clock_wall_ms(shares->settings.clock);
+    letters->job.run = build_dead_letters;
+    letters->mail.deliver = produce_dead_letters;
+    share->references++;
+    share->is_sending_letters = true;
+    workers_submit(shares->settings.workers, &letters->job);
+}

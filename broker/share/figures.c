@@ -1,0 +1,109 @@
+#include "broker/share/figures.h"
+
+#include "broker/share/share_partition.h"
+
+#include <semaphore.h>
+#include <stdlib.h>
+
+struct figures_call {
+    struct mail mail;
+    struct shares *shares;
+    struct arena *arena;
+    struct share_figures *figures;
+    bool is_complete;
+    sem_t done;
+};
+
+static int64_t lag_of_share(const struct share_partition *share)
+{
+    const struct in_flight *flight = &share->flight;
+    struct partition *source = share_partition_source(share);
+    struct log_offsets offsets;
+    int64_t lag = -1;
+
+    if (source != NULL && share_source_offsets(source, &offsets)) {
+        lag = offsets.high_watermark - flight->start - flight->by_state[RECORD_ACKNOWLEDGED] -
+              flight->by_state[RECORD_ARCHIVED];
+        lag = lag < 0 ? 0 : lag;
+    }
+    partition_unref(source);
+    return lag;
+}
+
+static bool add_group_figures(struct figures_call *call, const struct served_group *group)
+{
+    const char *id = arena_str_dup(call->arena, group->id);
+    size_t cursor = 0;
+    void *value;
+
+    while (id != NULL && hashmap_next(group->partitions, &cursor, NULL, &value)) {
+        const struct share_partition *share = value;
+        const char *topic = arena_str_dup(call->arena, str_of(share->topic));
+
+        if (topic == NULL)
+            return false;
+        if (share->phase != SHARE_READY)
+            continue;
+        call->figures->partitions[call->figures->partition_count++] = (struct share_partition_figures){
+            .group_id = str_of_bytes(id, group->id.length),
+            .topic = str_of(topic),
+            .partition = share->key.index,
+            .start_offset = share->flight.start,
+            .lag = lag_of_share(share),
+            .acquired = share->flight.by_state[RECORD_ACQUIRED],
+            .delayed = share->flight.delayed,
+            .archiving = share->flight.by_state[RECORD_ARCHIVING],
+            .dead_letter_error = share->letter_error,
+            .blocked_ms =
+                share->blocked_offset == -1 ? 0 : shares_time_ms(call->shares) - share->blocked_since_ms};
+    }
+    return id != NULL;
+}
+
+static void collect_share_figures(struct mail *mail)
+{
+    struct figures_call *call = CONTAINER_OF(mail, struct figures_call, mail);
+    const struct shares *shares = call->shares;
+    size_t cursor = 0;
+    size_t count = 0;
+    void *group;
+
+    while (hashmap_next(shares->groups, &cursor, NULL, &group))
+        count += hashmap_count(((const struct served_group *)group)->partitions);
+    call->figures->session_count = shares->session_count;
+    call->figures->counts = shares->counts;
+    call->figures->partitions = arena_array(call->arena, count, sizeof *call->figures->partitions);
+    call->is_complete = call->figures->partitions != NULL;
+    for (cursor = 0; call->is_complete && hashmap_next(shares->groups, &cursor, NULL, &group);)
+        call->is_complete = add_group_figures(call, group);
+    sem_post(&call->done);
+}
+
+static int compare_share_figures(const void *a, const void *b)
+{
+    const struct share_partition_figures *left = a;
+    const struct share_partition_figures *right = b;
+    int order = str_compare(left->group_id, right->group_id);
+
+    order = order != 0 ? order : str_compare(left->topic, right->topic);
+    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+bool share_figures_get(struct shares *shares, struct arena *arena, struct share_figures *ret)
+{
+    struct figures_call call = {
+        .mail.deliver = collect_share_figures, .shares = shares, .arena = arena, .figures = ret};
+
+    *ret = (struct share_figures){.is_used = atomic_load(&shares->is_used)};
+    if (!ret->is_used)
+        return true;
+    sem_init(&call.done, 0, 0);
+    if (shares_post(shares, &call.mail)) {
+        while (sem_wait(&call.done) != 0) /* interrupted by a signal */
+            continue;
+    }
+    sem_destroy(&call.done);
+    if (call.is_complete)
+        qsort(ret->partitions, ret->partition_count, sizeof *ret->partitions, compare_share_figures);
+    return call.is_complete;
+}

@@ -1,0 +1,431 @@
+#include "broker/share/in_flight.h"
+
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+/* ---- the list ---- */
+
+static int64_t span_size(const struct span *span)
+{
+    return span->last - span->first + 1;
+}
+
+static bool is_span_finished(const struct span *span)
+{
+    return span->state == RECORD_ACKNOWLEDGED || span->state == RECORD_ARCHIVED;
+}
+
+static int64_t span_use(const struct span *span)
+{
+    return span->state == RECORD_ARCHIVED && span->delivery_count == 0 ? 0 : span_size(span);
+}
+
+static bool are_spans_alike(const struct span *a, const struct span *b)
+{
+    return a->state == b->state && a->delivery_count == b->delivery_count && a->owner == b->owner &&
+           a->due_ms == b->due_ms && a->cause == b->cause && a->is_dirty == b->is_dirty;
+}
+
+/* Adds the offsets from the end offset to value.last. */
+static void append_span(struct in_flight *flight, struct span value)
+{
+    value.first = flight->end;
+    if (value.last < value.first)
+        return;
+    if (flight->tail != NULL && are_spans_alike(flight->tail, &value)) {
+        flight->tail->last = value.last;
+    } else {
+        struct span *span = malloc(sizeof *span);
+
+        if (span == NULL) {
+            flight->is_broken = true;
+            return;
+        }
+        *span = value;
+        *(flight->tail == NULL ? &flight->head : &flight->tail->next) = span;
+        flight->tail = span;
+    }
+    flight->end = value.last + 1;
+    flight->used += span_use(&value);
+    flight->is_dirty |= value.is_dirty;
+}
+
+/* Moves the offsets from `offset` on into a new span after this one. Returns false if out of memory. */
+static bool split_span(struct in_flight *flight, struct span *span, int64_t offset)
+{
+    struct span *rest = malloc(sizeof *rest);
+
+    if (rest == NULL) {
+        flight->is_broken = true;
+        return false;
+    }
+    *rest = *span;
+    rest->first = offset;
+    span->last = offset - 1;
+    span->next = rest;
+    if (flight->tail == span)
+        flight->tail = rest;
+    return true;
+}
+
+struct span *in_flight_find(struct in_flight *flight, int64_t offset)
+{
+    struct span *span = flight->hint != NULL && flight->hint->first <= offset ? flight->hint : flight->head;
+
+    while (span->last < offset)
+        span = span->next;
+    flight->hint = span;
+    return span;
+}
+
+/* Returns a span that begins at `first` and ends at `last` or earlier. If memory runs out, it may be larger.
+ */
+static struct span *cut_span(struct in_flight *flight, int64_t first, int64_t last)
+{
+    struct span *span = in_flight_find(flight, first);
+
+    if (span->first < first && split_span(flight, span, first))
+        span = span->next;
+    if (span->last > last)
+        split_span(flight, span, last + 1);
+    return span;
+}
+
+struct span *in_flight_next_available(struct in_flight *flight, int64_t offset)
+{
+    struct span *span = offset < flight->end ? in_flight_find(flight, offset) : NULL;
+
+    while (span != NULL && (span->state != RECORD_AVAILABLE || span->due_ms != 0))
+        span = span->next;
+    return span;
+}
+
+void in_flight_settle(struct in_flight *flight)
+{
+    flight->hint = NULL;
+    while (flight->head != NULL && is_span_finished(flight->head)) {
+        struct span *finished = flight->head;
+
+        flight->head = finished->next;
+        flight->start = finished->last + 1;
+        free(finished);
+    }
+    flight->tail = NULL;
+    flight->used = flight->delayed = 0;
+    flight->next_due_ms = INT64_MAX;
+    for (unsigned state = 0; state <= RECORD_ARCHIVED; state++)
+        flight->by_state[state] = 0;
+    for (struct span *span = flight->head; span != NULL; span = span->next) {
+        while (span->next != NULL && are_spans_alike(span, span->next)) {
+            struct span *joined = span->next;
+
+            span->last = joined->last;
+            span->next = joined->next;
+            span->origin_size =
+                joined->origin_size > span->origin_size ? joined->origin_size : span->origin_size;
+            free(joined);
+        }
+        if (span->state == RECORD_ACQUIRED && span_size(span) > span->origin_size)
+            span->origin_size = (uint32_t)span_size(span);
+        if (span->due_ms != 0 && span->due_ms < flight->next_due_ms)
+            flight->next_due_ms = span->due_ms;
+        if (span->due_ms != 0 && span->state == RECORD_AVAILABLE)
+            flight->delayed += span_size(span);
+        flight->by_state[span->state] += span_size(span);
+        flight->used += span_use(span);
+        flight->tail = span;
+    }
+}
+
+void in_flight_load(struct in_flight *flight, int64_t start, const struct state_batch *batches,
+                    uint32_t count, int64_t limit)
+{
+    flight->start = flight->end = start < limit ? start : limit;
+    for (uint32_t i = 0; i < count && batches[i].first_offset < limit; i++) {
+        const struct state_batch *batch = &batches[i];
+        int64_t size = batch->last_offset - batch->first_offset + 1;
+
+        in_flight_extend(flight, batch->first_offset - 1);
+        append_span(flight, (struct span){.last = batch->last_offset < limit ? batch->last_offset : limit - 1,
+                                          .origin_size = size < UINT32_MAX ? (uint32_t)size : UINT32_MAX,
+                                          .delivery_count = batch->delivery_count,
+                                          .state = batch->delivery_state == RECORD_ACQUIRED
+                                                       ? RECORD_AVAILABLE
+                                                       : (uint8_t)batch->delivery_state});
+    }
+    in_flight_settle(flight);
+}
+
+void in_flight_free(struct in_flight *flight)
+{
+    while (flight->head != NULL) {
+        struct span *span = flight->head;
+
+        flight->head = span->next;
+        free(span);
+    }
+    flight->tail = flight->hint = NULL;
+}
+
+/* ---- transitions ---- */
+
+static void move_span(struct in_flight *flight, struct span *span, enum record_state state)
+{
+    flight->used -= span_use(span);
+    span->state = (uint8_t)state;
+    span->cause = CAUSE_UNKNOWN;
+    span->owner = 0;
+    span->due_ms = 0;
+    span->is_dirty = flight->is_dirty = true;
+    flight->used += span_use(span);
+}
+
+static void give_up_span(struct in_flight *flight, struct span *span, enum archive_cause cause)
+{
+    move_span(flight, span, flight->rules->has_dead_letters ? RECORD_ARCHIVING : RECORD_ARCHIVED);
+    if (span->state == RECORD_ARCHIVING)
+        span->cause = (uint8_t)cause;
+}
+
+/* Returns the end of the back-off after a failed delivery, or 0 if there is none. */
+static int64_t backoff_end_ms(const struct delivery_rules *rules, const struct span *span, int64_t now_ms)
+{
+    unsigned step = (unsigned)span->delivery_count < rules->backoff_count ? (unsigned)span->delivery_count
+                                                                          : rules->backoff_count;
+
+    /* now_ms is rounded down, so one more millisecond keeps the record from coming early */
+    return step == 0 || rules->backoff_ms[step - 1] == 0 ? 0 : now_ms + rules->backoff_ms[step - 1] + 1;
+}
+
+static void release_span(struct in_flight *flight, struct span *span, int64_t due_ms)
+{
+    if (span->delivery_count >= flight->rules->delivery_count_limit) {
+        flight->counts->exhausted += (uint64_t)span_size(span);
+        give_up_span(flight, span, CAUSE_EXHAUSTED);
+        return;
+    }
+    move_span(flight, span, RECORD_AVAILABLE);
+    span->due_ms = due_ms;
+}
+
+void in_flight_extend(struct in_flight *flight, int64_t last)
+{
+    append_span(flight, (struct span){.last = last, .state = RECORD_AVAILABLE});
+}
+
+int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last, uint64_t owner,
+                          int64_t now_ms)
+{
+    int64_t due_ms = now_ms + flight->rules->lock_duration_ms;
+    struct span *span;
+
+    flight->counts->delivered += (uint64_t)(last - first + 1);
+    if (first == flight->end) {
+        append_span(flight, (struct span){.last = last,
+                                          .due_ms = due_ms,
+                                          .owner = owner,
+                                          .delivery_count = 1,
+                                          .state = RECORD_ACQUIRED});
+        return 1;
+    }
+    span = cut_span(flight, first, last);
+    if (span->delivery_count > 0)
+        flight->counts->redelivered += (uint64_t)(last - first + 1);
+    span->state = RECORD_ACQUIRED;
+    span->owner = owner;
+    span->due_ms = due_ms;
+    if (span->delivery_count < INT16_MAX)
+        span->delivery_count++;
+    return span->delivery_count;
+}
+
+/* Archives the offsets of the range that are in flight and in `state`, and returns their number. */
+static int64_t archive_spans(struct in_flight *flight, int64_t first, int64_t last, enum record_state state)
+{
+    int64_t count = 0;
+
+    for (int64_t at = first > flight->start ? first : flight->start; at <= last && at < flight->end;) {
+        struct span *span = in_flight_find(flight, at);
+
+        if (span->state == state) {
+            span = cut_span(flight, at, last);
+            move_span(flight, span, RECORD_ARCHIVED);
+            count += span_size(span);
+        }
+        at = span->last + 1;
+    }
+    return count;
+}
+
+int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last)
+{
+    int64_t count = archive_spans(flight, first, last, RECORD_AVAILABLE);
+
+    if (first > last || last < flight->end)
+        return count;
+    count += last - flight->end + 1;
+    append_span(flight, (struct span){.last = last, .state = RECORD_ARCHIVED, .is_dirty = true});
+    return count;
+}
+
+void in_flight_expire(struct in_flight *flight, int64_t offset)
+{
+    flight->counts->expired++;
+    give_up_span(flight, cut_span(flight, offset, offset), CAUSE_EXPIRED);
+}
+
+void in_flight_archive(struct in_flight *flight, int64_t first, int64_t last)
+{
+    archive_spans(flight, first, last, RECORD_ARCHIVING);
+}
+
+void in_flight_release_all(struct in_flight *flight, uint64_t owner)
+{
+    for (struct span *span = flight->head; span != NULL; span = span->next) {
+        if (span->state != RECORD_ACQUIRED || span->owner != owner)
+            continue;
+        flight->counts->released += (uint64_t)span_size(span);
+        release_span(flight, span, 0);
+    }
+}
+
+void in_flight_tick(struct in_flight *flight, int64_t now_ms)
+{
+    for (struct span *span = flight->head; span != NULL; span = span->next) {
+        if (span->due_ms == 0 || span->due_ms > now_ms)
+            continue;
+        span->due_ms = 0;
+        if (span->state != RECORD_ACQUIRED)
+            continue;
+        flight->counts->timed_out += (uint64_t)span_size(span);
+        release_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
+    }
+}
+
+/* ---- acknowledgement ---- */
+
+bool ack_batches_are_valid(const struct ack_batch *batches, uint32_t count, enum ack_type type_max)
+{
+    int64_t previous = -1;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct ack_batch *batch = &batches[i];
+
+        if (batch->first <= previous || batch->first > batch->last || batch->type_count < 1 ||
+            (batch->type_count > 1 && batch->last - batch->first != batch->type_count - 1))
+            return false;
+        for (int32_t k = 0; k < batch->type_count; k++) {
+            if (batch->types[k] < ACK_GAP || batch->types[k] > (int8_t)type_max)
+                return false;
+        }
+        previous = batch->last;
+    }
+    return true;
+}
+
+static int16_t check_ack_batch(struct in_flight *flight, uint64_t owner, const struct ack_batch *batch)
+{
+    if (batch->last >= flight->end)
+        return flight->head == NULL ? KAFKA_INVALID_RECORD_STATE : KAFKA_INVALID_REQUEST;
+    for (int64_t at = batch->first > flight->start ? batch->first : flight->start; at <= batch->last;) {
+        const struct span *span = in_flight_find(flight, at);
+
+        /* A range may reach over offsets that the broker has skipped, because Kafka would have delivered
+         * them. */
+        if (span->owner != owner && span_use(span) != 0)
+            return KAFKA_INVALID_RECORD_STATE;
+        at = span->last + 1;
+    }
+    return KAFKA_NONE;
+}
+
+static void acknowledge_span(struct in_flight *flight, struct span *span, enum ack_type type, int64_t now_ms)
+{
+    uint64_t size = (uint64_t)span_size(span);
+
+    switch (type) {
+    case ACK_GAP:
+        move_span(flight, span, RECORD_ARCHIVED);
+        break;
+    case ACK_ACCEPT:
+        flight->counts->accepted += size;
+        move_span(flight, span, RECORD_ACKNOWLEDGED);
+        break;
+    case ACK_RELEASE:
+        flight->counts->released += size;
+        release_span(flight, span, backoff_end_ms(flight->rules, span, now_ms));
+        break;
+    case ACK_REJECT:
+        flight->counts->rejected += size;
+        give_up_span(flight, span, CAUSE_REJECTED);
+        break;
+    case ACK_RENEW:
+        span->due_ms = now_ms + flight->rules->lock_duration_ms;
+        break;
+    }
+}
+
+static void apply_ack_batch(struct in_flight *flight, const struct ack_batch *batch, int64_t now_ms)
+{
+    for (int64_t at = batch->first > flight->start ? batch->first : flight->start; at <= batch->last;) {
+        int8_t type = batch->types[batch->type_count == 1 ? 0 : at - batch->first];
+        int64_t last = batch->type_count == 1 ? batch->last : at;
+
+        while (last < batch->last && batch->types[last + 1 - batch->first] == type)
+            last++;
+        while (at <= last) {
+            struct span *span = cut_span(flight, at, last);
+
+            if (span->state == RECORD_ACQUIRED)
+                acknowledge_span(flight, span, (enum ack_type)type, now_ms);
+            at = span->last + 1;
+        }
+    }
+}
+
+int16_t in_flight_acknowledge(struct in_flight *flight, uint64_t owner, const struct ack_batch *batches,
+                              uint32_t count, int64_t now_ms)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        int16_t error = check_ack_batch(flight, owner, &batches[i]);
+
+        if (error != KAFKA_NONE)
+            return error;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        apply_ack_batch(flight, &batches[i], now_ms);
+    return KAFKA_NONE;
+}
+
+/* ---- storing ---- */
+
+struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *ret_count)
+{
+    struct state_batch *batches;
+    size_t count = 0;
+
+    *ret_count = 0;
+    flight->is_dirty = false;
+    for (const struct span *span = flight->head; span != NULL; span = span->next)
+        count += span->is_dirty;
+    batches = count == 0 ? NULL : malloc(count * sizeof *batches);
+    flight->is_broken |= count > 0 && batches == NULL;
+    for (struct span *span = flight->head; span != NULL && batches != NULL; span = span->next) {
+        bool is_acquired = span->state == RECORD_ACQUIRED;
+
+        if (span->is_dirty)
+            batches[(*ret_count)++] = (struct state_batch){
+                span->first, span->last, (int8_t)(is_acquired ? RECORD_AVAILABLE : span->state),
+                (int16_t)(span->delivery_count - is_acquired)};
+        span->is_dirty = false;
+    }
+    return batches;
+}
+
+void in_flight_touch(struct in_flight *flight)
+{
+    flight->is_dirty = true;
+    for (struct span *span = flight->head; span != NULL; span = span->next)
+        span->is_dirty = true;
+}

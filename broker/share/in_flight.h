@@ -1,0 +1,127 @@
+/* The in-flight records of a share partition: a state machine without I/O.
+ *
+ * Every offset from the start offset to the end offset is in one span, so the cost of an operation depends on
+ * the number of ranges and not of records. Changes leave the list untidy: call in_flight_settle after them.
+ * If memory runs out, is_broken is set and the owner must discard the state. Times are monotonic. Thread: the
+ * owner. */
+#ifndef PENSTOCK_BROKER_SHARE_IN_FLIGHT_H
+#define PENSTOCK_BROKER_SHARE_IN_FLIGHT_H
+
+#include "broker/share/counts.h"
+#include "broker/share/state_batch.h"
+
+#define BACKOFF_STEPS_MAX 32
+
+struct delivery_rules {
+    int32_t lock_duration_ms;
+    int32_t delivery_count_limit;
+    int32_t max_record_locks;
+    bool has_dead_letters;
+    unsigned backoff_count;
+    int32_t
+        backoff_ms[BACKOFF_STEPS_MAX]; /* after the first delivery, the second, ...; the last one repeats */
+};
+
+/* Why a record becomes a dead letter. It is not stored, so it is unknown after a load. */
+enum archive_cause { CAUSE_UNKNOWN, CAUSE_REJECTED, CAUSE_EXHAUSTED, CAUSE_EXPIRED };
+
+/* Consecutive offsets in the same state. */
+struct span {
+    struct span *next;
+    int64_t first;
+    int64_t last;
+    int64_t due_ms; /* when the lock of an acquired span ends, or the back-off of an available one; else 0 */
+    uint64_t owner; /* the session that has acquired it; else 0 */
+    uint32_t origin_size; /* how many records were delivered together with these */
+    int16_t delivery_count;
+    uint8_t state; /* enum record_state */
+    uint8_t cause; /* enum archive_cause */
+    bool is_dirty; /* changed since in_flight_take_changes */
+};
+
+struct in_flight {
+    const struct delivery_rules *rules;
+    struct share_counts *counts;
+    int64_t start; /* everything below is finished */
+    int64_t end;   /* nothing from here on has been looked at */
+    struct span *head;
+    struct span *tail;
+    struct span *hint; /* where the last search ended */
+    /* The offsets that count toward max_record_locks: all but those that were archived without a delivery. */
+    int64_t used;
+    bool is_dirty; /* there is something to store */
+    bool is_broken;
+    /* as of the last in_flight_settle */
+    int64_t by_state[RECORD_ARCHIVED + 1]; /* offsets */
+    int64_t delayed;                       /* available offsets in their back-off */
+    int64_t next_due_ms;                   /* when to call in_flight_tick; INT64_MAX: never */
+};
+
+/* Begins with valid stored batches in offset order. Offsets between them count as never delivered, and
+ * offsets from `limit` on are dropped. */
+void in_flight_load(struct in_flight *flight, int64_t start, const struct state_batch *batches,
+                    uint32_t count, int64_t limit);
+void in_flight_free(struct in_flight *flight);
+
+/* Joins equal neighbours, moves the start offset over finished records, and updates the sums. */
+void in_flight_settle(struct in_flight *flight);
+
+/* Returns how many more offsets may enter; 0 or less if none. */
+static inline int64_t in_flight_room(const struct in_flight *flight)
+{
+    return flight->rules->max_record_locks - flight->used;
+}
+
+/* Returns the span of an offset in [start, end). Searches at rising offsets take constant time. */
+struct span *in_flight_find(struct in_flight *flight, int64_t offset);
+/* Returns the first available span without a back-off that ends at or after `offset`, or NULL. */
+struct span *in_flight_next_available(struct in_flight *flight, int64_t offset);
+
+/* ---- acquisition ---- */
+
+/* Adds the offsets from the end offset to `last` as available. */
+void in_flight_extend(struct in_flight *flight, int64_t last);
+/* Acquires offsets that are in one available span, or that begin at the end offset. Returns their new
+ * delivery count. */
+int16_t in_flight_acquire(struct in_flight *flight, int64_t first, int64_t last, uint64_t owner,
+                          int64_t now_ms);
+/* Archives the offsets of the range that are available or new, and returns their number. `first` must not be
+ * above the end offset. An empty range does nothing. */
+int64_t in_flight_skip(struct in_flight *flight, int64_t first, int64_t last);
+/* Gives up one available record, whose time to live has run out. */
+void in_flight_expire(struct in_flight *flight, int64_t offset);
+
+/* ---- acknowledgement ---- */
+
+enum ack_type { ACK_GAP, ACK_ACCEPT, ACK_RELEASE, ACK_REJECT, ACK_RENEW }; /* the values are Kafka's */
+
+struct ack_batch {
+    int64_t first;
+    int64_t last;
+    const int8_t *types; /* enum ack_type: one for all offsets, or one for each */
+    int32_t type_count;
+};
+
+/* Returns true if the batches are in order, do not overlap, and have valid types up to `type_max`. */
+bool ack_batches_are_valid(const struct ack_batch *batches, uint32_t count, enum ack_type type_max);
+/* Applies all of the valid batches or none. Offsets below the start offset are ignored. Returns KAFKA_NONE,
+ * INVALID_REQUEST for an offset that was never acquired, or INVALID_RECORD_STATE for one that `owner` does
+ * not hold. */
+MUST_CHECK int16_t in_flight_acknowledge(struct in_flight *flight, uint64_t owner,
+                                         const struct ack_batch *batches, uint32_t count, int64_t now_ms);
+/* Releases all records of a session that has ended, without a back-off. */
+void in_flight_release_all(struct in_flight *flight, uint64_t owner);
+/* Ends the locks and the back-offs that are due. */
+void in_flight_tick(struct in_flight *flight, int64_t now_ms);
+/* Archives the records of the range that were waiting for their dead letter. */
+void in_flight_archive(struct in_flight *flight, int64_t first, int64_t last);
+
+/* ---- storing ---- */
+
+/* Returns the changes since the last call in a malloc'ed array, which is NULL if there are none. Call it on a
+ * settled state. An acquired record is stored as it was before its delivery. */
+struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *ret_count);
+/* Marks everything as changed. */
+void in_flight_touch(struct in_flight *flight);
+
+#endif

@@ -1,0 +1,64 @@
+#include "broker/share/share_partition.h"
+
+#include "broker/partition/registry.h"
+
+#include <stdlib.h>
+
+void share_partition_unref(struct share_partition *share)
+{
+    if (--share->references > 0)
+        return;
+    in_flight_free(&share->flight);
+    free(share->notes.at);
+    served_group_unref(share->group);
+    free(share);
+}
+
+void share_partition_touch(struct share_partition *share)
+{
+    if (share->phase != SHARE_DISCARDED && list_is_empty(&share->changed))
+        list_push_back(&shares_of(share)->changed, &share->changed);
+}
+
+void share_partition_wake(struct share_partition *share)
+{
+    in_flight_settle(&share->flight);
+    share->may_have_records = true;
+    share_partition_touch(share);
+}
+
+/* The table's reference passes to shares->changed. */
+void share_partition_discard(struct share_partition *share, int16_t error)
+{
+    if (share->phase == SHARE_DISCARDED)
+        return;
+    share_partition_touch(share);
+    share->phase = SHARE_DISCARDED;
+    share->error = error;
+    hashmap_remove(share->group->partitions, partition_key_bytes(&share->key));
+}
+
+struct partition *share_partition_source(const struct share_partition *share)
+{
+    struct partition *source;
+
+    if (registry_find_by_id(shares_of(share)->settings.registry, &share->key.topic_id, share->key.index,
+                            &source) != PST_OK)
+        return NULL;
+    if (partition_is_led(source) && partition_leader_epoch(source) == share->leader_epoch)
+        return source;
+    partition_unref(source);
+    return NULL;
+}
+
+bool share_source_offsets(struct partition *source, struct log_offsets *ret)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(source, &pin);
+
+    if (log == NULL)
+        return false;
+    *ret = log_offsets(log);
+    partition_unpin_log(source, pin);
+    return true;
+}

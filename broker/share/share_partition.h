@@ -1,0 +1,117 @@
+/* A share partition: what one group has done with one partition that this broker leads, in one leader epoch.
+ *
+ * Its state changes at once and is stored afterwards. If that fails, the share partition is discarded, and
+ * the next request loads a new one; so nothing is ever undone. Owner: the share thread. */
+#ifndef PENSTOCK_BROKER_SHARE_SHARE_PARTITION_H
+#define PENSTOCK_BROKER_SHARE_SHARE_PARTITION_H
+
+#include "broker/partition/partition.h"
+#include "broker/security/audit.h"
+#include "broker/share/record_notes.h"
+#include "broker/share/state_call.h"
+#include "common/os/logger.h"
+
+enum share_phase {
+    SHARE_LOADING,
+    SHARE_RESETTING, /* still loading, and cutting the stored state back to the end of the log */
+    SHARE_READY,
+    SHARE_DISCARDED,
+};
+
+/* A request's wait for records or for a write. The owner embeds it. */
+struct share_wait {
+    struct list link;
+    uint64_t write; /* the number of the awaited write */
+    /* Called at the end of a turn. For a write, or if the share partition is discarded, the wait is over. */
+    void (*wake)(struct share_wait *wait);
+};
+
+struct share_partition {
+    struct served_group *group; /* a reference */
+    struct partition_key key;
+    int32_t leader_epoch;
+    unsigned references; /* of the group's table, of requests, and of work on other threads */
+    enum share_phase phase;
+    int16_t error; /* why it was discarded */
+    int32_t priority;
+    int64_t topic_ttl_ms;
+    struct in_flight flight;
+    struct record_notes notes;
+    uint32_t rules_version; /* that of the group when the notes were taken */
+    struct list changed;    /* in shares->changed */
+    struct share_timer timer;
+
+    /* the stored state; one call at a time */
+    struct share_state_call call;
+    struct share_state_item item;
+    struct worker_job start_job;
+    struct mail start_found;
+    int64_t reset_ms; /* the time at which a new group starts, for start_job */
+    int64_t log_end;  /* the result of start_job, besides item.start_offset */
+    bool is_writing;
+    bool needs_write; /* even if nothing has changed */
+    uint64_t writes_begun;
+    struct list write_waits; /* struct share_wait, by write */
+
+    /* waiting for records */
+    struct list record_waits; /* struct share_wait, oldest first */
+    bool may_have_records;    /* something has happened since the last acquisition that found nothing */
+    bool has_more_work;       /* the waiting requests should try again in the next turn, without any mail */
+    int64_t seen_end;         /* how far the group could read at the last acquisition */
+    struct partition *watched;
+    struct partition_waiter waiter;
+    _Atomic bool is_woken;
+    struct mail woken;
+    bool is_warming; /* a worker is reading cold data */
+    bool is_warmed;
+
+    /* dead letters */
+    bool is_sending_letters;
+    bool sends_single_letters; /* a batch of them was too large */
+    int16_t letter_error;      /* of the last attempt */
+    int64_t letter_retry_ms;
+
+    /* a full window whose start offset does not move */
+    int64_t blocked_offset; /* -1: not blocked */
+    int64_t blocked_since_ms;
+    bool has_reported_block;
+
+    char topic[]; /* its name; any thread, while it has a reference, and so are `key` and `leader_epoch` */
+};
+
+static inline struct shares *shares_of(const struct share_partition *share)
+{
+    return share->group->shares;
+}
+
+static inline enum partition_view share_partition_view(const struct share_partition *share)
+{
+    return share->group->config.read_committed ? VIEW_LAST_STABLE : VIEW_HIGH_WATERMARK;
+}
+
+void share_partition_unref(struct share_partition *share);
+/* Has the share partition looked at by the end of the turn: its changes are stored and its timer is set. */
+void share_partition_touch(struct share_partition *share);
+/* Like share_partition_touch, after a change of the in-flight records that may let a waiting request go on.
+ */
+void share_partition_wake(struct share_partition *share);
+/* Removes it from its group. Its waits end at the end of the turn. `error` is for acknowledgements. */
+void share_partition_discard(struct share_partition *share, int16_t error);
+
+/* Returns a reference to the partition, or NULL if this broker does not lead it in that epoch any more. Any
+ * thread. */
+struct partition *share_partition_source(const struct share_partition *share);
+/* Returns false if the log is offline. Any thread. */
+MUST_CHECK bool share_source_offsets(struct partition *source, struct log_offsets *ret);
+
+/* Logs an event about the share partition. */
+#define LOG_SHARE(level, event, share, format, ...)                                                          \
+    do {                                                                                                     \
+        struct audit_text escaped_id;                                                                        \
+                                                                                                             \
+        LOG_EVENT(level, event, "group=\"%s\" topic=%s partition=%d " format,                                \
+                  audit_escape((share)->group->id, &escaped_id), (share)->topic, (share)->key.index,         \
+                  __VA_ARGS__);                                                                              \
+    } while (0)
+
+#endif

@@ -1,0 +1,86 @@
+/* A ShareFetch or ShareAcknowledge on the share thread: its session, its acknowledgements, the wait for
+ * records, and the wait until its changes are committed. */
+#ifndef PENSTOCK_BROKER_SHARE_SHARE_REQUEST_H
+#define PENSTOCK_BROKER_SHARE_SHARE_REQUEST_H
+
+#include "broker/share/acquire.h"
+
+#define SESSION_EPOCH_OPEN  0
+#define SESSION_EPOCH_CLOSE (-1)
+
+struct share_request;
+struct share_session;
+
+/* The sessions that one connection has opened. */
+struct share_connection;
+
+/* Returns NULL if out of memory. Any thread. */
+struct share_connection *share_connection_new(struct shares *shares);
+/* Closes the sessions after the requests submitted so far, and frees the connection. Call it on the thread
+ * that has submitted them. Accepts NULL. */
+void share_connection_close(struct share_connection *connection);
+
+/* One partition of a request. */
+struct share_part {
+    struct partition_key key;
+    const struct ack_batch *acks;
+    uint32_t ack_count;
+    /* out */
+    int16_t error; /* of the fetch */
+    int16_t ack_error;
+    struct acquired acquired; /* the owner releases the slice if its `segment` is set */
+    /* private */
+    bool is_fetched;
+    bool has_open_acks;
+    uint32_t rank;
+    struct share_request *request;
+    struct share_partition *share;
+    struct share_wait record_wait;
+    struct share_wait write_wait;
+};
+
+/* The owner embeds and zeroes it. From share_request_submit until `done`, the request and its arena belong to
+ * the share thread. */
+struct share_request {
+    struct arena *arena;
+    struct share_connection *connection; /* needed to open a session */
+    bool is_fetch;
+    struct str group_id;
+    struct str member_id;
+    int32_t session_epoch;
+    bool is_renewal; /* it may renew locks, and fetches nothing */
+    int32_t wait_ms;
+    int64_t bytes_min;
+    int64_t bytes_max;
+    int32_t records_max;
+    bool is_strict; /* records_max holds even in the middle of a batch */
+    struct partition_key *forgotten;
+    uint32_t forgotten_count;
+    /* In: the partitions in the request. Out: those and, for a fetch, the others of the session, sorted. */
+    struct share_part *parts;
+    uint32_t part_count;
+    /* Authorizes the client and looks up a partition, like call_partition_by_id. */
+    int16_t (*find)(struct share_request *request, const struct partition_key *key, struct partition **ret);
+    /* Called once. It must not block. */
+    void (*done)(struct share_request *request);
+
+    /* out */
+    int16_t error; /* with an error, the parts mean nothing and have no slices */
+    int32_t lock_duration_ms;
+    bool has_waited; /* for records */
+
+    /* private */
+    struct shares *shares;
+    struct mail mail;
+    struct share_session *session; /* while it waits for records */
+    struct share_part **order;     /* the parts to fetch from */
+    uint32_t order_count;
+    struct share_timer timer;
+    unsigned open_count; /* the waits for writes, and one until it has stopped waiting for records */
+};
+
+/* `done` runs on the share thread or, while the broker stops, on any thread and possibly at once. Any thread.
+ */
+void share_request_submit(struct shares *shares, struct share_request *request);
+
+#endif

@@ -1,0 +1,36 @@
+/* Share sessions: one for each member of a group that fetches from this broker. A session holds the member's
+ * partitions, owns the records that it has acquired, and ends with its connection. Owner: the share thread.
+ */
+#ifndef PENSTOCK_BROKER_SHARE_SHARE_SESSION_H
+#define PENSTOCK_BROKER_SHARE_SHARE_SESSION_H
+
+#include "broker/share/served_group.h"
+
+#define SESSION_PARTITIONS_MAX 1000000u /* of all sessions together */
+
+struct share_request;
+
+struct share_session {
+    struct served_group *group; /* a reference */
+    uint64_t owner;             /* unique in this process, and never 0 */
+    int32_t epoch;              /* that of the next request */
+    struct list link;           /* in the list of its connection */
+    struct share_request *parked;
+    struct partition_key *partitions; /* sorted */
+    uint32_t partition_count;
+    struct str member_id;
+    char text[];
+};
+
+/* Returns NULL if there is no such session. */
+struct share_session *share_session_find(struct shares *shares, struct str group_id, struct str member_id);
+/* Opens a session without partitions. Returns NULL if there are too many sessions or memory runs out. */
+struct share_session *share_session_open(struct shares *shares, struct str group_id, struct str member_id);
+/* Sets the partitions to a sorted list, which it copies. Returns false, and changes nothing, if there would
+ * be too many or memory runs out. */
+MUST_CHECK bool share_session_set(struct share_session *session, const struct partition_key *keys,
+                                  uint32_t count);
+/* Releases the member's records and frees the session, in which no request may be parked. */
+void share_session_close(struct share_session *session);
+
+#endif

@@ -1,0 +1,11 @@
+/* Creates __share_group_state when it is first needed. */
+#ifndef PENSTOCK_BROKER_SHARE_STATE_TOPIC_H
+#define PENSTOCK_BROKER_SHARE_STATE_TOPIC_H
+
+struct shares;
+
+/* Starts the creation on the control thread, unless one is in progress, and returns at once. A failure is
+ * logged, and the next call tries again. Call it on a loop or on the share thread. */
+void share_state_topic_create(struct shares *shares);
+
+#endif
