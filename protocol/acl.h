@@ -80,6 +80,6 @@ enum acl_field {
 
 bool acl_code_is_known(enum acl_field field, int code);
 const char *acl_code_name(enum acl_field field, int code); /* "UNKNOWN" for an unknown code */
-int acl_code_of(enum acl_field field, struct str name);    /* 0 if unknown; only tests call this */
+int acl_code_of(enum acl_field field, struct str name);    /* 0 if unknown */
 
 #endif

@@ -3,17 +3,24 @@
 #include "broker/admin/console/console.h"
 #include "broker/admin/health.h"
 #include "broker/admin/metrics/metrics.h"
+#include "broker/admin/rest/api_acls.h"
 #include "broker/admin/rest/api_cluster.h"
 #include "broker/admin/rest/api_connections.h"
+#include "broker/admin/rest/api_errors.h"
 #include "broker/admin/rest/api_groups.h"
 #include "broker/admin/rest/api_openapi.h"
 #include "broker/admin/rest/api_overview.h"
 #include "broker/admin/rest/api_partitions.h"
+#include "broker/admin/rest/api_quotas.h"
 #include "broker/admin/rest/api_record.h"
 #include "broker/admin/rest/api_records.h"
 #include "broker/admin/rest/api_replicas.h"
+#include "broker/admin/rest/api_session.h"
 #include "broker/admin/rest/api_settings.h"
+#include "broker/admin/rest/api_topic_rates.h"
 #include "broker/admin/rest/api_topics.h"
+#include "broker/admin/rest/api_transactions.h"
+#include "broker/admin/rest/api_users.h"
 
 static const struct http_route routes[] = {
     {HTTP_GET, "/health", HTTP_ON_THREAD, HTTP_FOR_ALL, handle_get_health, NULL, HTTP_NO_RECORDS},
@@ -70,7 +77,7 @@ static const struct http_route routes[] = {
     {HTTP_GET, "/api/v1/topics/{}/records/{}/{}/headers/{}", HTTP_ON_WORKER, HTTP_FOR_USERS,
      handle_get_record_header, "isolation", HTTP_READS_RECORDS},
     {HTTP_GET, "/api/v1/groups", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_groups,
-     "find, limit, after, sort", HTTP_NO_RECORDS},
+     "find, limit, after, sort, topic", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/groups/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_group, "name",
      HTTP_NO_RECORDS},
     {HTTP_DELETE, "/api/v1/groups/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_group, "name",
@@ -84,6 +91,33 @@ static const struct http_route routes[] = {
     {HTTP_GET, "/api/v1/settings", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_broker_settings, "",
      HTTP_NO_RECORDS},
     {HTTP_PATCH, "/api/v1/settings", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_patch_broker_settings, "",
+     HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/topics/{}/rates", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_topic_rates, "minutes",
+     HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/users", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_users, "find, limit, after",
+     HTTP_NO_RECORDS},
+    {HTTP_POST, "/api/v1/users", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_user, "", HTTP_NO_RECORDS},
+    {HTTP_PATCH, "/api/v1/users/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_patch_user, "name",
+     HTTP_NO_RECORDS},
+    {HTTP_DELETE, "/api/v1/users/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_user, "name",
+     HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/acls", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_acls, "find, limit, after",
+     HTTP_NO_RECORDS},
+    {HTTP_POST, "/api/v1/acls", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_acls, "", HTTP_NO_RECORDS},
+    {HTTP_DELETE, "/api/v1/acls", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_acls, "", HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/acls/check", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_acl_check,
+     "principal, operation, resource, resource_name, host", HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/quotas", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_quotas, "find, limit, after",
+     HTTP_NO_RECORDS},
+    {HTTP_PATCH, "/api/v1/quotas", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_patch_quotas, "", HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/transactions", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_transactions,
+     "find, limit, after", HTTP_NO_RECORDS},
+    {HTTP_DELETE, "/api/v1/transactions/{}", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_delete_transaction,
+     "name, started_ms", HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/errors", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_errors, "find, limit, after",
+     HTTP_NO_RECORDS},
+    {HTTP_POST, "/api/v1/session", HTTP_ON_WORKER, HTTP_FOR_LOGINS, handle_post_session, "", HTTP_NO_RECORDS},
+    {HTTP_DELETE, "/api/v1/session", HTTP_ON_WORKER, HTTP_FOR_LOGINS, handle_delete_session, "",
      HTTP_NO_RECORDS},
 
     {HTTP_GET, "/", HTTP_ON_THREAD, HTTP_FOR_ALL, handle_get_console, NULL, HTTP_NO_RECORDS},

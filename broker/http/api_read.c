@@ -140,9 +140,10 @@ void api_audit_refusal(const struct http_call *call, enum acl_operation operatio
 bool api_require(struct http_call *call, enum acl_operation operation, enum acl_resource resource,
                  struct str name)
 {
-    int16_t error = resource == ACL_TOPIC   ? KAFKA_TOPIC_AUTHORIZATION_FAILED
-                    : resource == ACL_GROUP ? KAFKA_GROUP_AUTHORIZATION_FAILED
-                                            : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    int16_t error = resource == ACL_TOPIC    ? KAFKA_TOPIC_AUTHORIZATION_FAILED
+                    : resource == ACL_GROUP  ? KAFKA_GROUP_AUTHORIZATION_FAILED
+                    : resource == ACL_TXN_ID ? KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+                                             : KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 
     if (api_may(call, operation, resource, name))
         return true;

@@ -228,6 +228,7 @@ enum pst_status http_server_start(const struct http_settings *settings, struct h
     if (server == NULL)
         return PST_NOMEM;
     list_init(&server->delayed);
+    http_sessions_init(&server->sessions);
     pthread_mutex_init(&server->lock, NULL);
     pthread_cond_init(&server->moved, NULL);
     buf_init(&reason, REASON_BYTES_MAX);
@@ -317,6 +318,7 @@ void http_server_stop(struct http_server *server)
         event_base_free(server->base);
     mailbox_free(server->box, NULL);
     certificates_free(server->certificates);
+    http_sessions_destroy(&server->sessions);
     pthread_cond_destroy(&server->moved);
     pthread_mutex_destroy(&server->lock);
     free(server);

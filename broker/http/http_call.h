@@ -51,6 +51,7 @@ enum http_audience {
     /* If Kafka clients need no credentials, anonymous requests are allowed from this machine, and from
      * others with penstock.http.anonymous. Changes also need penstock.http.write. */
     HTTP_FOR_USERS,
+    HTTP_FOR_LOGINS, /* the handler authenticates; neither quotas nor penstock.http.write apply */
 };
 
 struct http_route {

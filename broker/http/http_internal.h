@@ -6,6 +6,7 @@
 #include "broker/http/http_call.h"
 #include "broker/http/http_connections.h"
 #include "broker/http/http_login.h"
+#include "broker/http/http_sessions.h"
 #include "broker/http/http_times.h"
 #include "broker/net/listen_sockets.h"
 #include "common/os/mailbox.h"
@@ -35,11 +36,15 @@ struct http_exchange {
     struct http_pool *pool;               /* the pool that counts this request, or NULL */
     const char *authorization;            /* the header, in the arena; NULL if absent */
     const char *host;                     /* likewise */
+    const char *cookies;                  /* likewise */
     struct http_certificate *certificate; /* the client's, not yet verified; may be NULL */
     char peer[PEER_TEXT_BYTES];
     bool proxied;
-    bool head_only; /* the method is HEAD */
-    bool counted;   /* the request is charged to quotas */
+    bool encrypted;   /* the client uses TLS, to the broker or to a proxy */
+    bool from_script; /* has X-Requested-With, which a page of another origin cannot send */
+    bool in_session;  /* a session cookie has authenticated the request */
+    bool head_only;   /* the method is HEAD */
+    bool counted;     /* the request is charged to quotas */
     struct quota_client *quota_client;
     int64_t charged_cpu_us; /* the handler thread's CPU time at the last charge */
     size_t body_bytes;      /* size of the response before compression */
@@ -71,6 +76,7 @@ struct http_server {
     bool shut;                         /* tells streams to end */
     struct certificates *certificates; /* NULL without HTTPS */
     struct http_login_rules login_rules;
+    struct http_sessions sessions;
     struct http_pool pools[HTTP_POOLS];
     struct http_delays *delays;
     _Atomic size_t held_bytes; /* total size of the responses that are being sent */

@@ -4,6 +4,7 @@
 #include "broker/http/http_guard.h"
 #include "broker/http/http_internal.h"
 #include "broker/http/http_tls.h"
+#include "broker/metadata/metadata.h"
 #include "broker/options/listener_rules.h"
 #include "broker/options/listener_tls.h"
 #include "broker/options/options.h"
@@ -13,12 +14,14 @@
 #include "broker/security/sasl/logins.h"
 #include "broker/server/socket_server.h"
 #include "common/base64.h"
+#include "common/crc32c.h"
 #include "common/os/logger.h"
 
 #include <stdio.h>
 #include <strings.h>
 
-#define NAME_BYTES_MAX (64u << 10)
+#define NAME_BYTES_MAX    (64u << 10)
+#define COOKIE_NAME_BYTES 48u
 
 /* ---- the rules ---- */
 
@@ -100,7 +103,8 @@ struct attempt {
     struct arena *arena;
     struct principal *principal; /* holds a reference */
     const char *mechanism;
-    bool checked_login;  /* any certificate was accepted, and the Authorization header was checked */
+    bool checked_login;  /* any certificate was accepted, and a password or token was checked */
+    bool in_session;     /* `principal` comes from a session cookie */
     struct str user;     /* the claimed name; null if unknown */
     const char *refusal; /* the reason, for the log */
     const char *advice;  /* the message for the client, which must not learn more */
@@ -225,15 +229,82 @@ static bool uses_sasl(const struct http_exchange *exchange)
         ->needed;
 }
 
-/* A listener without SASL ignores the Authorization header, because a proxy that does its own
+/* Browsers do not keep the cookies of different ports apart, so the name identifies the broker. */
+static void session_cookie_name(const struct http_exchange *exchange, char ret[COOKIE_NAME_BYTES])
+{
+    const struct api_env *env = exchange->call.admin->api;
+    struct str cluster = str_of(metadata_cluster_id(env->metadata));
+
+    snprintf(ret, COOKIE_NAME_BYTES, "penstock_%08x_%d", crc32c(0, cluster.at, cluster.length), env->node_id);
+}
+
+static struct str session_token(const struct http_exchange *exchange)
+{
+    char name[COOKIE_NAME_BYTES];
+
+    if (exchange->cookies == NULL || !uses_sasl(exchange))
+        return str_null();
+    session_cookie_name(exchange, name);
+    return http_cookie_find(str_of(exchange->cookies), str_of(name));
+}
+
+/* Returns the user of the request's session, or a null string if there is no session or it has ended. */
+static struct str session_user(const struct http_exchange *exchange, struct arena *arena)
+{
+    const struct api_env *env = exchange->call.admin->api;
+    struct http_sessions *sessions = &exchange->server->sessions;
+    struct str token = session_token(exchange);
+    uint64_t stamp = 0;
+    struct str user = http_sessions_use(sessions, token, clock_monotonic_us(env->clock), arena, &stamp);
+
+    if (str_is_null(user) || stamp == logins_password_stamp(env->logins, user))
+        return user;
+    http_sessions_close(sessions, token);
+    return str_null();
+}
+
+static void accept_session(struct attempt *attempt, struct str user)
+{
+    attempt->in_session = true;
+    attempt->principal = principal_new(STR_LITERAL("User"), user, attempt->exchange->call.principal->host);
+    if (attempt->principal == NULL)
+        refuse_attempt(attempt, NULL, "out of memory");
+}
+
+struct login_form {
+    struct str user;
+    struct str password;
+};
+
+static void check_login_form(struct attempt *attempt, const struct login_form *form)
+{
+    const struct http_call *call = &attempt->exchange->call;
+    const char *refusal;
+
+    attempt->checked_login = true;
+    attempt->mechanism = "HTTP-Session";
+    attempt->user = form->user;
+    attempt->principal = logins_check_password(call->admin->api->logins, attempt->rules->listener, form->user,
+                                               form->password, call->principal->host, &refusal);
+    if (attempt->principal == NULL)
+        refuse_attempt(attempt, refusal, "wrong user name or password");
+}
+
+/* `form` is NULL unless the request starts a session. A session takes precedence over the Authorization
+ * header, because a browser may keep sending an outdated one.
+ *
+ * A listener without SASL ignores the Authorization header, because a proxy that does its own
  * authentication passes that header on. */
-static struct attempt authenticate(const struct http_exchange *exchange, struct arena *arena)
+static struct attempt authenticate(const struct http_exchange *exchange, const struct login_form *form,
+                                   struct arena *arena)
 {
     const char *const needs_certificate =
         "this broker requires a client certificate, at penstock.http.listener=https://HOST:PORT";
     const struct http_login_rules *rules = &exchange->server->login_rules;
     struct attempt attempt = {.exchange = exchange, .rules = rules, .arena = arena, .mechanism = "none"};
-    bool has_login = uses_sasl(exchange) && exchange->authorization != NULL;
+    struct str user = form == NULL ? session_user(exchange, arena) : str_null();
+    bool has_login =
+        uses_sasl(exchange) && (form != NULL || !str_is_null(user) || exchange->authorization != NULL);
     bool is_certified;
 
     if (rules->https_client_auth == TLS_CLIENT_AUTH_REQUIRED && exchange->certificate == NULL)
@@ -248,6 +319,10 @@ static struct attempt authenticate(const struct http_exchange *exchange, struct 
     if (rules->listener_client_auth == TLS_CLIENT_AUTH_REQUIRED && !is_certified &&
         (has_login || !rules->allows_anonymous))
         refuse_attempt(&attempt, "no client certificate", needs_certificate);
+    else if (form != NULL)
+        check_login_form(&attempt, form);
+    else if (!str_is_null(user))
+        accept_session(&attempt, user);
     else if (has_login)
         check_authorization(&attempt, exchange->authorization);
     else if (is_certified && !uses_sasl(exchange))
@@ -283,11 +358,20 @@ static bool is_known_host(const struct http_exchange *exchange)
     return http_host_is_known(exchange->host, exchange->call.options->http_hosts, exchange->server->machine);
 }
 
+/* A browser shows its own password dialog for Basic, so the console's requests get other schemes. */
+static const char *login_challenge(const struct http_exchange *exchange)
+{
+    if (!exchange->from_script)
+        return "Basic realm=\"penstock\", charset=\"UTF-8\"";
+    return http_login_takes_passwords(&exchange->call) ? "Session realm=\"penstock\""
+                                                       : "Bearer realm=\"penstock\"";
+}
+
 /* Status 401 makes a browser prompt for a password, so a refusal that needs a certificate gets 403. */
 static void respond_refused(struct http_exchange *exchange, bool wants_login, const char *advice)
 {
     if (wants_login)
-        http_header(&exchange->call, "WWW-Authenticate", "Basic realm=\"penstock\", charset=\"UTF-8\"");
+        http_header(&exchange->call, "WWW-Authenticate", login_challenge(exchange));
     http_problem(&exchange->call, wants_login ? 401 : 403, NULL, NULL,
                  "%s (HTTP authenticates as listener %s does)", advice,
                  exchange->server->login_rules.listener_name);
@@ -327,10 +411,21 @@ static void log_attempt(const struct attempt *attempt)
     audit_login_refused(attempt->exchange->peer, attempt->mechanism, attempt->user, str_of(attempt->refusal));
 }
 
-bool http_login(struct http_call *call)
+/* Browsers add cookies to the requests of other pages, too. http_guard refuses those by their Origin; this
+ * check also holds if a proxy has removed that header. */
+static bool require_own_page(struct http_exchange *exchange)
 {
-    struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
-    struct attempt attempt = authenticate(exchange, call->arena);
+    if (exchange->call.route->method == HTTP_GET || exchange->from_script)
+        return true;
+    http_problem(&exchange->call, 403, NULL, NULL,
+                 "a change in a session needs the header X-Requested-With, with any value");
+    return false;
+}
+
+static bool admit_request(struct http_exchange *exchange, const struct login_form *form)
+{
+    struct http_call *call = &exchange->call;
+    struct attempt attempt = authenticate(exchange, form, call->arena);
 
     if (attempt.refusal != NULL) {
         log_attempt(&attempt);
@@ -342,20 +437,104 @@ bool http_login(struct http_call *call)
         return admit_anonymous(exchange);
     principal_unref(call->principal);
     call->principal = attempt.principal;
-    return true;
+    exchange->in_session = attempt.in_session;
+    return !attempt.in_session || require_own_page(exchange);
+}
+
+bool http_login(struct http_call *call)
+{
+    return admit_request(CONTAINER_OF(call, struct http_exchange, call), NULL);
 }
 
 bool http_login_is_still_valid(struct http_call *call)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
-    struct attempt attempt = authenticate(exchange, call->arena);
+    struct attempt attempt = authenticate(exchange, NULL, call->arena);
 
     if (attempt.refusal != NULL) {
         log_attempt(&attempt);
         return false;
     }
     if (attempt.principal == NULL)
-        return may_be_anonymous_here(exchange);
+        return !exchange->in_session && may_be_anonymous_here(exchange);
     principal_unref(attempt.principal);
+    return attempt.in_session == exchange->in_session;
+}
+
+/* ---- sessions ---- */
+
+/* Without a Path, browsers send the cookie only below /api/v1, wherever a proxy has put that. An empty token
+ * deletes the cookie. */
+static void set_session_cookie(struct http_exchange *exchange, const char *token)
+{
+    char name[COOKIE_NAME_BYTES], cookie[COOKIE_NAME_BYTES + HTTP_SESSION_TOKEN_LENGTH + 64];
+
+    session_cookie_name(exchange, name);
+    snprintf(cookie, sizeof cookie, "%s=%s; HttpOnly; SameSite=Strict%s%s", name, token,
+             exchange->encrypted ? "; Secure" : "", token[0] == '\0' ? "; Max-Age=0" : "");
+    http_header(&exchange->call, "Set-Cookie", cookie);
+}
+
+bool http_login_start_session(struct http_call *call, struct str user, struct str password)
+{
+    struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
+    const struct api_env *env = call->admin->api;
+    struct http_sessions *sessions = &exchange->server->sessions;
+    char token[HTTP_SESSION_TOKEN_LENGTH + 1];
+    uint64_t stamp;
+
+    if (!require_own_page(exchange))
+        return false;
+    if (!http_login_takes_passwords(call)) {
+        http_problem(call, 409, NULL, NULL,
+                     "listener %s takes no passwords; penstock.http.auth.listener selects another listener",
+                     exchange->server->login_rules.listener_name);
+        return false;
+    }
+    stamp = logins_password_stamp(env->logins, user);
+    if (!admit_request(exchange, &(struct login_form){user, password}))
+        return false;
+    if (stamp != logins_password_stamp(env->logins, user)) {
+        respond_refused(exchange, true, "the password has just changed; log in again");
+        return false;
+    }
+    http_sessions_close(sessions, session_token(exchange));
+    if (!http_sessions_open(sessions, user, stamp, clock_monotonic_us(env->clock), token)) {
+        http_problem(call, 500, NULL, NULL, "out of memory");
+        return false;
+    }
+    audit_change(call->principal, "session.started", "peer=%s", exchange->peer);
+    set_session_cookie(exchange, token);
     return true;
+}
+
+bool http_login_end_session(struct http_call *call)
+{
+    struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
+    struct principal ended = {.type = STR_LITERAL("User"), .host = call->principal->host};
+
+    if (!require_own_page(exchange))
+        return false;
+    ended.name = session_user(exchange, call->arena);
+    http_sessions_close(&exchange->server->sessions, session_token(exchange));
+    if (!str_is_null(ended.name))
+        audit_change(&ended, "session.ended", "peer=%s", exchange->peer);
+    set_session_cookie(exchange, "");
+    return true;
+}
+
+static const struct http_exchange *exchange_to_read(const struct http_call *call)
+{
+    return CONTAINER_OF((uintptr_t)call, const struct http_exchange, call);
+}
+
+bool http_login_has_session(const struct http_call *call)
+{
+    return exchange_to_read(call)->in_session;
+}
+
+bool http_login_takes_passwords(const struct http_call *call)
+{
+    return logins_takes_passwords(call->admin->api->logins,
+                                  exchange_to_read(call)->server->login_rules.listener);
 }

@@ -26,8 +26,21 @@ MUST_CHECK enum pst_status http_login_rules_read(const struct broker_options *op
                                                  const struct listener_address *https,
                                                  struct http_login_rules *ret, struct buf *reason);
 
-/* Sets call->principal from the request's client certificate and Authorization header. Returns false, and
- * ends the call, if the request is refused. Thread: a worker, because it hashes passwords. */
+/* Sets call->principal from the request's client certificate, session cookie or Authorization header.
+ * Returns false, and ends the call, if the request is refused. Thread: a worker, because it hashes
+ * passwords. */
 bool http_login(struct http_call *call);
+
+/* ---- sessions.  Thread: a worker ---- */
+
+/* Like http_login with this password, and adds the cookie of a new session to the response. */
+bool http_login_start_session(struct http_call *call, struct str user, struct str password);
+/* Ends the request's session, if it has one, and makes the response delete the cookie. Returns false, and
+ * ends the call, if a page of another origin may have sent the request. */
+bool http_login_end_session(struct http_call *call);
+/* Whether a session cookie has authenticated the request. */
+bool http_login_has_session(const struct http_call *call);
+/* Whether users can start sessions with a password. */
+bool http_login_takes_passwords(const struct http_call *call);
 
 #endif

@@ -142,7 +142,9 @@ static void run_handler(struct worker_job *job)
 {
     struct http_call *call = &CONTAINER_OF(job, struct http_exchange, job)->call;
 
-    if (http_login(call) && may_run(call) && check_parameters(call) && http_quota_begin(call))
+    if (call->route->audience == HTTP_FOR_LOGINS
+            ? check_parameters(call)
+            : http_login(call) && may_run(call) && check_parameters(call) && http_quota_begin(call))
         call->route->handler(call);
 }
 
@@ -339,7 +341,11 @@ static void serve(struct http_exchange *exchange)
     exchange->authorization =
         arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Authorization")));
     exchange->host = arena_str_dup(call->arena, str_of(head.host));
+    exchange->cookies = arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Cookie")));
     exchange->proxied = is_proxied(request);
+    /* a proxy may not say that it ends TLS, but the browser does */
+    exchange->encrypted = head.encrypted || (head.origin != NULL && strncmp(head.origin, "https://", 8) == 0);
+    exchange->from_script = evhttp_find_header(headers, "X-Requested-With") != NULL;
     exchange->head_only = evhttp_request_get_command(request) == EVHTTP_REQ_HEAD;
     call->if_none_match =
         str_of(arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "If-None-Match"))));

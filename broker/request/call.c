@@ -245,7 +245,7 @@ static bool call_encode(struct call *call, const void *response)
     enum pst_status status;
 
     if (!call->has_no_errors)
-        request_errors_note(call->row->key, api->response, call->version, response);
+        request_errors_note(call, api->response, response);
     if (call->throttle.client != NULL)
         response = call_throttle(call, response);
     response_header_encode(call->row->key, call->version, call->correlation_id, &call->bytes);

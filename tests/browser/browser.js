@@ -84,3 +84,7 @@ export async function findBarriers(page, ...rules) {
   const { violations } = await page.evaluate((runOnly) => globalThis.axe.run(document, { resultTypes: ['violations'], runOnly }), rules.length ? rules : tags);
   return violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html.slice(0, 120)} ${node.any[0]?.message ?? ''}`));
 }
+
+/** The row of a table that begins with a name. */
+export const row = (page, name) => page.getByRole('row').filter({ has: page.getByRole('rowheader', { name, exact: true }) });
+export const button = (page, name) => page.getByRole('button', { name, exact: true });

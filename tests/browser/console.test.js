@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { readFileSync, readdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { after, before, test } from 'node:test';
-import { findBarriers, startBrowser } from './browser.js';
+import { button, findBarriers, row, startBrowser } from './browser.js';
 import { LARGE, MARKUP, fill, startDaemon } from './daemon.js';
 
 let daemon;
@@ -19,10 +19,6 @@ after(async () => {
   await browser?.stop();
   await daemon?.stop();
 });
-
-/** The row of a table that begins with a name. */
-const row = (page, name) => page.getByRole('row').filter({ has: page.getByRole('rowheader', { name, exact: true }) });
-const button = (page, name) => page.getByRole('button', { name, exact: true });
 
 test('find a topic', () =>
   inPage('topics', async (page) => {
@@ -319,7 +315,7 @@ const VIEWS = {
   groups: 'billing',
   'groups/billing': 'Committed',
   'groups/billing/reset': 'Preview',
-  errors: 'Refresh',
+  errors: 'Failed requests',
   cluster: 'penstock cluster promote --dry-run DIRECTORY',
   connections: 'Address',
   disk: 'online',
@@ -396,32 +392,6 @@ test('see which replicas a cluster is missing, and why', () =>
     await page.getByText('No controller responds').waitFor();
   }));
 
-test('the browser prompts for a login, and ACLs limit the view', async () => {
-  const guarded = await startDaemon('authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:ANONYMOUS',
-    'listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0', 'sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256');
-  try {
-    guarded.command(['topics', 'create', 'open', 'closed']);
-    guarded.command(['users', 'add', 'alice'], 'her secret\n');
-    guarded.command(['acls', 'allow', 'alice', 'read', 'topic', 'open']);
-    const address = guarded.console;
-    await inPage('', async (page) => {
-      await page.getByText('alice', { exact: true }).waitFor();
-      await page.getByText('You see the topics and groups').waitFor();
-      assert.equal(await page.getByRole('alert').or(page.getByRole('link', { name: 'Disk' })).count(), 0);
-      await page.getByRole('link', { name: 'Topics' }).first().click();
-      await page.getByText('1 topic').waitFor();
-      assert.equal(await button(page, 'Create topic').count(), 0);
-      await page.getByRole('link', { name: 'open' }).click();
-      await page.getByText('This topic has no records yet').waitFor();
-      await page.getByRole('link', { name: 'Produce' }).waitFor({ state: 'detached' });
-      await page.evaluate(() => (location.hash = '#/disk'));
-      await page.getByRole('alert').waitFor();
-    }, { address, httpCredentials: { username: 'alice', password: 'her secret' }, allowed: /401|403/ });
-  } finally {
-    await guarded.stop();
-  }
-});
-
 test('a record of 100 MB shows its beginning', () =>
   inPage('topics', async (page) => {
     const value = { text: `{"a":[${'1,'.repeat(32765)}`, bytes: 100e6, cut: true };
@@ -467,7 +437,7 @@ test('the console is small, and its frame is there before any script', async () 
   const files = readdirSync('broker/admin/console').filter((name) => /\.(html|css|js|svg)$/.test(name));
   const sizes = await Promise.all(files.map(async (name) => Number((await fetch(`${daemon.console}console/${name}`)).headers.get('content-length'))));
   const size = sizes.reduce((a, b) => a + b);
-  assert(size > 10_000 && size <= 150_000, `${size} bytes`);
+  assert(size > 10_000 && size < 200_000, `${size} bytes`);
   await inPage('', async (page) => {
     const asked = new Set(); // the browser may request the icon twice
     page.on('request', (request) => asked.add(request.url()));

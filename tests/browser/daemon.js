@@ -57,3 +57,14 @@ export function fill({ command }) {
   command(['consume', '-G', 'billing', '-o', 'beginning', '-c', String(RECORDS.length), 'orders']);
   produce(RECORDS.slice(0, 2));
 }
+
+/** A broker whose console needs a login.  The command line and the user root may do everything. */
+export const startSecuredDaemon = (...more) =>
+  startDaemon('authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:ANONYMOUS;User:root', 'transaction.state.log.num.partitions=2',
+    'offsets.topic.num.partitions=2', 'listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0', 'sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256', ...more);
+
+/** Leaves a transaction open, with one record in the topic. */
+export function openTransaction({ port }, id, topic) {
+  const script = 'import sys, transactions as t; assert t.Producer(t.Client(int(sys.argv[1])), sys.argv[2], timeout_ms=900000).send(sys.argv[3], [b"pending"])[0] == 0';
+  execFileSync('python3', ['-B', '-c', script, String(port), id, topic], { env: { ...process.env, PYTHONPATH: 'tests/integration/lib', PENSTOCK_TMP: tmpdir() } });
+}

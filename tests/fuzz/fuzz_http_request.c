@@ -3,6 +3,7 @@
  *
  * Input: a path and a query, such as "/api/v1/topics/a%2Fb/settings?find=x+y&limit=3". */
 #include "broker/http/http_path.h"
+#include "broker/http/http_sessions.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -45,6 +46,16 @@ static void check_path(struct str path, struct arena *arena)
     }
 }
 
+/* The same input serves as a Cookie header. */
+static void check_cookies(struct str header)
+{
+    struct str value = http_cookie_find(header, STR_LITERAL("a"));
+
+    BUG_ON(!str_is_null(value) &&
+           (value.at < header.at + 2 || value.at + value.length > header.at + header.length ||
+            memchr(value.at, ';', value.length) != NULL));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct str target = str_of_bytes(data, size);
@@ -55,6 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (arena == NULL)
         return 0;
+    check_cookies(target);
     check_path(str_of_bytes(data, length), arena);
     if (question_mark != NULL &&
         http_query_parse(str_of_bytes(question_mark + 1, size - length - 1), arena, &query)) {

@@ -9,12 +9,13 @@ export const useDaemon = () => useContext(Daemon).data || {};
 
 /** A failed request, with the broker's error message. */
 export class Problem extends Error {
-  constructor(status, body) {
+  constructor(status, body, challenge) {
     super(body.detail || body.title || `HTTP status ${status}`);
     this.status = status;
     this.title = body.title;
     this.code = body.code;
     this.field = body.field;
+    this.wantsPassword = /^Session /.test(challenge); // a proxy's 401 has another challenge, or none
   }
 }
 
@@ -22,11 +23,20 @@ export class Problem extends Error {
 export const api = (texts, ...values) =>
   texts.reduce((path, text, i) => path + encodeURIComponent(values[i - 1]) + text);
 
-/** The path of a group, or of `below` it.  Browsers resolve the segments "." and "..", also when they are escaped. */
-export const groupPath = (group, below = '') => (/^\.\.?$/.test(group) ? `groups/-${below}?name=${group}` : api`groups/${group}` + below);
+/** The path of a named member of `list`, or of `below` it.  Browsers resolve the segments "." and "..", also when they are escaped. */
+export function memberPath(list, name, below = '', values = {}) {
+  return /^\.\.?$/.test(name) ? `${list}/-${below}${query({ ...values, name })}` : `${list}/${encodeURIComponent(name)}${below}${query(values)}`;
+}
+
+export const groupPath = (group, below) => memberPath('groups', group, below);
 
 /** Whether the user has DESCRIBE on the cluster; true while that is not known. */
 export const seesCluster = (daemon) => daemon.disk !== null;
+
+const isOffered = ({ can_write }, operation) => can_write !== false || operation.startsWith('DESCRIBE');
+
+/** Whether to offer an operation on the cluster.  The broker still checks every request. */
+export const mayCluster = (daemon, operation) => isOffered(daemon, operation) && (daemon.cluster_operations?.includes(operation) ?? true);
 
 /** Builds "?a=1&b=2", omitting values that are null, empty or false. */
 export function query(values) {
@@ -35,16 +45,21 @@ export function query(values) {
   return text && `?${text}`;
 }
 
+/** Fires `refused` when a request gets status 401: the session may have ended. */
+export const logins = new EventTarget();
+
 async function request(path, options) {
   let response;
   try {
-    response = await fetch(`api/v1/${path}`, options);
+    // X-Requested-With proves that this page sent the request; Accept makes a login proxy answer 401 instead of redirecting
+    response = await fetch(`api/v1/${path}`, { ...options, headers: { 'X-Requested-With': 'console', Accept: 'application/json, */*', ...options.headers } });
   } catch (error) {
     if (error.name === 'AbortError') throw error;
     throw new Problem(0, { title: 'No response', detail: 'The broker does not respond at this address.' });
   }
   if (response.ok) return response;
-  throw new Problem(response.status, await response.json().catch(() => ({})));
+  if (response.status === 401 && path !== 'overview' && path !== 'session') logins.dispatchEvent(new Event('refused'));
+  throw new Problem(response.status, await response.json().catch(() => ({})), response.headers.get('WWW-Authenticate'));
 }
 
 export async function get(path, signal) {
@@ -104,7 +119,7 @@ export function usePolled(path, repeats = true) {
   }, [path]);
   useEffect(() => {
     load();
-    // polling stops after a failed login, because each failure would open the browser's password dialog again
+    // polling stops after a failed login, because a proxy may open the browser's password dialog each time
     const again = () => document.hidden || paused || refused.current || load();
     const timer = repeats && setInterval(again, POLL_MS);
     document.addEventListener('visibilitychange', again);
@@ -118,12 +133,14 @@ export function usePolled(path, repeats = true) {
   return { ...state, load };
 }
 
-/** may('WRITE'): whether to offer an operation on the topic.  The broker still checks every request. */
-export function useTopicRights(topic) {
-  const { can_write } = useDaemon();
-  const { data } = usePolled(api`topics/${topic}`, false);
-  return (operation) => (can_write !== false || operation.startsWith('DESCRIBE')) && (data?.operations?.includes(operation) ?? true);
+/** Returns {about, may}: the topic's description once it has arrived, and may('WRITE'), whether to offer an operation. */
+export function useTopic(topic, repeats) {
+  const daemon = useDaemon();
+  const { data } = usePolled(api`topics/${topic}`, repeats);
+  return { about: data, may: (operation) => isOffered(daemon, operation) && (data?.operations?.includes(operation) ?? !daemon.has_authorizer) };
 }
+
+export const useTopicRights = (topic) => useTopic(topic, false).may;
 
 let paused = new URLSearchParams(location.search).get('poll') === '0';
 

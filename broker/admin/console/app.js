@@ -1,7 +1,7 @@
 // The application frame: routing, keyboard shortcuts, and the broker state that all screens share.
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { Daemon, seesCluster, usePaused, usePolled } from './api.js';
-import { Dialog, Refused, go, here } from './parts.js';
+import { Daemon, logins, mayCluster, seesCluster, send, usePaused, usePolled } from './api.js';
+import { Dialog, Refused, go, here, link, useAction } from './parts.js';
 
 // the first match wins; "*" matches any name
 const SCREENS = [
@@ -9,6 +9,7 @@ const SCREENS = [
   ['errors', 'errors', 'Errors'],
   ['topics', 'topics', 'Topics'],
   ['topics/*', 'records', 'Records'],
+  ['topics/*/activity', 'activity', 'Activity'],
   ['topics/*/partitions', 'topic', 'Partitions'],
   ['topics/*/settings', 'topic', 'TopicSettings'],
   ['topics/*/produce', 'produce', 'Produce'],
@@ -16,6 +17,12 @@ const SCREENS = [
   ['groups', 'groups', 'Groups'],
   ['groups/*', 'group', 'Group'],
   ['groups/*/reset', 'reset', 'Reset'],
+  ['transactions', 'transactions', 'Transactions'],
+  ['security', 'users', 'Users'],
+  ['security/acls', 'acls', 'Acls'],
+  ['security/check', 'acls', 'Check'],
+  ['security/quotas', 'quotas', 'Quotas'],
+  ['login', 'login', 'Login'],
   ['cluster', 'cluster', 'Cluster'],
   ['connections', 'connections', 'Connections'],
   ['disk', 'disk', 'Disk'],
@@ -42,25 +49,28 @@ function decode(text) {
   }
 }
 
-function useScreen() {
+function useScreen(isLockedOut) {
   const [shown, setShown] = useState(null);
   useEffect(() => {
     let latest;
     const show = async () => {
       const address = (latest = readAddress());
-      const [, file, name] = address.screen || ['', 'overview', 'Nowhere'];
+      const [, file, name] = isLockedOut ? ['', 'login', 'Login'] : address.screen || ['', 'overview', 'Nowhere'];
       try {
         const module = await import(`./${file}.js`);
-        if (latest === address) setShown({ ...address, Screen: module[name] });
+        if (latest === address) setShown({ ...address, isLockedOut, Screen: module[name] });
       } catch (problem) {
-        if (latest === address) setShown({ ...address, Screen: () => html`<${Refused} problem=${problem} again=${() => location.reload()} />` });
+        if (latest === address) setShown({ ...address, isLockedOut, Screen: () => html`<${Refused} problem=${problem} again=${() => location.reload()} />` });
       }
     };
     show();
     addEventListener('hashchange', show);
-    return () => removeEventListener('hashchange', show);
-  }, []);
-  return shown;
+    return () => {
+      latest = null;
+      removeEventListener('hashchange', show);
+    };
+  }, [isLockedOut]);
+  return shown?.isLockedOut === isLockedOut ? shown : null;
 }
 
 const KEYS = [
@@ -105,6 +115,17 @@ function Help({ off, turn, onClose }) {
   <//>`;
 }
 
+function Account({ user, has_session, takes_passwords }) {
+  const logOut = useAction(async () => {
+    await send('DELETE', 'session');
+    location.reload(); // leaves nothing of this user in the page
+  });
+  return html`
+    ${user ? html`<span class="state user">${user}</span>` : takes_passwords && html`<a class="button plain" href=${link(['login'])}>Log in</a>`}
+    ${has_session && html`<button type="button" class="plain" onClick=${() => logOut.run()}>${logOut.problem ? 'Logout failed: try again' : 'Log out'}</button>`}
+  `;
+}
+
 function Tools({ daemon, showHelp }) {
   const [paused, pause] = usePaused();
   const { data, problem } = daemon;
@@ -112,16 +133,19 @@ function Tools({ daemon, showHelp }) {
   version.current ??= data?.version;
   return html`
     ${data && data.version !== version.current && html`<button type="button" onClick=${() => location.reload()}>New version: reload</button>`}
-    ${problem ? html`<span class="state bad">No response</span>` : data?.user && html`<span class="state dim">${data.user}</span>`}
+    ${problem && html`<span class="state bad">No response</span>`}
     ${data && !data.can_write && html`<span class="state dim">Read-only</span>`}
     <button type="button" class="plain" onClick=${pause}>${paused ? 'Resume updates' : 'Pause updates'}</button>
     <button type="button" class="plain" aria-label="Keyboard shortcuts and help" onClick=${showHelp}>?</button>
+    ${data && html`<${Account} ...${data} />`}
   `;
 }
 
 function App() {
   const daemon = usePolled('overview');
-  const shown = useScreen();
+  const isLockedOut = daemon.problem?.status === 401;
+  const shown = useScreen(isLockedOut);
+  useEffect(() => logins.addEventListener('refused', daemon.load), []);
   const [helpOpen, setHelpOpen] = useState(false);
   const [off, turn] = useKeys(() => setHelpOpen(true));
   const before = useRef(null);
@@ -141,15 +165,15 @@ function App() {
   }, [shown]);
   const joined = daemon.data?.alone === false;
   const isOperator = seesCluster(daemon.data ?? {});
-  const offered = { cluster: joined && isOperator, connections: isOperator, disk: isOperator, settings: daemon.data?.can_see_settings !== false };
+  const seesSettings = mayCluster(daemon.data ?? {}, 'DESCRIBE_CONFIGS');
+  const offered = { cluster: joined && isOperator, connections: isOperator, security: isOperator || seesSettings, disk: isOperator, settings: seesSettings };
   useLayoutEffect(() => {
     for (const [name, is] of Object.entries(offered)) document.querySelector(`header.top nav a[href="#/${name}"]`).hidden = !is;
-  }, Object.values(offered));
-  const known = daemon.data || (daemon.problem && daemon.problem.status !== 401);
+    document.querySelector('header.top nav').hidden = isLockedOut;
+  }, [...Object.values(offered), isLockedOut]);
   return html`<${Daemon.Provider} value=${daemon}>
-    ${!known && html`<${Refused} problem=${daemon.problem} again=${daemon.load} />`}
-    ${known && shown && html`<${shown.Screen} key=${shown.path} names=${shown.names} values=${shown.values} />`}
-    <${Portal} into="tools"><${Tools} daemon=${daemon} showHelp=${() => setHelpOpen(true)} /><//>
+    ${(daemon.data || daemon.problem) && shown && html`<${shown.Screen} key=${shown.path} names=${shown.names} values=${shown.values} />`}
+    <${Portal} into="tools">${!isLockedOut && html`<${Tools} daemon=${daemon} showHelp=${() => setHelpOpen(true)} />`}<//>
     ${helpOpen && html`<${Help} off=${off} turn=${turn} onClose=${() => setHelpOpen(false)} />`}
   <//>`;
 }

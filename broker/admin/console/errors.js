@@ -1,33 +1,33 @@
-// The errors that clients have received, from the metrics.
-import { html, useEffect, useState } from './preact.js';
-import { Empty, Heading, Loaded, Table } from './parts.js';
-import { count } from './text.js';
+// Which requests of which clients have failed.
+import { html } from './preact.js';
+import { useDaemon, usePolled } from './api.js';
+import { Badge, Heading, Listing, Table, listed } from './parts.js';
+import { NONE, ago, count, time } from './text.js';
 
-const COLUMNS = [
-  { title: 'Error', wide: true, cell: (e) => e.error },
-  { title: 'Request', cell: (e) => e.api },
-  { title: 'Caused by', less: 2, cell: (e) => e.class },
-  { title: 'Responses', number: true, cell: (e) => count(e.count) },
+const ERROR = { title: 'Error', wide: true, cell: (e) => html`${e.error}${e.broker_fault && html` <${Badge} kind="bad">broker error<//>`}<br /><small>${e.text}</small>` };
+const COUNT = { title: 'Count', number: true, cell: (e) => count(e.count) };
+const when = (ms) => html`<span title=${time(ms)}>${ago(ms)}</span>`;
+
+const RECENT = [
+  ERROR,
+  { title: 'Request and client', wide: true, cell: (e) => html`${e.request}<br /><small>${e.client_id ?? 'no client id'}</small>` },
+  { title: 'User', less: 2, cell: (e) => e.user ?? NONE },
+  { title: 'Address', less: 1, cell: (e) => e.host },
+  COUNT,
+  { title: 'First', less: 1, cell: (e) => when(e.first_ms) },
+  { title: 'Last', less: 2, cell: (e) => when(e.last_ms) },
 ];
 
-async function readErrors() {
-  const response = await fetch('metrics');
-  if (!response.ok) throw new Error(`The metrics cannot be read (HTTP status ${response.status}).`);
-  return [...(await response.text()).matchAll(/^penstock_request_errors_total\{(.*)\} (\d+)$/gm)]
-    .map(([, labels, value]) => ({ ...Object.fromEntries([...labels.matchAll(/(\w+)="([^"]*)"/g)].map((match) => match.slice(1))), count: Number(value) }))
-    .filter((row) => row.count > 0)
-    .sort((a, b) => b.count - a.count);
-}
-
-export function Errors() {
-  const [state, setState] = useState({});
-  const load = () => readErrors().then((data) => setState({ data }), (problem) => setState({ problem }));
-  useEffect(() => void load(), []);
+export function Errors({ values }) {
+  const { alone, node_id } = useDaemon();
+  const polled = usePolled(listed('errors', values));
+  const totals = [...(polled.data?.totals ?? [])].sort((a, b) => b.count - a.count);
   return html`
-    <${Heading} path=${[['Overview', '#/']]} actions=${html`<button type="button" onClick=${load}>Refresh</button>`}>Errors since the start<//>
-    <${Loaded} from=${{ ...state, load }}>${(rows) =>
-      rows.length > 0
-        ? html`<${Table} caption="Errors" columns=${COLUMNS} rows=${rows} id=${(e) => `${e.api} ${e.error}`} />`
-        : html`<${Empty}>This broker has returned no errors since it started.<//>`}<//>
+    <${Heading} path=${[['Overview', '#/']]}>Failed requests<//>
+    <p class="intro">The latest error responses of ${alone === false ? `broker ${node_id}` : 'this broker'}, by client. Some are part of normal work, such as MEMBER_ID_REQUIRED when a consumer joins its group.</p>
+    <${Listing} from=${polled} field="errors" noun="error" caption="Failed requests" columns=${RECENT} id=${(e) => JSON.stringify([e.request, e.error, e.user, e.client_id, e.host])} values=${values}
+      empty="This broker has returned no errors since it started." />
+    ${totals.length > 0 && !values.find && html`<h2>Totals since the start</h2>
+      <${Table} caption="Totals since the start" columns=${[{ title: 'Error', wide: true, cell: (e) => e.error }, { title: 'Request', cell: (e) => e.request }, COUNT]} rows=${totals} id=${(e) => `${e.request} ${e.error}`} />`}
   `;
 }

@@ -16,7 +16,7 @@ export const late = (seconds) => (seconds == null ? '–' : seconds === 0 ? 'non
 export const totalLag = (g) => `${g.lag_records != null && (g.lag_complete === false || g.uncommitted_records > 0) ? '≥ ' : ''}${count(g.lag_records)}`;
 export const totalLate = (g) => (g.lag_s_complete !== false && !g.uncommitted_records ? late(g.lag_s) : g.lag_s >= 1 ? `≥ ${late(g.lag_s)}` : '–');
 
-const COLUMNS = [
+export const GROUP_COLUMNS = [
   { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a>` },
   { title: 'State', cell: (g) => html`<${GroupState} word=${g.word} />` },
   { title: 'Members', number: true, less: 2, cell: (g) => count(g.members) },
@@ -36,7 +36,7 @@ export function Groups({ values }) {
     <div class="tools"><${Find} label="Search groups" value=${find} /></div>
     <${Loaded} from=${polled}>${({ groups, total, next }) =>
       groups.length > 0
-        ? html`<${Table} caption="Groups" columns=${COLUMNS} rows=${groups} id=${(g) => g.group} sort=${sort} onSort=${(name) => refine({ sort: name })} />
+        ? html`<${Table} caption="Groups" columns=${GROUP_COLUMNS} rows=${groups} id=${(g) => g.group} sort=${sort} onSort=${(name) => refine({ sort: name })} />
             <${Pages} what=${plural(total, 'group')} next=${next} after=${after} to=${to} />`
         : html`<${Empty} command=${!find && !after && 'penstock consume orders -G billing'}>${find || after ? 'No group matches.' : 'There are no consumer groups to show.'}<//>`}<//>
   `;

@@ -1,18 +1,13 @@
 // Health, traffic and charts.
 import { html, useContext, useState } from './preact.js';
 import { Daemon, seesCluster, usePolled } from './api.js';
-import { Badge, Chart, Copy, Heading, Loaded, link } from './parts.js';
+import { Badge, Chart, Copy, Heading, Loaded, Tile, link } from './parts.js';
 import { byteRate, bytes, count, percent, plural, rate, roughSpan, seconds, span, zoneName } from './text.js';
 
 const WORDS = { ok: 'OK', warn: 'Warning', bad: 'Problem' };
 const WORST = ['bad', 'warn', 'ok'];
 
 export const Nowhere = () => html`<${Heading}>Page not found<//><p>The console has no such page. <a href="#/">Overview</a></p>`;
-
-const Number = ({ name, to, hint, children }) => html`<div>
-  <dt>${to ? html`<a href=${to}>${name}</a>` : name}</dt>
-  <dd>${children}${hint && html`<small>${hint}</small>`}</dd>
-</div>`;
 
 function FirstSteps({ commands }) {
   return html`<section class="empty">
@@ -60,14 +55,14 @@ export function Overview() {
       ${now.first_steps?.length > 0 && now.can_create_topics !== false && html`<${FirstSteps} commands=${now.first_steps} />`}
       <dl class="numbers">
         ${seesCluster(now) && html`
-          <${Number} name="Bytes in" hint=${rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
-          <${Number} name="Bytes out">${byteRate(now.read_bytes_per_s)}<//>
-          <${Number} name="Errors" to="#/errors" hint=${now.broker_errors_per_s > 0 && `${rate(now.broker_errors_per_s)} broker errors`}>${rate(now.errors_per_s)}<//>
-          <${Number} name="Disk free" to="#/disk" hint=${now.disk?.full_in_days != null && `full in about ${roughSpan(now.disk.full_in_days * 86400e3)}`}>${bytes(now.disk?.free_bytes)}<//>`}
-        <${Number} name="Topics" to="#/topics" hint=${now.offline_partitions > 0 ? `${plural(now.offline_partitions, 'partition')} offline` : plural(now.partitions, 'partition')}>${count(now.topics)}<//>
-        <${Number} name="Groups" to=${link(['groups'], { sort: '-lag' })} hint=${now.groups_behind > 0 && `${now.groups_behind} behind`}>${count(now.groups)}<//>
-        ${seesCluster(now) && html`<${Number} name="Connections" to="#/connections">${count(now.connections)}<//>`}
-        <${Number} name="Log size">${bytes(now.bytes)}<//>
+          <${Tile} name="Bytes in" hint=${rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
+          <${Tile} name="Bytes out">${byteRate(now.read_bytes_per_s)}<//>
+          <${Tile} name="Errors" to="#/errors" hint=${now.broker_errors_per_s > 0 && `${rate(now.broker_errors_per_s)} broker errors`}>${rate(now.errors_per_s)}<//>
+          <${Tile} name="Disk free" to="#/disk" hint=${now.disk?.full_in_days != null && `full in about ${roughSpan(now.disk.full_in_days * 86400e3)}`}>${bytes(now.disk?.free_bytes)}<//>`}
+        <${Tile} name="Topics" to="#/topics" hint=${now.offline_partitions > 0 ? `${plural(now.offline_partitions, 'partition')} offline` : plural(now.partitions, 'partition')}>${count(now.topics)}<//>
+        <${Tile} name="Groups" to=${link(['groups'], { sort: '-lag' })} hint=${now.groups_behind > 0 && `${now.groups_behind} behind`}>${count(now.groups)}<//>
+        ${seesCluster(now) && html`<${Tile} name="Connections" to="#/connections">${count(now.connections)}<//>`}
+        <${Tile} name="Log size">${bytes(now.bytes)}<//>
       </dl>
       ${seesCluster(now) && html`<${Charts} />`}
       <p class="dim">Penstock ${now.version}, broker ${now.node_id} of cluster ${now.cluster_id}. Uptime ${span(now.now_ms - now.started_ms)}. Times are in ${zoneName}.</p>

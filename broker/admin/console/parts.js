@@ -1,7 +1,7 @@
 // Components that the screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { query, useTopicRights } from './api.js';
-import { ago, hexWords, readFramed, time } from './text.js';
+import { query, useTopic } from './api.js';
+import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, time } from './text.js';
 
 /** Builds a URL such as "#/topics/a%2Fb?find=x". */
 export const link = (path, values = {}) => `#/${path.map(encodeURIComponent).join('/')}${query(values)}`;
@@ -41,6 +41,12 @@ export const Tabs = ({ tabs, current }) => html`<nav class="tabs" aria-label="Ta
 
 export const Badge = ({ kind = '', children }) => html`<span class=${`badge ${kind}`}>${children}</span>`;
 
+/** One figure in a <dl class="numbers">. */
+export const Tile = ({ name, to, hint, children }) => html`<div>
+  <dt>${to ? html`<a href=${to}>${name}</a>` : name}</dt>
+  <dd>${children}${hint && html`<small>${hint}</small>`}</dd>
+</div>`;
+
 /** Shows the error of a failed request, with the broker's message unchanged. */
 export const Refused = ({ problem, again }) =>
   problem &&
@@ -65,12 +71,13 @@ export const Empty = ({ children, command }) => html`<div class="empty">
 </div>`;
 
 /** A table.  Columns: {title, cell(row), name?: the sort key, number?, less?: hidden on narrow screens (1 first, then 2),
- * wide?: wraps long strings, most?: takes the remaining width}. */
+ * wide?: wraps long strings, most?: takes the remaining width, buttons?: holds the row's actions}. */
 export function Table({ caption, columns, rows, id, sort, onSort }) {
-  const classes = (column) => [column.number && 'number', column.less && `less${column.less}`, column.wide && 'wide', column.most && 'most'].filter(Boolean).join(' ');
+  const classes = (column) => [column.number && 'number', column.less && `less${column.less}`, column.wide && 'wide', column.most && 'most', column.buttons && 'commands'].filter(Boolean).join(' ');
   const head = (column) => {
     const is = column.name != null && sort === column.name;
     const order = is ? (column.name[0] === '-' ? 'descending' : 'ascending') : undefined;
+    if (column.buttons) return html`<th scope="col"><span class="unseen">${column.title}</span></th>`;
     return html`<th scope="col" class=${classes(column)} aria-sort=${order}>
       ${column.name != null && onSort ? html`<button type="button" onClick=${() => onSort(column.name)}>${column.title}</button>` : column.title}
     </th>`;
@@ -94,6 +101,23 @@ export const Pages = ({ what, next, after, to }) => html`<div class="pages">
   ${after && html`<a href=${to({ after: null })}>First page</a>`}
   ${next && html`<a href=${to({ after: next })} rel="next">Next page</a>`}
 </div>`;
+
+/** A searchable, paged list.  `from` polls a response with `total`, `next`, and the rows in the field `field`. */
+export function Listing({ from, field, noun, search = `Search ${noun}s`, caption, columns, id, values, empty, command }) {
+  const to = (changes) => `#/${here().path}${query({ ...values, ...changes })}`;
+  const isNarrowed = values.find || values.after;
+  return html`
+    <div class="tools"><${Find} label=${search} value=${values.find} /></div>
+    <${Loaded} from=${from}>${({ [field]: rows, total, next }) =>
+      rows.length > 0
+        ? html`<${Table} caption=${caption} columns=${columns.filter(Boolean)} rows=${rows} id=${id} />
+            <${Pages} what=${plural(total, noun)} next=${next} after=${values.after} to=${to} />`
+        : html`<${Empty} command=${!isNarrowed && command}>${isNarrowed ? `No ${noun} matches.` : empty}<//>`}<//>
+  `;
+}
+
+/** The path of a Listing's request. */
+export const listed = (path, { find, after }) => `${path}${query({ find, after, limit: 100 })}`;
 
 /** A search field that updates the URL's `find` parameter while the user types. */
 export function Find({ label, value }) {
@@ -154,6 +178,44 @@ export function useAction(action) {
   return { ...state, run };
 }
 
+/** Returns [values, bind, change]: bind('name') gives an input its value and handler, and change({name}) sets values. */
+export function useForm(initial) {
+  const [values, setValues] = useState(initial);
+  const change = (changes) => setValues((old) => ({ ...old, ...changes }));
+  const bind = (name) => ({ value: values[name], autocomplete: 'off', spellcheck: false, onInput: (event) => change({ [name]: event.target.value }) });
+  return [values, bind, change];
+}
+
+/** The options of a select, from {value: text}. */
+export const options = (texts) => Object.entries(texts).map(([value, text]) => html`<option value=${value}>${text}</option>`);
+
+/** A dialog whose form runs `act`, and shows its error. */
+export function FormDialog({ title, button, disabled, act, onClose, children }) {
+  const action = useAction(act);
+  const submit = (event) => {
+    event.preventDefault();
+    action.run();
+  };
+  return html`<${Dialog} title=${title} onClose=${onClose}>
+    <form onSubmit=${submit}>
+      ${children}
+      <${Refused} problem=${action.problem} />
+      <div class="buttons"><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${action.busy || disabled}>${button}</button></div>
+    </form>
+  <//>`;
+}
+
+/** Returns [subject, open, props] for the dialogs of a page.  Their onDone closes them and reloads `polled`. */
+export function useDialog(polled) {
+  const [subject, open] = useState(null);
+  const onClose = () => open(null);
+  const onDone = () => {
+    onClose();
+    polled.load();
+  };
+  return [subject, open, { onClose, onDone }];
+}
+
 /** Confirms an action that cannot be undone.  If `word` is given, the user must type it. */
 export function Confirm({ title, word, button, act, onClose, children }) {
   const [typed, setTyped] = useState('');
@@ -201,6 +263,8 @@ function findLone({ data }, series) {
   return lone.length ? lone : null;
 }
 
+const tickText = (seconds, apart) => (apart >= 86400 ? time(seconds * 1000).slice(5, 10) : time(seconds * 1000).slice(11, apart < 60 ? 19 : 16));
+
 /** A time series chart.  `lines` is [{name, values}], where null is a gap; `say` formats a value. */
 export function Chart({ title, from, step, lines, say }) {
   const element = useRef(null);
@@ -226,7 +290,7 @@ export function Chart({ title, from, step, lines, say }) {
           legend: { show: false },
           cursor: { y: false, drag: { setScale: false } },
           scales: { y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
-          axes: [{ ...axis, size: 24, values: (_, ticks) => ticks.map((t) => time(t * 1000).slice(11, ticks[1] - ticks[0] < 60 ? 19 : 16)) }, { ...axis, size: 70, values: (_, ticks) => ticks.map((tick) => say(tick)) }],
+          axes: [{ ...axis, size: 24, values: (_, ticks) => ticks.map((t) => tickText(t, ticks[1] - ticks[0])) }, { ...axis, size: 70, values: (_, ticks) => ticks.map((tick) => say(tick)) }],
           series: [{}, ...lines.map((line, i) => ({ label: line.name, stroke: style.getPropertyValue(COLOURS[i]), width: 1.5, points: { show: false, size: 5, filter: findLone } }))],
         },
         latest.current,
@@ -257,22 +321,38 @@ export function Chart({ title, from, step, lines, say }) {
     <div ref=${element} aria-hidden="true"></div>
     <details><summary>Show as table</summary>
       <${Table} caption=${title} id=${(t) => t} rows=${times.map((_, i) => i).filter((i) => i % every === 0).reverse()}
-        columns=${[{ title: 'Time', cell: (i) => time(times[i] * 1000).slice(11, 19) }, ...lines.map((line) => ({ title: line.name, number: true, cell: (i) => say(line.values[i]) }))]} />
+        columns=${[{ title: 'Time', cell: (i) => time(times[i] * 1000).slice(step > 60e3 ? 0 : 11, 19) }, ...lines.map((line) => ({ title: line.name, number: true, cell: (i) => say(line.values[i]) }))]} />
     </details>
   </figure>`;
 }
 
-/** The heading and tabs of a topic's pages. */
+/** Compaction and transactions leave gaps between offsets, so the count is an upper bound. */
+export function RecordCount({ of: { records_at_most: most, offline_partitions: offline } }) {
+  if (offline > 0) return html`<${Badge} kind="bad">${plural(offline, 'partition')} offline<//>`;
+  return most ? html`<span title="At most: compaction and transactions leave gaps">≈ ${count(most)}</span>` : count(most);
+}
+
+/** The heading, key figures and tabs of a topic's pages. */
 export function TopicHead({ topic, tab, actions }) {
-  const may = useTopicRights(topic);
+  const { about, may } = useTopic(topic, true);
+  const facts = about ?? {};
   const tabs = [
     ['Records', link(['topics', topic])],
+    ['Activity', link(['topics', topic, 'activity'])],
     ['Partitions', link(['topics', topic, 'partitions'])],
     may('DESCRIBE_CONFIGS') && ['Settings', link(['topics', topic, 'settings'])],
     may('WRITE') && ['Produce', link(['topics', topic, 'produce'])],
   ];
   return html`
     <${Heading} path=${[['Topics', '#/topics']]} title=${tab === 'Records' ? topic : `${topic}: ${tab}`} actions=${actions}>${topic}<//>
+    <dl class="facts key-figures">
+      <div><dt>Size</dt><dd>${bytes(facts.bytes)}</dd></div>
+      <div><dt>Records</dt><dd><${RecordCount} of=${facts} /></dd></div>
+      <div><dt>Rate</dt><dd>${rate(facts.records_per_s)}</dd></div>
+      <div><dt>Retention</dt><dd>${retention(facts)}</dd></div>
+      <div><dt>Partitions</dt><dd>${count(facts.partitions)}${facts.replication_factor > 1 && html` <span class="dim">× ${facts.replication_factor} replicas</span>`}</dd></div>
+      <div><dt>Last write</dt><dd>${facts.written_ms == null ? NONE : ago(facts.written_ms)}</dd></div>
+    </dl>
     <${Tabs} current=${tab} tabs=${tabs.filter(Boolean)} />
   `;
 }
@@ -288,6 +368,6 @@ export function Preview({ part }) {
   const text = framed?.text ?? part.text;
   const schema = framed && html`<${Badge}>${framed.text == null && 'possibly '}schema ${framed.schema}<//> `;
   if (text != null) return html`${schema}<span class="value">${text.slice(0, 400)}${(part.cut || text.length > 400) && '…'}</span>`;
-  const bytes = atob(part.base64.slice(0, 64));
-  return html`${schema}<${Badge}>binary<//> <span class="value">${hexWords(bytes)}${part.bytes > bytes.length && ' …'}</span>`;
+  const start = atob(part.base64.slice(0, 64));
+  return html`${schema}<${Badge}>binary<//> <span class="value">${hexWords(start)}${part.bytes > start.length && ' …'}</span>`;
 }

@@ -1,6 +1,6 @@
 // Broker and topic settings: their values and sources, and the dialog that changes one.
 import { html, useState } from './preact.js';
-import { send, useDaemon, usePolled } from './api.js';
+import { mayCluster, send, useDaemon, usePolled } from './api.js';
 import { Badge, Dialog, Field, Find, Heading, Loaded, Refused, Table, refine, useAction } from './parts.js';
 import { count, meaning, plural } from './text.js';
 
@@ -52,6 +52,8 @@ function Change({ path, setting, onDone, onClose }) {
   <//>`;
 }
 
+export const SettingValue = ({ of }) => (of.sensitive ? html`<${Badge}>hidden<//>` : html`${shown(of.value)}${inWords(of.value, of.unit)}`);
+
 const SOURCES = { default: 'default', broker: 'broker', topic: 'this topic' };
 
 const columns = (changes) => [
@@ -60,13 +62,12 @@ const columns = (changes) => [
     wide: true,
     cell: (s) => (changes && !s.read_only && s.dynamic !== false ? html`<button type="button" class="link" title=${s.text} onClick=${() => changes(s)}>${s.name}</button>` : html`<span title=${s.text}>${s.name}</span>`),
   },
-  { title: 'Value', wide: true, cell: (s) => (s.sensitive ? html`<${Badge}>hidden<//>` : html`${shown(s.value)}${inWords(s.value, s.unit)}`) },
+  { title: 'Value', wide: true, cell: (s) => html`<${SettingValue} of=${s} />` },
   { title: 'Source', less: 2, cell: (s) => (s.source === 'default' ? html`<span class="dim">default</span>` : SOURCES[s.source] || s.source) },
   { title: 'Takes effect', less: 1, cell: (s) => (s.read_only || s.dynamic === false ? html`<span class="dim">after a restart</span>` : 'immediately') },
 ];
 
-export function Settings({ path, values: { find, only }, permitted = true }) {
-  const { can_write } = useDaemon();
+export function Settings({ path, values: { find, only }, permitted }) {
   const polled = usePolled(path, false);
   const [changed, setChanged] = useState(null);
   const close = () => setChanged(null);
@@ -79,7 +80,7 @@ export function Settings({ path, values: { find, only }, permitted = true }) {
       const word = (find ?? '').toLowerCase();
       const rows = settings.filter((s) => (!only || s.source !== 'default') && (s.name.includes(word) || s.text?.toLowerCase().includes(word)));
       return html`
-        ${rows.length > 0 && html`<${Table} caption="Settings" columns=${columns(can_write && permitted && setChanged)} rows=${rows} id=${(s) => s.name} />`}
+        ${rows.length > 0 && html`<${Table} caption="Settings" columns=${columns(permitted && setChanged)} rows=${rows} id=${(s) => s.name} />`}
         <div class="pages"><span role="status">${rows.length === settings.length ? plural(rows.length, 'setting') : `${count(rows.length)} of ${plural(settings.length, 'setting')}`}</span></div>
       `;
     }}<//>
@@ -92,5 +93,5 @@ export function Settings({ path, values: { find, only }, permitted = true }) {
 
 export const BrokerSettings = ({ values }) => html`
   <${Heading}>Broker settings<//>
-  <${Settings} path="settings" values=${values} />
+  <${Settings} path="settings" values=${values} permitted=${mayCluster(useDaemon(), 'ALTER_CONFIGS')} />
 `;

@@ -81,6 +81,13 @@ export function meaning(value, unit) {
   return '';
 }
 
+/** Describes how long a topic keeps its records. */
+export function retention({ cleanup, retention_ms: ms, retention_bytes: size }) {
+  if (cleanup == null) return NONE; // offline, or not permitted
+  const limits = cleanup === 'compact' ? [] : [ms >= 0 && span(ms), size >= 0 && bytes(size)];
+  return [cleanup.includes('compact') && 'compacted', ...limits].filter(Boolean).join(', ') || 'unlimited';
+}
+
 const DEEPEST = 30;
 
 /** Indents JSON without parsing its numbers, which JavaScript might round.  Returns null if the text is not valid JSON.

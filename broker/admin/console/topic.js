@@ -1,7 +1,7 @@
 // A topic's partitions and settings.
 import { html, useState } from './preact.js';
-import { api, query, seesCluster, send, useDaemon, usePolled, useTopicRights } from './api.js';
-import { Badge, Confirm, Dialog, Field, Loaded, Pages, Refused, Table, TopicHead, go, link, useAction } from './parts.js';
+import { api, mayCluster, query, seesCluster, send, useDaemon, usePolled, useTopicRights } from './api.js';
+import { Badge, Confirm, Field, FormDialog, Loaded, Pages, Table, TopicHead, go, link } from './parts.js';
 import { Replicas } from './replicas.js';
 import { Settings } from './settings.js';
 import { ago, bytes, count, plural, span } from './text.js';
@@ -15,27 +15,19 @@ const columns = (alone) => [
   { title: 'Size', number: true, cell: (p) => bytes(p.bytes) },
   { title: 'Oldest record', less: 1, cell: (p) => (p.oldest_ms == null ? '–' : ago(p.oldest_ms)) },
   { title: 'Newest record', less: 2, cell: (p) => (p.newest_ms == null ? '–' : ago(p.newest_ms)) },
-  { title: 'Open transaction', less: 1, cell: (p) => (p.open_transaction_ms == null ? '–' : `for ${span(p.open_transaction_ms)}`) },
+  { title: 'Open transaction', less: 1, cell: (p) => (p.open_transaction_ms == null ? '–' : html`<a href=${link(['transactions'])}>for ${span(p.open_transaction_ms)}</a>`) },
   { title: 'Directory', less: 1, wide: true, cell: (p) => p.dir ?? '–' },
 ].filter(Boolean);
 
 function Add({ topic, partitions, onDone, onClose }) {
   const [wanted, setWanted] = useState(String(partitions + 1));
-  const add = useAction(async () => {
+  const act = async () => {
     await send('POST', api`topics/${topic}/partitions`, { count: Number(wanted) });
     onDone();
-  });
-  const submit = (event) => {
-    event.preventDefault();
-    add.run();
   };
-  return html`<${Dialog} title="Add partitions" onClose=${onClose}>
-    <form onSubmit=${submit}>
-      <p class="note">A key may map to a different partition afterwards, so old and new records with that key are not ordered. Partitions cannot be removed.</p>
-      <${Field} label="New partition count"><input type="number" required min=${partitions + 1} value=${wanted} onInput=${(e) => setWanted(e.target.value)} /><//>
-      <${Refused} problem=${add.problem} />
-      <div class="buttons"><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${add.busy}>Add</button></div>
-    </form>
+  return html`<${FormDialog} title="Add partitions" button="Add" act=${act} onClose=${onClose}>
+    <p class="note">A key may map to a different partition afterwards, so old and new records with that key are not ordered. Partitions cannot be removed.</p>
+    <${Field} label="New partition count"><input type="number" required min=${partitions + 1} value=${wanted} onInput=${(e) => setWanted(e.target.value)} /><//>
   <//>`;
 }
 
@@ -59,23 +51,15 @@ function Move({ topic, partitions, dirs, onDone, onClose }) {
   const others = dirs.filter((dir) => dir.online && dir.path !== partition.dir);
   const [chosen, setChosen] = useState('');
   const to = others.find((dir) => dir.path === chosen) || others[0];
-  const move = useAction(async () => {
+  const act = async () => {
     await send('POST', api`topics/${topic}/partitions/${partition.partition}`, { dir: to.path });
     onDone();
-  });
-  const submit = (event) => {
-    event.preventDefault();
-    move.run();
   };
   const fits = to && partition.bytes < to.free_bytes;
-  return html`<${Dialog} title="Move a partition" onClose=${onClose}>
-    <form onSubmit=${submit}>
-      <${Field} label="Partition"><select value=${partition.partition} onChange=${(e) => setPartition(partitions.find((p) => String(p.partition) === e.target.value))}>${partitions.map((p) => html`<option>${p.partition}</option>`)}</select><//>
-      <${Field} label="To directory" hint=${to && `${bytes(to.free_bytes)} free`}><select value=${to?.path} onChange=${(e) => setChosen(e.target.value)}>${others.map((dir) => html`<option>${dir.path}</option>`)}</select><//>
-      <p>${fits ? `This copies ${bytes(partition.bytes)}. The partition stays online.` : 'The directory does not have enough free space.'}</p>
-      <${Refused} problem=${move.problem} />
-      <div class="buttons"><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${move.busy || !fits}>Move</button></div>
-    </form>
+  return html`<${FormDialog} title="Move a partition" button="Move" disabled=${!fits} act=${act} onClose=${onClose}>
+    <${Field} label="Partition"><select value=${partition.partition} onChange=${(e) => setPartition(partitions.find((p) => String(p.partition) === e.target.value))}>${partitions.map((p) => html`<option>${p.partition}</option>`)}</select><//>
+    <${Field} label="To directory" hint=${to && `${bytes(to.free_bytes)} free`}><select value=${to?.path} onChange=${(e) => setChosen(e.target.value)}>${others.map((dir) => html`<option>${dir.path}</option>`)}</select><//>
+    <p>${fits ? `This copies ${bytes(partition.bytes)}. The partition stays online.` : 'The directory does not have enough free space.'}</p>
   <//>`;
 }
 
@@ -95,7 +79,7 @@ export function Partitions({ names: [topic], values }) {
   const ours = partitions?.filter((p) => p.dir);
   const actions = can_write && partitions?.length > 0 && html`
     ${may('ALTER') && html`<button type="button" onClick=${() => setDialog('add')}>Add partitions…</button>`}
-    ${dirs?.length > 1 && ours.length > 0 && html`<button type="button" onClick=${() => setDialog('move')}>Move…</button>`}
+    ${mayCluster(daemon, 'ALTER') && dirs?.length > 1 && ours.length > 0 && html`<button type="button" onClick=${() => setDialog('move')}>Move…</button>`}
     ${may('DELETE') && html`<button type="button" onClick=${() => setDialog('delete')}>Delete records…</button>`}
   `;
   return html`

@@ -1,53 +1,59 @@
 // The list of topics, and the dialog that creates one.
 import { html, useState } from './preact.js';
 import { query, send, useDaemon, usePolled } from './api.js';
-import { Badge, Dialog, Empty, Field, Find, Heading, Loaded, Pages, Refused, Table, go, link, refine, useAction } from './parts.js';
-import { NONE, ago, bytes, count, plural, rate, span } from './text.js';
-
-const retention = (topic) => {
-  if (topic.cleanup == null) return NONE; // offline, on other brokers, or not permitted
-  if (topic.cleanup === 'compact') return 'compacted';
-  const limits = [topic.retention_ms >= 0 && span(topic.retention_ms), topic.retention_bytes >= 0 && bytes(topic.retention_bytes)].filter(Boolean);
-  return limits.join(', ') || 'unlimited';
-};
-
-// compaction and transactions leave gaps between offsets
-function records({ records_at_most: most, offline_partitions: offline }) {
-  if (offline > 0) return html`<${Badge} kind="bad">${plural(offline, 'partition')} offline<//>`;
-  return most === 0 ? '0' : html`<span title="At most: compaction and transactions leave gaps">≈ ${count(most)}</span>`;
-}
+import { Badge, Empty, Field, Find, FormDialog, Heading, Loaded, Pages, RecordCount, Table, go, link, options, refine, useForm } from './parts.js';
+import { NONE, ago, bytes, count, plural, rate, retention } from './text.js';
 
 const COLUMNS = [
   { title: 'Topic', name: 'name', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>${t.internal && html` <${Badge}>internal<//>`}` },
   { title: 'Partitions', number: true, less: 1, cell: (t) => count(t.partitions) },
   { title: 'Size', name: '-bytes', number: true, cell: (t) => bytes(t.bytes) },
-  { title: 'Records', name: '-records', number: true, less: 2, cell: records },
+  { title: 'Records', name: '-records', number: true, less: 2, cell: (t) => html`<${RecordCount} of=${t} />` },
   { title: 'Rate', name: '-rate', number: true, less: 1, cell: (t) => rate(t.records_per_s) },
   { title: 'Retention', less: 1, cell: retention },
   { title: 'Last write', less: 2, cell: (t) => (t.written_ms == null ? NONE : ago(t.written_ms)) },
 ];
 
+const POLICIES = { '': "The broker's default", delete: 'Delete old records', compact: 'Compact: keep the newest record of each key', 'compact,delete': 'Compact, and delete old records' };
+const AGES = { 3600000: 'hours', 86400000: 'days' };
+const SIZES = { 1000000: 'MB', 1000000000: 'GB' };
+
+const numberOrNull = (text) => (text === '' ? null : Number(text));
+
 function Create({ onClose }) {
-  const [name, setName] = useState('');
-  const [partitions, setPartitions] = useState('');
-  const [days, setDays] = useState('');
-  const create = useAction(async () => {
-    const settings = days === '' ? {} : { 'retention.ms': String(Math.round(days * 86400e3)) };
-    await send('POST', 'topics', { name, partitions: partitions === '' ? null : Number(partitions), settings });
-    go(link(['topics', name]));
-  });
-  const submit = (event) => {
-    event.preventDefault();
-    create.run();
+  const { alone } = useDaemon();
+  const [form, bind] = useForm({ name: '', partitions: '', replicas: '', insync: '', policy: '', age: '', ageUnit: '86400000', size: '', sizeUnit: '1000000000' });
+  const deletes = form.policy !== 'compact';
+  const act = async () => {
+    const scaled = (amount, unit) => (deletes && amount !== '' ? String(amount < 0 ? -1 : Math.round(amount * unit)) : '');
+    const settings = { 'cleanup.policy': form.policy, 'retention.ms': scaled(form.age, form.ageUnit), 'retention.bytes': scaled(form.size, form.sizeUnit), 'min.insync.replicas': form.insync };
+    await send('POST', 'topics', {
+      name: form.name,
+      partitions: numberOrNull(form.partitions),
+      replication_factor: numberOrNull(form.replicas) ?? undefined,
+      settings: Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== '')),
+    });
+    go(link(['topics', form.name]));
   };
-  return html`<${Dialog} title="Create a topic" onClose=${onClose}>
-    <form onSubmit=${submit}>
-      <${Field} label="Name"><input required maxlength="249" autocomplete="off" spellcheck="false" value=${name} onInput=${(e) => setName(e.target.value)} /><//>
-      <${Field} label="Partitions" hint="Leave empty for the broker's default"><input type="number" min="1" value=${partitions} onInput=${(e) => setPartitions(e.target.value)} /><//>
-      <${Field} label="Retention (days)" hint="Leave empty for the broker's default"><input type="number" min="0" step="any" value=${days} onInput=${(e) => setDays(e.target.value)} /><//>
-      <${Refused} problem=${create.problem} />
-      <div class="buttons"><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${create.busy}>Create</button></div>
-    </form>
+  return html`<${FormDialog} title="Create a topic" button="Create" act=${act} onClose=${onClose}>
+    <${Field} label="Name"><input required maxlength="249" ...${bind('name')} /><//>
+    <div class="pair">
+      <${Field} label="Partitions"><input type="number" min="1" placeholder="default" ...${bind('partitions')} /><//>
+      ${alone === false && html`
+        <${Field} label="Replication factor"><input type="number" min="1" placeholder="default" ...${bind('replicas')} /><//>
+        <${Field} label="Min. in-sync replicas"><input type="number" min="1" max=${form.replicas || undefined} placeholder="default" ...${bind('insync')} /><//>`}
+    </div>
+    <${Field} label="Cleanup policy"><select ...${bind('policy')}>${options(POLICIES)}</select><//>
+    ${deletes && html`
+      <div class="pair">
+        <${Field} label="Retention time"><input type="number" min="-1" step="any" placeholder="default" ...${bind('age')} /><//>
+        <select aria-label="Unit of the time" ...${bind('ageUnit')}>${options(AGES)}</select>
+      </div>
+      <div class="pair">
+        <${Field} label="Size limit per partition"><input type="number" min="-1" step="any" placeholder="default" ...${bind('size')} /><//>
+        <select aria-label="Unit of the size" ...${bind('sizeUnit')}>${options(SIZES)}</select>
+      </div>
+      <small>The broker deletes old records at whichever limit it reaches first. Enter -1 for no limit.</small>`}
   <//>`;
 }
 

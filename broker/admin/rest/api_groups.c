@@ -69,7 +69,7 @@ static bool list_groups(struct http_call *call, struct list_groups_response *ret
 /* One row of the list. */
 struct group_row {
     const listed_group *group;
-    const struct group_lag *lags; /* NULL until the offsets are read */
+    struct group_lag *lags; /* NULL until the offsets are read */
 };
 
 static bool measure_rows(struct http_call *call, struct group_row **rows, size_t count)
@@ -88,21 +88,38 @@ static bool measure_rows(struct http_call *call, struct group_row **rows, size_t
     return group_lag_read(call, names, (int32_t)count, lags);
 }
 
+/* Leaves in the row's lag only the partitions of `topic`. Returns whether the group has any. */
+static bool narrow_row_to_topic(struct http_call *call, struct group_row *row, struct str topic,
+                                int64_t deadline_us)
+{
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < row->lags->count; i++) {
+        if (str_equal(row->lags->at[i].topic, topic))
+            row->lags->at[kept++] = row->lags->at[i];
+    }
+    row->lags->count = kept;
+    group_lag_sum(call->admin->api, row->lags, deadline_us);
+    return kept > 0;
+}
+
 static int64_t rank_by_lag(const struct lag_total *total)
 {
     return total->records < 0 && total->uncommitted > 0 ? total->uncommitted
                                                         : total->records + total->uncommitted;
 }
 
-/* Selects the page from the groups that match `find`. Sorting by lag measures all of them; otherwise only
- * the page is measured. */
+/* Selects the page from the groups that match `find`. Sorting by lag and the filter `topic` measure all of
+ * them; otherwise only the page is measured. */
 static bool fill_list(struct http_call *call, const struct list_groups_response *response, bool by_lag,
                       struct api_list *list)
 {
     struct group_row *all = arena_array(call->arena, (size_t)response->groups_count, sizeof *all);
     struct group_row **rows =
         arena_array(call->arena, (size_t)response->groups_count, sizeof(struct group_row *));
-    bool fits = all != NULL && rows != NULL;
+    struct str topic = http_query_find(&call->query, "topic");
+    bool fits = all != NULL && rows != NULL, measures_all = by_lag || topic.length > 0;
+    int64_t deadline_us;
     size_t count = 0;
 
     for (int32_t i = 0; fits && i < response->groups_count; i++) {
@@ -110,11 +127,14 @@ static bool fill_list(struct http_call *call, const struct list_groups_response 
         if (api_list_wants(list, all[i].group->group_id))
             rows[count++] = &all[i];
     }
-    if (fits && by_lag && !measure_rows(call, rows, count))
+    if (fits && measures_all && !measure_rows(call, rows, count))
         return false;
-    for (size_t i = 0; fits && i < count; i++)
-        fits = api_list_add(call, list, by_lag ? rank_by_lag(&rows[i]->lags->total) : 0,
-                            rows[i]->group->group_id, rows[i]);
+    deadline_us = ages_deadline_us(call);
+    for (size_t i = 0; fits && i < count; i++) {
+        if (topic.length == 0 || narrow_row_to_topic(call, rows[i], topic, deadline_us))
+            fits = api_list_add(call, list, by_lag ? rank_by_lag(&rows[i]->lags->total) : 0,
+                                rows[i]->group->group_id, rows[i]);
+    }
     if (!fits) {
         api_no_memory(call);
         return false;
@@ -122,7 +142,7 @@ static bool fill_list(struct http_call *call, const struct list_groups_response 
     api_list_select_page(list);
     for (size_t i = 0; i < list->page_count; i++)
         rows[i] = &all[(const struct group_row *)list->page[i].item - all];
-    return by_lag || measure_rows(call, rows, list->page_count);
+    return measures_all || measure_rows(call, rows, list->page_count);
 }
 
 static bool put_listed(struct http_call *call, const listed_group *group, const struct group_lag *lags,

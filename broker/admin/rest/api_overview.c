@@ -1,5 +1,6 @@
 #include "broker/admin/rest/api_overview.h"
 
+#include "broker/admin/rest/api_session.h"
 #include "broker/admin/stats/disks.h"
 #include "broker/admin/stats/health_checks.h"
 #include "broker/admin/stats/lag_series.h"
@@ -185,6 +186,7 @@ void handle_get_overview(struct http_call *call)
     else
         put_no_cluster(to);
     json_put_text(to, "user", str_equal_text(user, "ANONYMOUS") ? str_null() : user);
+    api_put_login(call);
     json_put_bool(to, "can_write", OPTION_NOW(env->options, http_write));
     json_put_bool(to, "can_create_topics",
                   api_may_cluster(call, ACL_CREATE) ||

@@ -315,7 +315,7 @@ static void finish_produce(struct call *call)
             produce_name_leaders(call, &produce->response);
         call_respond(call, &produce->response);
     } else if (produce->failed || !call->has_no_errors) {
-        request_errors_note(API_PRODUCE, &produce_response_schema, call->version, &produce->response);
+        request_errors_note(call, &produce_response_schema, &produce->response);
         call_fail(call,
                   "a Produce request with acks=0 failed; closing makes the client refresh its metadata");
     } else {

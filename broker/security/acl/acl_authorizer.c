@@ -107,6 +107,28 @@ static void audit(const struct authorizer *base, int16_t api_key, const struct p
     unpin_rules(version);
 }
 
+static bool keep_acl_string(struct arena *arena, struct str *text)
+{
+    text->at = arena_str_dup(arena, *text);
+    return text->at != NULL;
+}
+
+bool acl_authorizer_explain(const struct authorizer *base, const struct principal *principal,
+                            enum acl_operation operation, enum acl_resource resource, struct str name,
+                            struct arena *arena, struct acl_verdict *ret)
+{
+    struct acl_version *version = pin_rules(authorizer_of(base));
+    bool explained = version->rules != NULL;
+
+    if (explained)
+        acl_rules_explain(version->rules, principal, operation, resource, name, ret);
+    if (explained && ret->reason == ACL_BY_ENTRY)
+        explained = keep_acl_string(arena, &ret->entry.name) &&
+                    keep_acl_string(arena, &ret->entry.principal) && keep_acl_string(arena, &ret->entry.host);
+    unpin_rules(version);
+    return explained;
+}
+
 /* ---- following the metadata.  Thread: control ---- */
 
 /* Takes ownership of `rules`, which may be NULL. Waits, for a few microseconds at most, for threads that

@@ -8,6 +8,7 @@
 #include "broker/options/options.h"
 #include "broker/security/authorizer.h"
 
+struct acl_verdict;
 struct arena;
 
 /* A published version of the rules, and the number of threads that are reading it. */
@@ -34,5 +35,11 @@ MUST_CHECK enum pst_status acl_authorizer_new(const struct broker_options *optio
 void acl_authorizer_free(struct acl_authorizer *authorizer); /* accepts NULL */
 /* A metadata_subscriber. `delta` is NULL for the first image. */
 void acl_authorizer_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
+
+/* Decides one operation as the authorizer does, and reports the reason. `base` belongs to a struct
+ * acl_authorizer. The strings of the deciding ACL are copied to the arena. Returns false if out of memory. */
+MUST_CHECK bool acl_authorizer_explain(const struct authorizer *base, const struct principal *principal,
+                                       enum acl_operation operation, enum acl_resource resource,
+                                       struct str name, struct arena *arena, struct acl_verdict *ret);
 
 #endif

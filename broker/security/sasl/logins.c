@@ -170,6 +170,26 @@ struct principal *logins_check_password(struct logins *logins, unsigned listener
     return NULL;
 }
 
+bool logins_takes_passwords(const struct logins *logins, unsigned listener)
+{
+    const struct listener_logins *rules = logins_of_listener(logins, listener);
+
+    return rules->mechanism_count > (logins_find(rules, STR_LITERAL("OAUTHBEARER")) != NULL ? 1u : 0u);
+}
+
+uint64_t logins_password_stamp(struct logins *logins, struct str user)
+{
+    struct scram_keys keys[SCRAM_SHA_512] = {0}; /* they depend on the password and on its random salt */
+
+    for (int i = SCRAM_SHA_256; i <= SCRAM_SHA_512; i++) {
+        struct scram_stored_credential credential = {.iterations = 0};
+
+        if (scram_accounts_find(logins->scram, (enum scram_mechanism)i, user, &credential))
+            keys[i - SCRAM_SHA_256] = credential.keys;
+    }
+    return str_hash(str_of_bytes(keys, sizeof keys));
+}
+
 struct principal *logins_check_token(struct logins *logins, unsigned listener, struct str token,
                                      struct str host, struct arena *texts, const char **ret_refusal)
 {

@@ -65,6 +65,11 @@ MUST_CHECK enum pst_status logins_http_listener(const struct broker_options *opt
  * the reason for the log. */
 struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
                                         struct str password, struct str host, const char **ret_refusal);
+/* Whether the listener has a mechanism that logins_check_password can use. */
+bool logins_takes_passwords(const struct logins *logins, unsigned listener);
+/* Returns a value that changes when one of the user's SCRAM passwords is set or deleted. PLAIN passwords
+ * cannot change while the broker runs. Hashes no password. */
+uint64_t logins_password_stamp(struct logins *logins, struct str user);
 /* Like logins_check_password, for a token and the listener's OAUTHBEARER. The reason may be allocated in
  * `texts`, and is NULL if out of memory. */
 struct principal *logins_check_token(struct logins *logins, unsigned listener, struct str token,

@@ -66,7 +66,7 @@ def changes_can_be_disabled():
     assert broker.client().create_topic("t")[0] == 0
     tried = 0
     for path, item in broker.get("/openapi.json")["paths"].items():
-        for method in {"post", "patch", "delete"} & set(item):
+        for method in {"post", "patch", "delete"} & set(item) if path != "/session" else ():  # a login changes nothing
             status, found = broker.ask(method.upper(), path.replace("{topic}", "t"), {} if method != "delete" else None)
             assert status == 403 and "penstock.http.write" in found["detail"], (method, path, found)
             tried += 1

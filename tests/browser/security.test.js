@@ -1,0 +1,183 @@
+// Tests the login, and the screens for users, ACLs, quotas, transactions and errors, on a broker with SASL and ACLs.
+import { strict as assert } from 'node:assert';
+import { after, before, test } from 'node:test';
+import { button, findBarriers, row, startBrowser } from './browser.js';
+import { MARKUP, openTransaction, startSecuredDaemon } from './daemon.js';
+
+let daemon;
+let browser;
+
+before(async () => {
+  daemon = await startSecuredDaemon();
+  daemon.command(['topics', 'create', 'open', 'closed']);
+  for (const user of ['root', 'alice']) daemon.command(['users', 'add', user], 'secret\n');
+  daemon.command(['acls', 'allow', 'alice', 'read', 'topic', 'open']);
+  browser = await startBrowser(daemon.console);
+});
+after(async () => {
+  await browser?.stop();
+  await daemon?.stop();
+});
+
+async function logIn(page, user, password = 'secret') {
+  await page.getByLabel('User', { exact: true }).fill(user);
+  await page.getByLabel('Password').fill(password);
+  await button(page, 'Log in').click();
+}
+
+const asUser = (user, hash, run) =>
+  browser.inPage(hash, async (page) => {
+    await logIn(page, user);
+    await button(page, 'Log out').waitFor();
+    await run(page);
+  }, { allowed: /40[1349]|422/ });
+
+async function checkAccessibility(page) {
+  assert.deepEqual(await findBarriers(page), []);
+  await page.setViewportSize({ width: 320, height: 640 });
+  await page.waitForFunction(() => document.documentElement.scrollWidth === 320); // charts follow in their next frame
+  await page.setViewportSize({ width: 1280, height: 800 });
+}
+
+async function submit(page, name) {
+  await button(page.getByRole('dialog'), name).click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+}
+
+test('log in, see only what ACLs allow, and log out', () =>
+  browser.inPage('topics', async (page) => {
+    await logIn(page, 'alice', 'guess');
+    await page.getByRole('alert').getByText('wrong user name or password').waitFor();
+    await checkAccessibility(page);
+    await logIn(page, 'alice');
+    await page.getByText('1 topic').waitFor(); // the view that was asked for
+    assert.equal(await page.evaluate(() => document.cookie), '');
+    assert.deepEqual(await page.getByRole('navigation', { name: 'Main' }).getByRole('link').allInnerTexts(), ['Overview', 'Topics', 'Groups', 'Transactions']);
+    assert.equal(await button(page, 'Create topic').count(), 0);
+    await page.getByRole('link', { name: 'open' }).click();
+    await page.getByText('This topic has no records yet').waitFor();
+    assert.equal(await page.getByRole('link', { name: 'Produce' }).count(), 0);
+    await page.getByRole('link', { name: 'Overview' }).click();
+    await page.getByText('You see the topics and groups').waitFor();
+    assert.equal(await page.getByRole('alert').count(), 0);
+
+    daemon.command(['acls', 'allow', 'alice', 'describe,describe-configs', 'cluster']);
+    await page.reload();
+    for (const [view, text] of [['security', 'root'], ['security/acls', 'User:alice'], ['security/quotas', 'There are no quotas.'], ['settings', 'compression.type']]) {
+      await page.evaluate((hash) => (location.hash = hash), `#/${view}`);
+      await page.locator('main').getByText(text, { exact: true }).first().waitFor();
+      assert.deepEqual(await page.locator('main button').allInnerTexts(), [], view);
+    }
+
+    daemon.command(['users', 'add', 'alice'], 'changed\n');
+    await page.getByRole('link', { name: 'Disk' }).click();
+    await page.getByText('Your session has ended').waitFor();
+    await logIn(page, 'alice', 'changed');
+    await button(page, 'Log out').click();
+    await page.getByRole('heading', { name: 'Log in' }).waitFor();
+    assert.deepEqual(await page.context().cookies(), []);
+  }, { allowed: /401/ }));
+
+test('create a user, give it access, check that, and delete both', () =>
+  asUser('root', 'security', async (page) => {
+    const dialog = page.getByRole('dialog');
+    await button(page, 'Create user').click();
+    await dialog.getByLabel('Name').fill(MARKUP);
+    await button(dialog, 'Generate').click();
+    const password = await dialog.getByLabel('Password').inputValue();
+    await submit(page, 'Create');
+    const topics = async () => (await fetch(`${daemon.console}api/v1/topics`, { headers: { Authorization: `Basic ${btoa(`${MARKUP}:${password}`)}` } })).json();
+    assert.equal((await topics()).total, 0);
+    await row(page, MARKUP).waitFor();
+    await checkAccessibility(page);
+    await row(page, MARKUP).getByRole('link', { name: 'ACLs' }).click();
+
+    await button(page, 'Create ACLs').click();
+    await dialog.getByLabel('User', { exact: true }).fill(MARKUP);
+    await dialog.getByLabel('Topic', { exact: true }).fill('clo');
+    await dialog.getByLabel('Match of: Topic').selectOption('PREFIXED');
+    await dialog.getByRole('textbox', { name: 'Group' }).fill('billing');
+    assert.deepEqual(await findBarriers(page), []);
+    await submit(page, 'Create 2 ACLs');
+    await page.getByText('2 ACLs').waitFor();
+    assert.deepEqual((await topics()).topics.map(({ name }) => name), ['closed']);
+    await checkAccessibility(page);
+
+    await page.getByRole('link', { name: 'Check access' }).click();
+    await page.getByLabel('User', { exact: true }).fill(MARKUP);
+    await page.getByLabel('Name').fill('closed');
+    await button(page, 'Check').click();
+    await page.getByText(`This ACL decides: Allow User:${MARKUP} READ on topics that start with clo`).waitFor();
+    await page.getByLabel('Operation').selectOption('WRITE');
+    await button(page, 'Check').click();
+    await page.getByText('No ACL allows it').waitFor();
+    await checkAccessibility(page);
+    assert.equal(await page.locator('main img').count(), 0);
+
+    await page.getByRole('link', { name: 'ACLs' }).click();
+    await button(page.getByRole('row').filter({ hasText: 'start with clo' }), 'Delete…').click();
+    await submit(page, 'Delete');
+    assert.equal((await topics()).total, 0);
+    await page.getByRole('link', { name: 'Users' }).click();
+    await button(page, `Delete ${MARKUP}`).click();
+    await dialog.getByRole('textbox').fill(MARKUP);
+    await submit(page, 'Delete');
+    assert.equal((await topics()).status, 401);
+  }));
+
+test('set, change and delete quotas', () =>
+  asUser('root', 'security/quotas', async (page) => {
+    const dialog = page.getByRole('dialog');
+    const quotas = () => page.evaluate(async () => (await (await fetch('api/v1/quotas')).json()).quotas);
+    await button(page, 'Set quotas').click();
+    await dialog.getByLabel('Applies to').selectOption('Each client id of one user');
+    await dialog.getByLabel('Name of the user').fill('batch');
+    await dialog.getByLabel('Produce').fill('1.5');
+    await submit(page, 'Save');
+    await page.getByText('1.5 MB/s').waitFor();
+    await checkAccessibility(page);
+    await button(page, 'Change…').click();
+    await dialog.getByLabel('Produce').fill('');
+    await dialog.getByLabel('Request time').fill('12.5');
+    await submit(page, 'Save');
+    assert.deepEqual(await quotas(), [{ entity: { user: 'batch', 'client-id': null }, values: { request_percentage: 12.5 } }]);
+    await page.getByText('12.5 % of one thread').waitFor();
+    await button(page, 'Delete…').click();
+    await submit(page, 'Delete');
+    await page.getByText('There are no quotas').waitFor();
+  }));
+
+test('abort a transaction, and find the client behind an error', () =>
+  asUser('root', 'topics', async (page) => {
+    openTransaction(daemon, 'checkout-1', 'closed');
+    await page.getByRole('link', { name: 'Transactions' }).click();
+    assert.match(await row(page, 'checkout-1').innerText(), /open.*closed 1 partition/s);
+    await checkAccessibility(page);
+    await button(page, 'Abort checkout-1').click();
+    await page.getByRole('dialog').getByRole('textbox').fill('checkout-1');
+    await submit(page, 'Abort');
+    await page.getByText('No transaction that you may see is open').waitFor();
+    await page.getByRole('link', { name: 'Overview' }).click();
+    await page.getByRole('link', { name: 'Errors' }).click();
+    await page.getByRole('row').filter({ hasText: /CONCURRENT_TRANSACTIONS.*InitProducerId\s*console\s*root/s }).waitFor();
+    await checkAccessibility(page);
+  }));
+
+test("create a topic with settings, and see them with the topic's readers", () =>
+  asUser('root', 'topics', async (page) => {
+    const dialog = page.getByRole('dialog');
+    await button(page, 'Create topic').click();
+    await dialog.getByLabel('Name').fill('stock');
+    await dialog.getByLabel('Cleanup policy').selectOption('compact,delete');
+    await dialog.getByLabel('Retention time').fill('2');
+    await dialog.getByLabel('Size limit').fill('1.5');
+    await submit(page, 'Create');
+    await page.getByText('compacted, 2 days, 1.5 GB').waitFor();
+    daemon.command(['produce', '-t', 'stock', '-K', ':'], 'a:1\nb:2\nc:3\n');
+    daemon.command(['groups', 'reset-offsets', 'audit', '-t', 'stock:0', '--to-offset', '1', '--execute']);
+    await page.getByRole('link', { name: 'Activity' }).click();
+    assert.match(await row(page, 'audit').innerText(), /stopped\s+0\s+2/);
+    assert.match(await row(page, 'retention.bytes').innerText(), /1500000000/);
+    await page.getByRole('figure').getByText('max 0.05/s').waitFor();
+    await checkAccessibility(page);
+  }));
