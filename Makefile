@@ -234,13 +234,14 @@ $(BUILD)/client.objs: $(CLIENT_OBJ) $(CLI_TEST_OBJ)
 	@mkdir -p $(@D)
 	@touch $@
 
-# A daemon with injectable file errors: broker.c is compiled again, with faulty_files in place of posix_files.
-FAULTS_OBJ := $(BUILD)/tests/faults/broker.o $(BUILD)/tests/faults/faulty_files.o $(BUILD)/tests/faults/delays.o
+# A daemon with injectable file errors: broker.c is compiled again, with faulty_files and shifted_clock.
+FAULTS_OBJ := $(BUILD)/tests/faults/broker.o $(BUILD)/tests/faults/faulty_files.o $(BUILD)/tests/faults/delays.o \
+              $(BUILD)/tests/faults/shifted_clock.o
 
 $(BUILD)/tests/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)$(CC) $(ALL_CFLAGS) -Dposix_files=faulty_files -MMD -MP -c -o $@ $<
+	$(Q)$(CC) $(ALL_CFLAGS) -Dposix_files=faulty_files -Dreal_clock=shifted_clock -MMD -MP -c -o $@ $<
 
 $(BUILD)/penstockd-faults: $(BUILD)/broker/main.o $(FAULTS_OBJ) $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)

@@ -18,6 +18,7 @@
 #include "broker/quota/quotas.h"
 #include "broker/reconfig/dynamic_options.h"
 #include "broker/reconfig/option_rules.h"
+#include "broker/relay/relay.h"
 #include "broker/security/certificates.h"
 #include "broker/security/sasl/logins.h"
 #include "broker/server/readiness.h"
@@ -368,6 +369,7 @@ enum pst_status broker_stop(struct broker *broker)
     /* 3. Stop the parts that submit work to the control thread: directory moves, share groups, the
      * transaction coordinator (for producer ids) and the peers thread.  The add-partitions manager sends
      * through the peers thread, so it stops before that thread.  Then the control thread can finish. */
+    relay_stop(broker->api.relay);
     dir_moves_stop(broker->api.moves);
     shares_stop(broker->api.shares);
     coordinator_stop(broker->api.txns);
@@ -391,6 +393,7 @@ enum pst_status broker_stop(struct broker *broker)
     shares_drain(broker->api.shares);
     coordinator_free(broker->api.groups);
     coordinator_free(broker->api.txns);
+    relay_free(broker->api.relay);
     add_partitions_free(broker->api.add_partitions_manager);
     socket_server_close(&broker->network);
 

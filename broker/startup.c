@@ -10,6 +10,7 @@
 #include "broker/reconfig/initial_users.h"
 #include "broker/reconfig/option_rules.h"
 #include "broker/reconfig/stored_settings.h"
+#include "broker/relay/relay.h"
 #include "broker/security/sasl/logins.h"
 #include "broker/server/leader_epochs.h"
 #include "broker/share/shares.h"
@@ -146,6 +147,25 @@ static enum pst_status start_shares(struct api_env *api)
     return shares_start(&settings, &api->shares);
 }
 
+/* Calls the subscriber with the current image, and subscribes it to later ones. */
+static enum pst_status follow_metadata(struct broker *broker, metadata_subscriber subscriber, void *arg)
+{
+    const struct metadata_image *image = metadata_acquire(broker->api.metadata);
+
+    subscriber(arg, image, NULL);
+    metadata_release(image);
+    return metadata_subscribe(broker->api.metadata, subscriber, arg);
+}
+
+static enum pst_status start_relay(struct broker *broker)
+{
+    struct api_env *api = &broker->api;
+    const struct internal_producer env = {api->clock, api->metadata, api->registry, api->peers, api->node_id};
+
+    api->relay = relay_new(&env, broker->log_env.files);
+    return api->relay == NULL ? PST_NOMEM : follow_metadata(broker, relay_follow, api->relay);
+}
+
 /* The two coordinators call each other, so both must exist before either begins to load. */
 static enum pst_status start_coordinators(struct broker *broker)
 {
@@ -232,6 +252,8 @@ static void epochs_settled(void *arg)
     if (status == PST_OK)
         status = start_coordinators(broker);
     if (status == PST_OK)
+        status = start_relay(broker);
+    if (status == PST_OK)
         status = socket_server_listen(&broker->network, start->messages);
     if (status != PST_OK) {
         end_metadata_start(start, status);
@@ -239,16 +261,6 @@ static void epochs_settled(void *arg)
     }
     start->op.done = broker_unfenced;
     metadata_unfence(broker->api.metadata, &start->op);
-}
-
-/* Calls the subscriber with the current image, and subscribes it to later ones. */
-static enum pst_status follow_metadata(struct broker *broker, metadata_subscriber subscriber, void *arg)
-{
-    const struct metadata_image *image = metadata_acquire(broker->api.metadata);
-
-    subscriber(arg, image, NULL);
-    metadata_release(image);
-    return metadata_subscribe(broker->api.metadata, subscriber, arg);
 }
 
 static enum pst_status follow_security(struct broker *broker)

@@ -3,6 +3,7 @@
 
 #include "broker/log/log_internal.h"
 #include "protocol/record_batch_builder.h"
+#include "protocol/schedule_headers.h"
 
 #include <stdlib.h>
 
@@ -139,6 +140,56 @@ static bool check_batch_records(const struct log *log, const struct log_config *
     return true;
 }
 
+/* Returns NULL, or why the record could not be delivered when it is due. */
+static const char *scheduled_record_fault(const struct log_config *config, const struct record *record,
+                                          enum append_outcome *ret_outcome)
+{
+    size_t bytes = record->key.length + record->value.length + record->raw_headers.length;
+    struct record_schedule schedule;
+    const char *fault = schedule_read(record->raw_headers, &schedule);
+
+    *ret_outcome = APPEND_INVALID_RECORD;
+    if (fault != NULL || schedule.kind == SCHEDULE_CANCEL)
+        return fault;
+    if (schedule.kind != SCHEDULE_AT && record->timestamp_ms < 0)
+        return "a record without the header " HEADER_DELIVER_AT " needs a timestamp to count its delay from";
+    if (config->scheduled_keys && str_is_null(record->key))
+        return "the topic of penstock.deliver.to is compacted and does not accept records without a key";
+    *ret_outcome = APPEND_TOO_LARGE;
+    return (int64_t)bytes + SCHEDULE_OVERHEAD_BYTES > config->scheduled_bytes_max
+               ? "the uncompressed record and 512 more bytes exceed max.message.bytes of the topic of "
+                 "penstock.deliver.to"
+               : NULL;
+}
+
+/* Refuses the batch for its first such record. The batch is well-formed. */
+static bool check_scheduled_records(const struct log_config *config, struct log_append *append)
+{
+    struct record_walker *walker;
+    enum append_outcome outcome = APPEND_OK;
+    const char *fault = NULL;
+    struct record record;
+    int32_t index = -1;
+
+    if (record_walker_open(append->bytes, append->size_bytes, BATCH_INFLATED_BYTES_MAX, &walker) != PST_OK) {
+        append_refuse(append, APPEND_NOMEM, NULL);
+        return false;
+    }
+    for (; fault == NULL && record_walker_next(walker, &record) == PST_OK; index++)
+        fault = scheduled_record_fault(config, &record, &outcome);
+    record_walker_close(walker);
+    if (fault == NULL)
+        return true;
+    append_refuse(append, outcome, fault);
+    append->bad = calloc(1, sizeof *append->bad + sizeof append->bad->at[0]);
+    if (append->bad != NULL) {
+        append->bad->text = fault;
+        append->bad->count = 1;
+        append->bad->at[0].index = index;
+    }
+    return false;
+}
+
 static int copy_headers(const struct record *record, struct record_header **headers)
 {
     struct str raw = record->raw_headers;
@@ -227,6 +278,8 @@ bool append_check(const struct log *log, const struct log_config *config, struct
     if (!check_batch(append, &batch->info))
         return false;
     if (append->origin == APPEND_FROM_CLIENT && !check_batch_records(log, config, append, &batch->info))
+        return false;
+    if (append->origin == APPEND_FROM_CLIENT && config->schedules && !check_scheduled_records(config, append))
         return false;
     batch->bytes = append->bytes;
     if (needs_recompression(config, append, &batch->info)) {

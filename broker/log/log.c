@@ -134,6 +134,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     log->dir = dir;
     log->config = *config;
     atomic_init(&log->codec, config->compression_codec);
+    atomic_init(&log->ttl_ms, config->ttl_ms);
     log->ordering_key = atomic_fetch_add(&ordering_keys, 1) + 1;
     pthread_mutex_init(&log->seal_lock, NULL);
     pthread_mutex_init(&log->files_lock, NULL);
@@ -216,6 +217,8 @@ void log_set_config(struct log *log, const struct log_config *config)
     pthread_mutex_lock(&log->append_lock);
     log->config = *config;
     atomic_store_explicit(&log->codec, config->compression_codec, memory_order_relaxed);
+    if (atomic_exchange(&log->ttl_ms, config->ttl_ms) != config->ttl_ms)
+        atomic_store(&log->unexpired_until_us, 0);
     producer_state_set_expiration(log->producers, config->producer_id_expiration_ms);
     log->roll_jitter_ms = roll_jitter_ms(log->path, config);
     pthread_mutex_unlock(&log->append_lock);

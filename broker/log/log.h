@@ -79,6 +79,12 @@ struct log_config {
     bool log_append_time;
     bool compact;        /* cleanup.policy has "compact": records need keys */
     bool delete_expired; /* cleanup.policy has "delete" */
+    /* penstock.deliver.to is set: appends check the headers of protocol/schedule_headers.h, and retention
+     * stops at the offset of log_keep_from */
+    bool schedules;
+    bool scheduled_keys;         /* the target needs keys */
+    int64_t scheduled_bytes_max; /* the largest batch that the target accepts */
+    int64_t ttl_ms;              /* penstock.ttl.ms; 0 or below: none */
 };
 
 /* ---- lifecycle ---- */
@@ -158,6 +164,7 @@ enum append_outcome {
 struct log_bad_records {
     int64_t earliest_ms; /* the range of allowed timestamps */
     int64_t latest_ms;
+    const char *text; /* static; what is wrong with them, or NULL for Kafka's own checks */
     unsigned count;
     struct {
         int32_t index; /* position in the batch */
@@ -356,6 +363,9 @@ bool log_is_only_compacted(struct log *log);
  * an offset above the high watermark. Segments entirely below the new start are unlinked in the
  * background. */
 MUST_CHECK enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start);
+/* With config.schedules: lets retention delete the segments that end at or below this offset. It is 0 when
+ * the log is opened, so a follower deletes only what its leader has deleted. Any thread. */
+void log_keep_from(struct log *log, int64_t offset);
 /* Rolls a compacted log's active segment once its records are older than max.compaction.lag.ms, so that
  * they are compacted even if nothing more is appended. Runs on a worker. */
 void log_roll_overdue(struct log *log);

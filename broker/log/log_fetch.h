@@ -27,4 +27,10 @@ MUST_CHECK enum pst_status log_fetch(struct log *log, struct log_fetch *fetch);
 /* Like log_fetch, but does not look for aborted transactions. */
 MUST_CHECK enum pst_status log_fetch_slice(struct log *log, struct log_fetch *fetch);
 
+/* With penstock.ttl.ms, raises fetch->offset past the expired records at the start of the log. Call it before
+ * log_fetch. After PST_AGAIN the result is empty: call log_warm_expiry on a worker and retry. */
+MUST_CHECK enum pst_status log_skip_expired(struct log *log, struct log_fetch *fetch);
+/* Returns the offset at which a consumer's read from `offset` begins. Blocks. */
+int64_t log_warm_expiry(struct log *log, int64_t offset, int64_t end_offset);
+
 #endif

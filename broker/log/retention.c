@@ -112,15 +112,21 @@ static unsigned count_expired(const struct log *log, const struct log_config *co
         int64_t size = log->segments[count]->size_bytes;
         int64_t end = log_end_of_segment(log, count);
         bool active = count + 1 == log->segment_count;
-        bool goes = (!active && end <= log->start_offset) || end <= unexpired_from;
+        bool goes = end <= unexpired_from || (by_size && excess - size >= 0);
 
-        goes |= by_size && excess - size >= 0;
+        goes &= !config->schedules || end <= log->kept_from || end <= log->start_offset;
+        goes |= !active && end <= log->start_offset;
         if (!goes || (active && size == 0) || end > high_watermark)
             break;
         excess -= size; /* whatever the reason for deleting it */
         count++;
     }
     return count;
+}
+
+void log_keep_from(struct log *log, int64_t offset)
+{
+    atomic_store(&log->kept_from, offset);
 }
 
 int64_t log_expired_bytes(struct log *log, const struct log_config *config)

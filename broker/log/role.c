@@ -27,6 +27,7 @@ void log_become_follower(struct log *log)
 {
     pthread_mutex_lock(&log->append_lock);
     log->role = LOG_FOLLOWER;
+    log_keep_from(log, 0); /* the new leader may have other records */
     pthread_mutex_unlock(&log->append_lock);
 }
 

@@ -119,7 +119,7 @@ void metadata_note_cordoned_directories(struct metadata *md, const struct uuid *
 typedef void (*metadata_subscriber)(void *arg, const struct metadata_image *image,
                                     const struct metadata_delta *delta);
 
-#define METADATA_SUBSCRIBERS_MAX 16u
+#define METADATA_SUBSCRIBERS_MAX 24u
 
 /* Fails with PST_FULL if there are too many subscribers. */
 MUST_CHECK enum pst_status metadata_subscribe(struct metadata *md, metadata_subscriber subscriber, void *arg);

@@ -276,7 +276,9 @@ enum pst_status partition_read(struct partition *partition, struct partition_rea
         read->offsets = log_offsets(log);
         read->fetch.end_offset = end_of_view(&read->offsets, read->view);
         read->fetch.names_aborted = read->view == VIEW_LAST_STABLE;
-        status = log_fetch(log, &read->fetch);
+        status = read->view == VIEW_END ? PST_OK : log_skip_expired(log, &read->fetch);
+        if (status == PST_OK)
+            status = log_fetch(log, &read->fetch);
     }
     partition_unpin_log(partition, pin);
     return status;
@@ -291,6 +293,8 @@ void partition_warm(struct partition *partition, int64_t offset, enum partition_
     if (log == NULL)
         return;
     offsets = log_offsets(log);
+    if (view != VIEW_END)
+        offset = log_warm_expiry(log, offset, end_of_view(&offsets, view));
     log_read_warm(log, offset, end_of_view(&offsets, view));
     partition_unpin_log(partition, pin);
 }

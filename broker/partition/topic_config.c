@@ -393,6 +393,7 @@ void topic_config_resolve(topic_override_fn get, const void *overrides, const st
     struct buf scratch;
     struct str policy;
 
+    *ret = (struct log_config){0};
     buf_init(&scratch, SCRATCH_BYTES_MAX);
     ret->segment_bytes = resolved_number(&r, "segment.bytes", &scratch);
     ret->segment_ms = resolved_number(&r, "segment.ms", &scratch);

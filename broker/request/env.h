@@ -26,6 +26,7 @@ struct dir_moves;
 struct peers;
 struct add_partitions_manager;
 struct shares;
+struct relay;
 
 /* Counts the creations of topics with many partitions, which run in steps and finish in order. Control
  * thread. */
@@ -56,6 +57,7 @@ struct api_env {
     struct coordinator *groups;
     struct coordinator *txns;
     struct shares *shares;
+    struct relay *relay;
     struct add_partitions_manager *add_partitions_manager;
     struct copy_limits *copy_limits;             /* replication throttles; NULL on a standalone broker */
     const struct listener_addresses *advertised; /* indexed by listener */

@@ -1,6 +1,7 @@
 #include "broker/server/replica_manager.h"
 
 #include "broker/log/manager/log_manager.h"
+#include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/dir_moves.h"
 #include "broker/partition/leader_eligibility.h"
@@ -28,8 +29,23 @@ static struct str get_topic_config(const void *configs, struct str name)
 static void resolve_topic(struct replica_manager *replicas, const struct metadata_image *image,
                           struct str topic, struct log_config *ret, int32_t *ret_min_in_sync)
 {
+    struct str target = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, topic);
+    struct log_config of_target;
+    int32_t min_in_sync;
+
     topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
                          replicas->env->options, ret, ret_min_in_sync);
+    ret->ttl_ms = extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
+    if (target.length == 0 || metadata_name_is_internal(topic))
+        return;
+    topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, target),
+                         replicas->env->options, &of_target, &min_in_sync);
+    ret->schedules = true;
+    ret->compact = false; /* even if that is the broker's default, because it would remove waiting records */
+    ret->scheduled_keys = of_target.compact;
+    ret->scheduled_bytes_max = of_target.max_message_bytes < of_target.segment_bytes
+                                   ? of_target.max_message_bytes
+                                   : of_target.segment_bytes;
 }
 
 /* Returns true if the list is "*" or contains "PARTITION:BROKER". */
@@ -528,6 +544,35 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
     return left;
 }
 
+static bool changes_topic_settings(const struct metadata_delta *delta, struct str name)
+{
+    for (unsigned i = 0; i < delta->config_count; i++) {
+        if (delta->configs[i].type == METADATA_RESOURCE_TOPIC && str_equal(delta->configs[i].name, name))
+            return true;
+    }
+    for (unsigned i = 0; i < delta->topic_count; i++) {
+        if (delta->topics[i].before == NULL && str_equal(metadata_topic_name(delta->topics[i].after), name))
+            return true;
+    }
+    return false;
+}
+
+/* A waiting topic refuses the records that its target would refuse. */
+static void reconfigure_waiting_topics(struct replica_manager *replicas, const struct metadata_image *image,
+                                       const struct metadata_delta *delta)
+{
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
+        const struct metadata_topic *topic =
+            entry.which == EXTRA_TOPIC_DELIVER_TO ? metadata_topic_find_by_id(image, &entry.topic_id) : NULL;
+
+        if (topic != NULL &&
+            changes_topic_settings(delta, extra_config_text(image, entry.which, metadata_topic_name(topic))))
+            reconfigure_topic(replicas, image, metadata_topic_name(topic));
+    }
+}
+
 static void topic_metadata_changed(void *arg, const struct metadata_image *image,
                                    const struct metadata_delta *delta)
 {
@@ -555,6 +600,8 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
         if (delta->configs[i].type == METADATA_RESOURCE_TOPIC)
             reconfigure_topic(replicas, image, delta->configs[i].name);
     }
+    if (delta->config_count + delta->topic_count > 0)
+        reconfigure_waiting_topics(replicas, image, delta);
 }
 
 static enum log_resolution resolve_log(void *arg, const struct log_identity *identity, struct log_known *ret)

@@ -4,7 +4,9 @@
 #include "client/cli/core/json_record.h"
 #include "client/cli/core/lines.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/when.h"
 #include "protocol/error_codes.h"
+#include "protocol/schedule_headers.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -37,6 +39,7 @@ static const char examples[] =
     "  echo hello | penstock produce -t greetings\n"
     "  penstock produce -t users -K : < users.txt         # key:value lines\n"
     "  penstock produce -t photos picture.jpg             # a file is a record\n"
+    "  echo remind | penstock produce -t orders.later --delay 15m   # needs penstock.deliver.to\n"
     "  penstock produce -t stock -X transactional.id=import < stock.txt   # all lines or none\n"
     "  penstock consume orders -o beginning -e -J > backup\n"
     "  penstock produce -J < backup                       # appends every record again\n";
@@ -58,6 +61,7 @@ struct produce {
     struct str delimiter;     /* null: lines */
     struct pst_header headers[HEADERS_MAX];
     size_t header_count;
+    char schedule[48]; /* the header of --delay or --deliver-at as NAME=VALUE; empty: none */
     bool null_empty;
     bool lines;
     struct json_record json;
@@ -120,6 +124,38 @@ static bool take_record_delimiter(void *arg, const char *value)
     return set_delimiter(produce, "-D", value, &produce->delimiter);
 }
 
+static bool add_schedule(struct produce *produce, const char *header, int64_t ms)
+{
+    if (produce->schedule[0] != '\0') {
+        cli_error(&produce->cli, "give only one of --delay and --deliver-at");
+        return false;
+    }
+    snprintf(produce->schedule, sizeof produce->schedule, "%s=%lld", header, (long long)ms);
+    return add_header(produce, produce->schedule);
+}
+
+static bool take_produce_delay(void *arg, const char *value)
+{
+    struct produce *produce = arg;
+    int64_t ms;
+
+    if (when_parse_duration(value, &ms) && ms >= 0)
+        return add_schedule(produce, HEADER_DELAY_MS, ms);
+    cli_error(&produce->cli, "--delay %s: expected a duration such as 500ms, 30s, 1h30m or 7d", value);
+    return false;
+}
+
+static bool take_delivery_time(void *arg, const char *value)
+{
+    struct produce *produce = arg;
+    int64_t ms;
+
+    if (when_parse(value, &ms) && ms >= 0)
+        return add_schedule(produce, HEADER_DELIVER_AT, ms);
+    cli_error(&produce->cli, "--deliver-at %s: expected " WHEN_FORMS, value);
+    return false;
+}
+
 static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct produce, topic), NULL, "the topic to send to"},
     {'p', "partition", "N", CLI_CALL(set_partition), NULL,
@@ -130,6 +166,10 @@ static const struct cli_flag flags[] = {
     {'D', "delimiter", "S", CLI_CALL(take_record_delimiter), NULL,
      "records end with S, and nothing else is removed: -D '\\n' keeps a CR"},
     {'H', "header", "NAME=VALUE", CLI_CALL(add_header), NULL, "a header for every record; may be repeated"},
+    {0, "delay", "DURATION", CLI_CALL(take_produce_delay), NULL,
+     "deliver each record this much later to the topic that TOPIC's penstock.deliver.to names"},
+    {0, "deliver-at", "TIME", CLI_CALL(take_delivery_time), NULL,
+     "like --delay, at a time such as 2030-05-01T13:00+02:00"},
     {'z', "compress", "CODEC", CLI_SETTING("compression.type", NULL), NULL,
      "none, gzip, snappy, lz4 or zstd"},
     {'Z', "null", NULL, CLI_SWITCH(struct produce, null_empty), NULL, "send an empty key or value as null"},
@@ -341,6 +381,9 @@ static bool end_produce_transaction(struct produce *produce, bool commit)
 /* Rejects conflicting or missing flags. Returns CLI_OK or CLI_USAGE. */
 static int check_options(const struct produce *produce)
 {
+    if (produce->cli.json && produce->schedule[0] != '\0')
+        return cli_usage(&produce->cli, "--delay and --deliver-at cannot be used with -J; give each line the "
+                                        "header " HEADER_DELAY_MS " or " HEADER_DELIVER_AT);
     if (produce->cli.json &&
         (produce->key != NULL || produce->key_delimiter.at != NULL || produce->null_empty ||
          produce->delimiter.at != NULL || produce->header_count > 0))
@@ -368,6 +411,34 @@ static bool topic_is_there(const struct produce *produce)
     return false;
 }
 
+/* On any other topic the header is only data, and consumers would get the records at once. Returns false
+ * after printing an error. A user who may not describe the topic's settings is not stopped. */
+static bool topic_can_schedule(const struct produce *produce)
+{
+    const struct pst_resource topic = {PST_RESOURCE_TOPIC, produce->topic};
+    const struct pst_configs *found;
+    bool can;
+
+    if (produce->schedule[0] == '\0' ||
+        pst_describe_configs(produce->cli.client, &topic, 1, false, false, CLI_TIMEOUT_MS, &found, NULL) != 0)
+        return true;
+    can = found->count != 1 || found->resources[0].code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    for (size_t i = 0; !can && i < found->resources[0].value_count; i++) {
+        const struct pst_config_value *value = &found->resources[0].values[i];
+
+        can = strcmp(value->name, "penstock.deliver.to") == 0 && value->value != NULL &&
+              value->value[0] != '\0';
+    }
+    pst_result_free(found);
+    if (!can)
+        cli_error(
+            &produce->cli,
+            "%s does not delay records; send them to a waiting topic, made with: penstock topics create "
+            "%s.later -c penstock.deliver.to=%s",
+            produce->topic, produce->topic, produce->topic);
+    return can;
+}
+
 static int run_produce(struct produce *produce)
 {
     bool in_transaction = pst_config_get(produce->cli.config, "transactional.id")[0] != '\0';
@@ -377,7 +448,7 @@ static int run_produce(struct produce *produce)
 
     if (code != CLI_OK)
         return code;
-    if (!cli_connect(&produce->cli) || !topic_is_there(produce))
+    if (!cli_connect(&produce->cli) || !topic_is_there(produce) || !topic_can_schedule(produce))
         return CLI_FAILED;
     if (pst_producer_new(produce->cli.client, produce_delivered, produce, &produce->producer, &error) != 0) {
         cli_report_error(&produce->cli, "producer", &error);

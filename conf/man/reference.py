@@ -119,8 +119,15 @@ def topic_settings() -> Iterator[str]:
         yield entry(key, description, default, [value_range(low, high)] if kind in ("INT", "DOUBLE") else [])
 
 
+def extra_settings() -> Iterator[str]:
+    (table,) = ROOT.glob("broker/**/extra_configs.def")
+    for row in re.findall(r"^EXTRA_CONFIG\(.*", table.read_text(), re.M):
+        resource, key, default, description = re.fullmatch(r'EXTRA_CONFIG\(\w+, (\w+), "(.+?)", [^"]+"(.*?)", "(.*)"\)', row).groups()
+        yield entry(key, description, code(default), [f"a {resource.lower()} setting"])
+
+
 def anchor(heading: str) -> str:
-    return heading.lower().replace(".", "").replace(" ", "-")
+    return heading.lower().replace(".", "").replace("'", "").replace(" ", "-")
 
 
 def options_page(build: str) -> str:
@@ -129,6 +136,7 @@ def options_page(build: str) -> str:
         lengths = {heading: found.end() for heading, pattern in SECTIONS.items() if (found := re.match(pattern, key))}
         sections[max(lengths, key=lengths.get)].append(text)
     sections["Topic settings"] = list(topic_settings())
+    sections["Penstock's own topic and group settings"] = list(extra_settings())
     sections = {heading: entries for heading, entries in sections.items() if entries}
     contents = "".join(f"- [{heading}](#{anchor(heading)})\n" for heading in sections)
     return "\n".join([OPTIONS_HEAD, contents, *(f"## {heading}\n\n" + "\n".join(entries) for heading, entries in sections.items())])

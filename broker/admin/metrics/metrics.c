@@ -5,6 +5,7 @@
 #include "broker/admin/metrics/metrics_leaders.h"
 #include "broker/admin/metrics/metrics_partitions.h"
 #include "broker/admin/metrics/metrics_quorum.h"
+#include "broker/admin/metrics/metrics_relay.h"
 #include "broker/admin/metrics/metrics_replicas.h"
 #include "broker/admin/metrics/metrics_shares.h"
 #include "broker/admin/search/search.h"
@@ -297,6 +298,7 @@ void handle_get_metrics(struct http_call *call)
     }
     metrics_write_replicas(admin->api, to);
     metrics_write_quorum(admin->api->metadata, to);
+    metrics_write_relay(admin->api, to);
     metrics_write_health(admin->api, call->series, to);
     if (groups != NULL)
         metrics_write_groups(groups, to);

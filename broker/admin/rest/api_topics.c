@@ -1,5 +1,6 @@
 #include "broker/admin/rest/api_topics.h"
 
+#include "broker/admin/rest/topic_relay.h"
 #include "broker/admin/stats/series.h"
 #include "broker/admin/stats/topic_facts.h"
 #include "broker/http/api_read.h"
@@ -85,6 +86,7 @@ static void respond_topic(struct http_call *call, const struct metadata_topic *t
 
     json_open(&call->response_body, NULL, '{');
     put_topic(call, topic);
+    topic_relay_put(call->admin->api, topic, &call->response_body);
     json_open(&call->response_body, "operations", '[');
     for (int i = ACL_READ; i <= ACL_OPERATION_MAX; i++) {
         if ((operations & (int32_t)ACL_BIT(i)) != 0)

@@ -1,5 +1,6 @@
 #include "broker/api/admin/extra_changes.h"
 
+#include "broker/options/options.h"
 #include "broker/request/change_log.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
@@ -188,6 +189,7 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
 static bool check_extra_group(const struct extra_changes *changes, struct extra_change *change)
 {
     struct str topic = change->values[EXTRA_GROUP_DEAD_LETTERS_TOPIC];
+    const char *prefix = changes->call->env->options->errors_deadletterqueue_topic_name_prefix;
 
     if (change->resource->name.length == 0 || change->resource->name.length > EXTRA_GROUP_BYTES_MAX)
         return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
@@ -197,6 +199,13 @@ static bool check_extra_group(const struct extra_changes *changes, struct extra_
         return true;
     if (!authorize_linked(changes, change, EXTRA_GROUP_DEAD_LETTERS_TOPIC, ACL_WRITE, topic))
         return false;
+    if (topic.length < strlen(prefix) || memcmp(topic.at, prefix, strlen(prefix)) != 0)
+        return refuse_extras(
+            change->resource, KAFKA_INVALID_CONFIG,
+            arena_printf(changes->call->arena,
+                         "Invalid value %.*s for configuration errors.deadletterqueue.topic.name: "
+                         "The name must begin with %s (errors.deadletterqueue.topic.name.prefix)",
+                         STR_FORMAT(topic), prefix));
     return extra_config_number(changes->image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, topic) != 0 ||
            refuse_extras(
                change->resource, KAFKA_INVALID_CONFIG,

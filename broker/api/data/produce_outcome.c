@@ -23,6 +23,13 @@ static void set_record_errors(struct arena *arena, const struct partition *parti
 
     if (errors == NULL)
         return;
+    response->record_errors = errors;
+    response->record_errors_count = (int32_t)bad->count;
+    if (bad->text != NULL) { /* there is one record, and error_message has the same text */
+        errors[0].batch_index = bad->at[0].index;
+        errors[0].batch_index_error_message = str_of(bad->text);
+        return;
+    }
     buf_init(&shown, 4096);
     for (unsigned i = 0; i < bad->count; i++) {
         errors[i].batch_index = bad->at[i].index;
@@ -40,8 +47,6 @@ static void set_record_errors(struct arena *arena, const struct partition *parti
             buf_printf(&shown, "%sRecordError(batchIndex=%d, message='%.*s')", i > 0 ? ", " : "",
                        errors[i].batch_index, STR_FORMAT(errors[i].batch_index_error_message));
     }
-    response->record_errors = errors;
-    response->record_errors_count = (int32_t)bad->count;
     response->error_message =
         str_of(append->outcome == APPEND_INVALID_TIMESTAMP
                    ? INVALID_TIMESTAMP_TEXT

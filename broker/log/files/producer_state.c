@@ -551,6 +551,9 @@ void producer_state_settle(struct producer_state *state, int64_t high_watermark)
 static bool producer_is_expired(const struct producer_state *state, const struct producer *producer,
                                 int64_t now_ms)
 {
+    if (producer->id >= PRODUCER_IDS_PERMANENT ||
+        (producer->id >= PRODUCER_IDS_LASTING && producer->last_timestamp_ms > now_ms - PRODUCER_LASTING_MS))
+        return false;
     return producer->txn == NULL && producer->last_timestamp_ms <= now_ms &&
            now_ms - producer->last_timestamp_ms >= state->expiration_ms;
 }

@@ -12,7 +12,7 @@ class FaultyBroker(Broker):
             f.write(bytes(mmap.PAGESIZE))
         with open(path, "r+b") as f:
             self.order = mmap.mmap(f.fileno(), mmap.PAGESIZE)
-        super().__init__(name, settings, {"PENSTOCK_FAULTS": path})
+        super().__init__(name, settings, environment={"PENSTOCK_FAULTS": path})
 
     def fail(self, operation, path, error, after=0):
         """Makes the operation fail from the next matching call on, or once `after` more calls have succeeded."""

@@ -1,0 +1,459 @@
+/* README.md explains why these steps deliver each record exactly once. */
+#include "broker/relay/delivery.h"
+
+#include "broker/relay/outgoing.h"
+#include "broker/relay/problems.h"
+#include "broker/relay/timetable.h"
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+#define SAVE_AFTER_MS    1000       /* an idle partition writes its progress this long after a change */
+#define SAVE_AFTER_BYTES (64 << 20) /* bounds the search for the last progress record */
+#define POSTPONED_MS     5000       /* a record that the target would refuse is tried again after this time */
+#define POSTPONED_MAX    4096       /* in one step */
+
+enum delivery_state {
+    DELIVERY_CLOSED,     /* nothing is loaded */
+    DELIVERY_LOADING,    /* the progress records are being read */
+    DELIVERY_CONFIRMING, /* they may not be committed yet */
+    DELIVERY_IDLE,       /* there is no batch */
+    DELIVERY_CHOSEN,     /* the progress record is to be written */
+    DELIVERY_ANNOUNCING, /* it waits for the ISR */
+    DELIVERY_ANNOUNCED,  /* the batch is to be sent, perhaps again */
+    DELIVERY_SENDING,
+};
+
+struct delivery {
+    struct relay_task task;
+    enum delivery_state state;
+    struct timetable table;
+    /* The last stable offset at a time. Once the scan has reached it, the records due by then may go, because
+     * every cancellation from before that time is known. */
+    int64_t goal_offset;
+    int64_t goal_ms;
+    int64_t cleared_ms; /* -1: no goal was reached yet */
+    int64_t kept_from;  /* as given to log_keep_from */
+    int64_t save_at_us; /* 0: the last progress record is up to date */
+    int64_t postponed_until_us;
+
+    /* The batch is table.last; `entries` and table.last.offsets have room for `room` records. */
+    struct due_entry *entries;
+    uint32_t room;
+    bool has_producer; /* table.last names a producer that only this task has used, and its next sequence */
+    int32_t sent_count;
+    struct internal_produce produce;
+};
+
+static struct delivery *delivery_of(struct relay_task *task)
+{
+    return CONTAINER_OF(task, struct delivery, task);
+}
+
+static int64_t delivery_wall_ms(const struct delivery *delivery)
+{
+    return clock_wall_ms(delivery->task.context->env.clock);
+}
+
+static int64_t delivery_clock_us(const struct delivery *delivery)
+{
+    return clock_monotonic_us(delivery->task.context->env.clock);
+}
+
+static struct relay_origin origin_of_delivery(const struct delivery *delivery)
+{
+    return (struct relay_origin){partition_topic(delivery->task.own.partition),
+                                 delivery->task.own.partition->index};
+}
+
+static void close_delivery(struct relay_task *task)
+{
+    struct delivery *delivery = delivery_of(task);
+
+    timetable_free(&delivery->table);
+    free(delivery->entries);
+    free(delivery->produce.batch);
+    memset(&delivery->state, 0, sizeof *delivery - offsetof(struct delivery, state));
+    atomic_store(&task->waiting, -1);
+    atomic_store(&task->next_due_ms, INT64_MAX);
+}
+
+/* Everything can be loaded from the log again, so no step has to undo anything. */
+static int64_t restart_delivery(struct delivery *delivery, const char *problem)
+{
+    close_delivery(&delivery->task);
+    return relay_task_retry(&delivery->task, problem);
+}
+
+/* Memory follows the size of the batches, because most partitions deliver few records at a time. */
+static bool resize_delivery_batch(struct delivery *delivery, uint32_t room)
+{
+    struct due_entry *entries = reallocarray(delivery->entries, room, sizeof *entries);
+    int64_t *offsets =
+        entries == NULL ? NULL : reallocarray(delivery->table.last.offsets, room, sizeof *offsets);
+
+    if (entries != NULL)
+        delivery->entries = entries;
+    if (offsets == NULL)
+        return false;
+    delivery->table.last.offsets = offsets;
+    delivery->room = room;
+    return true;
+}
+
+/* Called when table.last is committed. */
+static void release_delivered(struct delivery *delivery, struct log *log)
+{
+    const struct timetable *table = &delivery->table;
+
+    /* A progress record that says that everything before it is done is not needed itself. */
+    delivery->kept_from = table->last.floor + (table->last.floor == table->last_offset);
+    log_keep_from(log, delivery->kept_from);
+    delivery->state = table->last.count > 0 ? DELIVERY_ANNOUNCED : DELIVERY_IDLE;
+}
+
+/* ---- loading ---- */
+
+static int64_t load_delivery(struct delivery *delivery, struct log *log)
+{
+    struct relay_context *context = delivery->task.context;
+    struct timetable *table = &delivery->table;
+    enum pst_status status = PST_OK;
+    bool is_done = false;
+
+    if (delivery->state == DELIVERY_CLOSED)
+        status = timetable_open(table, log, context->files, delivery->task.route.default_delay_ms);
+    delivery->state = DELIVERY_LOADING;
+    if (status == PST_OK)
+        status = timetable_load(table, log, &context->chunk, &is_done);
+    if (status == PST_OK && is_done && !resize_delivery_batch(delivery, table->last.count + 1))
+        status = PST_NOMEM;
+    if (status != PST_OK)
+        return restart_delivery(delivery, relay_read_problem(status));
+    for (uint32_t i = 0; is_done && i < table->last.count; i++)
+        delivery->entries[i] = (struct due_entry){.due_ms = -1, .offset = table->last.offsets[i]};
+    if (is_done)
+        delivery->state = DELIVERY_CONFIRMING;
+    delivery->cleared_ms = delivery->goal_ms = -1;
+    return TASK_NOW;
+}
+
+static int64_t confirm_delivery(struct delivery *delivery, struct log *log)
+{
+    struct partition *partition = delivery->task.own.partition;
+    struct log_offsets offsets;
+
+    if (!partition_leader_offsets(partition, log, &offsets) ||
+        offsets.high_watermark < delivery->table.load_end ||
+        partition_leader_epoch(partition) != delivery->task.leader_epoch)
+        return SAVE_AFTER_MS; /* a new high watermark ends the wait earlier */
+    release_delivered(delivery, log);
+    if (delivery->kept_from < offsets.start)
+        delivery->kept_from = offsets.start;
+    return TASK_NOW;
+}
+
+/* ---- choosing a batch ---- */
+
+static enum pst_status scan_waiting(struct delivery *delivery, struct log *log)
+{
+    enum pst_status status = PST_OK;
+
+    if (delivery->goal_ms < 0) {
+        delivery->goal_ms = delivery_wall_ms(delivery); /* the time first */
+        delivery->goal_offset = log_offsets(log).last_stable;
+    }
+    if (delivery->table.scanned < delivery->goal_offset)
+        status = timetable_scan(&delivery->table, log, &delivery->task.context->chunk, delivery->goal_offset);
+    if (status == PST_OK && delivery->table.scanned >= delivery->goal_offset) {
+        delivery->cleared_ms = delivery->goal_ms;
+        delivery->goal_ms = -1;
+    }
+    return status;
+}
+
+/* A record that the target would refuse must not hold up the others. */
+static enum pst_status postpone_record(struct delivery *delivery, struct due_entry *entry, int16_t error)
+{
+    entry->due_ms = delivery_wall_ms(delivery) + POSTPONED_MS;
+    delivery->postponed_until_us = delivery_clock_us(delivery) + 2 * POSTPONED_MS * 1000;
+    relay_task_report(&delivery->task, relay_target_problem(error));
+    return due_queue_add(delivery->table.queue, entry);
+}
+
+static enum pst_status choose_due_records(struct delivery *delivery, struct log *log, int64_t until_ms)
+{
+    struct timetable *table = &delivery->table;
+    struct relay_origin origin = origin_of_delivery(delivery);
+    struct log_config config = log_config_of(log);
+    int64_t limit = config.scheduled_bytes_max - RECORD_BATCH_HEADER_BYTES;
+    int64_t batch_bytes = 0;
+    const struct due_entry *first;
+
+    for (unsigned postponed = 0; table->last.count < PROGRESS_OFFSETS_MAX && postponed < POSTPONED_MAX;) {
+        enum pst_status status = timetable_first(table, 0, &first);
+        struct due_entry entry;
+        int64_t bytes;
+
+        if (status != PST_OK || first == NULL || first->due_ms > until_ms)
+            return status == PST_AGAIN ? PST_OK : status;
+        entry = *first;
+        bytes = entry.length + (int64_t)relay_added_bytes(&origin);
+        if (batch_bytes > 0 && (batch_bytes + bytes > limit || batch_bytes + bytes > OUTGOING_BYTES))
+            break;
+        if (table->last.count == delivery->room && !resize_delivery_batch(delivery, 2 * delivery->room))
+            return PST_NOMEM;
+        status = due_queue_pop(table->queue);
+        if (status == PST_OK && (bytes > limit || (config.scheduled_keys && !entry.has_key))) {
+            status = postpone_record(delivery, &entry,
+                                     bytes > limit ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_INVALID_RECORD);
+            postponed++;
+        } else {
+            offset_set_remove(&table->waiting, entry.offset);
+            delivery->entries[table->last.count] = entry;
+            table->last.offsets[table->last.count++] = entry.offset;
+            batch_bytes += bytes;
+        }
+        if (status != PST_OK)
+            return status;
+    }
+    return PST_OK;
+}
+
+static int64_t lowest_undelivered(const struct delivery *delivery)
+{
+    const struct timetable *table = &delivery->table;
+    int64_t lowest = offset_set_first(&table->waiting);
+
+    for (uint32_t i = 0; i < table->last.count; i++)
+        lowest = table->last.offsets[i] < lowest ? table->last.offsets[i] : lowest;
+    return lowest < table->scanned ? lowest : table->scanned;
+}
+
+/* Returns the milliseconds until a progress record without a batch should be written. */
+static int64_t time_to_save(struct delivery *delivery)
+{
+    int64_t now_us = delivery_clock_us(delivery);
+
+    if (delivery->save_at_us == 0 && (lowest_undelivered(delivery) > delivery->kept_from ||
+                                      delivery->table.scanned_bytes >= SAVE_AFTER_BYTES))
+        delivery->save_at_us = now_us + SAVE_AFTER_MS * 1000;
+    return delivery->save_at_us == 0        ? TASK_NEVER
+           : delivery->save_at_us <= now_us ? TASK_NOW
+                                            : (delivery->save_at_us - now_us + 999) / 1000;
+}
+
+static const char *route_problem(const struct relay_route *route)
+{
+    return route->is_cyclic                 ? relay_cycle_problem
+           : uuid_is_zero(&route->other_id) ? relay_target_problem(KAFKA_UNKNOWN_TOPIC_ID)
+                                            : NULL;
+}
+
+static int64_t look_for_due_records(struct delivery *delivery, struct log *log)
+{
+    const char *problem = route_problem(&delivery->task.route);
+    bool has_postponed = delivery_clock_us(delivery) < delivery->postponed_until_us;
+    int64_t now_ms = delivery_wall_ms(delivery);
+    const struct due_entry *first = NULL;
+    enum pst_status status = timetable_first(&delivery->table, log_offsets(log).start, &first);
+    int64_t due_ms = status != PST_OK || first == NULL ? INT64_MAX : first->due_ms;
+    int64_t wait_ms;
+
+    if (status == PST_AGAIN || (status == PST_OK && delivery->cleared_ms < 0))
+        return TASK_NOW;
+    atomic_store(&delivery->task.next_due_ms, due_ms);
+    if (status == PST_OK && problem == NULL && due_ms <= now_ms)
+        status =
+            choose_due_records(delivery, log, now_ms < delivery->cleared_ms ? now_ms : delivery->cleared_ms);
+    if (status != PST_OK)
+        return restart_delivery(delivery, relay_read_problem(status));
+    wait_ms = delivery->table.last.count > 0 ? TASK_NOW : time_to_save(delivery);
+    if (wait_ms == TASK_NOW) {
+        delivery->state = DELIVERY_CHOSEN;
+        return TASK_NOW;
+    }
+    if (problem != NULL || (!has_postponed && due_ms > now_ms))
+        relay_task_report(&delivery->task, problem);
+    if (problem == NULL && due_ms != INT64_MAX && due_ms - now_ms < wait_ms)
+        wait_ms = due_ms > now_ms ? due_ms - now_ms : TASK_NOW;
+    return has_postponed && wait_ms > POSTPONED_MS ? POSTPONED_MS : wait_ms;
+}
+
+/* ---- announcing it ---- */
+
+/* A sequence number means something only in one partition, and only to the task that has counted it. */
+static void address_batch(struct delivery *delivery)
+{
+    const struct relay_route *route = &delivery->task.route;
+    struct relay_progress *batch = &delivery->table.last;
+
+    if (!delivery->has_producer || !uuid_equal(&batch->target_id, &route->other_id) ||
+        batch->target_partition != route->other_partition ||
+        batch->base_sequence > INT32_MAX - (int32_t)PROGRESS_OFFSETS_MAX) {
+        struct uuid random = uuid_random();
+
+        batch->producer_id =
+            PRODUCER_IDS_LASTING | (int64_t)(load_be64(random.bytes + 8) & PRODUCER_ID_OWN_MASK);
+        batch->base_sequence = 0;
+    }
+    batch->target_id = route->other_id;
+    batch->target_partition = route->other_partition;
+    delivery->has_producer = true;
+}
+
+static int64_t announce_batch(struct delivery *delivery)
+{
+    struct timetable *table = &delivery->table;
+    const char *problem = table->last.count > 0 ? route_problem(&delivery->task.route) : NULL;
+    struct str record;
+    int16_t error;
+
+    if (problem != NULL)
+        return relay_task_retry(&delivery->task, problem);
+    if (table->last.count > 0)
+        address_batch(delivery);
+    table->last.floor = lowest_undelivered(delivery);
+    if (relay_progress_encode(&table->last, delivery_wall_ms(delivery), delivery->task.context->builder,
+                              &record) != PST_OK)
+        return relay_task_retry(&delivery->task, relay_read_problem(PST_NOMEM));
+    error = relay_task_append(&delivery->task, record, &table->last_offset);
+    if (error != KAFKA_NONE)
+        return relay_task_retry(&delivery->task, relay_progress_problem(error));
+    table->scanned_bytes = 0;
+    delivery->save_at_us = 0;
+    delivery->state = DELIVERY_ANNOUNCING;
+    return TASK_NEVER;
+}
+
+/* ---- sending it ---- */
+
+static void end_delivery_produce(struct internal_produce *produce, int16_t error)
+{
+    relay_task_complete(&CONTAINER_OF(produce, struct delivery, produce)->task, error);
+}
+
+static int64_t finish_batch_delivery(struct delivery *delivery)
+{
+    struct relay_task *task = &delivery->task;
+    struct relay_progress *batch = &delivery->table.last;
+    int64_t now_ms = delivery_wall_ms(delivery);
+
+    for (uint32_t i = batch->count; i-- > 0 && delivery->entries[i].due_ms >= 0;) {
+        int64_t late_ms = now_ms > delivery->entries[i].due_ms ? now_ms - delivery->entries[i].due_ms : 0;
+
+        durations_note(&task->context->lateness, late_ms * 1000);
+        if (i == 0)
+            atomic_store(&task->lateness_ms, late_ms);
+    }
+    atomic_fetch_add(&task->moved, delivery->sent_count);
+    if (delivery_clock_us(delivery) >= delivery->postponed_until_us)
+        relay_task_report(task, NULL);
+    delivery->has_producer &= (uint32_t)delivery->sent_count == batch->count;
+    if (delivery->has_producer)
+        batch->base_sequence += delivery->sent_count;
+    batch->count = 0;
+    delivery->save_at_us = delivery_clock_us(delivery) + SAVE_AFTER_MS * 1000;
+    delivery->state = DELIVERY_IDLE;
+    return TASK_NOW;
+}
+
+static int64_t send_announced_batch(struct delivery *delivery, struct log *log)
+{
+    struct relay_context *context = delivery->task.context;
+    const struct relay_progress *batch = &delivery->table.last;
+    const struct record_batch_settings settings = {
+        .producer_id = batch->producer_id, .base_sequence = batch->base_sequence, .size_max = INT32_MAX};
+    struct relay_origin origin = origin_of_delivery(delivery);
+    struct str bytes = str_null();
+    enum pst_status status;
+    uint8_t *copy = NULL;
+
+    record_batch_builder_reset(context->builder, &settings);
+    status = relay_add_due(context->builder, &origin, log, delivery->entries, batch->count,
+                           delivery_wall_ms(delivery));
+    delivery->sent_count = record_batch_builder_count(context->builder);
+    if (status == PST_OK && delivery->sent_count == 0)
+        return finish_batch_delivery(delivery);
+    if (status == PST_OK)
+        status = record_batch_builder_finish(context->builder, &bytes);
+    if (status == PST_OK)
+        copy = malloc(bytes.length);
+    if (copy == NULL)
+        return relay_task_retry(&delivery->task, relay_read_problem(status == PST_OK ? PST_NOMEM : status));
+    delivery->produce = (struct internal_produce){.topic_id = batch->target_id,
+                                                  .partition = batch->target_partition,
+                                                  .batch = memcpy(copy, bytes.at, bytes.length),
+                                                  .batch_bytes = (uint32_t)bytes.length,
+                                                  .done = end_delivery_produce};
+    delivery->state = DELIVERY_SENDING;
+    relay_task_begin(&delivery->task);
+    internal_produce(&context->env, &delivery->produce);
+    return TASK_NEVER;
+}
+
+static int64_t judge_sent_batch(struct delivery *delivery)
+{
+    int16_t error = delivery->task.error;
+    bool is_out_of_order =
+        error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER || error == KAFKA_INVALID_PRODUCER_EPOCH;
+
+    free(delivery->produce.batch);
+    delivery->produce.batch = NULL;
+    /* If DeleteRecords has shortened the batch, the target does not recognize it as a duplicate. */
+    if (error == KAFKA_NONE ||
+        (is_out_of_order && (uint32_t)delivery->sent_count < delivery->table.last.count))
+        return finish_batch_delivery(delivery);
+    delivery->state = DELIVERY_ANNOUNCED;
+    if (is_out_of_order || error == KAFKA_UNKNOWN_TOPIC_ID) {
+        /* The target has lost earlier batches, or is gone. No attempt can have arrived, or still arrive. */
+        delivery->has_producer = false;
+        delivery->state = DELIVERY_CHOSEN;
+    }
+    return relay_task_retry(&delivery->task, relay_target_problem(error));
+}
+
+/* ---- one step ---- */
+
+static int64_t advance_delivery(struct delivery *delivery, struct log *log)
+{
+    if (delivery->state == DELIVERY_ANNOUNCING && delivery->task.error != KAFKA_NONE)
+        return restart_delivery(delivery, relay_progress_problem(delivery->task.error));
+    if (delivery->state == DELIVERY_ANNOUNCING)
+        release_delivered(delivery, log);
+    switch (delivery->state) {
+    case DELIVERY_CHOSEN:
+        return announce_batch(delivery);
+    case DELIVERY_ANNOUNCED:
+        return send_announced_batch(delivery, log);
+    case DELIVERY_SENDING:
+        return judge_sent_batch(delivery);
+    default:
+        return look_for_due_records(delivery, log);
+    }
+}
+
+static int64_t step_delivery(struct relay_task *task, struct log *log)
+{
+    struct delivery *delivery = delivery_of(task);
+    const struct timetable *table = &delivery->table;
+    enum pst_status status;
+    int64_t wait_ms;
+
+    if (delivery->state < DELIVERY_CONFIRMING)
+        return load_delivery(delivery, log);
+    if (delivery->state == DELIVERY_CONFIRMING)
+        return confirm_delivery(delivery, log);
+    status = scan_waiting(delivery, log);
+    if (status != PST_OK)
+        return restart_delivery(delivery, relay_read_problem(status));
+    wait_ms = advance_delivery(delivery, log);
+    if (delivery->state == DELIVERY_CLOSED)
+        return wait_ms;
+    if (delivery->cleared_ms >= 0)
+        atomic_store(&task->waiting, table->waiting.count + table->last.count);
+    return table->scanned < log_offsets(log).last_stable ? TASK_NOW : wait_ms;
+}
+
+const struct relay_task_kind relay_delivery_kind = {
+    .size_bytes = sizeof(struct delivery), .step = step_delivery, .free = close_delivery};

@@ -1,0 +1,67 @@
+#include "broker/relay/problems.h"
+
+#include "protocol/error_codes.h"
+
+const char relay_cycle_problem[] =
+    "the topics form a cycle; remove one penstock.deliver.to or penstock.copy.of";
+
+const char *relay_target_problem(int16_t error)
+{
+    switch (error) {
+    case KAFKA_UNKNOWN_TOPIC_ID:
+        return "the target topic does not exist; create it, or change penstock.deliver.to";
+    case KAFKA_TOPIC_AUTHORIZATION_FAILED:
+        return "the brokers' own user may not write to the target; allow it Write on that topic";
+    case KAFKA_MESSAGE_TOO_LARGE:
+    case KAFKA_RECORD_LIST_TOO_LARGE:
+        return "a record is too large for the target; raise its max.message.bytes and segment.bytes";
+    case KAFKA_INVALID_RECORD:
+        return "the target is compacted and a record has no key; change its cleanup.policy, or cancel the "
+               "record";
+    case KAFKA_INVALID_TIMESTAMP:
+        return "the target refuses this broker's time; set the clocks right";
+    case KAFKA_KAFKA_STORAGE_ERROR:
+        return "the target's disk is full or has failed";
+    case KAFKA_NOT_ENOUGH_REPLICAS:
+    case KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND:
+    case KAFKA_REQUEST_TIMED_OUT:
+        return "the target has too few in-sync replicas";
+    default:
+        return "the target's leader is not available";
+    }
+}
+
+const char *relay_source_problem(int16_t error)
+{
+    switch (error) {
+    case KAFKA_UNKNOWN_TOPIC_ID:
+        return "the source topic does not exist; create it, or change penstock.copy.of";
+    case KAFKA_TOPIC_AUTHORIZATION_FAILED:
+        return "the brokers' own user may not read the source; allow it Read on that topic";
+    case KAFKA_OFFSET_OUT_OF_RANGE:
+        return "the source has lost records that were copied; copying continues when it reaches that offset "
+               "again";
+    case KAFKA_CORRUPT_MESSAGE:
+    case KAFKA_KAFKA_STORAGE_ERROR:
+        return "the source's log cannot be read";
+    default:
+        return "the source's leader is not available";
+    }
+}
+
+const char *relay_progress_problem(int16_t error)
+{
+    return error == KAFKA_KAFKA_STORAGE_ERROR   ? "the waiting topic's disk is full or has failed"
+           : error == KAFKA_NOT_ENOUGH_REPLICAS ? "the waiting topic has too few in-sync replicas"
+                                                : "the waiting topic accepts no writes";
+}
+
+const char *relay_read_problem(enum pst_status status)
+{
+    return status == PST_CORRUPT
+               ? "the source's log is damaged; repair it, or delete the records up to the damage"
+           : status == PST_UNSUPPORTED
+               ? "a later version of Penstock has written the progress; upgrade this broker"
+           : status == PST_NOMEM || status == PST_AGAIN ? "memory or file descriptors are short"
+                                                        : "the source's log cannot be read";
+}

@@ -1,0 +1,17 @@
+/* The texts that say why records do not move. All are static. */
+#ifndef PENSTOCK_BROKER_RELAY_PROBLEMS_H
+#define PENSTOCK_BROKER_RELAY_PROBLEMS_H
+
+#include "common/status.h"
+
+#include <stdint.h>
+
+extern const char relay_cycle_problem[];
+
+/* `error` is a Kafka error code. */
+const char *relay_target_problem(int16_t error);
+const char *relay_source_problem(int16_t error);
+const char *relay_progress_problem(int16_t error);
+const char *relay_read_problem(enum pst_status status);
+
+#endif

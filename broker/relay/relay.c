@@ -1,0 +1,430 @@
+/* The thread, and the choice of its tasks from the metadata. */
+#include "broker/relay/relay.h"
+
+#include "broker/partition/registry.h"
+#include "broker/relay/copy.h"
+#include "broker/relay/delivery.h"
+#include "broker/relay/links.h"
+#include "common/hashmap.h"
+#include "common/os/logger.h"
+#include "common/os/thread.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define REPLAN_US      100000 /* after a partition was not ready for its task */
+#define CLOCK_CHECK_MS 250    /* how soon a jump of the wall clock is noticed */
+#define CLOCK_JUMP_MS  5
+
+/* Has no padding, because its bytes are a key. */
+struct task_key {
+    struct uuid topic_id; /* of the owning partition */
+    int32_t partition;
+    int32_t source_partition; /* of a copy; -1 for a delivery */
+};
+
+/* A task that the metadata calls for. */
+struct planned_task {
+    struct list link;
+    struct task_key key;
+    struct relay_task *task; /* NULL: the partition is not ready */
+    unsigned plan;           /* the last plan that had it */
+    char topic[];
+};
+
+struct relay {
+    struct relay_context context;
+    struct mail replan;
+    _Atomic bool is_replan_posted;
+    _Atomic bool is_stopping;
+    pthread_mutex_t lock; /* guards the next two fields and each `task`; only the thread changes the list */
+    bool is_started;
+    struct list planned;
+    pthread_t thread;
+    struct mail stop;
+
+    /* the thread's own */
+    struct hashmap *by_key;
+    unsigned plan;
+    int64_t replan_at_us;
+    int64_t clock_gap_ms; /* the wall clock minus the monotonic one */
+};
+
+/* ---- planning ---- */
+
+static void replace_planned_task(struct relay *relay, struct planned_task *planned, struct relay_task *task)
+{
+    struct relay_task *old = planned->task;
+
+    pthread_mutex_lock(&relay->lock);
+    planned->task = task;
+    pthread_mutex_unlock(&relay->lock);
+    if (old != NULL)
+        relay_task_release(old);
+}
+
+static void replan_soon(struct relay *relay)
+{
+    if (relay->replan_at_us == INT64_MAX)
+        relay->replan_at_us = clock_monotonic_us(relay->context.env.clock) + REPLAN_US;
+}
+
+static struct planned_task *find_planned_task(struct relay *relay, const struct task_key *key,
+                                              const char *topic)
+{
+    struct planned_task *planned = hashmap_get(relay->by_key, str_of_bytes(key, sizeof *key));
+
+    if (planned != NULL)
+        return planned;
+    planned = calloc(1, sizeof *planned + strlen(topic) + 1);
+    if (planned == NULL || heap_reserve(&relay->context.timers, hashmap_count(relay->by_key) + 1) != PST_OK ||
+        hashmap_put(relay->by_key, str_of_bytes(key, sizeof *key), planned) != PST_OK) {
+        free(planned);
+        return NULL;
+    }
+    planned->key = *key;
+    memcpy(planned->topic, topic, strlen(topic));
+    pthread_mutex_lock(&relay->lock);
+    list_push_back(&relay->planned, &planned->link);
+    pthread_mutex_unlock(&relay->lock);
+    return planned;
+}
+
+static struct relay_task *start_relay_task(struct relay *relay, const struct task_key *key,
+                                           const struct relay_route *route)
+{
+    struct partition *partition;
+    int32_t leader_epoch;
+
+    if (registry_find_by_id(relay->context.env.registry, &key->topic_id, key->partition, &partition) !=
+        PST_OK)
+        return NULL;
+    leader_epoch = partition_leader_epoch(partition);
+    if (partition_is_led(partition))
+        return relay_task_new(key->source_partition < 0 ? &relay_delivery_kind : &relay_copy_kind,
+                              &relay->context, partition, leader_epoch, route);
+    partition_unref(partition);
+    return NULL;
+}
+
+static void plan_relay_task(struct relay *relay, const struct metadata_topic *owner, int32_t partition,
+                            int32_t source_partition, const struct relay_route *route)
+{
+    const struct internal_producer *env = &relay->context.env;
+    struct task_key key = {owner->id, partition, source_partition};
+    struct planned_task *planned;
+    struct relay_task *task;
+
+    if (env->peers != NULL && owner->partitions[partition]->leader != env->node_id)
+        return;
+    planned = find_planned_task(relay, &key, owner->name);
+    if (planned == NULL) {
+        replan_soon(relay);
+        return;
+    }
+    planned->plan = relay->plan;
+    task = planned->task;
+    if (task != NULL && !task->has_ended && task->route.default_delay_ms == route->default_delay_ms &&
+        (source_partition < 0 || uuid_equal(&task->route.other_id, &route->other_id))) {
+        task->route = *route;
+        relay_task_prod(task); /* the other topic may have a new leader or new settings */
+        return;
+    }
+    replace_planned_task(relay, planned, NULL);
+    replace_planned_task(relay, planned, start_relay_task(relay, &key, route));
+    if (planned->task == NULL)
+        replan_soon(relay);
+}
+
+/* Partition n of the source goes to partition n of the target, modulo the target's count. */
+static void plan_relay_link(struct relay *relay, const struct metadata_image *image,
+                            const struct relay_link *link, bool is_cyclic)
+{
+    const struct metadata_topic *from = metadata_topic_find(image, link->from);
+    const struct metadata_topic *to = metadata_topic_find(image, link->to);
+    bool has_target = to != NULL && to->partition_count > 0;
+    struct relay_route route = {.is_cyclic = is_cyclic};
+
+    if (link->setting == EXTRA_TOPIC_DELIVER_TO) {
+        route.default_delay_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_DELAY_MS, link->from);
+        if (has_target)
+            route.other_id = to->id;
+        for (int32_t i = 0; from != NULL && i < from->partition_count; i++) {
+            route.other_partition = has_target ? i % to->partition_count : 0;
+            plan_relay_task(relay, from, i, -1, &route);
+        }
+    } else if (has_target) {
+        if (from != NULL)
+            route.other_id = from->id;
+        /* Without a source, one task reports that. */
+        for (; route.other_partition < (from == NULL ? 1 : from->partition_count); route.other_partition++)
+            plan_relay_task(relay, to, route.other_partition % to->partition_count, route.other_partition,
+                            &route);
+    }
+}
+
+static void drop_unplanned_tasks(struct relay *relay)
+{
+    LIST_FOR_EACH (link, &relay->planned) {
+        struct planned_task *planned = CONTAINER_OF(link, struct planned_task, link);
+
+        if (planned->plan == relay->plan)
+            continue;
+        replace_planned_task(relay, planned, NULL);
+        hashmap_remove(relay->by_key, str_of_bytes(&planned->key, sizeof planned->key));
+        pthread_mutex_lock(&relay->lock);
+        list_remove(link);
+        pthread_mutex_unlock(&relay->lock);
+        free(planned);
+    }
+}
+
+/* Requests refuse a cycle, but two brokers can each accept one half of it at the same time. */
+static void plan_relay_tasks(struct relay *relay)
+{
+    const struct metadata_image *image = metadata_acquire(relay->context.env.metadata);
+    struct relay_links links;
+
+    relay->replan_at_us = INT64_MAX;
+    if (relay_links_read(&links, image)) {
+        relay->plan++;
+        for (unsigned i = 0; i < links.count; i++)
+            plan_relay_link(relay, image, &links.at[i],
+                            relay_links_reach(&links, links.at[i].to, links.at[i].from));
+        drop_unplanned_tasks(relay);
+    } else {
+        replan_soon(relay);
+    }
+    relay_links_free(&links);
+    metadata_release(image);
+}
+
+/* ---- the thread ---- */
+
+static void deliver_relay_replan(struct mail *mail)
+{
+    struct relay *relay = CONTAINER_OF(mail, struct relay, replan);
+
+    atomic_store(&relay->is_replan_posted, false);
+    relay->replan_at_us = 0;
+}
+
+static void deliver_relay_stop(struct mail *mail)
+{
+    (void)mail; /* it only ends the wait */
+}
+
+/* Timers run on the monotonic clock, but records are due by the wall clock. */
+static void follow_wall_clock(struct relay *relay, int64_t now_us)
+{
+    int64_t gap_ms = clock_wall_ms(relay->context.env.clock) - now_us / 1000;
+
+    if (llabs(gap_ms - relay->clock_gap_ms) < CLOCK_JUMP_MS)
+        return;
+    relay->clock_gap_ms = gap_ms;
+    LIST_FOR_EACH (link, &relay->planned) {
+        struct relay_task *task = CONTAINER_OF(link, struct planned_task, link)->task;
+
+        if (task != NULL)
+            relay_task_prod(task);
+    }
+}
+
+static void *run_relay(void *arg)
+{
+    struct relay *relay = arg;
+    struct relay_context *context = &relay->context;
+
+    pthread_setname_np(pthread_self(), "relay");
+    while (!atomic_load(&relay->is_stopping)) {
+        int64_t now_us = clock_monotonic_us(context->env.clock);
+        int64_t wait_ms;
+
+        follow_wall_clock(relay, now_us);
+        if (relay->replan_at_us <= now_us)
+            plan_relay_tasks(relay);
+        wait_ms = relay_tasks_run(context);
+        if (context->has_ended_task)
+            replan_soon(relay);
+        context->has_ended_task = false;
+        if (relay->replan_at_us != INT64_MAX && wait_ms > REPLAN_US / 1000)
+            wait_ms = REPLAN_US / 1000;
+        if (wait_ms != TASK_NOW)
+            mailbox_wait(context->mailbox, wait_ms == TASK_NEVER
+                                               ? -1
+                                               : (int)(wait_ms < CLOCK_CHECK_MS ? wait_ms : CLOCK_CHECK_MS));
+        mailbox_deliver(context->mailbox);
+    }
+    relay->plan++;
+    drop_unplanned_tasks(relay);
+    return NULL;
+}
+
+/* The caller holds the lock. */
+static bool start_relay_thread(struct relay *relay)
+{
+    struct relay_context *context = &relay->context;
+
+    if (context->builder == NULL)
+        context->builder = record_batch_builder_new();
+    if (relay->by_key == NULL)
+        relay->by_key = hashmap_new();
+    return context->builder != NULL && relay->by_key != NULL &&
+           (context->mailbox != NULL || mailbox_new(&context->mailbox) == PST_OK) &&
+           thread_start_without_signals(&relay->thread, run_relay, relay);
+}
+
+static bool has_relay_links(const struct metadata_image *image)
+{
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
+        if (entry.which == EXTRA_TOPIC_DELIVER_TO || entry.which == EXTRA_TOPIC_COPY_OF)
+            return true;
+    }
+    return false;
+}
+
+void relay_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    struct relay *relay = arg;
+
+    if (delta != NULL && delta->topic_count == 0 && delta->config_count == 0)
+        return;
+    pthread_mutex_lock(&relay->lock);
+    if (!relay->is_started && !atomic_load(&relay->is_stopping) && has_relay_links(image)) {
+        relay->is_started = start_relay_thread(relay);
+        if (!relay->is_started)
+            LOG_ERROR("relay.failed",
+                      "reason=\"its thread cannot be started\" effect=\"no record is delivered or "
+                      "copied until a topic or a setting changes\"");
+    }
+    if (relay->is_started && !atomic_exchange(&relay->is_replan_posted, true))
+        mailbox_post(relay->context.mailbox, &relay->replan);
+    pthread_mutex_unlock(&relay->lock);
+}
+
+/* ---- lifecycle ---- */
+
+struct relay *relay_new(const struct internal_producer *env, const struct file_ops *files)
+{
+    struct relay *relay = calloc(1, sizeof *relay);
+
+    if (relay == NULL)
+        return NULL;
+    relay->context.env = *env;
+    relay->context.files = files;
+    relay_chunk_init(&relay->context.chunk);
+    relay->replan.deliver = deliver_relay_replan;
+    relay->stop.deliver = deliver_relay_stop;
+    pthread_mutex_init(&relay->lock, NULL);
+    list_init(&relay->planned);
+    return relay;
+}
+
+void relay_stop(struct relay *relay)
+{
+    bool is_started;
+
+    if (relay == NULL)
+        return;
+    pthread_mutex_lock(&relay->lock);
+    atomic_store(&relay->is_stopping, true);
+    is_started = relay->is_started;
+    pthread_mutex_unlock(&relay->lock);
+    if (!is_started)
+        return;
+    mailbox_post(relay->context.mailbox, &relay->stop);
+    pthread_join(relay->thread, NULL);
+}
+
+void relay_free(struct relay *relay)
+{
+    if (relay == NULL)
+        return;
+    if (relay->context.mailbox != NULL) {
+        mailbox_deliver(relay->context.mailbox); /* frees the tasks that had mail or an operation */
+        mailbox_free(relay->context.mailbox, NULL);
+    }
+    heap_free(&relay->context.timers);
+    relay_chunk_free(&relay->context.chunk);
+    record_batch_builder_free(relay->context.builder);
+    hashmap_free(relay->by_key);
+    pthread_mutex_destroy(&relay->lock);
+    free(relay);
+}
+
+/* ---- status ---- */
+
+static int compare_relay_statuses(const void *a, const void *b)
+{
+    const struct relay_status *first = a;
+    const struct relay_status *second = b;
+    int order = strcmp(first->topic, second->topic);
+
+    return order != 0 ? order : first->is_copy - second->is_copy;
+}
+
+static void read_planned_status(const struct planned_task *planned, struct relay_status *ret)
+{
+    struct relay_task *task = planned->task;
+
+    *ret = (struct relay_status){.is_copy = planned->key.source_partition >= 0,
+                                 .partitions = 1,
+                                 .waiting = task == NULL ? -1 : atomic_load(&task->waiting),
+                                 .next_due_ms = task == NULL ? INT64_MAX : atomic_load(&task->next_due_ms),
+                                 .moved = task == NULL ? 0 : atomic_load(&task->moved),
+                                 .lateness_ms = task == NULL ? -1 : atomic_load(&task->lateness_ms),
+                                 .problem = task == NULL ? NULL : atomic_load(&task->problem)};
+    snprintf(ret->topic, sizeof ret->topic, "%s", planned->topic);
+}
+
+static void add_relay_status(struct relay_status *sum, const struct relay_status *part)
+{
+    sum->partitions++;
+    sum->waiting = sum->waiting < 0 || part->waiting < 0 ? -1 : sum->waiting + part->waiting;
+    sum->next_due_ms = part->next_due_ms < sum->next_due_ms ? part->next_due_ms : sum->next_due_ms;
+    sum->moved += part->moved;
+    sum->lateness_ms = part->lateness_ms > sum->lateness_ms ? part->lateness_ms : sum->lateness_ms;
+    sum->problem = sum->problem != NULL ? sum->problem : part->problem;
+}
+
+static bool is_task_of_topic(const struct list *link, const struct uuid *topic_id)
+{
+    const struct planned_task *planned = CONTAINER_OF(link, const struct planned_task, link);
+
+    return topic_id == NULL || uuid_equal(&planned->key.topic_id, topic_id);
+}
+
+struct relay_status *relay_statuses(struct relay *relay, const struct uuid *topic_id, unsigned *ret_count)
+{
+    struct relay_status *all;
+    unsigned count = 0;
+
+    pthread_mutex_lock(&relay->lock);
+    LIST_FOR_EACH (link, &relay->planned)
+        count += is_task_of_topic(link, topic_id);
+    all = count == 0 ? NULL : calloc(count, sizeof *all);
+    count = 0;
+    LIST_FOR_EACH (link, &relay->planned) {
+        if (all != NULL && is_task_of_topic(link, topic_id))
+            read_planned_status(CONTAINER_OF(link, struct planned_task, link), &all[count++]);
+    }
+    pthread_mutex_unlock(&relay->lock);
+    *ret_count = 0;
+    if (all == NULL)
+        return NULL;
+    qsort(all, count, sizeof *all, compare_relay_statuses);
+    for (unsigned i = 0; i < count; i++) {
+        if (i > 0 && compare_relay_statuses(&all[*ret_count - 1], &all[i]) == 0)
+            add_relay_status(&all[*ret_count - 1], &all[i]);
+        else
+            all[(*ret_count)++] = all[i];
+    }
+    return all;
+}
+
+const struct durations *relay_lateness(const struct relay *relay)
+{
+    return &relay->context.lateness;
+}

@@ -1,0 +1,41 @@
+/* Reads committed records from a partition that another broker leads, as a consumer with this broker's
+ * principal. Thread: any. */
+#ifndef PENSTOCK_BROKER_RELAY_REMOTE_READ_H
+#define PENSTOCK_BROKER_RELAY_REMOTE_READ_H
+
+#include "broker/peers/peers.h"
+#include "broker/relay/chunk.h"
+
+#include "msg/fetch.h"
+#include "msg/list_offsets.h"
+
+/* The caller embeds it, and keeps it and the topic's name until `done`. */
+struct remote_read {
+    /* in */
+    struct peers *peers;
+    int32_t leader;
+    struct uuid topic_id;
+    struct str topic;
+    int32_t partition;
+    int64_t offset;
+    /* Called once, on any thread, with a Kafka error code. The leader does not wait for records. */
+    void (*done)(struct remote_read *read, int16_t error);
+
+    /* out */
+    struct relay_chunk chunk; /* the caller initializes and frees it */
+    int64_t last_stable;      /* with KAFKA_NONE */
+    int64_t log_start;        /* with OFFSET_OUT_OF_RANGE */
+
+    /* private */
+    struct peer_request request;
+    struct fetch_request fetch;
+    struct fetch_request_topic fetch_topic;
+    struct fetch_request_partition fetch_partition;
+    struct list_offsets_request list;
+    struct list_offsets_request_topic list_topic;
+    struct list_offsets_request_partition list_partition;
+};
+
+void remote_read_start(struct remote_read *read);
+
+#endif

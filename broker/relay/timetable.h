@@ -1,0 +1,48 @@
+/* The waiting records of one partition, as read from its log. Thread: the owner; the functions block.
+ *
+ * Errors are those of reading a log, PST_UNSUPPORTED for a progress record of a later version, and PST_NOMEM.
+ * After an error the timetable can only be freed. */
+#ifndef PENSTOCK_BROKER_RELAY_TIMETABLE_H
+#define PENSTOCK_BROKER_RELAY_TIMETABLE_H
+
+#include "broker/relay/chunk.h"
+#include "broker/relay/due_queue.h"
+#include "broker/relay/offset_set.h"
+#include "broker/relay/progress.h"
+
+struct timetable {
+    int64_t default_delay_ms;
+    int64_t load_end;           /* the log end offset when loading began */
+    struct relay_progress last; /* the last progress record before that; its `offsets` are malloc'ed */
+    int64_t last_offset;        /* its offset; -1: there is none */
+    int64_t scanned;            /* the records below this offset have been entered */
+    int64_t scanned_bytes;      /* counts up; the owner may reset it */
+    struct offset_set waiting;
+    struct due_queue *queue; /* has every waiting record, and cancelled ones until they are first */
+
+    /* private */
+    bool is_replaying; /* false: the last progress record is being searched, backwards in growing ranges */
+    int64_t range_from;
+    int64_t range_to;
+    int64_t cursor;
+    struct offset_set announced; /* by the progress records below load_end */
+};
+
+/* Call timetable_free even after a failure. */
+MUST_CHECK enum pst_status timetable_open(struct timetable *table, struct log *log,
+                                          const struct file_ops *files, int64_t default_delay_ms);
+void timetable_free(struct timetable *table);
+
+/* Reads one chunk in search of progress records, and sets *ret_is_done after the last. `chunk` is scratch. */
+MUST_CHECK enum pst_status timetable_load(struct timetable *table, struct log *log, struct relay_chunk *chunk,
+                                          bool *ret_is_done);
+/* After loading: enters the records of one chunk below `end_offset`, which is not above the last stable
+ * offset. */
+MUST_CHECK enum pst_status timetable_scan(struct timetable *table, struct log *log, struct relay_chunk *chunk,
+                                          int64_t end_offset);
+/* Forgets cancelled and deleted records at the front of the queue, and returns its first entry or NULL.
+ * Returns PST_AGAIN after some thousands of them, so that the caller can do other work. */
+MUST_CHECK enum pst_status timetable_first(struct timetable *table, int64_t log_start,
+                                           const struct due_entry **ret);
+
+#endif

@@ -1,0 +1,133 @@
+"""Scheduled and copied records arrive exactly once through kill -9, a full disk, an I/O error and lost data.
+
+`test_crashes.py 100` kills the broker that many times under load, instead of 5."""
+import glob
+import os
+import random
+import sys
+
+from penstock import Client, run, wait_for
+from relaying import HOUR, RelayBroker, Sent, at, cancel, create, now_ms, read, read_until, send, values
+
+KILLS = int(sys.argv[1]) if len(sys.argv) > 1 else 5
+DAY = 24 * HOUR
+
+
+def started(name: str) -> tuple[RelayBroker, Client]:
+    """Records go from "later" to "target", and from there to "copy"."""
+    broker = RelayBroker(name).start()
+    client = broker.client(120)
+    create(client, "target")
+    create(client, "later", {"penstock.deliver.to": "target"})
+    create(client, "copy", {"penstock.copy.of": "target"})
+    return broker, client
+
+
+def everything_arrives(broker: RelayBroker, expected: list[bytes]) -> None:
+    """The last record is due after all others, so a duplicate would come before it."""
+    client = broker.client(120)
+    send(client, "later", [at(b"last", now_ms() + broker.shift[0])], timestamp=0)
+    for topic in ("target", "copy"):
+        found = values(read_until(client, topic, b"last"))
+        assert found == [*expected, b"last"], (topic, len(found), len(expected), found[:20])
+    broker.stop()
+
+
+def a_kill_before_each_write_loses_and_repeats_nothing() -> None:
+    broker, client = started("points")
+    expected = []
+    # before the announcement, after it, after the batch, before the copy
+    for number, (path, passed) in enumerate((("/later-0/*.log", 0), ("/target-0/*.log", 0), ("/later-0/*.log", 1), ("/copy-0/*.log", 0))):
+        due = now_ms() + broker.shift[0] + HOUR
+        batch = [b"%d-%d" % (number, index) for index in range(3)]
+        offset = send(client, "later", [at(b"cancelled", due), *(at(value, due) for value in batch), at(b"next-%d" % number, due + DAY)], timestamp=0)
+        send(client, "later", [cancel(offset), at(b"settled-%d" % number, 0)], timestamp=0)
+        expected += [b"settled-%d" % number, *batch, b"next-%d" % number]
+        read_until(client, "copy", b"settled-%d" % number)
+        broker.fail("pwritev", path, "KILL", passed)
+        broker.shift_clock(broker.shift[0] + 2 * HOUR)
+        assert broker.process.wait(120) == -9
+        broker.work()
+        broker.shift_clock(broker.shift[0] + DAY)
+        client = broker.start().client(120)
+        read_until(client, "copy", b"next-%d" % number)
+    everything_arrives(broker, expected)
+
+
+def an_unconfirmed_batch_is_recognized_after_days() -> None:
+    """The broker stays off for longer than producer.id.expiration.ms."""
+    broker, client = started("days")
+    send(client, "later", [at(b"v", now_ms() + HOUR)])
+    broker.await_status("later", waiting=1)
+    broker.fail("pwritev", "/later-0/*.log", "ENOSPC", 1)  # the record that would say that the batch has arrived
+    broker.shift_clock(2 * HOUR)
+    read_until(client, "copy", b"v")
+    broker.stop()
+    broker.work()
+    broker.shift_clock(3 * DAY)
+    everything_arrives(broker.start(), [b"v"])
+
+
+def kills_under_load_lose_and_repeat_nothing() -> None:
+    broker, client = started("load")
+    dice, dues = random.Random(KILLS), {}
+    for kill in range(KILLS):
+        for turn in range(dice.randrange(5, 25)):
+            batch = {b"%d-%d-%d" % (kill, turn, index): now_ms() + dice.randrange(-5, 30) for index in range(20)}
+            send(client, "later", [at(value, due) for value, due in batch.items()])
+            dues.update(batch)
+        client = broker.restart().client(120)
+    broker.await_status("later", waiting=0)
+    found = read(client, "target")
+    assert sorted(values(found)) == sorted(dues) and all(one.timestamp >= dues[one.value] for one in found)
+    everything_arrives(broker, values(found))
+
+
+def records_wait_while_a_disk_is_full() -> None:
+    broker, client = started("full")
+    expected = []
+    for hour, (folder, topic, field, text) in enumerate((("later", "later", "delivery", "waiting topic's disk"), ("target", "later", "delivery", "target's disk"),
+                                                        ("copy", "copy", "copy", "target's disk"))):
+        expected.append(folder.encode())
+        send(client, "later", [at(expected[-1], now_ms() + (2 * hour + 1) * HOUR)])
+        broker.fail("pwritev", "/%s-0/*.log" % folder, "ENOSPC")
+        broker.shift_clock((2 * hour + 2) * HOUR)
+        broker.await_status(topic, field, problem=text)
+        broker.work()
+        read_until(client, "copy", expected[-1])
+    broker.fail("pwritev", "due-queue", "ENOSPC")
+    many = [b"%d" % index for index in range(4000)]
+    send(client, "later", [at(value, now_ms() + DAY) for value in many])
+    broker.await_status("later", waiting=len(many))
+    broker.shift_clock(2 * DAY)
+    everything_arrives(broker, expected + many)
+
+
+def an_io_error_in_the_target_loses_nothing() -> None:
+    broker, client = started("eio")
+    send(client, "later", [at(b"v", now_ms() + HOUR)])
+    broker.fail("pwritev", "/target-0/*.log", "EIO")
+    broker.shift_clock(2 * HOUR)
+    assert broker.process.wait(120) != 0, "its only log directory has failed"
+    broker.work()
+    everything_arrives(broker.start(), [b"v"])
+
+
+def an_old_copy_of_the_waiting_topic_repeats_records_but_loses_none() -> None:
+    """New records get the offsets of lost ones, and must not count as delivered. The copy also ends in a torn batch."""
+    broker, client = started("old")
+    send(client, "later", [at(b"old", now_ms() + HOUR)])
+    (segment,) = glob.glob(os.path.join(broker.dir, "later-0/*.log"))
+    old_bytes = os.path.getsize(segment)
+    broker.shift_clock(2 * HOUR)
+    read_until(client, "target", b"old")
+    send(client, "later", [Sent(b"lost", [])])
+    read_until(client, "copy", b"lost")
+    broker.kill()
+    os.truncate(segment, old_bytes + 70)
+    everything_arrives(broker.start(), [b"old", b"lost", b"old"])
+
+
+if __name__ == "__main__":
+    run(a_kill_before_each_write_loses_and_repeats_nothing, an_unconfirmed_batch_is_recognized_after_days, kills_under_load_lose_and_repeat_nothing,
+        records_wait_while_a_disk_is_full, an_io_error_in_the_target_loses_nothing, an_old_copy_of_the_waiting_topic_repeats_records_but_loses_none)

@@ -1,0 +1,101 @@
+"""Derived topics (penstock.copy.of) and the TTL of a topic."""
+from messages import ask
+from penstock import run, wait_for
+from relaying import GZIP, HOUR, TOPIC, RelayBroker, Sent, alter, create, now_ms, read, read_until, send, values
+from transactions import Producer
+
+
+def tagged(value: bytes, *tags: bytes | None, key: bytes | None = b"k") -> Sent:
+    return Sent(value, [("tag", tag) for tag in tags], key)
+
+
+def matching_records_are_copied_with_their_timestamps() -> None:
+    client, stamp = broker.client(120), now_ms() - 1000
+    create(client, "all", partitions=3)
+    send(client, "all", [tagged(b"a", b"a"), tagged(b"ab", b"ab"), tagged(b"none"), tagged(b"null", None), tagged(b"second", b"c", b"b"),
+                         Sent(b"other header", [("Tag", b"a")])], timestamp=stamp, attributes=GZIP)
+    create(client, "some", {"penstock.copy.of": "all", "penstock.copy.filter": "tag:a|b"}, 2)
+    first, second = read_until(client, "some", b"second")
+    assert (first.value, first.timestamp, second.headers) == (b"a", stamp, [("tag", b"c"), ("tag", b"b"), ("penstock-origin", b"all/0/4")])
+    send(client, "all", [tagged(b"from 1", b"b")], 1)
+    send(client, "all", [tagged(b"from 2", b"a"), tagged(b"skipped", b"c")], 2)
+    assert values(read_until(client, "some", b"from 1", 1)) == [b"from 1"]
+    assert values(read_until(client, "some", b"from 2")) == [b"a", b"second", b"from 2"]
+    broker.await_status("some", "copy", lag=0, copied=4, partitions=3)
+    assert alter(client, TOPIC, "some", {"penstock.copy.filter": "tag:z"})[0] == 0
+    send(client, "all", [tagged(b"no longer", b"a"), tagged(b"z", b"z")], 1)
+    assert values(read_until(client, "some", b"z", 1)) == [b"from 1", b"z"]
+
+
+def aborted_records_are_not_copied() -> None:
+    client = broker.client(120)
+    create(client, "txn")
+    create(client, "committed", {"penstock.copy.of": "txn"})
+    producer = Producer(client, "writer")
+    for value, commit in ((b"aborted", False), (b"1", True), (b"aborted too", False), (b"2", True)):
+        wait_for(lambda value=value: producer.send("txn", [value])[0] == 0, "the transactional batch", 60)
+        assert producer.end(commit) == 0
+    assert values(read_until(client, "committed", b"2")) == [b"1", b"2"]
+
+
+def a_large_backlog_fits_the_batch_limit_of_a_compacted_target() -> None:
+    client = broker.client(120)
+    create(client, "backlog")
+    expected = [b"%d" % index * 20 for index in range(300)]
+    send(client, "backlog", [tagged(b"no key", key=None), *(tagged(value, key=value) for value in expected)])
+    create(client, "table", {"penstock.copy.of": "backlog", "cleanup.policy": "compact", "max.message.bytes": "2000"})
+    assert values(read_until(client, "table", expected[-1])) == expected
+    assert len(client.fetch("table", 0, max_bytes=1)[2]) <= 2000
+
+
+def the_position_survives_the_deletion_of_all_copies() -> None:
+    client = broker.client(120)
+    create(client, "long")
+    create(client, "short", {"penstock.copy.of": "long"})
+    send(client, "long", [tagged(b"1")])
+    read_until(client, "short", b"1")
+    ask(client, "DeleteRecords", 2, {"timeoutMs": 60000, "topics": [{"name": "short", "partitions": [{"partitionIndex": 0, "offset": 1}]}]})
+    broker.stop()
+    broker.shift_clock(48 * HOUR)
+    client = broker.start().client(120)
+    send(client, "long", [tagged(b"2")])
+    assert values(wait_for(lambda: read(client, "short", 0, 1), "the next copy", 60)) == [b"2"]
+    broker.shift_clock(0)
+
+
+def a_source_that_is_created_again_is_copied_from_its_start() -> None:
+    client = broker.client(120)
+    create(client, "again")
+    create(client, "both", {"penstock.copy.of": "again"})
+    send(client, "again", [tagged(b"1"), tagged(b"2")])
+    read_until(client, "both", b"2")
+    assert client.delete_topic("again") == 0
+    broker.await_status("both", "copy", problem="does not exist")
+    create(client, "again")
+    send(client, "again", [tagged(b"3")])
+    assert values(read_until(client, "both", b"3")) == [b"1", b"2", b"3"]
+    assert client.delete_topic("both") == 0
+
+
+def consumers_skip_expired_batches() -> None:
+    client, now = broker.client(120), now_ms()
+    create(client, "ttl", {"penstock.ttl.ms": str(10 * HOUR)})
+    for age in (12, 11, 5, 1):
+        send(client, "ttl", [tagged(b"%d" % age)], timestamp=now - age * HOUR)
+    wait_for(lambda: values(read(client, "ttl")) == [b"5", b"1"], "two batches to be left", 60)
+    assert values(read(client, "ttl", 0, 3)) == [b"1"] and client.fetch("ttl", 5)[0] == 1 and client.list_offset("ttl", -2)[2] == 0
+    assert alter(client, TOPIC, "ttl", {"penstock.ttl.ms": str(2 * HOUR)})[0] == 0
+    assert values(read(client, "ttl")) == [b"1"]
+    broker.shift_clock(2 * HOUR)
+    wait_for(lambda: client.fetch("ttl", 0) == (0, 4, b""), "all batches to expire, without an error", 60)
+    send(client, "ttl", [tagged(b"new")], timestamp=now + 2 * HOUR)
+    assert values(read_until(client, "ttl", b"new")) == [b"new"]
+    assert alter(client, TOPIC, "ttl", {"penstock.ttl.ms": None})[0] == 0
+    assert len(read(client, "ttl")) == 5, "nothing was deleted"
+
+
+if __name__ == "__main__":
+    broker = RelayBroker("data", ["transaction.state.log.num.partitions=1"]).start()
+    run(matching_records_are_copied_with_their_timestamps, aborted_records_are_not_copied, a_large_backlog_fits_the_batch_limit_of_a_compacted_target,
+        the_position_survives_the_deletion_of_all_copies, a_source_that_is_created_again_is_copied_from_its_start, consumers_skip_expired_batches)
+    broker.stop()
