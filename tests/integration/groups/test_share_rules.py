@@ -1,0 +1,170 @@
+"""Dead letters, retry back-off, the filter, expiry, ordering by key and priority in share groups, and their metrics."""
+import gzip
+import time
+
+from http_api import HttpBroker
+from messages import ask
+from metrics import scrape
+from penstock import batch, run, wait_for
+from share_client import (ACCEPT, ARCHIVING, REJECT, RELEASE, SETTINGS, TOPIC, Member, Queue, Record, acks_of, alter, initialize,
+                          offsets, read_records, records_batch, topic_id)
+
+TARGET, COPY, CONSENT = ("errors.deadletterqueue." + name for name in ("topic.name", "copy.record.enable", "group.enable"))
+
+
+def with_dead_letters(name: str, settings: dict[str, object], configs: tuple[tuple[str, str], ...] = ()) -> Queue:
+    assert broker.client().create_topic("dlq." + name, 1, ((CONSENT, "true"), *configs))[0] == 0
+    return Queue(broker, name, {TARGET: "dlq." + name, **settings})
+
+
+def dead_letters(queue: Queue, count: int) -> list[Record]:
+    wait_for(lambda: len(read_records(queue.client, "dlq." + queue.name)) >= count, "dead letters", 60)
+    return read_records(queue.client, "dlq." + queue.name)
+
+
+def gauge(queue: Queue, name: str) -> float:
+    return scrape(broker)['penstock_share_%s{group="%s",topic="%s"}' % (name, queue.name, queue.name)]
+
+
+def rejected_and_exhausted_records_become_dead_letters() -> None:
+    assert not [name for name in scrape(broker) if name.startswith("penstock_share_sessions")]
+    queue = with_dead_letters("orders", {COPY: "true", "share.delivery.count.limit": 2})
+    queue.add_records([(b"k%d" % i, b"v%d" % i, {"own": b"x", "__dlq.errors.group": b"earlier"}) for i in range(3)])
+    member = queue.member()
+    assert len(member.take()) == 3 and member.ack((0, 2, ACCEPT, REJECT, RELEASE)) == 0
+    assert offsets(member.take()) == [2] and member.ack((2, 2, RELEASE)) == 0
+    rejected, exhausted = dead_letters(queue, 2)
+    assert rejected[1:] == (b"k1", b"v1", {"own": b"x", **{"__dlq.errors." + name: text for name, text in {
+        "topic": b"orders", "partition": b"0", "offset": b"1", "group": b"orders", "delivery.count": b"1",
+        "message": b"The record was rejected by a member."}.items()}})
+    assert exhausted.headers["__dlq.errors.delivery.count"] == b"2" and b"limit" in exhausted.headers["__dlq.errors.message"]
+    wait_for(lambda: queue.stored() == (3, []), "the records to be archived", 60)
+    metrics = {name.removeprefix("penstock_share_"): value for name, value in scrape(broker).items()}
+    assert [metrics[name] for name in ("sessions", "deliveries_total", "redeliveries_total", "dead_letters_total")] == [1, 4, 1, 2]
+    assert [metrics['records_total{outcome="%s"}' % name] for name in ("accepted", "rejected", "released", "exhausted")] == [1, 1, 2, 1]
+
+    queue.configure({COPY: None})
+    queue.add(1)
+    assert member.ack((offsets(member.take())[0], 3, REJECT)) == 0
+    assert dead_letters(queue, 3)[2][1:3] == (None, None), "only the headers by default"
+
+
+def records_wait_while_their_target_is_unusable() -> None:
+    queue = with_dead_letters("stuck", {COPY: "true", "share.partition.max.record.locks": 100}, (("max.message.bytes", "1000"),))
+    queue.add_records([(None, bytes(2000), {})])
+    queue.add(99, batches=2)
+    member = queue.member()
+    assert len(member.take()) == 100 and queue.client.delete_topic("dlq.stuck") == 0
+    assert member.fetch({queue.partition: [(0, 0, REJECT), (1, 99, ACCEPT)]}) == []
+    wait_for(lambda: "the dead letter topic does not exist" in broker.text(), "the first error", 60)
+    assert queue.stored()[1][0] == (0, 0, ARCHIVING, 1)
+    assert gauge(queue, "dead_letters_waiting") == gauge(queue, "dead_letters_failing_partitions") == 1
+    wait_for(lambda: gauge(queue, "window_blocked_seconds") > 0, "the blocked window to show", 60)
+    assert queue.client.create_topic("dlq.stuck", 1, (("max.message.bytes", "1000"),))[0] == 0
+    wait_for(lambda: "set errors.deadletterqueue.group.enable=true" in broker.text(), "the second error", 60)
+    assert alter(queue.client, TOPIC, "dlq.stuck", {CONSENT: "true"}) == 0
+    wait_for(lambda: "raise max.message.bytes" in broker.text(), "the third error", 60)
+    assert alter(queue.client, TOPIC, "dlq.stuck", {"max.message.bytes": None}) == 0
+    assert [one.value for one in dead_letters(queue, 1)] == [bytes(2000)]
+    assert offsets(member.take())[0] == 100 and gauge(queue, "window_blocked_seconds") == 0
+
+    assert queue.client.delete_topic("dlq.stuck") == 0 and member.ack((100, 198, REJECT)) == 0
+    queue.configure({TARGET: None})
+    wait_for(lambda: queue.stored() == (199, []), "the records to be archived without a target", 60)
+
+
+def dead_letters_fit_a_small_target_and_outlive_their_records() -> None:
+    queue = with_dead_letters("small", {COPY: "true"}, (("max.message.bytes", "500"),))
+    queue.add(10, batches=2)
+    member = queue.member()
+    assert len(member.take()) == 20
+    assert ask(queue.client, "DeleteRecords", 2, {"timeoutMs": 60000, "topics": [{"name": "small", "partitions": [
+        {"offset": 3}]}]})["topics"][0]["partitions"][0]["errorCode"] == 0
+    assert member.ack((0, 19, *[REJECT, ACCEPT] * 10)) == 0
+    assert [(int(one.headers["__dlq.errors.offset"]), one.value) for one in dead_letters(queue, 10)] == [
+        (offset, None if offset < 3 else b"v") for offset in range(0, 20, 2)]
+
+
+def a_released_record_waits_for_its_back_off() -> None:
+    queue = Queue(broker, "backoff", {"penstock.share.retry.backoff.ms": "[0,150,600000]"})
+    queue.add(1)
+    member = queue.member()
+    assert len(member.take()) == 1
+    assert offsets(member.fetch({queue.partition: [(0, 0, RELEASE)]})) == [0]
+    released = time.monotonic()
+    assert member.ack((0, 0, RELEASE)) == 0
+    member.close()
+    member = queue.member()
+    assert member.take()[0].count == 3 and time.monotonic() - released >= 0.15
+    queue.add(1)
+    assert offsets(member.fetch({queue.partition: [(0, 0, RELEASE)]})) == [1] and gauge(queue, "backoff_records") == 1
+
+
+def the_filter_selects_by_header() -> None:
+    queue = Queue(broker, "tags", {"penstock.share.filter": "tag:a|b", "share.partition.max.record.locks": 100})
+    records = [(None, b"v", headers) for headers in ({"tag": b"a"}, {"tag": b"ab"}, {}, {"other": b"a"}, {"tag": b"b"})]
+    queue.add_records(records)
+    queue.add(300, batches=3)
+    assert queue.client.produce("tags", batch([b""] * 5, attributes=1, records=gzip.compress(records_batch(records)[61:])))[0] == 0
+    member = queue.member()
+    part = member.send("ShareFetch", {}, maxWaitMs=60000, minBytes=1, maxRecords=500)[queue.partition]
+    assert [one["firstOffset"] for one in part["acquiredRecords"]] == [0, 4, 905, 909], "skipped records do not fill the window"
+    assert all(one["firstOffset"] == one["lastOffset"] for one in part["acquiredRecords"])
+    queue.configure({"penstock.share.filter": "tag:b"})
+    assert member.ack((0, 0, RELEASE), (4, 4, RELEASE), (905, 909, ACCEPT)) == 0
+    assert offsets(member.take()) == [4] and member.ack((4, 4, ACCEPT)) == 0 and queue.stored() == (910, [])
+
+
+def expired_records_are_not_delivered() -> None:
+    queue = with_dead_letters("expiry", {"penstock.share.expiry.enable": "true"})
+    initialize(queue.client, "no-expiry", queue.partition)
+    queue.add_records([(None, b"v", {"penstock-ttl-ms": ttl}) for ttl in (b"1000", b"7200000", b"soon", b"9" * 30, b"%d" % (2 ** 63 - 1))],
+                      timestamp=int(time.time() * 1000) - 60000)
+    assert offsets(queue.member().take()) == [1, 2, 3, 4]
+    assert dead_letters(queue, 1)[0].headers["__dlq.errors.message"] == b"The record expired."
+    wait_for(lambda: "penstock-ttl-ms must be a number" in broker.text(), "the warning", 60)
+    assert len(Member(queue.client, "no-expiry", queue.partitions).take()) == 5, "without the setting, a header is only data"
+
+    queue = Queue(broker, "topic-ttl", configs=(("penstock.ttl.ms", "3600000"),))
+    queue.add_records([(None, b"old", {})], timestamp=int(time.time() * 1000) - 7200000)
+    queue.add(1)
+    assert offsets(queue.member().take()) == [1]
+
+
+def a_key_has_one_record_in_delivery() -> None:
+    queue = Queue(broker, "ordered", {"penstock.share.order": "key"})
+    queue.add_records([(key, b"v", {}) for key in (b"x", b"y", b"x", None, None)])
+    queue.add_records([(key, b"v", {}) for key in (b"y", b"x", b"z")])
+    a, b = queue.member("a"), queue.member("b")
+    assert offsets(a.take()) == [0, 1, 3, 4, 7] and b.fetch() == []
+    assert a.ack((0, 1, RELEASE, REJECT)) == 0
+    assert offsets(b.take()) == [0, 5]
+    assert offsets(b.fetch({queue.partition: [(0, 0, ACCEPT)]})) == [2]
+    a.close()
+    b.close()
+    member = queue.member()
+    taken = member.take()
+    assert offsets(taken) == [2, 3, 4, 5, 7], "the order holds when the state is loaded again"
+    assert offsets(member.fetch(acks_of(taken))) == [6]
+
+
+def higher_priority_comes_first() -> None:
+    client, partitions = broker.client(120), {}
+    for name, priority in (("low", -1), ("normal", None), ("high", 5)):
+        assert client.create_topic(name, 1, [("penstock.share.priority", str(priority))] if priority else [])[0] == 0
+        partitions[topic_id(client, name), 0] = name
+        initialize(client, "priority", (topic_id(client, name), 0))
+    member = Member(broker.client(120), "priority", list(partitions))
+    member.fetch()
+    wait_for(lambda: sum('acquired_records{group="priority"' in name for name in scrape(broker)) == 3, "the partitions to load", 60)
+    for name in partitions.values():
+        assert client.produce(name, batch([b"v"] * 3))[0] == 0
+    order = [partitions[member.take(most=1, strict=True)[0].partition] for _ in range(9)]
+    assert order == ["high"] * 3 + ["normal"] * 3 + ["low"] * 3, order
+
+
+broker = HttpBroker(settings=SETTINGS).start()
+run(rejected_and_exhausted_records_become_dead_letters, records_wait_while_their_target_is_unusable,
+    dead_letters_fit_a_small_target_and_outlive_their_records, a_released_record_waits_for_its_back_off, the_filter_selects_by_header,
+    expired_records_are_not_delivered, a_key_has_one_record_in_delivery, higher_priority_comes_first)
+broker.stop()
