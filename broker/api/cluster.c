@@ -20,20 +20,23 @@ static const struct {
     {"metadata.version", METADATA_VERSION_MIN, METADATA_VERSION_MAX},
     {"group.version", 0, METADATA_GROUP_VERSION},
     {"transaction.version", 0, METADATA_TRANSACTION_VERSION},
+    {"share.version", 0, METADATA_SHARE_VERSION},
     /* this feature and the next exist only in a cluster, where the controllers set them */
     {"eligible.leader.replicas.version", 0, 1},
     {"kraft.version", 0, 1},
 };
-#define FEATURES_STANDALONE 3
+#define FEATURES_STANDALONE 4
 
 /* Levels are advertised only for supported features; a metadata log that Kafka wrote may contain others. A
- * standalone broker supports the consumer protocol regardless of what the log says. */
+ * standalone broker supports the consumer protocol and share groups regardless of what the log says. */
 static int16_t find_feature_level(const struct call *call, const struct metadata_image *image,
                                   struct str name)
 {
-    return call->env->peers == NULL && str_equal_text(name, "group.version")
-               ? METADATA_GROUP_VERSION
-               : metadata_feature_level(image, name);
+    if (call->env->peers == NULL && str_equal_text(name, "group.version"))
+        return METADATA_GROUP_VERSION;
+    if (call->env->peers == NULL && str_equal_text(name, "share.version"))
+        return METADATA_SHARE_VERSION;
+    return metadata_feature_level(image, name);
 }
 
 void api_fill_features(struct call *call, struct api_versions_response *response)

@@ -106,6 +106,9 @@ static const struct api_row rows[] = {
      api_handle_list_config_resources},
     {API_DESCRIBE_TOPIC_PARTITIONS, 0, 0, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_TOPIC,
      api_handle_describe_topic_partitions},
+    {API_SHARE_GROUP_HEARTBEAT, 1, 1, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_share_group_heartbeat},
+    {API_SHARE_GROUP_DESCRIBE, 1, 1, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_GROUP,
+     api_handle_share_group_describe},
     {API_SHARE_FETCH, 1, 2, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_share_fetch},
     {API_SHARE_ACKNOWLEDGE, 1, 2, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_share_acknowledge},
     {API_ADD_RAFT_VOTER, 0, 1, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, NULL},
@@ -120,6 +123,12 @@ static const struct api_row rows[] = {
      api_handle_share_group_state},
     {API_READ_SHARE_GROUP_STATE_SUMMARY, 0, 1, API_ON_LOOP, 0, ACL_CLUSTER_ACTION, ACL_CLUSTER,
      api_handle_share_group_state},
+    {API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_GROUP,
+     api_handle_describe_share_group_offsets},
+    {API_ALTER_SHARE_GROUP_OFFSETS, 0, 0, API_ON_LOOP, 0, ACL_READ, ACL_GROUP,
+     api_handle_alter_share_group_offsets},
+    {API_DELETE_SHARE_GROUP_OFFSETS, 0, 0, API_ON_LOOP, 0, ACL_DELETE, ACL_GROUP,
+     api_handle_delete_share_group_offsets},
 };
 
 bool dispatch_is_served(const struct api_row *row, const struct api_env *env)

@@ -132,6 +132,10 @@ void group_delete(struct shard *shard, struct shard_request *request)
         shard_refuse(shard, request, KAFKA_NON_EMPTY_GROUP);
         return;
     }
+    if (group->protocol->has_share_state) {
+        shard_respond(shard, request, id);
+        return;
+    }
     if (!shard_is_writable(shard)) {
         shard_refuse(shard, request, KAFKA_COORDINATOR_NOT_AVAILABLE);
         return;

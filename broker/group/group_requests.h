@@ -12,7 +12,8 @@ void group_heartbeat(struct shard *shard, struct shard_request *request);
 void group_leave(struct shard *shard, struct shard_request *request);
 
 /* Body: the group's id, a struct str. group_describe responds with a
- * describe_groups_response_described_group; group_delete ends with success or an error code. */
+ * describe_groups_response_described_group; group_delete ends with success or an error code, except that
+ * it responds with the id if the caller must delete the group with a SHARE_CHANGE_DELETE_GROUP. */
 void group_describe(struct shard *shard, struct shard_request *request);
 void group_delete(struct shard *shard, struct shard_request *request);
 /* Body: struct list_groups_request. Responds with a list_groups_response that has this shard's groups. */

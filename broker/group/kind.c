@@ -5,6 +5,7 @@
 #include "broker/group/core/group.h"
 #include "broker/group/core/offset_requests.h"
 #include "broker/group/core/txn_offsets.h"
+#include "broker/group/share/share.h"
 #include "protocol/wire.h"
 
 #include <stdlib.h>
@@ -88,6 +89,14 @@ static enum pst_status replay_group_record(struct shard *shard, const struct rec
     case RECORD_CONSUMER_REGEX:
         status = consumer_replay(shard, type, &key, record->value);
         break;
+    case RECORD_SHARE_MEMBER:
+    case RECORD_SHARE_GROUP:
+    case RECORD_SHARE_TARGET:
+    case RECORD_SHARE_TARGET_MEMBER:
+    case RECORD_SHARE_CURRENT:
+    case RECORD_SHARE_PARTITIONS:
+        status = share_group_replay(shard, type, &key, record->value);
+        break;
     default:
         status = PST_OK;
     }
@@ -119,11 +128,32 @@ static void group_shard_loaded(struct shard *shard)
 
 /* ---- metadata ---- */
 
+static void tell_protocols_of_deletions(struct shard *shard)
+{
+    size_t cursor = 0;
+    void *value;
+
+    while (shard->image != NULL && hashmap_next(group_table(shard)->groups, &cursor, NULL, &value)) {
+        struct group *group = value;
+
+        if (group->protocol->topics_deleted != NULL)
+            group->protocol->topics_deleted(shard, group);
+    }
+}
+
 static void image_changed(struct shard *shard)
 {
-    if (!group_table(shard)->knows_topics)
-        offset_delete_stale_topics(shard);
+    if (group_table(shard)->knows_topics)
+        return;
     group_table(shard)->knows_topics = true;
+    offset_delete_stale_topics(shard);
+    tell_protocols_of_deletions(shard);
+}
+
+static void group_topics_deleted(struct shard *shard, const struct str *topics, uint32_t count)
+{
+    offset_topics_deleted(shard, topics, count);
+    tell_protocols_of_deletions(shard);
 }
 
 const struct shard_kind group_shard_kind = {
@@ -134,5 +164,5 @@ const struct shard_kind group_shard_kind = {
     .replay = replay_group_record,
     .loaded = group_shard_loaded,
     .image_changed = image_changed,
-    .topics_deleted = offset_topics_deleted,
+    .topics_deleted = group_topics_deleted,
 };

@@ -82,8 +82,7 @@ static bool forget_controller(void *arg, void *value)
  * have to prove a clean shutdown under this registration. */
 static void lower_features(struct export *export)
 {
-    static const char *const later[] = {"eligible.leader.replicas.version", "share.version",
-                                        "streams.version"};
+    static const char *const later[] = {"eligible.leader.replicas.version", "streams.version"};
 
     for (size_t i = 0; i < sizeof later / sizeof later[0] && export->status == PST_OK; i++)
         export->status = change_set_feature(&export->change, str_of(later[i]), 0);

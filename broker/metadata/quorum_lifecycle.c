@@ -75,6 +75,7 @@ static const struct served_level served_levels[] = {
     {"transaction.version", 0, METADATA_TRANSACTION_VERSION},
     {"group.version", 0, METADATA_GROUP_VERSION},
     {"eligible.leader.replicas.version", 0, 1},
+    {"share.version", 0, METADATA_SHARE_VERSION},
 };
 #define SERVED_LEVELS (sizeof served_levels / sizeof served_levels[0])
 

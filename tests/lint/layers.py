@@ -44,6 +44,7 @@ LAYERS = {
     "broker/share": "share groups' records: acquisition, acknowledgement, the share coordinator",
     "broker/group/classic": "the classic group protocol",
     "broker/group/consumer": "the consumer group protocol (KIP-848)",
+    "broker/group/share": "the members of share groups (KIP-932)",
     "broker/group": "the group coordinator, which chooses the protocol",
     "broker/txn": "the transaction coordinator",
     "broker/reconfig": "validates settings and applies them at run time",

@@ -1,4 +1,5 @@
 /* DescribeGroups, ListGroups, DeleteGroups. Each request may involve several shards. */
+#include "broker/api/group/share_change_run.h"
 #include "broker/group/group_requests.h"
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
@@ -75,34 +76,81 @@ void api_handle_describe_groups(struct call *call)
 
 /* ---- DeleteGroups ---- */
 
+struct groups_deletion {
+    struct call *call;
+    struct delete_groups_response response;
+    bool *is_share_group; /* by result; these are deleted after the others */
+    int32_t index;        /* of the share group that is being deleted */
+    struct share_change_run run;
+};
+
 static void delete_prepare(struct call_series *series)
 {
     const struct delete_groups_request *request = series->call->request;
-    struct delete_groups_response *response = series->response;
+    struct groups_deletion *deletion = series->response;
 
-    response->results[series->index].group_id = request->groups_names[series->index];
+    deletion->response.results[series->index].group_id = request->groups_names[series->index];
     series->request.run = group_delete;
     series->request.body = &request->groups_names[series->index];
     series->id = request->groups_names[series->index];
 }
 
+static void on_share_group_to_delete(struct call_series *series, const void *id)
+{
+    (void)id;
+    ((struct groups_deletion *)series->response)->is_share_group[series->index] = true;
+}
+
 static void delete_refused(struct call_series *series, int16_t error)
 {
-    struct delete_groups_response *response = series->response;
+    struct groups_deletion *deletion = series->response;
 
-    response->results[series->index].error_code = error;
+    deletion->response.results[series->index].error_code = error;
+    deletion->is_share_group[series->index] = false;
+}
+
+static void share_group_deleted(struct share_change_run *run, int16_t error);
+
+static void delete_share_groups(struct groups_deletion *deletion)
+{
+    const struct delete_groups_response *response = &deletion->response;
+    struct call *call = deletion->call;
+    struct audit_text group;
+
+    for (; deletion->index < response->results_count; deletion->index++) {
+        int16_t error;
+
+        if (!deletion->is_share_group[deletion->index])
+            continue;
+        deletion->run =
+            (struct share_change_run){.change = {.kind = SHARE_CHANGE_DELETE_GROUP,
+                                                 .group_id = response->results[deletion->index].group_id},
+                                      .env = call->env,
+                                      .arena = call->arena,
+                                      .done = share_group_deleted};
+        error = share_change_start(&deletion->run);
+        if (error == KAFKA_NONE)
+            return;
+        response->results[deletion->index].error_code = error;
+    }
+    for (int32_t i = 0; i < response->results_count; i++)
+        if (response->results[i].error_code == KAFKA_NONE)
+            audit_change(call->principal, "group.deleted", "group=\"%s\"",
+                         audit_escape(response->results[i].group_id, &group));
+    call_respond(call, response);
+}
+
+static void share_group_deleted(struct share_change_run *run, int16_t error)
+{
+    struct groups_deletion *deletion = CONTAINER_OF(run, struct groups_deletion, run);
+
+    deletion->response.results[deletion->index++].error_code = error;
+    delete_share_groups(deletion);
 }
 
 static void delete_end(struct call_series *series)
 {
-    const struct delete_groups_response *response = series->response;
-    struct audit_text group;
-
-    for (int32_t i = 0; i < response->results_count; i++)
-        if (response->results[i].error_code == KAFKA_NONE)
-            audit_change(series->call->principal, "group.deleted", "group=\"%s\"",
-                         audit_escape(response->results[i].group_id, &group));
-    call_respond(series->call, response);
+    delete_share_groups(series->response);
 }
 
 /* Removes duplicates, so that a group named twice is deleted once and gets one result. Returns false if
@@ -123,22 +171,26 @@ static bool take_out_repeated(struct call *call)
 
 void api_handle_delete_groups(struct call *call)
 {
-    static const struct call_series_kind kind = {
-        .prepare = delete_prepare, .refused = delete_refused, .end = delete_end};
+    static const struct call_series_kind kind = {.prepare = delete_prepare,
+                                                 .on_response = on_share_group_to_delete,
+                                                 .refused = delete_refused,
+                                                 .end = delete_end};
     const struct delete_groups_request *request = call->request;
-    struct delete_groups_response *response =
-        take_out_repeated(call) ? arena_alloc(call->arena, sizeof *response) : NULL;
+    struct groups_deletion *deletion =
+        take_out_repeated(call) ? arena_alloc_zero(call->arena, sizeof *deletion) : NULL;
+    size_t count = (size_t)request->groups_names_count;
 
-    if (response != NULL) {
-        message_init(&delete_groups_response_schema, response);
-        response->results =
-            arena_array(call->arena, (size_t)request->groups_names_count, sizeof *response->results);
-        response->results_count = request->groups_names_count;
+    if (deletion != NULL) {
+        deletion->call = call;
+        deletion->is_share_group = arena_array(call->arena, count, sizeof *deletion->is_share_group);
+        message_init(&delete_groups_response_schema, &deletion->response);
+        deletion->response.results = arena_array(call->arena, count, sizeof *deletion->response.results);
+        deletion->response.results_count = request->groups_names_count;
     }
-    if (response == NULL || response->results == NULL)
+    if (deletion == NULL || deletion->is_share_group == NULL || deletion->response.results == NULL)
         call_fail(call, "out of memory");
     else
-        group_series_begin(call, &kind, request->groups_names_count, response);
+        group_series_begin(call, &kind, request->groups_names_count, deletion);
 }
 
 /* ---- ListGroups: queries every shard, then merges the lists ---- */

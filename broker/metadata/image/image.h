@@ -27,6 +27,8 @@ struct metadata_image;
 
 /* The consumer protocol of KIP-848. */
 #define METADATA_GROUP_VERSION       1
+/* Share groups (KIP-932). */
+#define METADATA_SHARE_VERSION       1
 /* KIP-890: Produce adds partitions to a transaction, and every commit or abort bumps the epoch. */
 #define METADATA_TRANSACTION_VERSION 2
 

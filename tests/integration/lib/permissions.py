@@ -330,6 +330,40 @@ row("ConsumerGroupHeartbeat", "READ Group h, DESCRIBE Topic t, DESCRIBE Topic no
     "groupId": "h", "memberId": MEMBER, "memberEpoch": 3, "subscribedTopicNames": ["t", "none"]})
 row("ConsumerGroupDescribe", "DESCRIBE Group new-g, DESCRIBE Topic t, DESCRIBE Group none", describe_members)
 
+
+def describe_share_members(k, version):
+    """Describes a share group whose one member has t-0."""
+    wait_for(lambda: (k.call("ShareGroupHeartbeat", 1, {
+        "groupId": "share-g", "memberId": MEMBER, "memberEpoch": 0, "subscribedTopicNames": ["t"]})["assignment"] or {}).get("topicPartitions"),
+        "an assignment", 60)
+    return {"groupIds": ["share-g", "none"], "includeAuthorizedOperations": 1}
+
+
+def with_share_offsets(values):
+    """Gives the share group idle-g, which has no members, a start offset in t-0 and u-0."""
+    def prepare(k, version):
+        def altered():
+            response = k.call("AlterShareGroupOffsets", 0, {"groupId": "idle-g", "topics": [
+                {"topicName": name, "partitions": [{"partitionIndex": 0, "startOffset": 0}]} for name in ("t", "u")]})
+            return response["errorCode"] == 0 and all(topic["partitions"][0]["errorCode"] == 0 for topic in response["responses"])
+
+        wait_for(altered, "start offsets", 60)
+        return values
+    return prepare
+
+
+row("ShareGroupHeartbeat", "READ Group h, DESCRIBE Topic t, DESCRIBE Topic none", {
+    "groupId": "h", "memberId": MEMBER, "memberEpoch": 3, "subscribedTopicNames": ["t", "none"]})
+row("ShareGroupDescribe", "DESCRIBE Group share-g, DESCRIBE Topic t, DESCRIBE Group none", describe_share_members)
+row("DescribeShareGroupOffsets", "DESCRIBE Group idle-g, DESCRIBE Topic u, DESCRIBE Topic none", with_share_offsets({"groups": [
+    {"groupId": "idle-g", "topics": [{"topicName": name, "partitions": [0]} for name in ("u", "none")]}]}))
+row("DescribeShareGroupOffsets", "DESCRIBE Group idle-g, DESCRIBE Topic u", with_share_offsets({"groups": [
+    {"groupId": "idle-g", "topics": None}]}), "all topics", exact=False)
+row("AlterShareGroupOffsets", "READ Group idle-g, READ Topic t, READ Topic none", with_share_offsets({"groupId": "idle-g", "topics": [
+    {"topicName": name, "partitions": [{"partitionIndex": 0, "startOffset": 0}]} for name in ("t", "none")]}))
+row("DeleteShareGroupOffsets", "DELETE Group idle-g, READ Topic t, READ Topic none", with_share_offsets({
+    "groupId": "idle-g", "topics": [{"topicName": "t"}, {"topicName": "none"}]}))
+
 # ---- transactions ----
 
 producer = lambda make_request: lambda k, version: make_request(Producer(k, "x"))
