@@ -1,5 +1,6 @@
 #include "broker/request/call.h"
 
+#include "broker/request/failed_requests.h"
 #include "broker/request/session.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
@@ -239,13 +240,30 @@ static void note_slice_position(void *arg, size_t position, const struct wire_re
     slice->position = position;
 }
 
+static void note_failed_call(const void *arg, int16_t error)
+{
+    const struct call *call = arg;
+    struct str client_id = call->client_id;
+
+    if ((call->row->flags & API_IN_PLACE) != 0) /* the read buffer may have been reused by now */
+        client_id =
+            loop_is_current(call->loop) && call->session != NULL ? call->session->client_id : str_null();
+    failed_requests_note(call->row->key, error, call->principal, client_id, clock_wall_ms(call->env->clock));
+}
+
+void call_note_errors(const struct call *call, const void *response)
+{
+    request_errors_note(call->row->key, api_find(call->row->key)->response, call->version, response,
+                        note_failed_call, call);
+}
+
 static bool call_encode(struct call *call, const void *response)
 {
     const struct api *api = api_find(call->row->key);
     enum pst_status status;
 
     if (!call->has_no_errors)
-        request_errors_note(call, api->response, response);
+        call_note_errors(call, response);
     if (call->throttle.client != NULL)
         response = call_throttle(call, response);
     response_header_encode(call->row->key, call->version, call->correlation_id, &call->bytes);

@@ -1,7 +1,5 @@
 #include "broker/request/request_errors.h"
 
-#include "broker/request/failed_requests.h"
-#include "broker/request/session.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_error.h"
 
@@ -34,26 +32,18 @@ static void see_error(void *arg, int16_t error)
     seen->any = true;
 }
 
-/* The client id of an API_IN_PLACE call points into the read buffer, which may have been reused by now. */
-static struct str client_id_of_call(const struct call *call)
+void request_errors_note(int16_t key, const struct message_schema *schema, int16_t version,
+                         const void *response, void (*counted)(const void *arg, int16_t error),
+                         const void *arg)
 {
-    if ((call->row->flags & API_IN_PLACE) == 0)
-        return call->client_id;
-    return loop_is_current(call->loop) && call->session != NULL ? call->session->client_id : str_null();
-}
-
-void request_errors_note(const struct call *call, const struct message_schema *schema, const void *response)
-{
-    int16_t key = call->row->key;
     struct errors_seen seen = {0};
 
-    message_each_error(schema, call->version, response, see_error, &seen);
+    message_each_error(schema, version, response, see_error, &seen);
     for (int at = 0; at < ERRORS_MAX && seen.any && is_countable(key, -1); at++) {
         if ((seen.bits[at / WORD_BITS] >> (at % WORD_BITS) & 1) == 0)
             continue;
         atomic_fetch_add_explicit(&counts[key][at], 1, memory_order_relaxed);
-        failed_requests_note(key, (int16_t)(at - 1), call->principal, client_id_of_call(call),
-                             clock_wall_ms(call->env->clock));
+        counted(arg, (int16_t)(at - 1));
     }
 }
 

@@ -13,11 +13,10 @@
 #define REQUEST_KEYS      96u /* upper bound of the API keys that are counted; more than Kafka has */
 #define REQUEST_ERROR_MAX 190 /* the highest error code that is counted; more than Kafka has */
 
-struct call;
-
-/* Counts the errors in the call's `response`, a struct of this schema, and notes them in failed_requests.h.
- * Thread: the one that owns the call. */
-void request_errors_note(const struct call *call, const struct message_schema *schema, const void *response);
+/* Counts the errors in `response`, a struct of this schema, and calls counted(arg, error) for each. */
+void request_errors_note(int16_t key, const struct message_schema *schema, int16_t version,
+                         const void *response, void (*counted)(const void *arg, int16_t error),
+                         const void *arg);
 
 /* Returns the count since the broker started; 0 for an API that is not served. */
 uint64_t request_errors_count(int16_t key, int16_t error);

@@ -65,6 +65,9 @@ void call_set_frame(struct call *call, size_t length);
  * grows with the cluster. */
 void call_begin_response(struct call *call);
 
+/* Counts the errors of a response, and notes which client got them. call_respond does this itself. */
+void call_note_errors(const struct call *call, const void *response);
+
 /* ---- quotas (call_quota.c) ---- */
 
 /* Looks up the client's quotas once the request is decoded. Loop thread. */

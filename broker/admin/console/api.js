@@ -23,9 +23,10 @@ export class Problem extends Error {
 export const api = (texts, ...values) =>
   texts.reduce((path, text, i) => path + encodeURIComponent(values[i - 1]) + text);
 
-/** The path of a named member of `list`, or of `below` it.  Browsers resolve the segments "." and "..", also when they are escaped. */
+/** The path of a named member of `list`, or of `below` it.  Browsers resolve the segments "." and "..", also when they are escaped,
+ * and proxies may decode or merge slashes. */
 export function memberPath(list, name, below = '', values = {}) {
-  return /^\.\.?$/.test(name) ? `${list}/-${below}${query({ ...values, name })}` : `${list}/${encodeURIComponent(name)}${below}${query(values)}`;
+  return /^\.\.?$|\//.test(name) ? `${list}/-${below}${query({ ...values, name })}` : `${list}/${encodeURIComponent(name)}${below}${query(values)}`;
 }
 
 export const groupPath = (group, below) => memberPath('groups', group, below);

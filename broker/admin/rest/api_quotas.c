@@ -108,7 +108,7 @@ static void read_quota_entity(struct json_reader *reader, struct quota_edit *edi
 }
 
 /* Reads "set", an object of numbers, or "reset", an array of names. */
-static void read_quota_changes(struct json_reader *reader, bool removes, struct quota_edit *edit)
+static void read_quota_ops(struct json_reader *reader, bool removes, struct quota_edit *edit)
 {
     json_enter(reader, removes ? '[' : '{');
     while (json_more(reader, removes ? ']' : '}')) {
@@ -137,7 +137,7 @@ static bool read_quota_edit(struct http_call *call, struct quota_edit *edit)
         if (str_equal_text(name, "entity"))
             read_quota_entity(&reader, edit);
         else if (str_equal_text(name, "set") || str_equal_text(name, "reset"))
-            read_quota_changes(&reader, str_equal_text(name, "reset"), edit);
+            read_quota_ops(&reader, str_equal_text(name, "reset"), edit);
         else
             api_body_unknown(&reader);
     }

@@ -15,7 +15,6 @@
 #include "broker/api/data/produce_txn.h"
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
-#include "broker/request/request_errors.h"
 #include "broker/request/session.h"
 #include "common/bug.h"
 #include "protocol/api.h"
@@ -315,7 +314,7 @@ static void finish_produce(struct call *call)
             produce_name_leaders(call, &produce->response);
         call_respond(call, &produce->response);
     } else if (produce->failed || !call->has_no_errors) {
-        request_errors_note(call, &produce_response_schema, &produce->response);
+        call_note_errors(call, &produce->response);
         call_fail(call,
                   "a Produce request with acks=0 failed; closing makes the client refresh its metadata");
     } else {
