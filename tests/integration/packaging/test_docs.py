@@ -69,6 +69,11 @@ def unknown_words(program, words):
             yield flag[0]
 
 
+def is_extra_config(name: str) -> bool:
+    with open(os.path.join(ROOT, "broker/metadata/extra_configs.def")) as table:
+        return '"%s"' % name in table.read()
+
+
 def unknown_names(page):
     spans = [" ".join(span.split()) for span in CODE_SPAN.findall(prose(page))]
     for text in spans + [block.text for block in blocks(page) if block.language == "sh" and "fails" not in block.notes]:
@@ -77,7 +82,7 @@ def unknown_names(page):
                 yield "%s: `%s %s`: --help does not know %s" % (page, program, line.strip(), word)
     for span in spans:
         option = re.fullmatch(r"(penstock(\.[a-z]+){2,})(=.*)?", span)
-        if option and "\n#%s=" % option[1] not in printed("penstockd", "--sample-config"):
+        if option and "\n#%s=" % option[1] not in printed("penstockd", "--sample-config") and not is_extra_config(option[1]):
             yield "%s: there is no option %s" % (page, option[1])
     for block in blocks(page):
         if "tested by" in block.notes and not os.path.isfile(os.path.join(ROOT, block.notes["tested by"])):

@@ -6,7 +6,7 @@ import os
 import random
 import sys
 
-from penstock import Client, run, wait_for
+from penstock import Client, run
 from relaying import HOUR, RelayBroker, Sent, at, cancel, create, now_ms, read, read_until, send, values
 
 KILLS = int(sys.argv[1]) if len(sys.argv) > 1 else 5
@@ -86,8 +86,9 @@ def kills_under_load_lose_and_repeat_nothing() -> None:
 def records_wait_while_a_disk_is_full() -> None:
     broker, client = started("full")
     expected = []
-    for hour, (folder, topic, field, text) in enumerate((("later", "later", "delivery", "waiting topic's disk"), ("target", "later", "delivery", "target's disk"),
-                                                        ("copy", "copy", "copy", "target's disk"))):
+    cases = (("later", "later", "delivery", "waiting topic's disk"), ("target", "later", "delivery", "target's disk"),
+             ("copy", "copy", "copy", "target's disk"))
+    for hour, (folder, topic, field, text) in enumerate(cases):
         expected.append(folder.encode())
         send(client, "later", [at(expected[-1], now_ms() + (2 * hour + 1) * HOUR)])
         broker.fail("pwritev", "/%s-0/*.log" % folder, "ENOSPC")

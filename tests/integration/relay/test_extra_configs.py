@@ -27,7 +27,8 @@ def create_known(client: Client, topic: str, settings: dict[str, str] | None = N
 
 def they_behave_like_other_settings(client: Client) -> None:
     response = ask(client, "CreateTopics", 7, {"timeoutMs": 60000, "topics": [
-        {"name": name, "numPartitions": 1, "replicationFactor": 1, "configs": [{"name": "penstock.ttl.ms", "value": ttl}, {"name": "retention.ms", "value": "9"}]}
+        {"name": name, "numPartitions": 1, "replicationFactor": 1,
+         "configs": [{"name": "penstock.ttl.ms", "value": ttl}, {"name": "retention.ms", "value": "9"}]}
         for name, ttl in (("t", "5"), ("bad", "soon"))]})
     results = {one["name"]: one for one in response["topics"]}
     assert results["bad"]["errorCode"] == INVALID_CONFIG and "penstock.ttl.ms" in results["bad"]["errorMessage"]
@@ -53,11 +54,13 @@ def they_behave_like_other_settings(client: Client) -> None:
 def bad_values_are_refused(client: Client) -> None:
     create_known(client, "v")
     create_known(client, "dlq.v")
-    for kind, name, bad in ((TOPIC, "penstock.ttl.ms", ("", "-2", "1e3", "9" * 20)), (TOPIC, "penstock.deliver.to", ("a b", "__consumer_offsets", "v", "x" * 250)),
+    for kind, name, bad in ((TOPIC, "penstock.ttl.ms", ("", "-2", "1e3", "9" * 20)),
+                            (TOPIC, "penstock.deliver.to", ("a b", "__consumer_offsets", "v", "x" * 250)),
                             (TOPIC, "penstock.copy.filter", ("tag", ":a", "tag:", "tag:a||b", "tag:" + "x" * 2000)),
                             (TOPIC, "penstock.index", ("header:", "key,,key", "value")), (TOPIC, "errors.deadletterqueue.group.enable", ("yes",)),
                             (GROUP, "penstock.share.retry.backoff.ms", ("1,x", "600001", "1," * 32 + "1")), (GROUP, "penstock.share.order", ("value",)),
-                            (GROUP, "errors.deadletterqueue.topic.name", ("v", "dlq.missing", "dlq.v")), (GROUP, "penstock.ttl.ms", ("1",)), (TOPIC, "penstock.other", ("1",))):
+                            (GROUP, "errors.deadletterqueue.topic.name", ("v", "dlq.missing", "dlq.v")),
+                            (GROUP, "penstock.ttl.ms", ("1",)), (TOPIC, "penstock.other", ("1",))):
         for value in bad:
             error, text = alter(client, kind, "v", {name: value})
             assert error == INVALID_CONFIG and name in text, (name, value, error, text)
@@ -106,7 +109,8 @@ def a_link_needs_the_permissions_to_read_and_write(client: Client) -> None:
     caller = Client(client.socket.getpeername()[1], 60, CALLER)
     for rights, change in (
             (["ALTER_CONFIGS Topic view", "READ Topic secret", "WRITE Topic view"], lambda: alter(caller, TOPIC, "view", {"penstock.copy.filter": None})),
-            (["ALTER_CONFIGS Topic dlq.mine", "READ Topic dlq.mine", "WRITE Topic secret"], lambda: alter(caller, TOPIC, "dlq.mine", {"penstock.deliver.to": "secret"})),
+            (["ALTER_CONFIGS Topic dlq.mine", "READ Topic dlq.mine", "WRITE Topic secret"],
+             lambda: alter(caller, TOPIC, "dlq.mine", {"penstock.deliver.to": "secret"})),
             (["CREATE Topic new", "READ Topic secret", "WRITE Topic new"], lambda: caller.create_topic("new", 1, [("penstock.copy.of", "secret")])),
             (["ALTER_CONFIGS Group w", "WRITE Topic dlq.mine"], lambda: alter(caller, GROUP, "w", {"errors.deadletterqueue.topic.name": "dlq.mine"}))):
         for missing in rights:

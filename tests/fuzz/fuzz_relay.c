@@ -1,0 +1,80 @@
+/* What the relay reads: batches from a log or from another broker, with their scheduling headers and progress
+ * records, and the values of extra configs. The input is a value as one part, and then batches. The target
+ * corrects the CRCs. */
+#include "broker/metadata/extra_configs.h"
+#include "broker/relay/outgoing.h"
+#include "broker/relay/progress.h"
+#include "common/bug.h"
+#include "protocol/schedule_headers.h"
+#include "tests/fuzz/fuzz.h"
+
+#include <stdlib.h>
+
+struct fuzzed_relay {
+    struct str filter;
+    struct record_batch_builder *builder;
+};
+
+/* The record grows by no more than the relay expects. */
+static enum pst_status relay_fuzzed_record(void *arg, const struct relay_record *found)
+{
+    const struct fuzzed_relay *fuzzed = arg;
+    const struct relay_origin origin = {STR_LITERAL("topic"), INT32_MAX};
+    struct record_schedule schedule;
+    const char *fault = schedule_read(found->record.raw_headers, &schedule);
+
+    BUG_ON((fault != NULL && schedule.kind != SCHEDULE_NONE) || schedule.number < 0);
+    extra_filter_matches(fuzzed->filter, found->record.raw_headers);
+    record_batch_builder_reset(fuzzed->builder, &(struct record_batch_settings){.size_max = INT32_MAX});
+    if (relay_add_record(fuzzed->builder, &origin, &found->record, true) == PST_OK && found->position > 0)
+        BUG_ON(record_batch_builder_size(fuzzed->builder) >
+               RECORD_BATCH_HEADER_BYTES + found->bytes.length + relay_added_bytes(&origin));
+    return PST_OK;
+}
+
+/* A progress record that is accepted means the same after it was written again. */
+static void decode_fuzzed_progress(const uint8_t *batch, const struct record_batch_info *info,
+                                   struct record_batch_builder *builder)
+{
+    static int64_t offsets[2][PROGRESS_OFFSETS_MAX];
+    struct relay_progress first = {.offsets = offsets[0]};
+    struct relay_progress second = {.offsets = offsets[1]};
+    struct record_batch_info again;
+    struct str bytes;
+
+    if (relay_progress_decode(batch, info, &first) != PST_OK)
+        return;
+    BUG_ON(relay_progress_encode(&first, 0, builder, &bytes) != PST_OK);
+    BUG_ON(record_batch_read_header(bytes.at, bytes.length, &again) != PST_OK);
+    again.base_offset = info->base_offset;
+    BUG_ON(relay_progress_decode((const uint8_t *)bytes.at, &again, &second) != PST_OK);
+    BUG_ON(first.floor != second.floor || first.count != second.count ||
+           first.producer_id != second.producer_id || first.base_sequence != second.base_sequence ||
+           memcmp(offsets[0], offsets[1], first.count * sizeof(int64_t)) != 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct wire_reader reader = wire_reader_of(data, size);
+    struct fuzzed_relay fuzzed = {.builder = record_batch_builder_new()};
+    struct record_batch_info info;
+    struct relay_chunk chunk;
+    const uint8_t *batch;
+    int64_t offset = 0;
+
+    relay_chunk_init(&chunk);
+    chunk.aborted = calloc(1, sizeof *chunk.aborted); /* producer 0, from offset 0 */
+    if (fuzzed.builder != NULL && chunk.aborted != NULL && fuzz_next_part(&reader, &fuzzed.filter)) {
+        for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
+            extra_config_is_valid((enum extra_config)i, fuzzed.filter, NULL);
+        chunk.aborted_count = 1;
+        buf_append(&chunk.bytes, reader.at, wire_left(&reader));
+        fuzz_seal_batches(chunk.bytes.at, chunk.bytes.length);
+        for (struct str rest = buf_view(&chunk.bytes); relay_next_batch(&rest, &batch, &info) == PST_OK;)
+            decode_fuzzed_progress(batch, &info, fuzzed.builder);
+        BUG_ON(relay_chunk_walk(&chunk, &offset, relay_fuzzed_record, &fuzzed) == PST_EOF || offset < 0);
+    }
+    relay_chunk_free(&chunk);
+    record_batch_builder_free(fuzzed.builder);
+    return 0;
+}
