@@ -5,6 +5,7 @@
 #include "broker/admin/stats/series.h"
 #include "broker/api/data/fetch_session.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/decode/registry_options.h"
 #include "broker/http/http.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/open_files.h"
@@ -170,11 +171,15 @@ void broker_apply_options(struct broker *broker, const struct metadata_image *im
 static enum pst_status start_http(struct broker *broker, struct buf *messages)
 {
     struct http_settings settings = {.options = broker->options, .health = &broker->health};
+    enum pst_status status;
 
     broker->admin =
         (struct admin){.api = &broker->api, .network = &broker->network, .bookmarks = bookmarks_new()};
     if (broker->admin.bookmarks == NULL)
         return PST_NOMEM;
+    status = registry_options_open(broker->options, &broker->admin.schemas, messages);
+    if (status != PST_OK)
+        return status;
     settings.routes = admin_routes(&settings.route_count);
     return http_server_start(&settings, &broker->http, messages);
 }
@@ -419,6 +424,7 @@ enum pst_status broker_stop(struct broker *broker)
     producer_ids_free(broker->api.producer_ids);
     http_server_stop(broker->http);
     bookmarks_free(broker->admin.bookmarks);
+    schema_cache_free(broker->admin.schemas);
     options_free(&broker->file_options);
     free(broker);
     return status;

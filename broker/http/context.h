@@ -4,6 +4,7 @@
 
 struct api_env;
 struct bookmarks;
+struct schema_cache;
 struct socket_server;
 struct series;
 
@@ -11,7 +12,8 @@ struct admin {
     struct api_env *api;
     struct socket_server *network;
     struct bookmarks *bookmarks;
-    struct series *series; /* if NULL, the charts are empty */
+    struct schema_cache *schemas; /* NULL without a schema registry */
+    struct series *series;        /* if NULL, the charts are empty */
 };
 
 #endif

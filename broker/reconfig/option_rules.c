@@ -1,5 +1,6 @@
 #include "broker/reconfig/option_rules.h"
 
+#include "broker/decode/registry_options.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/options/cluster_options.h"
 #include "broker/options/controller_options.h"
@@ -253,7 +254,7 @@ static enum pst_status check_congestion_control(const struct broker_options *opt
 static enum pst_status (*const checks[])(const struct broker_options *options, struct buf *reason) = {
     check_listeners,          check_authorizer, check_super_users,        check_http_listener,
     check_log_dirs,           check_cordoned,   check_congestion_control, cluster_options_check,
-    controller_options_check, check_cluster_id, initial_users_check,
+    controller_options_check, check_cluster_id, initial_users_check,      registry_options_check,
 };
 
 /* Checks the SASL settings by building the mechanisms and freeing them again. */
@@ -310,6 +311,8 @@ enum pst_status options_check_stores(const struct broker_options *options, struc
 
     if (status == PST_OK)
         status = check_certificates(options, &listeners, options_join_cluster(options), messages);
+    if (status == PST_OK)
+        status = registry_options_check_stores(options, messages);
     if (status != PST_OK || options->http_listener[0] == '\0')
         return status;
     status = options_http_listener(options, &listeners, messages);

@@ -24,6 +24,9 @@ static const char examples[] =
     "  penstock consume orders -o beginning -e             # all existing records\n"
     "  penstock consume orders -o -10 -e                   # the last ten of each partition\n"
     "  penstock consume orders -f '%p %o %k=%s\\n'\n"
+    "  penstock consume orders -o s@-1h -e                 # the last hour\n"
+    "  penstock consume orders -s auto -K ' '              # decode numbers, UUIDs, MessagePack\n"
+    "  penstock consume orders -s value=avro -r http://127.0.0.1:8081\n"
     "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";
 
 static volatile sig_atomic_t interrupted;
@@ -48,6 +51,13 @@ static bool take_offset(void *arg, const char *value)
     return false;
 }
 
+static bool take_deserializer(void *arg, const char *value)
+{
+    struct consume *consume = arg;
+
+    return deserializers_choose(&consume->deserializers, &consume->cli, value);
+}
+
 static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct consume, topic), NULL, "the same as the TOPIC argument"},
     {'G', "group", "GROUP", CLI_TEXT(struct consume, group), NULL,
@@ -56,7 +66,8 @@ static const struct cli_flag flags[] = {
      "read only this partition (default: all)"},
     {'o', "offset", "WHERE", CLI_CALL(take_offset), NULL,
      "start at beginning, end (default), N, -N (N before the end) or s@WHEN, or stop at e@WHEN. WHEN is "
-     "2024-05-01T13:00 or milliseconds since 1970. With -G only beginning or end, for partitions without a "
+     "2024-05-01T13:00, -1h or milliseconds since 1970. With -G only beginning or end, for partitions "
+     "without a "
      "committed offset"},
     {'c', "count", "N", CLI_NUMBER(struct consume, count, 1, INT64_MAX), NULL, "exit after N records"},
     {'e', "exit", NULL, CLI_SWITCH(struct consume, exit_at_end), NULL,
@@ -70,6 +81,11 @@ static const struct cli_flag flags[] = {
      "print S after each record (default: newline; \\0 for NUL)"},
     {'Z', "null", NULL, CLI_SWITCH(struct consume, printer.show_null), NULL,
      "print NULL for a null key or value"},
+    {'s', "decode", "FORMAT", CLI_CALL(take_deserializer), NULL,
+     "decode keys and values, or with key=FORMAT or value=FORMAT one of them: " DECODE_FORMATS
+     ", or a pack string of kcat. What cannot be decoded is printed as it is, and the exit status is 1"},
+    {'r', "registry", "URL", CLI_TEXT(struct consume, deserializers.registry), NULL,
+     "the schema registry (default: the setting schema.registry.url); without -s, it implies -s auto"},
     {'u', "uncommitted", NULL, CLI_SETTING("isolation.level", "read_uncommitted"), NULL,
      "include records of open and aborted transactions"},
 };
@@ -308,7 +324,14 @@ int cli_consume(int argc, char **argv)
 
     consume.printer.json = consume.cli.json;
     if (code == CLI_OK)
+        code = deserializers_open(&consume.deserializers, &consume.cli);
+    if (consume.deserializers.cli != NULL)
+        consume.printer.deserializers = &consume.deserializers;
+    if (code == CLI_OK)
         code = run_consume(&consume);
+    if (code == CLI_OK && consume.deserializers.failures > 0)
+        code = CLI_FAILED;
+    deserializers_close(&consume.deserializers);
     pst_consumer_free(consume.consumer);
     while (consume.part_count > 0)
         consume_remove_part(&consume, consume.parts);

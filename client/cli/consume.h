@@ -3,6 +3,7 @@
 #define PENSTOCK_CLIENT_CLI_CONSUME_H
 
 #include "client/cli/core/cli.h"
+#include "client/cli/core/deserializers.h"
 #include "client/cli/core/output_tracker.h"
 #include "client/cli/core/printer.h"
 
@@ -20,6 +21,7 @@ struct consumed_partition {
 struct consume {
     struct cli cli;
     struct printer printer;
+    struct deserializers deserializers;
     const char *topic;
     const char *group; /* NULL: none */
     int64_t partition; /* -1: all */

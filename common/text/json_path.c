@@ -65,15 +65,21 @@ static const char *parse_path_step(struct str *text, struct json_path_step *step
     return NULL;
 }
 
+const char *json_path_add_steps(struct str text, struct json_path *path)
+{
+    const char *problem = NULL;
+
+    while (problem == NULL && text.length > 0)
+        problem = path->count == JSON_PATH_STEPS_MAX ? "the path has too many steps"
+                                                     : parse_path_step(&text, &path->steps[path->count++]);
+    return problem;
+}
+
 const char *json_path_parse(struct str text, struct json_path *ret)
 {
-    const char *problem = take_path_prefix(&text, "$") ? NULL : "a path begins with $, as in $.items[0].sku";
-
     ret->count = 0;
-    while (problem == NULL && text.length > 0)
-        problem = ret->count == JSON_PATH_STEPS_MAX ? "the path has too many steps"
-                                                    : parse_path_step(&text, &ret->steps[ret->count++]);
-    return problem;
+    return take_path_prefix(&text, "$") ? json_path_add_steps(text, ret)
+                                        : "a path begins with $, as in $.items[0].sku";
 }
 
 /* ---- numbers: compared digit by digit, so nothing is rounded ---- */
@@ -115,29 +121,42 @@ static bool parse_decimal(struct str text, struct decimal *ret)
     return has_digits;
 }
 
-static bool are_equal_numbers(struct str left, struct str right)
+/* Neither number is zero. */
+static int compare_magnitudes(struct decimal a, struct decimal b)
 {
-    struct decimal a, b;
-
-    if (left.length == 0 || right.length == 0 || !parse_decimal(left, &a) || !parse_decimal(right, &b))
-        return false;
-    if (a.first == NULL || b.first == NULL)
-        return a.first == b.first;
-    if (a.is_negative != b.is_negative || a.exponent != b.exponent)
-        return false;
+    if (a.exponent != b.exponent)
+        return a.exponent < b.exponent ? -1 : 1;
     for (;; a.first++, b.first++) {
         a.first += *a.first == '.';
         b.first += *b.first == '.';
         if (*a.first != *b.first)
-            return false;
+            return *a.first < *b.first ? -1 : 1;
         if (a.first == a.last || b.first == b.last)
-            return a.first == a.last && b.first == b.last;
+            return (a.first != a.last) - (b.first != b.last);
     }
 }
 
-/* ---- the document ----
- *
- * A set of states has bit N set if the first N steps lead to the current value. */
+bool json_numbers_compare(struct str left, struct str right, int *ret_order)
+{
+    struct decimal a, b;
+    int sign_a, sign_b;
+
+    if (left.length == 0 || right.length == 0 || !parse_decimal(left, &a) || !parse_decimal(right, &b))
+        return false;
+    sign_a = a.first == NULL ? 0 : a.is_negative ? -1 : 1;
+    sign_b = b.first == NULL ? 0 : b.is_negative ? -1 : 1;
+    *ret_order = sign_a != sign_b || sign_a == 0 ? sign_a - sign_b : sign_a * compare_magnitudes(a, b);
+    return true;
+}
+
+static bool are_equal_numbers(struct str left, struct str right)
+{
+    int order;
+
+    return json_numbers_compare(left, right, &order) && order == 0;
+}
+
+/* ---- the document ---- */
 
 struct path_walk {
     const struct json_path *path;
@@ -176,8 +195,7 @@ static void skip_json_container(struct json_reader *reader)
         json_fail(reader, "unterminated object or array");
 }
 
-/* Returns the states of an object's field (given a name) or of an array element (given an index). */
-static uint64_t child_states(const struct json_path *path, uint64_t states, struct str name, int64_t index)
+uint64_t json_path_child_states(const struct json_path *path, uint64_t states, struct str name, int64_t index)
 {
     uint64_t next = 0;
 
@@ -236,7 +254,7 @@ static void walk_json_value(struct path_walk *walk, uint64_t states, unsigned de
     json_enter(reader, open);
     for (int64_t index = 0; !walk->found && json_more(reader, open == '{' ? '}' : ']'); index++) {
         if (open == '[' || json_name(reader, &name))
-            walk_json_value(walk, child_states(walk->path, states, name, open == '[' ? index : -1),
+            walk_json_value(walk, json_path_child_states(walk->path, states, name, open == '[' ? index : -1),
                             depth + 1);
     }
 }

@@ -23,6 +23,8 @@ struct json_path {
 
 /* The names are borrowed from `text`. Returns NULL on success, or a static error message. */
 const char *json_path_parse(struct str text, struct json_path *ret);
+/* The same for what follows the $. */
+const char *json_path_add_steps(struct str text, struct json_path *path);
 
 /* Tests whether any value that the path selects equals `wanted`. Strings are compared without their
  * quotes, numbers by their exact decimal value, and true, false and null by name. Overwrites the document.
@@ -32,5 +34,15 @@ const char *json_path_parse(struct str text, struct json_path *ret);
  * or an array. */
 MUST_CHECK enum pst_status json_path_equals(const struct json_path *path, char *document, size_t length,
                                             struct str wanted);
+
+/* For code that walks a document itself. A set of states has bit N set if the first N steps lead to a value,
+ * so the document has the states 1. Returns the states of a field (given a name and the index -1) or of an
+ * array element (given a null name). */
+uint64_t json_path_child_states(const struct json_path *path, uint64_t states, struct str name,
+                                int64_t index);
+
+/* Compares two decimal numbers exactly: *ret_order is below, at or above 0, as with strcmp. Returns false if
+ * either is not a number. */
+bool json_numbers_compare(struct str left, struct str right, int *ret_order);
 
 #endif

@@ -8,28 +8,39 @@
 
 #define SUBJECT_BYTES_MAX 4096u
 
+static bool has_pattern(const struct http_query *query)
+{
+    return strcasestr(http_query_find(query, "where").at, "matches") != NULL;
+}
+
 static void filter_record(const struct http_query *query, struct str bytes)
 {
     const struct record record = {.key = bytes, .value = bytes, .raw_headers = bytes};
     char reason[FILTER_REASON_BYTES] = "";
     struct record_filter filter;
+    struct decoder decoder;
     enum pst_status status = record_filter_read(query, &filter, reason);
 
     BUG_ON(status == PST_INVALID && reason[0] == 0);
+    decoder_init(&decoder, NULL, "no registry");
+    filter.decoder = &decoder;
     if (status == PST_OK) {
         bool fits = record_filter_matches(&filter, &record);
         bool is_value_only = str_is_null(filter.key) && str_is_null(filter.header_name) &&
                              str_is_null(filter.path) && !str_is_null(filter.value) &&
-                             filter.value_regex == NULL;
+                             filter.value_regex == NULL && filter.where == NULL;
 
         BUG_ON(fits && filter.undecided > 0);
         BUG_ON(!fits && record_filter_is_empty(&filter));
         BUG_ON(!fits && is_value_only &&
                memmem(bytes.at, bytes.length, filter.value.at, filter.value.length) != NULL);
-        if (filter.key_regex == NULL && filter.value_regex == NULL) /* no time limit, so the result repeats */
+        /* without a pattern there is no time limit, so the result repeats */
+        if (filter.key_regex == NULL && filter.value_regex == NULL &&
+            (filter.where == NULL || !has_pattern(query)))
             BUG_ON(record_filter_matches(&filter, &record) != fits);
     }
     record_filter_free(&filter);
+    decoder_free(&decoder);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -29,6 +29,7 @@ LAYERS = {
     "broker/log/compaction": "compacts one log",
     "broker/log/manager": "all logs and log directories",
     "broker/options": "parses the daemon's settings",
+    "broker/decode": "converts keys and values to JSON; the schema registry client",
     "broker/security": "principals, certificates, the audit log",
     "broker/peers": "connections to other nodes",
     "broker/metadata/image": "the cluster's metadata and its records",

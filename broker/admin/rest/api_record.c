@@ -18,7 +18,7 @@ typedef void (*record_fn)(struct http_call *call, const struct record_view *view
 /* Returns PST_EOF if the batch has no record at this offset. */
 static enum pst_status find_in_batch(struct http_call *call, const struct record_scan *scan, int64_t offset,
                                      const struct record_batch_info *batch, const uint8_t *bytes,
-                                     record_fn fn)
+                                     struct record_display *display, record_fn fn)
 {
     struct record_walker *walker;
     struct record record;
@@ -35,7 +35,8 @@ static enum pst_status find_in_batch(struct http_call *call, const struct record
                                        .record = &record,
                                        .state = scan->state,
                                        .bytes_max = SHOWN_BYTES,
-                                       .hidden = !OPTION_NOW(call->options, http_records)});
+                                       .hidden = !OPTION_NOW(call->options, http_records),
+                                       .display = display});
     record_walker_close(walker);
     return status;
 }
@@ -72,7 +73,7 @@ static void explain_missing_record(struct http_call *call, const struct record_s
 }
 
 /* Calls fn with the record that the path names, or ends the call with an error. */
-static void with_record(struct http_call *call, record_fn fn)
+static void with_record(struct http_call *call, struct record_display *display, record_fn fn)
 {
     struct record_batch_info batch;
     struct partition *partition;
@@ -101,7 +102,7 @@ static void with_record(struct http_call *call, record_fn fn)
         status = record_scan_next(&scan, &batch, &bytes);
     while (status == PST_AGAIN);
     if (status == PST_OK)
-        status = find_in_batch(call, &scan, offset, &batch, bytes, fn);
+        status = find_in_batch(call, &scan, offset, &batch, bytes, display, fn);
     if (status != PST_OK)
         explain_missing_record(call, &scan, offset, status);
     record_scan_end(&scan);
@@ -134,8 +135,11 @@ static void put_neighbours(struct http_call *call, const struct record_view *vie
                                                                                              : -1);
 }
 
+/* Does not end the call if the decoder has to wait for the registry. */
 static void respond_with_record(struct http_call *call, const struct record_view *view)
 {
+    if (!decoder_is_ready(&view->display->decoder, view->record))
+        return;
     json_open(&call->response_body, NULL, '{');
     record_json_put(view, &call->response_body);
     put_neighbours(call, view);
@@ -145,7 +149,15 @@ static void respond_with_record(struct http_call *call, const struct record_view
 
 void handle_get_record(struct http_call *call)
 {
-    with_record(call, respond_with_record);
+    struct record_display display;
+
+    if (!record_display_read(call, call->values[0], &display))
+        return;
+    do { /* the wait for the registry holds no partition, so it cannot delay the deletion of a topic */
+        decoder_fetch(&display.decoder);
+        with_record(call, &display, respond_with_record);
+    } while (decoder_is_waiting(&display.decoder));
+    record_display_free(&display);
 }
 
 /* The headers keep a browser from rendering a record as a page of the console's origin. */
@@ -194,15 +206,15 @@ static void respond_with_header(struct http_call *call, const struct record_view
 
 void handle_get_record_key(struct http_call *call)
 {
-    with_record(call, respond_with_key);
+    with_record(call, NULL, respond_with_key);
 }
 
 void handle_get_record_value(struct http_call *call)
 {
-    with_record(call, respond_with_value);
+    with_record(call, NULL, respond_with_value);
 }
 
 void handle_get_record_header(struct http_call *call)
 {
-    with_record(call, respond_with_header);
+    with_record(call, NULL, respond_with_header);
 }

@@ -211,6 +211,13 @@ static bool read_search_range(struct search *search)
             return false;
         }
     }
+    if (search->export != EXPORT_NONE && has_start(from, "newest", &id_text)) {
+        http_problem(search->call, 400, NULL, "from",
+                     "an export runs oldest first; start it at oldest, an offset or a time");
+        return false;
+    }
+    if (search->export != EXPORT_NONE && from.length == 0)
+        from = STR_LITERAL("oldest");
     if (!position_sources(search, from)) {
         http_problem(search->call, 400, NULL, "from",
                      "from: expected newest, oldest, end, an offset, t followed by a time in ms, or the "
@@ -244,6 +251,22 @@ static bool read_filter(struct search *search)
     return false;
 }
 
+/* An export has the same parameters as a search, but it can only run oldest first. */
+static bool read_export(struct search *search)
+{
+    struct http_call *call = search->call;
+
+    if (!export_format_parse(http_query_find(&call->query, "export"), &search->export))
+        http_problem(call, 400, NULL, "export", "export: expected jsonl or csv");
+    else if (search->export == EXPORT_NONE || (!search->follow && OPTION_NOW(call->options, http_records)))
+        return true;
+    else if (search->follow)
+        http_problem(call, 400, NULL, "follow", "an export cannot follow a topic; leave out follow");
+    else
+        http_problem(call, 403, NULL, NULL, "penstock.http.records=false hides the contents of records");
+    return false;
+}
+
 void handle_get_records(struct http_call *call)
 {
     struct search search = {.call = call, .topic = call->values[0], .follow = api_flag(call, "follow")};
@@ -254,12 +277,16 @@ void handle_get_records(struct http_call *call)
         http_problem(call, 400, NULL, "isolation", ISOLATION_VALUES);
         return;
     }
-    if (!api_number(call, "limit", 50, 1, SEARCH_FOUND_MAX, &limit) ||
+    if (!read_export(&search) ||
+        !(search.export == EXPORT_NONE
+              ? api_number(call, "limit", 50, 1, SEARCH_FOUND_MAX, &limit)
+              : api_number(call, "limit", EXPORT_RECORDS_MAX, 1, EXPORT_RECORDS_MAX, &limit)) ||
         !api_number(call, "max_bytes", VALUE_BYTES, 0, VALUE_BYTES_MAX, &bytes_max) ||
         !api_require(call, ACL_READ, ACL_TOPIC, search.topic))
         return;
     topic = api_topic(call);
-    if (topic == NULL || !add_sources(&search, topic) || !read_search_range(&search) || !read_filter(&search))
+    if (topic == NULL || !add_sources(&search, topic) || !read_search_range(&search) ||
+        !record_display_read(call, search.topic, &search.display) || !read_filter(&search))
         return;
     search.limit = (uint32_t)limit;
     search.bytes_max = (size_t)bytes_max;

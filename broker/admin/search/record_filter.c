@@ -1,5 +1,6 @@
 #include "broker/admin/search/record_filter.h"
 
+#include "broker/decode/json_scan.h"
 #include "common/text/json_reader.h"
 
 #include <stdio.h>
@@ -56,8 +57,9 @@ enum pst_status record_filter_read(const struct http_query *query, struct record
         snprintf(reason, FILTER_REASON_BYTES, "path: %s", problem);
         return PST_INVALID;
     }
-    if (str_is_null(match) || str_equal_text(match, "text"))
-        return PST_OK;
+    status = record_where_parse(http_query_find(query, "where"), &ret->where, reason);
+    if (status != PST_OK || str_is_null(match) || str_equal_text(match, "text"))
+        return status;
     if (!str_equal_text(match, "regex")) {
         snprintf(reason, FILTER_REASON_BYTES, "match: expected text or regex");
         return PST_INVALID;
@@ -70,13 +72,14 @@ void record_filter_free(struct record_filter *filter)
 {
     regex_free(filter->key_regex);
     regex_free(filter->value_regex);
+    record_where_free(filter->where);
     buf_free(&filter->scratch);
 }
 
 bool record_filter_is_empty(const struct record_filter *filter)
 {
     return str_is_null(filter->key) && str_is_null(filter->value) && str_is_null(filter->header_name) &&
-           str_is_null(filter->path);
+           str_is_null(filter->path) && filter->where == NULL;
 }
 
 /* The tests below return PST_OK for a match, PST_NOT_FOUND for none, and anything else if they cannot tell.
@@ -100,9 +103,7 @@ static struct str json_document_of(struct str bytes)
                      : bytes.length > 17 && bytes.at[0] == 1 ? 17
                                                              : 0;
 
-    if (bytes.length - skipped >= 3 && memcmp(bytes.at + skipped, "\xef\xbb\xbf", 3) == 0)
-        skipped += 3;
-    return str_of_bytes(bytes.at + skipped, bytes.length - skipped);
+    return json_without_mark(str_of_bytes(bytes.at + skipped, bytes.length - skipped));
 }
 
 /* Returns a copy that the JSON reader may overwrite, or NULL if it is too large or memory runs out. */
@@ -147,6 +148,21 @@ static enum pst_status find_in_part(struct record_filter *filter, struct str byt
     return copy == NULL ? PST_FULL : find_in_bytes(decode_json_strings(copy, bytes.length), wanted, regex);
 }
 
+static enum pst_status find_in_key_or_value(struct record_filter *filter, const struct record *record,
+                                            enum record_part part)
+{
+    struct str wanted = part == RECORD_KEY ? filter->key : filter->value;
+    struct regex *regex = part == RECORD_KEY ? filter->key_regex : filter->value_regex;
+    enum pst_status status = find_in_part(filter, bytes_of_part(record, part), wanted, regex);
+    struct decoded decoded;
+
+    if (status != PST_NOT_FOUND)
+        return status;
+    decoder_run(filter->decoder, record, part, regex != NULL ? NULL : &(struct decode_focus){.text = wanted},
+                &decoded);
+    return decoded.problem != NULL ? PST_INVALID : find_in_bytes(decoded.json, wanted, regex);
+}
+
 static enum pst_status find_in_headers(struct record_filter *filter, struct str raw_headers)
 {
     enum pst_status status = str_is_null(filter->header_name) ? PST_OK : PST_NOT_FOUND;
@@ -159,14 +175,20 @@ static enum pst_status find_in_headers(struct record_filter *filter, struct str 
     return status;
 }
 
-static enum pst_status find_at_path(struct record_filter *filter, struct str value)
+static enum pst_status find_at_path(struct record_filter *filter, const struct record *record)
 {
+    struct str value, fields[2] = {{0}};
+    struct decoded decoded;
     char *copy;
 
     if (str_is_null(filter->path))
         return PST_OK;
+    fields[0] = record_field_outermost(&filter->steps);
+    decoder_run(filter->decoder, record, RECORD_VALUE,
+                str_is_null(fields[0]) ? NULL : &(struct decode_focus){.fields = fields}, &decoded);
+    value = str_is_null(decoded.json) ? record->value : decoded.json;
     if (value.length == 0)
-        return PST_NOT_FOUND;
+        return decoded.problem != NULL ? PST_INVALID : PST_NOT_FOUND;
     value = json_document_of(value);
     copy = copy_for_reader(filter, value);
     return copy == NULL ? PST_FULL : json_path_equals(&filter->steps, copy, value.length, filter->equals);
@@ -183,10 +205,13 @@ bool record_filter_matches(struct record_filter *filter, const struct record *re
 {
     bool is_certain = true;
 
-    if (!may_match(find_in_part(filter, record->key, filter->key, filter->key_regex), &is_certain) ||
-        !may_match(find_in_part(filter, record->value, filter->value, filter->value_regex), &is_certain) ||
+    if (!may_match(find_in_key_or_value(filter, record, RECORD_KEY), &is_certain) ||
+        !may_match(find_in_key_or_value(filter, record, RECORD_VALUE), &is_certain) ||
         !may_match(find_in_headers(filter, record->raw_headers), &is_certain) ||
-        !may_match(find_at_path(filter, record->value), &is_certain))
+        !may_match(find_at_path(filter, record), &is_certain) ||
+        (filter->where != NULL &&
+         !may_match(record_where_test(filter->where, filter->decoder, filter->partition, record),
+                    &is_certain)))
         return false;
     filter->undecided += !is_certain;
     return is_certain;

@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_FILTER_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_FILTER_H
 
+#include "broker/admin/search/record_where.h"
 #include "broker/http/http_path.h"
 #include "common/text/json_path.h"
 #include "common/text/regex.h"
@@ -14,24 +15,26 @@ struct record_filter {
     struct str header_value;
     struct regex *key_regex; /* if set, used instead of the substring */
     struct regex *value_regex;
-    struct str path;        /* a JSONPath into the value, such as "$.a.b" */
-    struct str equals;      /* the string or number expected at `path` */
-    struct json_path steps; /* `path`, parsed */
-    int64_t undecided;      /* counts records that may match but could not be tested */
-    struct buf scratch;     /* a copy of the value that is being parsed as JSON */
+    struct str path;            /* a JSONPath into the value, such as "$.a.b" */
+    struct str equals;          /* the string or number expected at `path` */
+    struct json_path steps;     /* `path`, parsed */
+    struct record_where *where; /* may be NULL */
+    struct decoder *decoder;    /* borrowed; the caller sets it, and keeps it ready for each record */
+    int32_t partition;          /* the caller sets it to the record's */
+    int64_t undecided;          /* counts records that may match but could not be tested */
+    struct buf scratch;         /* a copy of the value that is being parsed as JSON */
 };
 
-#define FILTER_REASON_BYTES 256
-
-/* Parses the parameters key, value, header, match, path and equals, and borrows their strings. Returns
+/* Parses the parameters key, value, header, match, path, equals and where, and borrows their strings. Returns
  * PST_INVALID with a message in `reason`, or PST_NOMEM. The caller calls record_filter_free in any case. */
 MUST_CHECK enum pst_status record_filter_read(const struct http_query *query, struct record_filter *ret,
                                               char reason[FILTER_REASON_BYTES]);
 void record_filter_free(struct record_filter *filter);
 bool record_filter_is_empty(const struct record_filter *filter);
 /* Returns whether the record matches. Key and value are searched as stored and, if that finds nothing,
- * with JSON escapes decoded. Also returns false, and increments `undecided`, if the test is impossible: a
- * path is applied to a value that is not JSON, or a size or time limit is exceeded. */
+ * with JSON escapes decoded and as the decoder's JSON. Also returns false, and increments `undecided`, if the
+ * test is impossible: a record cannot be decoded, a path is applied to a value that is not JSON, or a size or
+ * time limit is exceeded. */
 bool record_filter_matches(struct record_filter *filter, const struct record *record);
 
 #endif

@@ -1,64 +1,59 @@
 #include "broker/admin/search/record_json.h"
 
-#include "common/base64.h"
+#include "broker/decode/emit.h"
 #include "common/text/json_writer.h"
 
 #define SCHEMA_ID_BYTES 5u
+#define FIELD_BYTES_MAX 1024u
 
-/* Returns the length of the first UTF-8 character, or 0 if it is invalid or a control character other than
- * tab, CR and LF. */
-static size_t character_bytes(struct str text)
+/* Returns the length of the longest start that has whole UTF-8 characters and at most bytes_max bytes. */
+static size_t whole_characters(struct str text, size_t bytes_max)
 {
-    const unsigned char *at = (const unsigned char *)text.at;
-    size_t length = at[0] < 0x80 ? 1 : at[0] >= 0xf0 ? 4 : at[0] >= 0xe0 ? 3 : 2;
-    uint32_t code = length == 1 ? at[0] : at[0] & (0xffu >> (length + 1));
-    static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
+    size_t length = bytes_max;
 
-    if (length == 1)
-        return code >= 0x20 || code == '\t' || code == '\n' || code == '\r';
-    if (at[0] < 0xc2 || at[0] > 0xf4 || text.length < length)
-        return 0;
-    for (size_t i = 1; i < length; i++) {
-        if ((at[i] & 0xc0) != 0x80)
-            return 0;
-        code = code << 6 | (at[i] & 0x3f);
-    }
-    return code >= smallest[length] && code <= 0x10ffff && (code < 0xd800 || code > 0xdfff) ? length : 0;
+    if (text.length <= bytes_max)
+        return text.length;
+    while (length > 0 && bytes_max - length < 3 && (text.at[length] & 0xc0) == 0x80)
+        length--;
+    return length;
 }
 
-/* Returns whether the first bytes_max bytes are text. *ret_shown gets their length in whole characters. */
-static bool reads_as_text(struct str bytes, size_t bytes_max, size_t *ret_shown)
+/* JSON is sent as a string, because it may be cut, and because many JSON parsers round large numbers. */
+static void put_json_as_text(struct buf *to, struct str json, size_t bytes_max, bool is_cut)
 {
-    size_t at = 0;
+    size_t shown = whole_characters(json, bytes_max);
 
-    while (at < bytes.length) {
-        size_t length = character_bytes(str_of_bytes(bytes.at + at, bytes.length - at));
-
-        if (length == 0)
-            return false;
-        if (at + length > bytes_max)
-            break;
-        at += length;
-    }
-    *ret_shown = at;
-    return true;
+    json_put_text(to, "json", str_of_bytes(json.at, shown));
+    json_put_bool(to, "cut", is_cut || shown < json.length);
 }
 
-static void put_base64(struct buf *to, struct str bytes)
+static void put_decoded(const struct record_view *view, struct buf *to, const struct decoded *decoded)
 {
-    char four[4];
+    char id_text[SCHEMA_ID_TEXT_BYTES];
 
-    buf_put_u8(to, '"');
-    for (size_t at = 0; at < bytes.length; at += 3) {
-        base64_encode((const uint8_t *)bytes.at + at, bytes.length - at < 3 ? bytes.length - at : 3, four);
-        buf_append(to, four, sizeof four);
+    if (decoded->has_schema) {
+        schema_id_format(&decoded->schema, id_text);
+        json_put_text(to, "schema", str_of(id_text));
     }
-    buf_put_u8(to, '"');
+    if (decoded->problem != NULL)
+        json_put_text(to, "problem", str_of(decoded->problem));
+    if (str_is_null(decoded->json))
+        return;
+    json_open(to, "decoded", '{');
+    json_put_text(to, "format", str_of(decode_format_name(decoded->format)));
+    if (decoded->is_guess)
+        json_put_bool(to, "guessed", true);
+    if (!str_is_null(decoded->type_name))
+        json_put_text(to, "type", decoded->type_name);
+    put_json_as_text(to, decoded->json, view->bytes_max, false);
+    json_close(to, '}');
 }
 
-static void put_bytes(const struct record_view *view, struct buf *to, const char *name, struct str bytes)
+/* `decoded` may be NULL. */
+static void put_bytes(const struct record_view *view, struct buf *to, const char *name, struct str bytes,
+                      const struct decoded *decoded)
 {
-    size_t shown = bytes.length < view->bytes_max ? bytes.length : view->bytes_max;
+    size_t shown = whole_characters(bytes, view->bytes_max);
 
     if (str_is_null(bytes)) {
         json_put_null(to, name);
@@ -67,17 +62,53 @@ static void put_bytes(const struct record_view *view, struct buf *to, const char
     json_open(to, name, '{');
     if (view->hidden) {
         shown = 0;
-    } else if (reads_as_text(bytes, view->bytes_max, &shown)) {
+    } else if (decode_is_text(str_of_bytes(bytes.at, shown))) {
         json_put_text(to, "text", str_of_bytes(bytes.at, shown));
     } else {
-        if (shown < bytes.length)
-            shown -= shown % 3; /* avoids base64 padding in a truncated value */
-        buf_append_text(to, "\"base64\":");
-        put_base64(to, str_of_bytes(bytes.at, shown));
+        /* a multiple of 3 avoids base64 padding in a truncated value */
+        shown = bytes.length <= view->bytes_max ? bytes.length : view->bytes_max - view->bytes_max % 3;
+        json_put_name(to, STR_LITERAL("base64"));
+        emit_base64(to, str_of_bytes(bytes.at, shown));
     }
     json_put_number(to, "bytes", (int64_t)bytes.length);
     json_put_bool(to, "cut", shown < bytes.length);
+    if (decoded != NULL)
+        put_decoded(view, to, decoded);
     json_close(to, '}');
+}
+
+static void put_chosen_fields(const struct record_view *view, struct record_parts *parts, struct buf *to)
+{
+    struct record_display *display = view->display;
+
+    json_open(to, "fields", '[');
+    for (unsigned i = 0; i < display->field_count; i++) {
+        struct str json = record_field_json(&display->fields[i], parts, &display->scratch);
+
+        if (str_is_null(json)) {
+            json_put_null(to, NULL);
+            continue;
+        }
+        json_open(to, NULL, '{');
+        put_json_as_text(to, json, view->bytes_max < FIELD_BYTES_MAX ? view->bytes_max : FIELD_BYTES_MAX,
+                         display->scratch.status != PST_OK);
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+}
+
+static void put_key_and_value(const struct record_view *view, struct buf *to)
+{
+    bool decodes = view->display != NULL && !view->hidden;
+    struct record_parts parts = {.decoder = decodes ? &view->display->decoder : NULL,
+                                 .partition = view->partition,
+                                 .record = view->record};
+
+    put_bytes(view, to, "key", view->record->key, decodes ? record_part_decoded(&parts, RECORD_KEY) : NULL);
+    put_bytes(view, to, "value", view->record->value,
+              decodes ? record_part_decoded(&parts, RECORD_VALUE) : NULL);
+    if (decodes && view->display->field_count > 0)
+        put_chosen_fields(view, &parts, to);
 }
 
 /* Schema registry serializers put a zero byte and the schema id before the value. Schema ids start at 1. */
@@ -97,7 +128,7 @@ static void put_record_headers(const struct record_view *view, struct buf *to)
     while (record_header_next(&rest, &header)) {
         json_open(to, NULL, '{');
         json_put_text(to, "name", header.key);
-        put_bytes(view, to, "value", header.value);
+        put_bytes(view, to, "value", header.value, NULL);
         json_close(to, '}');
     }
     json_close(to, ']');
@@ -116,8 +147,7 @@ void record_json_put(const struct record_view *view, struct buf *to)
                   (view->batch->attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0 ? STR_LITERAL("append")
                                                                                 : STR_LITERAL("create"));
     json_put_text(to, "codec", str_of(codec < sizeof codecs / sizeof codecs[0] ? codecs[codec] : NULL));
-    put_bytes(view, to, "key", record->key);
-    put_bytes(view, to, "value", record->value);
+    put_key_and_value(view, to);
     put_record_headers(view, to);
     json_put_number(to, "bytes",
                     (int64_t)(record->key.length + record->value.length + record->raw_headers.length));

@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_JSON_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_JSON_H
 
+#include "broker/admin/search/record_display.h"
 #include "broker/admin/search/record_scan.h"
 
 struct record_view {
@@ -9,8 +10,9 @@ struct record_view {
     const struct record_batch_info *batch;
     const struct record *record;
     enum batch_state state;
-    size_t bytes_max; /* the limit for each key, value and header */
-    bool hidden;      /* penstock.http.records=false: write sizes instead of contents */
+    size_t bytes_max;               /* the limit for each key, value and header */
+    bool hidden;                    /* penstock.http.records=false: write sizes instead of contents */
+    struct record_display *display; /* its decoder is ready for the record; NULL: decode nothing */
 };
 
 /* Writes the fields of the record's JSON object, without the braces. */

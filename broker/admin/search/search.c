@@ -19,6 +19,10 @@
 #define PAUSE_US           200000 /* between two polls for new records */
 #define INFLATED_MAX       (256u << 20)
 #define RESUME_BYTES_MAX   2048u /* must fit into a request's headers after URL escaping */
+/* Decoding can make a piece slow, or its results large. It then ends early, and the limits are checked. */
+#define PIECE_US           500000
+#define PIECE_RESULT_BYTES (8u << 20)
+#define RECORDS_PER_CLOCK  256u
 #define LOGIN_CHECK_US     1000000
 /* A newest-first search holds up to `limit` records in memory, so only a few large ones may run at once. */
 #define LARGE_BYTES        (8u << 20)
@@ -52,7 +56,7 @@ bool search_wants_partition(const struct search *search, int32_t partition)
 
 /* ---- results ---- */
 
-void search_put_record(const struct search *search, const struct search_source *source,
+void search_put_record(struct search *search, const struct search_source *source,
                        const struct record_batch_info *batch, const struct record *record, struct buf *to)
 {
     const struct record_view view = {.partition = source->partition,
@@ -60,8 +64,13 @@ void search_put_record(const struct search *search, const struct search_source *
                                      .record = record,
                                      .state = source->state,
                                      .bytes_max = search->bytes_max,
-                                     .hidden = !OPTION_NOW(search->call->options, http_records)};
+                                     .hidden = !OPTION_NOW(search->call->options, http_records),
+                                     .display = &search->display};
 
+    if (search->export != EXPORT_NONE) {
+        record_export_put(search->export, &view, to);
+        return;
+    }
     json_open(to, NULL, '{');
     json_open(to, "record", '{');
     record_json_put(&view, to);
@@ -153,6 +162,33 @@ static void put_end(const struct search *search)
     buf_free(&resume);
 }
 
+/* A file has no place for the figures of put_end, so it ends with a line only if it lacks something. */
+static void put_export_end(const struct search *search)
+{
+    struct buf text, resume;
+    struct str from;
+
+    buf_init(&text, 2 * RESUME_BYTES_MAX);
+    buf_init(&resume, BOOKMARK_BYTES_MAX);
+    from = resume_text(search, &resume);
+    if (!str_is_null(from))
+        buf_printf(&text, "; the export stopped early (%s), and from=%.*s continues it", search->reason,
+                   STR_FORMAT(from));
+    else if (search->denied || search->deleted || share_done(search) < 1)
+        buf_printf(&text, "; the export stopped early (%s)", search->reason);
+    if (search->left_out > 0)
+        buf_printf(&text, "; partitions that could not be read: %" PRId32, search->left_out);
+    if (search->filter.undecided > 0)
+        buf_printf(&text, "; records that the filter could not test: %" PRId64, search->filter.undecided);
+    if (search->held_back > 0)
+        buf_printf(&text, "; offsets that open transactions hold back: %" PRId64, search->held_back);
+    if (text.length > 0)
+        record_export_incomplete(search->export, str_of_bytes(text.at + 2, text.length - 2),
+                                 &search->call->response_body);
+    buf_free(&text);
+    buf_free(&resume);
+}
+
 /* Called after records are read and before they are sent, so that a user gets no record that was written
  * after the permission was revoked. A filter also needs penstock.http.records, because its matches reveal
  * contents. */
@@ -165,7 +201,8 @@ static void check_access(struct search *search)
         api_audit_refusal(call, ACL_READ, ACL_TOPIC, search->topic);
         search->denied = true;
     }
-    if (!record_filter_is_empty(&search->filter) && !OPTION_NOW(call->options, http_records))
+    if ((!record_filter_is_empty(&search->filter) || search->export != EXPORT_NONE) &&
+        !OPTION_NOW(call->options, http_records))
         search->denied = true;
     if (!search->denied && now_us - search->login_checked_us >= LOGIN_CHECK_US) {
         search->login_checked_us = now_us;
@@ -224,7 +261,7 @@ bool search_continues(struct search *search)
         search->reason = "time";
     if (search->reason != NULL)
         return false;
-    if (now - search->progress_us >= PROGRESS_US) {
+    if (now - search->progress_us >= PROGRESS_US && search->export == EXPORT_NONE) {
         put_progress(search);
         search->progress_us = now;
     }
@@ -235,10 +272,23 @@ bool search_continues(struct search *search)
 
 /* ---- reading ---- */
 
-static bool is_wanted(struct search *search, const struct record *record, int64_t from, int64_t end)
+static bool is_in_search_range(const struct search *search, const struct record *record, int64_t from,
+                               int64_t end)
 {
-    return record->offset >= from && record->offset < end && record->timestamp_ms <= search->until_ms &&
-           record_filter_matches(&search->filter, record);
+    return record->offset >= from && record->offset < end && record->timestamp_ms <= search->until_ms;
+}
+
+/* Called after each record. */
+static bool is_piece_due_to_end(struct search *search)
+{
+    if (search->call->response_body.length >= PIECE_RESULT_BYTES)
+        return true;
+    if (++search->piece_records % RECORDS_PER_CLOCK != 0)
+        return false;
+    if (search->piece_records ==
+        RECORDS_PER_CLOCK) /* not earlier, so that unpacking a batch does not count */
+        search->piece_until_us = search_time_us(search) + PIECE_US;
+    return search_time_us(search) >= search->piece_until_us;
 }
 
 static void note_unread(struct search *search, struct search_source *source)
@@ -247,7 +297,7 @@ static void note_unread(struct search *search, struct search_source *source)
     source->failed = true;
 }
 
-/* Returns false if fn has stopped the search; *offset then follows the last record that fn saw. */
+/* Returns false if the piece has to end in this batch; *offset is then the first record that is not done. */
 static bool read_batch(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                        const struct record_batch_info *info, const uint8_t *bytes, search_fn fn)
 {
@@ -260,10 +310,17 @@ static bool read_batch(struct search *search, struct search_source *source, int6
         note_unread(search, source);
         return true;
     }
+    search->filter.partition = source->partition;
     while (goes_on && (status = record_walker_next(walker, &record)) == PST_OK) {
-        if (!is_wanted(search, &record, *offset, end))
+        if (!is_in_search_range(search, &record, *offset, end))
             continue;
-        goes_on = fn(search, source, info, &record);
+        if (!decoder_is_ready(&search->display.decoder, &record)) {
+            goes_on = false;
+            *offset = record.offset;
+            break;
+        }
+        goes_on = (!record_filter_matches(&search->filter, &record) || fn(search, source, info, &record)) &&
+                  !is_piece_due_to_end(search);
         if (!goes_on)
             *offset = record.offset + 1;
     }
@@ -347,18 +404,23 @@ static bool read_piece(struct search *search, struct search_source *source, int6
 bool search_piece(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                   search_fn fn)
 {
-    uint64_t before_bytes = search->read_bytes;
-    int64_t began_us;
-    bool has_more;
-
     if (*offset >= end)
         return false;
-    if (!wait_for_quota(search))
-        return true;
-    began_us = search_turn_begin();
-    has_more = recheck_topic(search) == 0 || read_piece(search, source, offset, end, fn);
-    search_turn_end(began_us, search->read_bytes - before_bytes);
-    return has_more;
+    while (wait_for_quota(search)) {
+        uint64_t before_bytes = search->read_bytes;
+        int64_t began_us = search_turn_begin();
+        bool has_more;
+
+        search->piece_records = 0;
+        has_more = recheck_topic(search) == 0 || read_piece(search, source, offset, end, fn);
+        search_turn_end(began_us, search->read_bytes - before_bytes);
+        if (!decoder_is_waiting(&search->display.decoder))
+            return has_more;
+        /* a slow registry delays no other search here, and no deletion of the topic */
+        if (search_continues(search))
+            decoder_fetch(&search->display.decoder);
+    }
+    return true;
 }
 
 /* ---- oldest first ---- */
@@ -396,7 +458,11 @@ static void stream_records(struct search *search)
     search->began_us = search_time_us(search);
     search->progress_us = search->began_us;
     search->login_checked_us = search->began_us;
-    http_stream_begin(search->call, "application/x-ndjson");
+    search->filter.decoder = &search->display.decoder;
+    if (search->export != EXPORT_NONE)
+        record_export_begin(search->export, search->call, search->topic, &search->display);
+    else
+        http_stream_begin(search->call, "application/x-ndjson");
     if (search->newest && search->follow)
         search_tail(search);
     if (search->newest)
@@ -404,7 +470,10 @@ static void stream_records(struct search *search)
     else if (search->reason == NULL)
         search_forward(search);
     check_access(search);
-    put_end(search);
+    if (search->export != EXPORT_NONE)
+        put_export_end(search);
+    else
+        put_end(search);
 }
 
 void search_run(struct search *search)
@@ -417,6 +486,7 @@ void search_run(struct search *search)
     if (is_large)
         large_searches--;
     record_filter_free(&search->filter);
+    record_display_free(&search->display);
     if (has_room) {
         http_stream_end(search->call);
         return;

@@ -7,6 +7,7 @@
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_SEARCH_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_SEARCH_H
 
+#include "broker/admin/search/record_export.h"
 #include "broker/admin/search/record_filter.h"
 #include "broker/admin/search/record_scan.h"
 #include "broker/http/http_call.h"
@@ -37,6 +38,8 @@ struct search {
     int32_t partition_count; /* the topic's, when the search last checked */
     struct str wanted;       /* requested partitions, separated by commas; empty means all */
     struct record_filter filter;
+    struct record_display display;
+    enum export_format export;     /* anything but EXPORT_NONE needs an oldest-first search */
     struct search_source *sources; /* in the arena */
     int32_t source_count;
     int32_t left_out; /* requested partitions that are offline, damaged or without a replica here */
@@ -53,6 +56,8 @@ struct search {
     int64_t began_us;
     int64_t progress_us;
     int64_t login_checked_us;
+    uint64_t piece_records; /* tested in the piece that is being read */
+    int64_t piece_until_us;
     bool throttled; /* by the user's quota */
     bool deleted;   /* the topic was deleted */
     bool denied;    /* the permission or the credentials were revoked */
@@ -64,14 +69,14 @@ struct search {
 /* Returns whether the request includes this partition. */
 bool search_wants_partition(const struct search *search, int32_t partition);
 
-/* Runs the search, streams its results and ends the call. */
+/* Runs the search, streams its results, frees the filter and the display, and ends the call. */
 void search_run(struct search *search);
 
 /* Called for each matching record. Returns false to stop reading. */
 typedef bool (*search_fn)(struct search *search, struct search_source *source,
                           const struct record_batch_info *batch, const struct record *record);
-/* Appends the JSON line for a record. */
-void search_put_record(const struct search *search, const struct search_source *source,
+/* Appends the line for a record. */
+void search_put_record(struct search *search, const struct search_source *source,
                        const struct record_batch_info *batch, const struct record *record, struct buf *to);
 /* Reads one piece of the range [*offset, end) of the partition, and moves *offset past it. Returns false
  * if the range has no more records or the partition is gone. */

@@ -1,5 +1,6 @@
 /* Client settings from the command line: single ones with -X, and files with -F. */
 #include "client/cli/core/cli.h"
+#include "client/cli/core/registry_settings.h"
 #include "common/auth/jaas.h"
 
 #include "broker/options/option_value.h"
@@ -90,7 +91,8 @@ bool cli_set_pair(struct cli *cli, const char *pair)
         return false;
     }
     key = str_dup(str_of_bytes(pair, (size_t)(equals - pair)));
-    set = key != NULL && pst_config_set(cli->config, key, equals + 1, &error) == 0;
+    set = key != NULL && (cli_registry_set(key, str_of(equals + 1)) ||
+                          pst_config_set(cli->config, key, equals + 1, &error) == 0);
     if (!set)
         cli_error(cli, "-X: %s", key == NULL ? "out of memory" : error.text); /* the value may be secret */
     else
@@ -150,7 +152,7 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
     struct pst_error error;
     char *text;
 
-    if (is_java_only_setting(key))
+    if (cli_registry_set(key, option_trim(str_of(value))) || is_java_only_setting(key))
         return PST_OK;
     text = str_dup(option_trim(str_of(value)));
     if (text == NULL)

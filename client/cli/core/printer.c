@@ -1,6 +1,7 @@
 #include "client/cli/core/printer.h"
 #include "client/cli/core/json_line.h"
 
+#include "client/cli/core/deserializers.h"
 #include "client/cli/core/escape.h"
 #include "common/bytes.h"
 
@@ -14,6 +15,18 @@ static void write_part(const struct printer *printer, const void *part, size_t l
         fputs("NULL", printer->out);
     else if (length > 0)
         fwrite(part, 1, length, printer->out);
+}
+
+/* `parts` is NULL without deserializers. */
+static void write_key_or_value(const struct printer *printer, const struct pst_message *message,
+                               const struct deserialized *parts, enum record_part part)
+{
+    if (parts != NULL && !str_is_null(parts[part].text))
+        write_part(printer, parts[part].text.at, parts[part].text.length);
+    else if (part == RECORD_KEY)
+        write_part(printer, message->key, message->key_bytes);
+    else
+        write_part(printer, message->value, message->value_bytes);
 }
 
 /* `at` is a backslash. Returns the number of characters consumed. */
@@ -54,7 +67,8 @@ static int64_t length_of(const void *part, size_t length)
     return part == NULL ? -1 : (int64_t)length;
 }
 
-static void write_directive(const struct printer *printer, const struct pst_message *message, char letter)
+static void write_directive(const struct printer *printer, const struct pst_message *message,
+                            const struct deserialized *parts, char letter)
 {
     uint8_t length[4];
 
@@ -72,10 +86,8 @@ static void write_directive(const struct printer *printer, const struct pst_mess
         fprintf(printer->out, "%" PRId64, message->timestamp_ms);
         break;
     case 'k':
-        write_part(printer, message->key, message->key_bytes);
-        break;
     case 's':
-        write_part(printer, message->value, message->value_bytes);
+        write_key_or_value(printer, message, parts, letter == 'k' ? RECORD_KEY : RECORD_VALUE);
         break;
     case 'K':
         fprintf(printer->out, "%" PRId64, length_of(message->key, message->key_bytes));
@@ -98,13 +110,14 @@ static void write_directive(const struct printer *printer, const struct pst_mess
     }
 }
 
-static void write_formatted(const struct printer *printer, const struct pst_message *message)
+static void write_formatted(const struct printer *printer, const struct pst_message *message,
+                            const struct deserialized *parts)
 {
     const char *at = printer->format;
 
     while (*at != '\0') {
         if (*at == '%' && at[1] != '\0') {
-            write_directive(printer, message, at[1]);
+            write_directive(printer, message, parts, at[1]);
             at += 2;
         } else if (*at == '\\') {
             at += write_escape(printer, at);
@@ -134,7 +147,34 @@ static bool print_record_headers(struct buf *json, const char *name, const struc
     return is_text;
 }
 
-static void write_json(const struct printer *printer, const struct pst_message *message)
+/* The names are kcat's, which calls the value "payload" except in the name of its schema. */
+static void put_json_part(struct buf *json, struct str bytes, const struct deserialized *parts,
+                          enum record_part part)
+{
+    static const char *const names[][4] = {
+        {"key", "key_error", "key_schema_id", "key_schema_guid"},
+        {"payload", "payload_error", "value_schema_id", "value_schema_guid"}};
+    const struct deserialized *it = parts == NULL ? &(const struct deserialized){0} : &parts[part];
+    char id_text[SCHEMA_ID_TEXT_BYTES];
+
+    if (it->decoded.has_schema && it->decoded.schema.bytes[0] == 0) {
+        json_put_number(json, names[part][2], load_be32(it->decoded.schema.bytes + 1));
+    } else if (it->decoded.has_schema) {
+        schema_id_format(&it->decoded.schema, id_text);
+        json_put_text(json, names[part][3], str_of(id_text));
+    }
+    if (it->is_json && !str_is_null(it->text)) {
+        json_put_name(json, str_of(names[part][0]));
+        buf_append_str(json, it->text);
+    } else {
+        json_put_lossless(json, names[part][0], str_is_null(it->text) ? bytes : it->text);
+    }
+    if (it->decoded.problem != NULL)
+        json_put_text(json, names[part][1], str_of(it->decoded.problem));
+}
+
+static void write_json(const struct printer *printer, const struct pst_message *message,
+                       const struct deserialized *parts)
 {
     struct buf *json = json_line_begin();
 
@@ -145,23 +185,27 @@ static void write_json(const struct printer *printer, const struct pst_message *
     json_put_number(json, "ts", message->timestamp_ms);
     if (!print_record_headers(json, "headers", message, json_put_text))
         print_record_headers(json, "headers_base64", message, json_put_base64);
-    json_put_lossless(json, "key", str_of_bytes(message->key, message->key_bytes));
-    json_put_lossless(json, "payload", str_of_bytes(message->value, message->value_bytes));
+    put_json_part(json, str_of_bytes(message->key, message->key_bytes), parts, RECORD_KEY);
+    put_json_part(json, str_of_bytes(message->value, message->value_bytes), parts, RECORD_VALUE);
     json_line_end(printer->out);
 }
 
 void printer_write(const struct printer *printer, const struct pst_message *message)
 {
+    struct deserialized decoded[2], *parts = printer->deserializers == NULL ? NULL : decoded;
+
+    if (parts != NULL)
+        deserializers_run(printer->deserializers, message, parts);
     if (printer->json) {
-        write_json(printer, message);
+        write_json(printer, message, parts);
     } else if (printer->format != NULL) {
-        write_formatted(printer, message);
+        write_formatted(printer, message, parts);
     } else {
         if (printer->key_delimiter != NULL) {
-            write_part(printer, message->key, message->key_bytes);
+            write_key_or_value(printer, message, parts, RECORD_KEY);
             write_escaped(printer, printer->key_delimiter);
         }
-        write_part(printer, message->value, message->value_bytes);
+        write_key_or_value(printer, message, parts, RECORD_VALUE);
         write_escaped(printer, printer->delimiter);
     }
 }

@@ -6,14 +6,17 @@
 
 #include <stdio.h>
 
+struct deserializers;
+
 /* The format and the delimiters may contain the escapes of escape.h. */
 struct printer {
     FILE *out;
-    const char *format;        /* directives as in kcat; NULL: key, delimiter, value */
-    const char *key_delimiter; /* NULL: no key */
-    const char *delimiter;     /* after each record */
-    bool show_null;            /* print NULL for a null key or value */
-    bool json;                 /* one object per line, with kcat's field names */
+    const char *format;                  /* directives as in kcat; NULL: key, delimiter, value */
+    const char *key_delimiter;           /* NULL: no key */
+    const char *delimiter;               /* after each record */
+    bool show_null;                      /* print NULL for a null key or value */
+    bool json;                           /* one object per line, with kcat's field names */
+    struct deserializers *deserializers; /* open; NULL: print the bytes */
 };
 
 void printer_write(const struct printer *printer, const struct pst_message *message);

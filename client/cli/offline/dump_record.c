@@ -4,6 +4,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/offline/dump.h"
 
+#include "broker/decode/internal_records.h"
 #include "common/arena.h"
 #include "common/repeated.h"
 #include "protocol/schemas.h"
@@ -140,40 +141,16 @@ static const struct message_schema *schema_named(const char *name)
     return NULL;
 }
 
-/* `belongs` distinguishes group, transaction and share group records, because each family numbers its
- * types from 0. */
-static const struct message_schema *schema_of_kind(const char *kind, int16_t number,
-                                                   bool (*belongs)(const char *))
+static const struct message_schema *schema_of_metadata(int16_t type)
 {
     size_t count;
     const struct schema_row *rows = schemas_all(&count);
 
     for (size_t i = 0; i < count; i++) {
-        if (rows[i].key == number && strcmp(rows[i].kind, kind) == 0 &&
-            (belongs == NULL || belongs(rows[i].name)))
+        if (rows[i].key == type && strcmp(rows[i].kind, "record") == 0)
             return rows[i].schema;
     }
     return NULL;
-}
-
-static bool name_starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
-static bool is_of_transactions(const char *name)
-{
-    return name_starts_with(name, "TransactionLog");
-}
-
-static bool is_of_share_state(const char *name)
-{
-    return name_starts_with(name, "ShareSnapshot") || name_starts_with(name, "ShareUpdate");
-}
-
-static bool is_of_groups(const char *name)
-{
-    return !is_of_transactions(name) && !is_of_share_state(name);
 }
 
 /* Prints `,"name":{"type":…,"version":…,"data":…}` or `  type vN {…}`. Returns false if the message cannot
@@ -244,14 +221,12 @@ static bool print_metadata(struct buf *json, const struct record *record)
     uint32_t version = wire_read_uvarint(&value);
 
     return value.status == PST_OK && frame == 1 && type <= INT16_MAX && version <= INT16_MAX &&
-           print_decoded(json, "decoded", schema_of_kind("record", (int16_t)type, NULL), (int16_t)version,
-                         &value);
+           print_decoded(json, "decoded", schema_of_metadata((int16_t)type), (int16_t)version, &value);
 }
 
 /* The key consists of a type and a message. The value consists of a version and a message, or is null for
  * a tombstone. */
-static bool print_coordinator(struct buf *json, const struct record *record,
-                              bool (*belongs)(const char *name))
+static bool print_coordinator(struct buf *json, const struct record *record, enum internal_topic topic)
 {
     struct wire_reader key = wire_reader_of(record->key.at, record->key.length);
     struct wire_reader value = wire_reader_of(record->value.at, record->value.length);
@@ -259,9 +234,7 @@ static bool print_coordinator(struct buf *json, const struct record *record,
     const struct message_schema *schema;
     int16_t version;
 
-    if (belongs == is_of_groups && type == 0)
-        type = 1; /* key types 0 and 1 are the same offset commit */
-    schema = schema_of_kind("key", type, belongs);
+    schema = internal_record_schema(topic, "key", type);
     if (key.status != PST_OK || schema == NULL ||
         !print_decoded(json, "key", schema, message_version_min(schema), &key))
         return false;
@@ -274,38 +247,36 @@ static bool print_coordinator(struct buf *json, const struct record *record,
     }
     version = (int16_t)wire_read_u16(&value);
     if (value.status != PST_OK ||
-        !print_decoded(json, "value", schema_of_kind("value", type, belongs), version, &value))
+        !print_decoded(json, "value", internal_record_schema(topic, "value", type), version, &value))
         print_part(json, "value", record->value);
     return true;
 }
 
-/* The file's directory is named TOPIC-PARTITION. */
-static bool is_in_topic(const char *path, const char *topic)
+/* The file's directory is named TOPIC-PARTITION, and no internal topic has a hyphen in its name. */
+static struct str topic_of_dumped_file(const char *path)
 {
     const char *end = strrchr(path, '/');
     const char *start = end;
 
     if (end == NULL)
-        return false;
+        return str_null();
     while (start > path && start[-1] != '/')
         start--;
-    return name_starts_with(start, topic) && start[strlen(topic)] == '-';
+    end = memchr(start, '-', (size_t)(end - start));
+    return end == NULL ? str_null() : str_of_bytes(start, (size_t)(end - start));
 }
 
 static bool print_known(struct buf *json, const char *path, const struct record_batch_info *batch,
                         const struct record *record)
 {
+    struct str topic = topic_of_dumped_file(path);
+
     if (batch->attributes & RECORD_BATCH_CONTROL)
         return print_control(json, record);
-    if (is_in_topic(path, "__cluster_metadata"))
+    if (str_equal_text(topic, "__cluster_metadata"))
         return print_metadata(json, record);
-    if (is_in_topic(path, "__consumer_offsets"))
-        return print_coordinator(json, record, is_of_groups);
-    if (is_in_topic(path, "__transaction_state"))
-        return print_coordinator(json, record, is_of_transactions);
-    if (is_in_topic(path, "__share_group_state"))
-        return print_coordinator(json, record, is_of_share_state);
-    return false;
+    return internal_topic_named(topic) != INTERNAL_NONE &&
+           print_coordinator(json, record, internal_topic_named(topic));
 }
 
 void dump_record(const struct dump *dump, const struct record_batch_info *batch, const struct record *record)

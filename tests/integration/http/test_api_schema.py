@@ -46,7 +46,7 @@ def every_response_matches_the_description():
             if method == "GET" or turn % 4 == 0:
                 query, where = [], path
                 for parameter in parameters:
-                    if parameter["name"] == "follow" or parameter["in"] == "header":  # a follower's response would not end
+                    if parameter["name"] in ("follow", "export") or parameter["in"] == "header":  # an endless response, and a file
                         continue
                     value = any_value(chance, parameter["schema"], description)
                     if parameter["in"] == "path":

@@ -43,7 +43,7 @@ def paths_reach_into_arrays_and_behind_prefixes():
 
 
 def records_that_cannot_be_searched_are_counted():
-    assert search("t", path="$.level", equals="DEBUG")[1]["records_not_searched"] == 2
+    assert search("t", path="$.level", equals="DEBUG")[1]["records_not_searched"] == 1  # the Avro record; the int64 is decoded
     assert search("t", path="$.level", equals="DEBUG", value="WARN")[1]["records_not_searched"] == 1
     assert client.create_topic("long")[0] == 0 and client.produce("long", batch([b"a" * 20000]))[0] == 0
     records, end = search("long", match="regex", value="(a|b){1000}(a|c){1000}(a|d){1000}!")

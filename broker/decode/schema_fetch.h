@@ -1,0 +1,80 @@
+/* Fetches one schema, with its references, from a Confluent-compatible registry, and parses it.
+ *
+ * Thread: any that may block. */
+#ifndef PENSTOCK_BROKER_DECODE_SCHEMA_FETCH_H
+#define PENSTOCK_BROKER_DECODE_SCHEMA_FETCH_H
+
+#include "broker/decode/avro.h"
+#include "broker/decode/proto.h"
+#include "common/auth/tls_store.h"
+#include "common/list.h"
+
+#define SCHEMA_FETCH_MS       5000 /* for a schema with all its references */
+#define SCHEMA_REFERENCES_MAX 100u
+#define SCHEMA_BYTES_MAX      (8u << 20) /* of a parsed schema, and of the texts that it is parsed from */
+#define SCHEMA_PROBLEM_BYTES  320u
+#define SCHEMA_ID_TEXT_BYTES  37u
+
+/* Every string may be NULL or "". */
+struct registry_settings {
+    const char *urls;      /* separated by commas; USER:PASSWORD@ may come before the host */
+    const char *user_info; /* USER:PASSWORD */
+    const char *token;
+    struct tls_store trust;
+    struct tls_store keys;
+};
+
+/* As in a record: 0 and an ID of 4 bytes, padded with zeros, or 1 and a GUID. */
+struct schema_id {
+    uint8_t bytes[17];
+};
+
+enum schema_kind {
+    SCHEMA_AVRO,
+    SCHEMA_PROTOBUF,
+    SCHEMA_JSON,
+    /* the kinds below have a `problem` */
+    SCHEMA_UNKNOWN,     /* the registry does not have it */
+    SCHEMA_UNREACHABLE, /* the registry did not respond */
+    SCHEMA_UNUSABLE,
+};
+
+/* A schema, or the reason why there is none. Immutable, except for the cache's fields. */
+struct schema {
+    struct schema_id id;
+    enum schema_kind kind;
+    const struct avro_schema *avro;
+    const struct proto_schema *proto;
+    struct arena *arena;                /* holds them; may be NULL */
+    char problem[SCHEMA_PROBLEM_BYTES]; /* names no URL and no login */
+
+    /* the cache's */
+    _Atomic unsigned references;
+    struct list link;
+    int64_t expires_us;
+};
+
+static inline bool schema_is_usable(const struct schema *schema)
+{
+    return schema->kind < SCHEMA_UNKNOWN;
+}
+
+/* Writes the number or the GUID. */
+void schema_id_format(const struct schema_id *id, char text[SCHEMA_ID_TEXT_BYTES]);
+
+/* Checks the URLs and the login, and with `reads_stores` also the TLS files. Returns PST_INVALID with a
+ * `reason` that quotes neither. */
+MUST_CHECK enum pst_status registry_settings_check(const struct registry_settings *settings,
+                                                   bool reads_stores, struct buf *reason);
+/* Fills `schema`, which is zero but for its id, whatever happens. The caller frees its arena. */
+void schema_fetch(const struct registry_settings *settings, struct schema *schema);
+
+#define SCHEMA_RESPONSE_TOO_LONG (-1)
+
+/* Gets the body of a path below the registry's URL. Returns the HTTP status, SCHEMA_RESPONSE_TOO_LONG, or 0
+ * after appending to `reason`. */
+typedef int (*schema_get_fn)(void *arg, const char *path, struct buf *body, struct buf *reason);
+/* The part of schema_fetch that needs no network. */
+void schema_load(schema_get_fn get, void *arg, struct schema *schema);
+
+#endif

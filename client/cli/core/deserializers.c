@@ -1,0 +1,170 @@
+#include "client/cli/core/deserializers.h"
+
+#include "broker/decode/emit.h"
+#include "broker/decode/json_scan.h"
+#include "client/cli/core/registry_settings.h"
+
+#include <ctype.h>
+
+#define FAILURES_SHOWN 10u
+#define PACK_LETTERS   "<>bBhHiIqQcs$ "
+
+bool deserializers_choose(struct deserializers *it, const struct cli *cli, const char *flag)
+{
+    bool is_key = strncmp(flag, "key=", 4) == 0, is_value = strncmp(flag, "value=", 6) == 0;
+    const char *name = flag + (is_key ? 4 : is_value ? 6 : 0);
+    enum decode_format format;
+
+    if (!decode_format_parse(str_of(name), &format) &&
+        (name[0] == '\0' || name[strspn(name, PACK_LETTERS)] != '\0')) {
+        cli_error(cli, "-s %s: expected " DECODE_FORMATS ", or a pack string such as '>q'", flag);
+        return false;
+    }
+    if (!is_value)
+        it->names[RECORD_KEY] = name;
+    if (!is_key)
+        it->names[RECORD_VALUE] = name;
+    return true;
+}
+
+static int open_registry_cache(struct deserializers *it)
+{
+    struct registry_settings settings = *cli_registry_settings();
+    const enum decode_format *formats = it->decoder.formats;
+    struct buf reason;
+    int code = CLI_OK;
+
+    if (it->registry != NULL)
+        settings.urls = it->registry;
+    if (settings.urls == NULL || settings.urls[0] == '\0') {
+        for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
+            if (formats[part] == DECODE_AVRO || formats[part] == DECODE_PROTOBUF)
+                return cli_usage(it->cli, "-s %s needs a schema registry; add -r URL", it->names[part]);
+        }
+        return CLI_OK;
+    }
+    buf_init(&reason, 4096);
+    if (registry_settings_check(&settings, true, &reason) != PST_OK) {
+        code = cli_usage(it->cli, "%.*s", STR_FORMAT(buf_view(&reason)));
+    } else if ((it->decoder.cache = schema_cache_new(&settings, &real_clock)) == NULL) {
+        cli_error(it->cli, "out of memory");
+        code = CLI_FAILED;
+    }
+    buf_free(&reason);
+    return code;
+}
+
+int deserializers_open(struct deserializers *it, const struct cli *cli)
+{
+    if (it->names[RECORD_KEY] == NULL && it->names[RECORD_VALUE] == NULL) {
+        if (it->registry == NULL)
+            return CLI_OK;
+        it->names[RECORD_KEY] = it->names[RECORD_VALUE] = "auto";
+    }
+    it->cli = cli;
+    decoder_init(&it->decoder, NULL, "no schema registry is known; add -r URL");
+    for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
+        it->decoder.formats[part] = DECODE_RAW;
+        if (!decode_format_parse(str_of(it->names[part]), &it->decoder.formats[part]))
+            it->packs[part] = it->names[part];
+        buf_init(&it->texts[part], SIZE_MAX / 2);
+    }
+    return open_registry_cache(it);
+}
+
+void deserializers_close(struct deserializers *it)
+{
+    if (it->cli == NULL)
+        return;
+    if (it->failures > FAILURES_SHOWN)
+        cli_error(it->cli, "%llu keys and values could not be decoded, and were printed as they are",
+                  (unsigned long long)it->failures);
+    decoder_free(&it->decoder);
+    schema_cache_free(it->decoder.cache);
+    buf_free(&it->texts[RECORD_KEY]);
+    buf_free(&it->texts[RECORD_VALUE]);
+}
+
+static void append_packed_number(struct buf *to, struct str bytes, bool is_signed, bool is_little_endian)
+{
+    unsigned unused_bits = 64 - 8 * (unsigned)bytes.length;
+    uint64_t value = 0;
+
+    for (size_t i = 0; i < bytes.length; i++)
+        value = value << 8 | (uint8_t)bytes.at[is_little_endian ? bytes.length - 1 - i : i];
+    if (is_signed)
+        emit_signed(to, (int64_t)(value << unused_bits) >> unused_bits);
+    else
+        emit_unsigned(to, value);
+}
+
+/* Applies one of kcat's pack strings. Returns NULL, or a static message that says what is wrong. */
+static const char *unpack_as_kcat(const char *pack, struct str rest, struct buf *to)
+{
+    bool is_little_endian = false;
+
+    for (; *pack != '\0'; pack++) {
+        int letter = tolower((unsigned char)*pack);
+        size_t length = letter == 's'   ? rest.length
+                        : letter == 'q' ? 8
+                        : letter == 'i' ? 4
+                        : letter == 'h' ? 2
+                                        : isalpha(letter) != 0;
+
+        if (length > rest.length)
+            return "it is shorter than the pack string needs";
+        if (letter == '$' && rest.length > 0)
+            return "it is longer than the pack string allows";
+        if (letter == '<' || letter == '>')
+            is_little_endian = letter == '<';
+        else if (letter == ' ')
+            buf_put_u8(to, ' ');
+        else if (letter == 's' || letter == 'c')
+            buf_append(to, rest.at, length);
+        else if (length > 0)
+            append_packed_number(to, str_of_bytes(rest.at, length), letter == *pack, is_little_endian);
+        rest = str_of_bytes(rest.at + length, rest.length - length);
+    }
+    return NULL;
+}
+
+static void deserialize_part(struct deserializers *it, const struct record *record, enum record_part part,
+                             struct deserialized *ret)
+{
+    struct str bytes = bytes_of_part(record, part);
+    struct buf *text = &it->texts[part];
+
+    *ret = (struct deserialized){.is_json = it->packs[part] == NULL};
+    buf_reset(text);
+    decoder_run(&it->decoder, record, part, NULL, &ret->decoded);
+    if (!str_is_null(ret->decoded.json))
+        json_append_one_line(text, ret->decoded.json);
+    else if (it->packs[part] != NULL && !str_is_null(bytes))
+        ret->decoded.problem = unpack_as_kcat(it->packs[part], bytes, text);
+    else
+        return;
+    if (text->status != PST_OK)
+        ret->decoded.problem = "out of memory";
+    if (ret->decoded.problem == NULL)
+        ret->text = buf_view(text);
+}
+
+void deserializers_run(struct deserializers *it, const struct pst_message *message,
+                       struct deserialized ret[2])
+{
+    const struct record record = {.key = str_of_bytes(message->key, message->key_bytes),
+                                  .value = str_of_bytes(message->value, message->value_bytes),
+                                  .raw_headers =
+                                      str_of_bytes(message->raw_headers, message->raw_headers_bytes)};
+
+    it->decoder.topic = internal_topic_named(str_of(message->topic));
+    if (!decoder_is_ready(&it->decoder, &record))
+        decoder_fetch(&it->decoder);
+    for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
+        deserialize_part(it, &record, part, &ret[part]);
+        if (ret[part].decoded.problem != NULL && ++it->failures <= FAILURES_SHOWN)
+            cli_error(it->cli, "%s %d offset %lld: the %s is printed as it is: %s", message->topic,
+                      message->partition, (long long)message->offset, part == RECORD_KEY ? "key" : "value",
+                      ret[part].decoded.problem);
+    }
+}

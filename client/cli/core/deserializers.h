@@ -1,0 +1,39 @@
+/* The flags -s and -r of `penstock consume`: decodes keys and values before they are printed. Main thread
+ * only. */
+#ifndef PENSTOCK_CLIENT_CLI_CORE_DESERIALIZERS_H
+#define PENSTOCK_CLIENT_CLI_CORE_DESERIALIZERS_H
+
+#include "broker/decode/decoder.h"
+#include "client/cli/core/cli.h"
+
+struct deserializers {
+    const struct cli *cli; /* set by deserializers_open, if anything is to be decoded */
+    const char *names[2];  /* by enum record_part: a format or a pack string; NULL: print the bytes */
+    const char *registry;  /* -r */
+    uint64_t failures;     /* keys and values that could not be decoded */
+
+    /* private */
+    const char *packs[2];
+    struct decoder decoder;
+    struct buf texts[2];
+};
+
+/* A key or value for printing. Its views are valid until the next record. */
+struct deserialized {
+    struct str text; /* one line of JSON, or what a pack string gives; null: print the bytes */
+    bool is_json;
+    struct decoded decoded; /* for the schema and the problem */
+};
+
+/* Takes the value of -s. Returns false after printing an error. */
+bool deserializers_choose(struct deserializers *it, const struct cli *cli, const char *flag);
+/* Call once the command line is read. Returns CLI_OK, or CLI_USAGE or CLI_FAILED after printing an error. */
+int deserializers_open(struct deserializers *it, const struct cli *cli);
+/* Reports how many failures there were, and frees everything. */
+void deserializers_close(struct deserializers *it);
+
+/* May wait for the registry. Reports the first failures on standard error. */
+void deserializers_run(struct deserializers *it, const struct pst_message *message,
+                       struct deserialized ret[2]);
+
+#endif

@@ -1,0 +1,13 @@
+/* Collects the schema registry's settings from -X and -F. The library does not know them. Main thread only.
+ */
+#ifndef PENSTOCK_CLIENT_CLI_CORE_REGISTRY_SETTINGS_H
+#define PENSTOCK_CLIENT_CLI_CORE_REGISTRY_SETTINGS_H
+
+#include "broker/decode/schema_fetch.h"
+
+/* Keeps a copy of the value. Returns false if the key is not one of the registry's, or if out of memory. */
+bool cli_registry_set(const char *key, struct str value);
+/* The strings stay valid until the next cli_registry_set. */
+const struct registry_settings *cli_registry_settings(void);
+
+#endif
