@@ -22,6 +22,7 @@ static void describe_recovery(const struct health *health, struct buf *to)
 static const char *const memberships[] = {
     [MEMBERSHIP_FULL] = "ok\n",
     [MEMBERSHIP_CATCHING_UP] = "catching up: some replicas have not joined the ISR since the start\n",
+    [MEMBERSHIP_CONTROLLER_BEHIND] = "catching up: this node's controller is not an up-to-date voter yet\n",
     [MEMBERSHIP_FENCED] = "fenced by the controllers\n",
     [MEMBERSHIP_UNREGISTERED] = "unregistered, or replaced by another broker with this node.id\n",
 };

@@ -82,6 +82,10 @@ struct http_call {
 
     /* The handler writes the response body here. */
     struct buf response_body;
+
+    /* written by other_brokers.h */
+    bool lacks_groups; /* a list of groups has missed a coordinator */
+    struct silent_broker *silent_brokers;
 };
 
 /* ---- exactly one of these ends the call, which must not be used afterwards ---- */

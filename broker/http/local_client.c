@@ -1,6 +1,7 @@
 #include "broker/http/local_client.h"
 
 #include "broker/http/context.h"
+#include "broker/http/other_brokers.h"
 #include "broker/server/socket_server.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -111,15 +112,20 @@ enum pst_status local_client_send_within(struct http_call *call, int timeout_ms,
                                          int16_t version, const void *request, void *ret_response)
 {
     const struct api *api = api_find(api_key);
-    int fd = socket_server_connect_inside(call->admin->network, call->principal);
     enum pst_status status;
+    int fd;
 
+    if (other_brokers_redirect(call, api_key, version, request, ret_response))
+        return PST_OK;
+    fd = socket_server_connect_inside(call->admin->network, call->principal);
     if (fd < 0)
         return PST_NOMEM;
     status = send_request(fd, api, version, request);
     if (status == PST_OK)
         status = receive_response(fd, api, version, timeout_ms, call->arena, ret_response);
     close(fd);
+    if (status == PST_OK)
+        other_brokers_complete(call, api_key, version, request, ret_response);
     return status;
 }
 

@@ -39,6 +39,7 @@ struct offsets_request {
 void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api)
 {
     offsets->api = api;
+    offsets->reads_committed = false;
     offsets->image = api->peers == NULL ? NULL : metadata_acquire(api->metadata);
     buf_init(&offsets->lookups, LOOKUPS_BYTES_MAX);
 }
@@ -90,7 +91,7 @@ static void complete_lookups(const struct offsets_request *request, struct str t
     while (at > request->lookups && compare_lookup_partitions(at - 1, &key) == 0)
         at--;
     for (; at < request->lookups + request->count && compare_lookup_partitions(at, &key) == 0; at++)
-        *at->result = found->offset;
+        *at->result = at->time_ms == TIME_MAX_TIMESTAMP ? found->timestamp : found->offset;
 }
 
 static void end_offsets_request(struct leader_offsets *offsets)
@@ -179,6 +180,7 @@ void leader_offsets_send(struct leader_offsets *offsets, void (*done)(void *arg)
         if (request == NULL)
             break;
         offsets->under_way++;
+        request->body.isolation_level = offsets->reads_committed;
         peers_send(offsets->api->peers, first->leader, &request->peer);
     }
     end_offsets_request(offsets);

@@ -17,6 +17,7 @@ struct metadata_image;
 
 struct leader_offsets {
     const struct api_env *api;
+    bool reads_committed; /* the end is the last stable offset; may be set after leader_offsets_begin */
 
     /* private */
     const struct metadata_image *image;
@@ -30,8 +31,8 @@ struct leader_offsets {
 void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api);
 /* Queues a lookup of the first offset at or after time_ms, which may also be an enum offset_time.
  * leader_offsets_end stores the offset in *ret, or -1 if there is none; without a response, *ret is
- * unchanged. `topic` and `ret` are borrowed until then. Returns false if no other broker leads the
- * partition. */
+ * unchanged. For TIME_MAX_TIMESTAMP it stores the timestamp instead. `topic` and `ret` are borrowed until
+ * then. Returns false if no other broker leads the partition. */
 bool leader_offsets_want(struct leader_offsets *offsets, struct str topic, int32_t partition, int64_t time_ms,
                          int64_t *ret);
 /* Sends the requests, frees the lookups after the last response, and calls `done`. It runs on the peers

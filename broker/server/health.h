@@ -19,11 +19,25 @@ enum health_state {
 enum health_membership {
     MEMBERSHIP_FULL, /* also for a standalone broker */
     MEMBERSHIP_CATCHING_UP,
+    MEMBERSHIP_CONTROLLER_BEHIND,
     MEMBERSHIP_FENCED,
     MEMBERSHIP_UNREGISTERED,
 };
 
+/* The controller quorum, as voters.h follows it. */
+struct voters {
+    _Atomic bool is_asking;
+    _Atomic bool has_own_caught_up; /* this node's controller, as a voter, at some time since the start */
+    _Atomic int current;
+    _Atomic int behind;
+    _Atomic int64_t counted_us; /* monotonic; 0: never */
+    int32_t epoch;              /* this and the next two belong to the peers thread */
+    int64_t epoch_seen_ms;
+    bool was_denied;
+};
+
 struct health {
+    struct voters voters;
     _Atomic int membership;         /* enum health_membership, while serving */
     bool was_in_sync;               /* at some time since the start; private to readiness.c */
     _Atomic int state;              /* enum health_state */

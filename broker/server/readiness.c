@@ -1,9 +1,11 @@
 #include "broker/server/readiness.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/options/cluster_options.h"
 #include "broker/partition/partition.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
+#include "broker/server/voters.h"
 
 struct sync_search {
     const struct api_env *api;
@@ -55,7 +57,12 @@ static enum health_membership find_membership(const struct api_env *api, const s
     if (!health->was_in_sync) /* a replica that falls behind later is no reason to send clients away */
         metadata_topic_each(image, search_lagging_replica, &search);
     health->was_in_sync = !search.is_behind;
-    return search.is_behind ? MEMBERSHIP_CATCHING_UP : MEMBERSHIP_FULL;
+    if (search.is_behind)
+        return MEMBERSHIP_CATCHING_UP;
+    /* nor is a later loss of the quorum, which would take all nodes out of service at once */
+    if (options_run_controller(api->options) && !health->voters.has_own_caught_up)
+        return MEMBERSHIP_CONTROLLER_BEHIND;
+    return MEMBERSHIP_FULL;
 }
 
 void readiness_update(const struct api_env *api, struct health *health)
@@ -64,6 +71,8 @@ void readiness_update(const struct api_env *api, struct health *health)
 
     if (metadata_is_standalone(api->metadata))
         return;
+    if (options_run_controller(api->options))
+        voters_watch(api, &health->voters);
     image = metadata_acquire(api->metadata);
     health->membership = (int)find_membership(api, image, health);
     metadata_release(image);

@@ -182,6 +182,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach an active controller"
           action: No broker can fail over until a majority of the controllers runs and is reachable. The broker's log (metadata.no_controller) says why.
+      - alert: PenstockControllerBehind
+        expr: max(penstock_controller_voters{state="behind"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} voters of the controller quorum are down or behind"
+          action: The cluster tolerates fewer failures. Start the node, or remove its voter if it is gone for good. `penstock cluster status` names it.
       - alert: PenstockMetadataStale
         expr: penstock_metadata_lag_records > 100
         for: 5m

@@ -246,3 +246,24 @@ tests:
             exp_annotations:
               summary: A CRL of soon for SSL expires within 6 hours
               action: Put a new CRL into ssl.crl.location. With an expired CRL the broker refuses every certificate of that CA.
+
+  - interval: 1m
+    input_series: # a voter restarts during an update, and later stays down; every node reports it
+      - series: 'penstock_controller_voters{instance="a", state="behind"}'
+        values: 0x2 1x2 0x4 1x10
+      - series: 'penstock_controller_voters{instance="b", state="behind"}'
+        values: 0x2 1x2 0x4 1x10
+      - series: 'penstock_controller_voters{instance="a", state="current"}'
+        values: 3x2 2x2 3x4 2x10
+    alert_rule_test:
+      - alertname: PenstockControllerBehind
+        eval_time: 5m
+      - alertname: PenstockControllerBehind
+        eval_time: 10m
+      - alertname: PenstockControllerBehind
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: 1 voters of the controller quorum are down or behind
+              action: The cluster tolerates fewer failures. Start the node, or remove its voter if it is gone for good. `penstock cluster status` names it.

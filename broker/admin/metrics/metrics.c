@@ -297,7 +297,7 @@ void handle_get_metrics(struct http_call *call)
         metrics_write_partitions(partitions, to);
     }
     metrics_write_replicas(admin->api, to);
-    metrics_write_quorum(admin->api->metadata, to);
+    metrics_write_quorum(admin->api, to);
     metrics_write_relay(admin->api, to);
     metrics_write_health(admin->api, call->series, to);
     if (groups != NULL)

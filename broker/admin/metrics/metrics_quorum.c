@@ -1,12 +1,29 @@
 #include "broker/admin/metrics/metrics_quorum.h"
 
 #include "broker/metadata/quorum_state.h"
+#include "broker/request/env.h"
+#include "broker/server/voters.h"
 #include "common/text/prometheus.h"
 
-void metrics_write_quorum(struct metadata *md, struct buf *to)
+static void put_voter_count(struct buf *to, const char *state, int count)
 {
-    struct quorum_state state = quorum_state_of(md);
+    metric_name(to, "penstock_controller_voters");
+    metric_label(to, "state", str_of(state));
+    metric_value(to, count);
+}
 
+void metrics_write_quorum(const struct api_env *api, struct buf *to)
+{
+    struct quorum_state state = quorum_state_of(api->metadata);
+    int current, behind;
+
+    metric_family(
+        to, "penstock_controller_voters", "gauge",
+        "Voters of the controller quorum. A voter is behind if it has not caught up for 10 seconds.");
+    if (voters_count(api, &api->health->voters, &current, &behind)) {
+        put_voter_count(to, "current", current);
+        put_voter_count(to, "behind", behind);
+    }
     metric_family(
         to, "penstock_controller_silence_seconds", "gauge",
         "Time since an active controller last sent this broker a usable response; 0 for a single node.");

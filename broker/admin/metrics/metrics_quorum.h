@@ -4,8 +4,8 @@
 
 #include "common/buf.h"
 
-struct metadata;
+struct api_env;
 
-void metrics_write_quorum(struct metadata *md, struct buf *to);
+void metrics_write_quorum(const struct api_env *api, struct buf *to);
 
 #endif

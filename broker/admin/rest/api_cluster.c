@@ -1,5 +1,6 @@
 #include "broker/admin/rest/api_cluster.h"
 
+#include "broker/admin/stats/remote_logs.h"
 #include "broker/admin/stats/replica_facts.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
@@ -100,7 +101,7 @@ static void add_log_bytes(struct partition *partition, void *arg)
     partition_unpin_log(partition, pin);
 }
 
-/* Returns the size of this broker's logs. The sizes on other brokers are not known here. */
+/* Returns the size of this broker's logs. */
 static int64_t own_bytes(const struct api_env *api)
 {
     int64_t bytes = 0;
@@ -134,10 +135,9 @@ static struct str broker_address(const struct http_call *call, const struct meta
 }
 
 static void put_broker_sums(struct http_call *call, const struct metadata_image *image,
-                            const struct broker_sums *sums)
+                            const struct broker_sums *sums, int64_t bytes)
 {
     const struct metadata_broker *broker = metadata_broker_find(image, sums->id);
-    const struct api_env *api = call->admin->api;
     struct buf *to = &call->response_body;
 
     json_open(to, NULL, '{');
@@ -147,7 +147,7 @@ static void put_broker_sums(struct http_call *call, const struct metadata_image 
     json_put_text(to, "rack", broker == NULL ? str_null() : broker->rack);
     json_put_number(to, "leads", sums->leader_count);
     json_put_number(to, "replicas", sums->replicas);
-    json_put_known(to, "bytes", sums->id == api->node_id ? own_bytes(api) : -1);
+    json_put_known(to, "bytes", bytes);
     json_close(to, '}');
 }
 
@@ -157,6 +157,34 @@ static int compare_broker_ids(const void *a, const void *b)
     const struct broker_sums *other = b;
 
     return (one->id > other->id) - (one->id < other->id);
+}
+
+static bool is_other_live_broker(const struct api_env *api, const struct metadata_image *image, int32_t id)
+{
+    const struct metadata_broker *broker = metadata_broker_find(image, id);
+
+    return id != api->node_id && broker != NULL && !broker->fenced;
+}
+
+static void put_brokers_with_sizes(const struct cluster_sums *sums, const struct metadata_image *image)
+{
+    const struct api_env *api = sums->call->admin->api;
+    int32_t *ids = arena_array(sums->call->arena, sums->broker_count, sizeof *ids);
+    int64_t *sizes = arena_array(sums->call->arena, sums->broker_count, sizeof *sizes);
+    size_t count = 0, next = 0;
+
+    for (unsigned i = 0; i < sums->broker_count && ids != NULL && sizes != NULL; i++) {
+        if (is_other_live_broker(api, image, sums->brokers[i].id))
+            ids[count++] = sums->brokers[i].id;
+    }
+    remote_broker_bytes(api, sums->call->arena, ids, count, sizes);
+    for (unsigned i = 0; i < sums->broker_count; i++) {
+        int64_t bytes = sums->brokers[i].id == api->node_id ? own_bytes(api) : -1;
+
+        if (next < count && ids[next] == sums->brokers[i].id)
+            bytes = sizes[next++];
+        put_broker_sums(sums->call, image, &sums->brokers[i], bytes);
+    }
 }
 
 void handle_get_cluster(struct http_call *call)
@@ -189,8 +217,7 @@ void handle_get_cluster(struct http_call *call)
     json_put_number(to, "under_replicated", sums.under_replicated);
     json_put_number(to, "reassigned", sums.reassigned);
     json_open(to, "brokers", '[');
-    for (unsigned i = 0; i < sums.broker_count; i++)
-        put_broker_sums(call, image, &sums.brokers[i]);
+    put_brokers_with_sizes(&sums, image);
     json_close(to, ']');
     json_close(to, '}');
     api_respond(call);

@@ -167,6 +167,7 @@ static bool put_page(struct http_call *call, const struct api_list *list)
     int64_t deadline_us = ages_deadline_us(call);
 
     api_list_open(call, list);
+    json_put_bool(&call->response_body, "complete", !call->lacks_groups);
     json_open(&call->response_body, "groups", '[');
     for (size_t i = 0; i < list->page_count; i++) {
         const struct group_row *row = list->page[i].item;

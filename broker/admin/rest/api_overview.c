@@ -102,7 +102,7 @@ static int64_t count_listed_groups(struct http_call *call)
 
     message_init(&list_groups_request_schema, &request);
     if (local_client_send(call, API_LIST_GROUPS, 4, &request, &response) != PST_OK ||
-        response.error_code != 0)
+        response.error_code != 0 || call->lacks_groups)
         return -1;
     return response.groups_count;
 }

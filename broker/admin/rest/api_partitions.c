@@ -2,6 +2,7 @@
 
 #include "broker/admin/rest/api_replicas.h"
 #include "broker/admin/rest/api_topics.h"
+#include "broker/admin/stats/remote_logs.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
@@ -66,22 +67,27 @@ static void put_log(struct buf *to, struct log *log, int64_t now_ms, bool shows_
     json_put_known(to, "open_transaction_ms", open_transaction_ms(log, &offsets, now_ms));
 }
 
-/* For a partition whose log could not be opened or is on other brokers. */
-static void put_no_log(struct buf *to, bool online)
+/* For a partition whose log could not be opened or is on other brokers. `remote` may be NULL. */
+static void put_no_log(struct buf *to, const struct remote_log *remote, bool online)
 {
-    static const char *const unknown[] = {"start", "end", "bytes", "dir"};
-    static const char *const unknown_too[] = {"oldest_ms", "newest_ms", "last_stable", "open_transaction_ms"};
+    static const struct remote_log unknown = {.bytes = -1, .start = -1, .end = -1, .newest_ms = -1};
+    const struct remote_log *log = remote != NULL && remote->is_remote ? remote : &unknown;
 
-    for (size_t i = 0; i < sizeof unknown / sizeof unknown[0]; i++)
-        json_put_null(to, unknown[i]);
+    json_put_known(to, "start", log->start);
+    json_put_known(to, "end", log->end);
+    json_put_known(to, "bytes", log->bytes);
+    json_put_null(to, "dir");
     json_put_bool(to, "online", online);
-    for (size_t i = 0; i < sizeof unknown_too / sizeof unknown_too[0]; i++)
-        json_put_null(to, unknown_too[i]);
+    json_put_null(to, "oldest_ms");
+    json_put_known(to, "newest_ms", log->newest_ms);
+    json_put_null(to, "last_stable");
+    json_put_null(to, "open_transaction_ms");
 }
 
 static void put_partition_facts(struct http_call *call, const struct metadata_image *image,
-                                const struct metadata_topic *topic, int32_t index)
+                                const struct remote_topic *remote, int32_t index)
 {
+    const struct metadata_topic *topic = remote->topic;
     struct partition *partition = NULL;
     struct log *log = NULL;
     unsigned pin;
@@ -95,7 +101,7 @@ static void put_partition_facts(struct http_call *call, const struct metadata_im
                 api_may_cluster(call, ACL_DESCRIBE));
         partition_unpin_log(partition, pin);
     } else {
-        put_no_log(&call->response_body,
+        put_no_log(&call->response_body, remote->logs == NULL ? NULL : &remote->logs[index],
                    partition == NULL && topic->partitions[index]->leader != METADATA_NO_LEADER);
     }
     partition_unref(partition);
@@ -107,6 +113,7 @@ void handle_get_partitions(struct http_call *call)
 {
     const struct metadata_image *image;
     const struct metadata_topic *topic;
+    struct remote_topic remote;
     int64_t after;
     int64_t limit;
     int64_t end;
@@ -118,6 +125,11 @@ void handle_get_partitions(struct http_call *call)
     image = topic == NULL ? NULL : api_image(call);
     if (image == NULL)
         return;
+    remote.topic = topic;
+    if (!remote_logs_read(call->admin->api, call->arena, &remote, 1, REMOTE_ALL)) {
+        api_no_memory(call);
+        return;
+    }
     end = after + 1 + limit < topic->partition_count ? after + 1 + limit : topic->partition_count;
     json_open(&call->response_body, NULL, '{');
     json_put_number(&call->response_body, "total", topic->partition_count);
@@ -126,7 +138,7 @@ void handle_get_partitions(struct http_call *call)
                                                 : str_of(arena_printf(call->arena, "%d", (int)end - 1)));
     json_open(&call->response_body, "partitions", '[');
     for (int64_t i = after + 1; i < end; i++)
-        put_partition_facts(call, image, topic, (int32_t)i);
+        put_partition_facts(call, image, &remote, (int32_t)i);
     json_close(&call->response_body, ']');
     json_close(&call->response_body, '}');
     api_respond(call);

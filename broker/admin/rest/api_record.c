@@ -1,11 +1,11 @@
 #include "broker/admin/rest/api_record.h"
 
+#include "broker/admin/search/readable.h"
 #include "broker/admin/search/record_json.h"
 #include "broker/admin/search/record_scan.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/options/options.h"
-#include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"
 
@@ -30,7 +30,7 @@ static enum pst_status find_in_batch(struct http_call *call, const struct record
         status = record_walker_next(walker, &record);
     while (status == PST_OK && record.offset != offset);
     if (status == PST_OK)
-        fn(call, &(struct record_view){.partition = scan->partition->index,
+        fn(call, &(struct record_view){.partition = scan->index,
                                        .batch = batch,
                                        .record = &record,
                                        .state = scan->state,
@@ -44,21 +44,16 @@ static enum pst_status find_in_batch(struct http_call *call, const struct record
 static void explain_missing_record(struct http_call *call, const struct record_scan *scan, int64_t offset,
                                    enum pst_status status)
 {
-    struct log_offsets offsets = {0};
+    struct readable_range offsets = readable_range_of(call->admin->api, call->values[0], scan->index);
     const char *reason =
         "there is no record at this offset: it is a transaction marker, or compaction removed it";
-    unsigned pin;
-    struct log *log = partition_pin_any_log(scan->partition, &pin);
 
-    if (log != NULL) {
-        offsets = log_offsets(log);
-        partition_unpin_log(scan->partition, pin);
-    }
-    if (status != PST_EOF && status != PST_OUT_OF_RANGE && status != PST_NOT_FOUND) {
+    if (!offsets.is_known || (status != PST_EOF && status != PST_OUT_OF_RANGE && status != PST_NOT_FOUND)) {
         http_problem(call, 503, NULL, "offset", "the record cannot be read: %s",
-                     status == PST_CORRUPT                       ? "its batch is damaged"
-                     : status == PST_FULL || status == PST_NOMEM ? "its batch is too large"
-                                                                 : "the partition is offline on this broker");
+                     status == PST_CORRUPT ? "its batch is damaged"
+                     : status == PST_FULL || status == PST_NOMEM
+                         ? "its batch is too large"
+                         : "the partition is offline, or its leader does not serve it to this broker");
         return;
     }
     if (offset < offsets.start)
@@ -76,7 +71,6 @@ static void explain_missing_record(struct http_call *call, const struct record_s
 static void with_record(struct http_call *call, struct record_display *display, record_fn fn)
 {
     struct record_batch_info batch;
-    struct partition *partition;
     struct record_scan scan;
     const uint8_t *bytes;
     int64_t index, offset;
@@ -91,12 +85,11 @@ static void with_record(struct http_call *call, struct record_display *display, 
         http_problem(call, 400, NULL, "isolation", ISOLATION_VALUES);
         return;
     }
-    if (registry_find(call->admin->api->registry, call->values[0], (int32_t)index, &partition) != PST_OK) {
-        http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL,
-                     "the partition does not exist, or has no replica on this broker");
+    if (!record_scan_open(&scan, call->admin->api, call->values[0], (int32_t)index, SCAN_NEAREST, offset,
+                          offset + 1)) {
+        http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL, "the partition does not exist");
         return;
     }
-    record_scan_begin(&scan, partition, offset, offset + 1);
     scan.reads_uncommitted = uncommitted;
     do
         status = record_scan_next(&scan, &batch, &bytes);
@@ -106,29 +99,17 @@ static void with_record(struct http_call *call, struct record_display *display, 
     if (status != PST_OK)
         explain_missing_record(call, &scan, offset, status);
     record_scan_end(&scan);
-    partition_unref(partition);
 }
 
 /* Writes the offsets at which to look for the previous and the next record. Compaction and transactions
  * leave gaps, so those offsets may hold none. */
 static void put_neighbours(struct http_call *call, const struct record_view *view)
 {
-    struct log_offsets offsets = {0};
+    struct readable_range offsets = readable_range_of(call->admin->api, call->values[0], view->partition);
     int64_t offset = view->record->offset;
-    struct partition *partition;
-    struct log *log;
-    unsigned pin;
     bool uncommitted;
 
     record_scan_read_isolation(&call->query, &uncommitted);
-    if (registry_find(call->admin->api->registry, call->values[0], view->partition, &partition) == PST_OK) {
-        log = partition_pin_any_log(partition, &pin);
-        if (log != NULL) {
-            offsets = log_offsets(log);
-            partition_unpin_log(partition, pin);
-        }
-        partition_unref(partition);
-    }
     json_put_known(&call->response_body, "previous", offset > offsets.start ? offset - 1 : -1);
     json_put_known(&call->response_body, "next",
                    offset + 1 < (uncommitted ? offsets.high_watermark : offsets.last_stable) ? offset + 1

@@ -2,13 +2,12 @@
 
 #include "broker/admin/rest/api_topics.h"
 #include "broker/admin/search/bookmarks.h"
+#include "broker/admin/search/readable.h"
 #include "broker/admin/search/search.h"
-#include "broker/admin/stats/topic_facts.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
-#include "broker/partition/registry.h"
 #include "broker/request/env.h"
 
 #define VALUE_BYTES     4096
@@ -16,56 +15,44 @@
 
 /* ---- the partitions ---- */
 
-/* Sets the source's range to the offsets that consumers can read. Returns false if the partition cannot be
- * read. */
-static bool measure_source(struct search *search, struct search_source *source)
+/* Adds a source with the offsets that consumers can read. */
+static void add_source(struct search *search, const struct readable_range *range)
 {
-    struct partition *partition;
-    struct log *log;
-    unsigned pin;
+    int64_t high = search->reads_uncommitted ? range->high_watermark : range->last_stable;
 
-    if (registry_find(search->call->admin->api->registry, search->topic, source->partition, &partition) !=
-        PST_OK)
-        return false;
-    log = partition_pin_log(partition, &pin);
-    if (log != NULL) {
-        struct log_offsets offsets = log_offsets(log);
-
-        source->low = offsets.start;
-        source->high = search->reads_uncommitted ? offsets.high_watermark : offsets.last_stable;
-        search->held_back += offsets.high_watermark - source->high;
-        partition_unpin_log(partition, pin);
+    if (!range->is_known) {
+        search->left_out++;
+        return;
     }
-    partition_unref(partition);
-    return log != NULL;
+    search->held_back += range->high_watermark - high;
+    search->sources[search->source_count++] = (struct search_source){
+        .partition = range->partition, .low = range->start, .high = high, .returned = -1};
 }
 
 static bool add_sources(struct search *search, const struct metadata_topic *topic)
 {
     struct http_call *call = search->call;
+    struct readable_range *ranges = arena_array(call->arena, (size_t)topic->partition_count, sizeof *ranges);
+    size_t count = 0;
 
     search->topic_id = topic->id;
     search->partition_count = topic->partition_count;
     search->wanted = http_query_find(&call->query, "partition");
     search->sources = arena_array(call->arena, (size_t)topic->partition_count, sizeof search->sources[0]);
-    if (search->sources == NULL) {
+    if (search->sources == NULL || ranges == NULL) {
         api_no_memory(call);
         return false;
     }
     for (int32_t i = 0; i < topic->partition_count; i++) {
-        struct search_source *source = &search->sources[search->source_count];
-
-        *source = (struct search_source){.partition = i, .returned = -1};
-        if (!search_wants_partition(search, i))
-            continue;
-        if (measure_source(search, source))
-            search->source_count++;
-        else
-            search->left_out++;
+        if (search_wants_partition(search, i))
+            ranges[count++].partition = i;
     }
+    readable_ranges(call->admin->api, search->topic, ranges, count);
+    for (size_t i = 0; i < count; i++)
+        add_source(search, &ranges[i]);
     if (search->source_count > 0)
         return true;
-    http_problem(call, 404, NULL, "partition", "none of the requested partitions can be read on this broker");
+    http_problem(call, 404, NULL, "partition", "none of the requested partitions exists and is online");
     return false;
 }
 
@@ -148,6 +135,17 @@ static bool has_start(struct str text, const char *start, struct str *ret_rest)
     return true;
 }
 
+static void position_at_time(struct search *search, struct search_source *source, int64_t time_ms)
+{
+    source->low =
+        readable_offset_at(search->call->admin->api, search->topic, source->partition, time_ms, source->high);
+    if (source->low >= 0)
+        return;
+    source->low = source->high;
+    source->failed = true;
+    search->left_out++;
+}
+
 static bool position_sources(struct search *search, struct str from)
 {
     struct str rest;
@@ -166,8 +164,7 @@ static bool position_sources(struct search *search, struct str from)
         struct search_source *source = &search->sources[i];
 
         if (from.at[0] == 't')
-            source->low = topic_offset_at(search->call->admin->api->registry, search->topic,
-                                          source->partition, number, source->high);
+            position_at_time(search, source, number);
         else if (str_equal_text(from, "end") || number > source->high)
             source->low = source->high;
         else if (number > source->low)

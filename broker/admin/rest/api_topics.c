@@ -1,8 +1,8 @@
 #include "broker/admin/rest/api_topics.h"
 
 #include "broker/admin/rest/topic_relay.h"
+#include "broker/admin/stats/remote_logs.h"
 #include "broker/admin/stats/series.h"
-#include "broker/admin/stats/topic_facts.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
@@ -31,10 +31,11 @@ static const char *cleanup_policy(const struct log_config *config)
 }
 
 /* Writes the topic's fields into an open JSON object. */
-static void put_topic(struct http_call *call, const struct metadata_topic *topic)
+static void put_topic(struct http_call *call, const struct remote_topic *remote)
 {
-    struct registry *registry = call->admin->api->registry;
-    struct topic_facts facts = topic_facts(registry, topic);
+    const struct api_env *api = call->admin->api;
+    const struct metadata_topic *topic = remote->topic;
+    struct topic_facts facts = remote_topic_facts(api, remote);
     struct buf *to = &call->response_body;
     char id[UUID_TEXT_LENGTH + 1];
     struct log_config config;
@@ -44,13 +45,16 @@ static void put_topic(struct http_call *call, const struct metadata_topic *topic
     json_put_text(to, "id", str_of(id));
     json_put_bool(to, "internal", topic->internal);
     json_put_number(to, "partitions", topic->partition_count);
+    json_put_number(to, "replication_factor",
+                    topic->partition_count > 0 ? topic->partitions[0]->replica_count : 0);
     json_put_number(to, "offline_partitions", facts.offline);
-    json_put_number(to, "bytes", facts.bytes);
-    json_put_number(to, "records_at_most", facts.records_at_most);
-    json_put_real(to, "records_per_s", series_topic_rate(call->series, &topic->id));
-    json_put_known(to, "written_ms", topic_written_ms(registry, topic));
+    json_put_known(to, "bytes", facts.bytes);
+    json_put_known(to, "records_at_most", facts.records_at_most);
+    json_put_real(to, "records_per_s",
+                  remote->logs != NULL ? NAN : series_topic_rate(call->series, &topic->id));
+    json_put_known(to, "written_ms", remote_topic_written_ms(api, remote));
     if (api_may(call, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, metadata_topic_name(topic)) &&
-        topic_log_config(registry, topic, &config)) {
+        remote_topic_config(api, remote, &config)) {
         json_put_text(to, "cleanup", str_of(cleanup_policy(&config)));
         json_put_number(to, "retention_ms", config.retention_ms);
         json_put_number(to, "retention_bytes", config.retention_bytes);
@@ -83,9 +87,14 @@ static void respond_topic(struct http_call *call, const struct metadata_topic *t
 {
     int32_t operations = authorized_operations(call->admin->api->authorizer, call->principal, ACL_TOPIC,
                                                metadata_topic_name(topic));
+    struct remote_topic remote = {.topic = topic};
 
+    if (!remote_logs_read(call->admin->api, call->arena, &remote, 1, REMOTE_ALL)) {
+        api_no_memory(call);
+        return;
+    }
     json_open(&call->response_body, NULL, '{');
-    put_topic(call, topic);
+    put_topic(call, &remote);
     topic_relay_put(call->admin->api, topic, &call->response_body);
     json_open(&call->response_body, "operations", '[');
     for (int i = ACL_READ; i <= ACL_OPERATION_MAX; i++) {
@@ -136,19 +145,38 @@ struct topic_search {
     bool failed;
 };
 
-static int64_t rank_of(const struct topic_search *search, const struct metadata_topic *topic)
+static int64_t rank_by_rate(const struct topic_search *search, const struct metadata_topic *topic)
 {
-    struct topic_facts facts;
-    double rate;
+    double rate = series_topic_rate(search->call->series, &topic->id);
 
-    if (search->order == BY_NAME)
-        return 0;
-    if (search->order == BY_RATE) {
-        rate = series_topic_rate(search->call->series, &topic->id);
-        return isnan(rate) ? -1 : (int64_t)(rate * 1000);
+    return isnan(rate) ? -1 : (int64_t)(rate * 1000);
+}
+
+/* Returns the items' topics with their remote partitions, or NULL if out of memory. */
+static struct remote_topic *read_listed_topics(struct http_call *call, const struct api_item *items,
+                                               size_t count, unsigned details)
+{
+    struct remote_topic *topics = arena_array(call->arena, count, sizeof *topics);
+
+    for (size_t i = 0; topics != NULL && i < count; i++)
+        topics[i].topic = items[i].item;
+    return topics != NULL && remote_logs_read(call->admin->api, call->arena, topics, count, details) ? topics
+                                                                                                     : NULL;
+}
+
+/* Returns false if out of memory. */
+static bool rank_by_size(struct topic_search *search)
+{
+    bool by_bytes = search->order == BY_BYTES;
+    const struct remote_topic *topics = read_listed_topics(
+        search->call, search->list.items, search->list.count, by_bytes ? REMOTE_BYTES : REMOTE_OFFSETS);
+
+    for (size_t i = 0; topics != NULL && i < search->list.count; i++) {
+        struct topic_facts facts = remote_topic_facts(search->call->admin->api, &topics[i]);
+
+        search->list.items[i].rank = by_bytes ? facts.bytes : facts.records_at_most;
     }
-    facts = topic_facts(search->call->admin->api->registry, topic);
-    return search->order == BY_BYTES ? facts.bytes : facts.records_at_most;
+    return topics != NULL;
 }
 
 static bool consider_topic(void *arg, const struct metadata_topic *topic)
@@ -162,13 +190,15 @@ static bool consider_topic(void *arg, const struct metadata_topic *topic)
         search->hidden++;
         return true;
     }
-    search->failed = !api_list_add(search->call, &search->list, rank_of(search, topic), name, topic);
+    search->failed = !api_list_add(search->call, &search->list,
+                                   search->order == BY_RATE ? rank_by_rate(search, topic) : 0, name, topic);
     return !search->failed;
 }
 
 void handle_get_topics(struct http_call *call)
 {
     struct topic_search search = {.call = call, .with_internal = api_flag(call, "internal")};
+    const struct remote_topic *page = NULL;
     const struct metadata_image *image;
 
     if (!read_order(call, &search.order) || !api_list_begin(call, search.order != BY_NAME, &search.list))
@@ -177,17 +207,22 @@ void handle_get_topics(struct http_call *call)
     if (image == NULL)
         return;
     metadata_topic_each(image, consider_topic, &search);
-    if (search.failed) {
+    if (!search.failed && (search.order == BY_BYTES || search.order == BY_RECORDS))
+        search.failed = !rank_by_size(&search);
+    if (!search.failed) {
+        api_list_select_page(&search.list);
+        page = read_listed_topics(call, search.list.page, search.list.page_count, REMOTE_ALL);
+    }
+    if (page == NULL) {
         api_no_memory(call);
         return;
     }
-    api_list_select_page(&search.list);
     api_list_open(call, &search.list);
     json_put_number(&call->response_body, "hidden_internal", search.hidden);
     json_open(&call->response_body, "topics", '[');
     for (size_t i = 0; i < search.list.page_count; i++) {
         json_open(&call->response_body, NULL, '{');
-        put_topic(call, search.list.page[i].item);
+        put_topic(call, &page[i]);
         json_close(&call->response_body, '}');
     }
     json_close(&call->response_body, ']');
@@ -216,6 +251,7 @@ static bool read_topic_to_make(struct http_call *call, struct create_topics_requ
 {
     struct json_reader reader = api_body(call);
     int64_t partitions = -1; /* use num.partitions */
+    int64_t replicas = -1;   /* use default.replication.factor */
     struct str name;
 
     json_enter(&reader, '{');
@@ -224,6 +260,8 @@ static bool read_topic_to_make(struct http_call *call, struct create_topics_requ
             json_text(&reader, &ret->name);
         else if (str_equal_text(name, "partitions"))
             (void)(json_take_null(&reader) || json_number(&reader, &partitions));
+        else if (str_equal_text(name, "replication_factor"))
+            (void)(json_take_null(&reader) || json_number(&reader, &replicas));
         else if (str_equal_text(name, "settings"))
             read_settings(&reader, ret);
         else
@@ -235,6 +273,7 @@ static bool read_topic_to_make(struct http_call *call, struct create_topics_requ
         return false;
     /* the broker rejects 0 */
     ret->num_partitions = partitions < -1 || partitions > INT32_MAX ? 0 : (int32_t)partitions;
+    ret->replication_factor = replicas < -1 || replicas > INT16_MAX ? 0 : (int16_t)replicas;
     return true;
 }
 
@@ -246,6 +285,8 @@ static const char *wrong_field_of(int16_t error)
         return "name";
     case KAFKA_INVALID_PARTITIONS:
         return "partitions";
+    case KAFKA_INVALID_REPLICATION_FACTOR:
+        return "replication_factor";
     case KAFKA_INVALID_CONFIG:
         return "settings";
     default:
@@ -282,7 +323,6 @@ void handle_post_topic(struct http_call *call)
 
     message_init(&create_topics_request_creatable_topic_schema, &topic);
     topic.name = str_null();
-    topic.replication_factor = -1;
     topic.configs = arena_array(call->arena, SETTINGS_MAX, sizeof *topic.configs);
     if (topic.configs == NULL) {
         api_no_memory(call);

@@ -1,10 +1,12 @@
 #include "broker/admin/rest/group_offsets.h"
 
+#include "broker/admin/rest/group_view.h"
 #include "broker/group/assigned.h"
 #include "broker/group/group_snapshot.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
+#include "broker/http/other_brokers.h"
 #include "broker/metadata/image/image.h"
 #include "broker/request/env.h"
 #include "protocol/api.h"
@@ -109,6 +111,50 @@ static void drop_hidden_topics(const struct http_call *call, const struct metada
     set->count = kept;
 }
 
+static bool reads_topic(const struct partition_set *assigned, const struct metadata_topic *topic)
+{
+    for (size_t i = 0; topic != NULL && i < assigned->count; i++) {
+        if (uuid_equal(&assigned->items[i].topic_id, &topic->id))
+            return true;
+    }
+    return false;
+}
+
+/* Does for a group of another coordinator what snapshot_group_members does. The members of a stable group
+ * are assigned every topic that they subscribe to. Returns false after ending the call. */
+static bool describe_remote_members(struct http_call *call, const struct metadata_image *image,
+                                    struct str group, const struct group_lag *lags,
+                                    struct partition_set *assigned)
+{
+    struct group_view view;
+    size_t kept = 0;
+
+    if (!group_view_read(call, group, str_null(), &view) || !group_view_find_readers(call, &view))
+        return false;
+    assigned->items = arena_array(call->arena, view.owner_count, sizeof *assigned->items);
+    if (assigned->items == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    for (size_t i = 0; i < view.owner_count; i++) {
+        const struct member_part *part = &view.owners[i].part;
+
+        if (metadata_has_partition(image, part->topic, part->partition) &&
+            group_view_reader(&view, part->topic, part->partition) == view.owners[i].member)
+            assigned->items[kept++] = (struct owned_partition){
+                .topic_id = metadata_topic_find(image, part->topic)->id, .partition = part->partition};
+    }
+    assigned->count = kept;
+    for (int32_t i = 0; i < lags->count && kept > 0 && str_equal_text(view.state, "Stable"); i++) {
+        struct partition_lag *entry = &lags->at[i];
+
+        entry->is_left = i > 0 && str_equal(entry->topic, entry[-1].topic)
+                             ? entry[-1].is_left
+                             : !reads_topic(assigned, metadata_topic_find(image, entry->topic));
+    }
+    return true;
+}
+
 static bool add_member_partitions(struct http_call *call, const struct metadata_image *image,
                                   const struct str *groups, int32_t count, struct group_lag *lags)
 {
@@ -116,6 +162,9 @@ static bool add_member_partitions(struct http_call *call, const struct metadata_
 
     group_snapshot_named(call->admin->api->groups, groups, count, snapshot_group_members, &snapshot);
     for (int32_t i = 0; i < count && !snapshot.failed; i++) {
+        if (lags[i].error == KAFKA_NONE && other_coordinator_of(call, groups[i]) >= 0 &&
+            !describe_remote_members(call, image, groups[i], &lags[i], &snapshot.assigned[i]))
+            return false;
         drop_hidden_topics(call, image, &snapshot.assigned[i]);
         snapshot.failed = !group_lag_add_assigned(&lags[i], &snapshot.assigned[i], image, call->arena);
     }

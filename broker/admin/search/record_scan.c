@@ -1,7 +1,12 @@
 #include "broker/admin/search/record_scan.h"
 
+#include "broker/admin/search/leader_fetch.h"
+#include "broker/admin/search/readable.h"
 #include "broker/http/http_path.h"
 #include "broker/log/repair.h"
+#include "broker/metadata/metadata.h"
+#include "broker/partition/registry.h"
+#include "broker/request/env.h"
 #include "common/os/page_cache.h"
 
 #include <errno.h>
@@ -29,12 +34,54 @@ bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncomm
 void record_scan_begin(struct record_scan *scan, struct partition *partition, int64_t offset,
                        int64_t end_offset)
 {
-    *scan = (struct record_scan){.partition = partition, .offset = offset, .end_offset = end_offset};
+    *scan = (struct record_scan){.partition = partition,
+                                 .index = partition == NULL ? -1 : partition->index,
+                                 .offset = offset,
+                                 .end_offset = end_offset};
     buf_init(&scan->bytes, SCAN_BATCH_BYTES_MAX);
+}
+
+/* Retention may have deleted the records at the scan's offset. Returns whether the offset has moved. */
+static bool skip_deleted_records(struct record_scan *scan)
+{
+    struct readable_range range = readable_range_of(scan->api, scan->topic, scan->index);
+
+    if (!range.is_known || range.start <= scan->offset)
+        return false;
+    scan->offset = range.start;
+    return true;
+}
+
+bool record_scan_open(struct record_scan *scan, const struct api_env *api, struct str topic, int32_t index,
+                      enum scan_source source, int64_t offset, int64_t end_offset)
+{
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    bool exists = metadata_has_partition(image, topic, index);
+    struct partition *partition = NULL;
+
+    metadata_release(image);
+    if (!exists)
+        return false;
+    if (registry_find(api->registry, topic, index, &partition) != PST_OK) {
+        partition = NULL;
+    } else if (!partition_is_led(partition) &&
+               (source == SCAN_LEADER || partition_status(partition) != PST_OK)) {
+        partition_unref(partition);
+        partition = NULL;
+    }
+    record_scan_begin(scan, partition, offset, end_offset);
+    scan->api = api;
+    scan->topic = topic;
+    scan->index = index;
+    if (partition != NULL)
+        skip_deleted_records(scan);
+    return true;
 }
 
 void record_scan_end(struct record_scan *scan)
 {
+    if (scan->api != NULL)
+        partition_unref(scan->partition);
     buf_free(&scan->bytes);
     free(scan->aborted);
     scan->aborted = NULL;
@@ -92,6 +139,38 @@ static void leave_cache(struct scan_trail *trail, const struct log_slice *slice,
     trail->next_cached = page_cache_holds(slice->fd, end, READ_BYTES);
 }
 
+/* A scan of one offset needs only the first batch, which is read whole. */
+static uint32_t scan_length_max(const struct record_scan *scan)
+{
+    return scan->end_offset - scan->offset == 1 ? 1 : READ_BYTES;
+}
+
+static enum pst_status read_from_leader(struct record_scan *scan)
+{
+    struct leader_fetch fetch = {.topic = scan->topic,
+                                 .partition = scan->index,
+                                 .offset = scan->offset,
+                                 .length_max = scan_length_max(scan),
+                                 .reads_committed = true};
+    enum pst_status status = leader_fetch(scan->api, &fetch, &scan->bytes);
+
+    if (status == PST_OUT_OF_RANGE && skip_deleted_records(scan)) {
+        if (scan->offset >= scan->end_offset)
+            return PST_EOF;
+        fetch.offset = scan->offset;
+        status = leader_fetch(scan->api, &fetch, &scan->bytes);
+    }
+    scan->is_unstable = scan->reads_uncommitted && status == PST_OK && scan->bytes.length == 0;
+    if (scan->is_unstable) {
+        fetch.reads_committed = false;
+        status = leader_fetch(scan->api, &fetch, &scan->bytes);
+    }
+    scan->aborted = fetch.aborted;
+    scan->aborted_count = fetch.aborted_count;
+    scan->read_bytes += scan->bytes.length;
+    return status == PST_OUT_OF_RANGE || (status == PST_OK && scan->bytes.length == 0) ? PST_EOF : status;
+}
+
 static enum pst_status fetch_for_scan(const struct record_scan *scan, enum partition_view view,
                                       struct partition_read *read, int *warms)
 {
@@ -99,7 +178,8 @@ static enum pst_status fetch_for_scan(const struct record_scan *scan, enum parti
         enum pst_status status;
 
         *read = (struct partition_read){
-            .view = view, .fetch = {.offset = scan->offset, .length_max = READ_BYTES, .first_whole = true}};
+            .view = view,
+            .fetch = {.offset = scan->offset, .length_max = scan_length_max(scan), .first_whole = true}};
         status = partition_read(scan->partition, read);
         if (status != PST_AGAIN || (*warms)++ == WARMS_MAX)
             return status;
@@ -120,6 +200,8 @@ static enum pst_status read_more(struct record_scan *scan)
     scan->aborted_count = 0;
     if (scan->offset >= scan->end_offset)
         return PST_EOF;
+    if (scan->partition == NULL)
+        return read_from_leader(scan);
     /* only the stable view lists aborted transactions, so it is tried first */
     status = fetch_for_scan(scan, VIEW_LAST_STABLE, &read, &warms);
     scan->is_unstable = scan->reads_uncommitted && status == PST_OK && read.fetch.slice.length_bytes == 0;
@@ -173,7 +255,7 @@ static enum batch_state state_of_batch(const struct record_scan *scan, const str
 static enum pst_status report_scan_damage(const struct record_scan *scan)
 {
     unsigned pin;
-    struct log *log = partition_pin_any_log(scan->partition, &pin);
+    struct log *log = scan->partition == NULL ? NULL : partition_pin_any_log(scan->partition, &pin);
 
     if (log != NULL) {
         log_report_damage(log, scan->offset, true);

@@ -26,7 +26,8 @@ enum batch_state {
 };
 
 struct record_scan {
-    struct partition *partition; /* borrowed */
+    struct partition *partition; /* NULL if the batches come from another broker */
+    int32_t index;               /* of the partition */
     int64_t offset;              /* the next offset to read */
     int64_t end_offset;          /* exclusive */
     uint64_t read_bytes;         /* total read from the log */
@@ -35,6 +36,8 @@ struct record_scan {
     enum batch_state state; /* state of the last data batch, returned or skipped */
 
     /* private */
+    const struct api_env *api; /* set by record_scan_open, whose scan holds a reference to `partition` */
+    struct str topic;
     struct buf bytes;
     size_t at;
     bool is_unstable;                /* `bytes` lie at or beyond the last stable offset */
@@ -42,14 +45,27 @@ struct record_scan {
     unsigned aborted_count;
 };
 
+struct api_env;
 struct http_query;
 
 /* Parses the parameter `isolation`. Returns false if it is invalid; ISOLATION_VALUES is the error message. */
 bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncommitted);
 #define ISOLATION_VALUES "expected read_committed or read_uncommitted"
 
+/* Scans a local partition, which is borrowed. */
 void record_scan_begin(struct record_scan *scan, struct partition *partition, int64_t offset,
                        int64_t end_offset);
+
+enum scan_source {
+    SCAN_NEAREST, /* the local replica if there is one, and otherwise the leader */
+    SCAN_LEADER,  /* a follower may lack the newest records */
+};
+
+/* Scans a partition on any broker, from `offset` or from the log start if that is higher. `topic` is
+ * borrowed, and the caller has checked the permission to read it. Returns false, and needs no
+ * record_scan_end, if the partition does not exist. */
+bool record_scan_open(struct record_scan *scan, const struct api_env *api, struct str topic, int32_t index,
+                      enum scan_source source, int64_t offset, int64_t end_offset);
 void record_scan_end(struct record_scan *scan);
 /* Returns the next batch, which is valid until the next call, and moves scan->offset past it.
  *

@@ -7,7 +7,6 @@
 #include "broker/http/context.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
-#include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"
 
@@ -330,19 +329,6 @@ static bool read_batch(struct search *search, struct search_source *source, int6
     return goes_on;
 }
 
-/* Retention may delete records during the search, which then continues at the log start offset. */
-static void skip_deleted(struct partition *partition, int64_t *offset)
-{
-    unsigned pin;
-    struct log *log = partition_pin_any_log(partition, &pin);
-
-    if (log == NULL)
-        return;
-    if (log_offsets(log).start > *offset)
-        *offset = log_offsets(log).start;
-    partition_unpin_log(partition, pin);
-}
-
 /* Returns false if the search ended while it waited. */
 static bool wait_for_quota(struct search *search)
 {
@@ -362,18 +348,15 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     int64_t burst_bytes = http_quota_read_burst(search->call);
     int64_t searched_bytes = 0;
     struct record_batch_info info;
-    struct partition *partition;
     struct record_scan scan;
     const uint8_t *bytes;
     enum pst_status status;
     bool goes_on = true;
 
-    /* looked up for each piece, because deleting the topic waits for this reference */
-    if (registry_find(search->call->admin->api->registry, search->topic, source->partition, &partition) !=
-        PST_OK)
+    /* opened for each piece, because deleting the topic waits for the scan */
+    if (!record_scan_open(&scan, search->call->admin->api, search->topic, source->partition, SCAN_NEAREST,
+                          *offset, end))
         return false;
-    skip_deleted(partition, offset);
-    record_scan_begin(&scan, partition, *offset, end);
     scan.trail = source->trail;
     scan.reads_uncommitted = search->reads_uncommitted;
     do {
@@ -393,7 +376,6 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     search->throttled = searched_bytes > 0 && http_quota_read(search->call, searched_bytes) > 0;
     source->trail = scan.trail;
     record_scan_end(&scan);
-    partition_unref(partition);
     if (status == PST_OK || status == PST_OUT_OF_RANGE)
         return true;
     if (status != PST_EOF)

@@ -42,7 +42,7 @@ struct search {
     enum export_format export;     /* anything but EXPORT_NONE needs an oldest-first search */
     struct search_source *sources; /* in the arena */
     int32_t source_count;
-    int32_t left_out; /* requested partitions that are offline, damaged or without a replica here */
+    int32_t left_out; /* requested partitions that are offline or damaged, or whose leader is silent */
     size_t bytes_max;
     int64_t until_ms; /* records with later timestamps are skipped */
     uint32_t limit;

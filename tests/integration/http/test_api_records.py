@@ -169,7 +169,7 @@ def groups_are_described_and_reset():
     assert client.create_topic("t", 2)[0] == 0
     for partition in (0, 1):
         assert client.produce("t", batch([b"v"] * 10, int(time.time() * 1000) - 60000), partition) == (0, 0)
-    assert broker.get("/groups") == {"total": 0, "next": None, "groups": []}
+    assert broker.get("/groups") == {"total": 0, "next": None, "complete": True, "groups": []}
     assert broker.ask("GET", path)[0] == 404
     reader.find_coordinator(name)
     reader.commit(name, {("t", 0): 4, ("t", 1): 10})

@@ -1,0 +1,81 @@
+#include "broker/admin/search/readable.h"
+
+#include "broker/admin/stats/topic_facts.h"
+#include "broker/partition/registry.h"
+#include "broker/request/env.h"
+#include "broker/request/leader_offsets.h"
+
+#define NOT_ANSWERED (-2)
+
+/* Returns false if this broker has no usable replica. */
+static bool read_local_range(const struct api_env *api, struct str topic, struct readable_range *range)
+{
+    struct partition *partition;
+    struct log *log;
+    unsigned pin;
+
+    if (registry_find(api->registry, topic, range->partition, &partition) != PST_OK)
+        return false;
+    log = partition_pin_log(partition, &pin);
+    if (log != NULL) {
+        struct log_offsets offsets = log_offsets(log);
+
+        range->start = offsets.start;
+        range->last_stable = offsets.last_stable;
+        range->high_watermark = offsets.high_watermark;
+        partition_unpin_log(partition, pin);
+    }
+    partition_unref(partition);
+    return log != NULL;
+}
+
+void readable_ranges(const struct api_env *api, struct str topic, struct readable_range *ranges, size_t count)
+{
+    struct leader_offsets offsets;
+
+    /* the last stable offset comes first, so that it is not above the high watermark */
+    leader_offsets_begin(&offsets, api);
+    offsets.reads_committed = true;
+    for (struct readable_range *range = ranges; range < ranges + count; range++) {
+        range->start = range->last_stable = range->high_watermark = -1;
+        if (read_local_range(api, topic, range))
+            continue;
+        leader_offsets_want(&offsets, topic, range->partition, TIME_EARLIEST, &range->start);
+        leader_offsets_want(&offsets, topic, range->partition, TIME_LATEST, &range->last_stable);
+    }
+    leader_offsets_end(&offsets);
+    leader_offsets_begin(&offsets, api);
+    for (struct readable_range *range = ranges; range < ranges + count; range++) {
+        if (range->last_stable >= 0 && range->high_watermark < 0)
+            leader_offsets_want(&offsets, topic, range->partition, TIME_LATEST, &range->high_watermark);
+    }
+    leader_offsets_end(&offsets);
+    for (struct readable_range *range = ranges; range < ranges + count; range++)
+        range->is_known = range->start >= 0 && range->last_stable >= 0 && range->high_watermark >= 0;
+}
+
+struct readable_range readable_range_of(const struct api_env *api, struct str topic, int32_t partition)
+{
+    struct readable_range range = {.partition = partition};
+
+    readable_ranges(api, topic, &range, 1);
+    return range;
+}
+
+int64_t readable_offset_at(const struct api_env *api, struct str topic, int32_t partition, int64_t time_ms,
+                           int64_t end_offset)
+{
+    struct readable_range local = {.partition = partition};
+    int64_t offset = NOT_ANSWERED;
+    struct leader_offsets offsets;
+
+    if (read_local_range(api, topic, &local))
+        return topic_offset_at(api->registry, topic, partition, time_ms, end_offset);
+    leader_offsets_begin(&offsets, api);
+    /* negative timestamps are special in ListOffsets */
+    leader_offsets_want(&offsets, topic, partition, time_ms < 0 ? 0 : time_ms, &offset);
+    leader_offsets_end(&offsets);
+    if (offset == NOT_ANSWERED)
+        return -1;
+    return offset < 0 || offset > end_offset ? end_offset : offset;
+}

@@ -1,0 +1,322 @@
+#include "broker/http/other_brokers.h"
+
+#include "broker/coordinator/coordinator.h"
+#include "broker/http/api_read.h"
+#include "broker/http/context.h"
+#include "broker/metadata/metadata.h"
+#include "broker/peers/peer_calls.h"
+#include "broker/request/env.h"
+#include "broker/security/audit.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/consumer_group_describe.h"
+#include "msg/delete_groups.h"
+#include "msg/describe_groups.h"
+#include "msg/describe_log_dirs.h"
+#include "msg/list_groups.h"
+#include "msg/offset_commit.h"
+#include "msg/offset_delete.h"
+#include "msg/offset_fetch.h"
+
+#include <stdlib.h>
+
+#define GROUPS_TOPIC     STR_LITERAL("__consumer_offsets")
+#define GROUP_CHANGE_MS  10000 /* a change waits for the replicas of the group's partition */
+#define LOG_DIRS_VERSION 3     /* the first with a top-level error */
+
+struct silent_broker {
+    int32_t id;
+    struct silent_broker *next;
+};
+
+enum pst_status other_broker_send(struct http_call *call, int32_t broker_id, int timeout_ms, int16_t api_key,
+                                  int16_t version, const void *request, void *ret_response)
+{
+    struct peer_call one = {.broker_id = broker_id,
+                            .api_key = api_key,
+                            .version = version,
+                            .request = request,
+                            .response = ret_response};
+    struct silent_broker *silent;
+
+    if (call->admin->api->peers == NULL)
+        return PST_OFFLINE;
+    for (silent = call->silent_brokers; silent != NULL; silent = silent->next) {
+        if (silent->id == broker_id)
+            return PST_TIMEOUT;
+    }
+    peer_calls_run(call->admin->api->peers, &one, 1, timeout_ms, call->arena);
+    if (one.status == PST_TIMEOUT && (silent = arena_alloc(call->arena, sizeof *silent)) != NULL) {
+        *silent = (struct silent_broker){.id = broker_id, .next = call->silent_brokers};
+        call->silent_brokers = silent;
+    }
+    return one.status;
+}
+
+int32_t other_coordinator_of(const struct http_call *call, struct str group)
+{
+    const struct api_env *api = call->admin->api;
+    const struct metadata_image *image = api->peers == NULL ? NULL : metadata_acquire(api->metadata);
+    const struct metadata_topic *topic = image == NULL ? NULL : metadata_topic_find(image, GROUPS_TOPIC);
+    int32_t leader = METADATA_NO_LEADER;
+
+    if (topic != NULL && topic->partition_count > 0)
+        leader = topic->partitions[coordinator_partition_among(group, topic->partition_count)]->leader;
+    metadata_release(image);
+    return leader == api->node_id ? -1 : leader;
+}
+
+/* ---- requests about one group ---- */
+
+/* Returns the request's group, or a null string if the request is of another kind or the user lacks a
+ * permission that it needs. */
+static struct str permitted_group(const struct http_call *call, int16_t api_key, const void *request)
+{
+    enum acl_operation operation = ACL_DESCRIBE;
+    struct str group = str_null();
+    bool may_read_topics = true;
+
+    if (api_key == API_DESCRIBE_GROUPS) {
+        const struct describe_groups_request *describe = request;
+
+        group = describe->groups_count == 1 ? describe->groups[0] : group;
+    } else if (api_key == API_CONSUMER_GROUP_DESCRIBE) {
+        const struct consumer_group_describe_request *describe = request;
+
+        group = describe->group_ids_count == 1 ? describe->group_ids[0] : group;
+    } else if (api_key == API_DELETE_GROUPS) {
+        const struct delete_groups_request *deletion = request;
+
+        group = deletion->groups_names_count == 1 ? deletion->groups_names[0] : group;
+        operation = ACL_DELETE;
+    } else if (api_key == API_OFFSET_COMMIT) {
+        const struct offset_commit_request *commit = request;
+
+        group = commit->group_id;
+        operation = ACL_READ;
+        for (int32_t i = 0; i < commit->topics_count; i++)
+            may_read_topics &= api_may(call, ACL_READ, ACL_TOPIC, commit->topics[i].name);
+    } else if (api_key == API_OFFSET_DELETE) {
+        const struct offset_delete_request *deletion = request;
+
+        group = deletion->group_id;
+        operation = ACL_DELETE;
+        for (int32_t i = 0; i < deletion->topics_count; i++)
+            may_read_topics &= api_may(call, ACL_READ, ACL_TOPIC, deletion->topics[i].name);
+    }
+    return !str_is_null(group) && may_read_topics && api_may(call, operation, ACL_GROUP, group) ? group
+                                                                                                : str_null();
+}
+
+static bool may_describe_assignment(const struct http_call *call,
+                                    const struct consumer_group_describe_response_assignment *assignment)
+{
+    for (int32_t i = 0; i < assignment->topic_partitions_count; i++) {
+        if (!api_may(call, ACL_DESCRIBE, ACL_TOPIC, assignment->topic_partitions[i].topic_name))
+            return false;
+    }
+    return true;
+}
+
+/* As the coordinator would, refuses a group that reads a topic which the user may not describe. */
+static void hide_unseen_members(const struct http_call *call,
+                                struct consumer_group_describe_response_described_group *group)
+{
+    for (int32_t i = 0; i < group->members_count; i++) {
+        if (!may_describe_assignment(call, &group->members[i].assignment) ||
+            !may_describe_assignment(call, &group->members[i].target_assignment)) {
+            group->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+            group->members_count = 0;
+        }
+    }
+}
+
+bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t version, const void *request,
+                            void *ret_response)
+{
+    struct str group = call->admin->api->peers == NULL ? str_null() : permitted_group(call, api_key, request);
+    int32_t coordinator = str_is_null(group) ? -1 : other_coordinator_of(call, group);
+    bool changes = api_key != API_DESCRIBE_GROUPS && api_key != API_CONSUMER_GROUP_DESCRIBE;
+    struct audit_text name;
+
+    if (coordinator < 0)
+        return false;
+    if (changes) /* the coordinator's audit line names this broker's user */
+        audit_change(call->principal, "http.forwarded", "request=%s group=\"%s\" broker=%d",
+                     api_find(api_key)->name, audit_escape(group, &name), (int)coordinator);
+    if (other_broker_send(call, coordinator, changes ? GROUP_CHANGE_MS : PEER_CALL_MS, api_key, version,
+                          request, ret_response) != PST_OK)
+        return false;
+    if (api_key == API_CONSUMER_GROUP_DESCRIBE) {
+        const struct consumer_group_describe_response *response = ret_response;
+
+        for (int32_t i = 0; i < response->groups_count; i++)
+            hide_unseen_members(call, &response->groups[i]);
+    }
+    return true;
+}
+
+/* ---- ListGroups ---- */
+
+/* Without Describe on the cluster, ListGroups leaves groups out and reports no error. DescribeLogDirs needs
+ * the same permission, and does report it. */
+static bool node_sees_all_groups(struct http_call *call, int32_t broker_id)
+{
+    const struct describe_log_dirs_request request = {0};
+    struct describe_log_dirs_response response;
+
+    return call->admin->api->authorizer == NULL ||
+           (other_broker_send(call, broker_id, PEER_CALL_MS, API_DESCRIBE_LOG_DIRS, LOG_DIRS_VERSION,
+                              &request, &response) == PST_OK &&
+            response.error_code == KAFKA_NONE);
+}
+
+static bool add_groups_of(struct http_call *call, int32_t broker_id, int16_t version, const void *request,
+                          struct list_groups_response *all)
+{
+    bool sees_all = api_may_cluster(call, ACL_DESCRIBE);
+    struct list_groups_response_listed_group *groups;
+    struct list_groups_response more;
+
+    if (!node_sees_all_groups(call, broker_id) ||
+        other_broker_send(call, broker_id, PEER_CALL_MS, API_LIST_GROUPS, version, request, &more) != PST_OK)
+        return false;
+    groups = arena_array(call->arena, (size_t)all->groups_count + (size_t)more.groups_count, sizeof *groups);
+    if (groups == NULL)
+        return false;
+    if (all->groups_count > 0)
+        memcpy(groups, all->groups, (size_t)all->groups_count * sizeof *groups);
+    all->groups = groups;
+    for (int32_t i = 0; i < more.groups_count; i++) {
+        if (sees_all || api_may(call, ACL_DESCRIBE, ACL_GROUP, more.groups[i].group_id))
+            groups[all->groups_count++] = more.groups[i];
+    }
+    return more.error_code == KAFKA_NONE;
+}
+
+static int compare_listed_groups(const void *a, const void *b)
+{
+    const struct list_groups_response_listed_group *one = a, *other = b;
+
+    return str_compare(one->group_id, other->group_id);
+}
+
+/* While a group moves to another coordinator, both may list it. */
+static void drop_repeated_groups(struct list_groups_response *all)
+{
+    int32_t kept = 1;
+
+    if (all->groups_count < 2)
+        return;
+    qsort(all->groups, (size_t)all->groups_count, sizeof *all->groups, compare_listed_groups);
+    for (int32_t i = 1; i < all->groups_count; i++) {
+        if (!str_equal(all->groups[i].group_id, all->groups[kept - 1].group_id))
+            all->groups[kept++] = all->groups[i];
+    }
+    all->groups_count = kept;
+}
+
+static bool leads_any_partition(const struct metadata_topic *topic, int32_t broker_id)
+{
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        if (topic->partitions[i]->leader == broker_id)
+            return true;
+    }
+    return false;
+}
+
+static void complete_group_list(struct http_call *call, int16_t version, const void *request,
+                                struct list_groups_response *all)
+{
+    const struct api_env *api = call->admin->api;
+    const struct metadata_image *image = metadata_acquire(api->metadata);
+    const struct metadata_topic *topic = metadata_topic_find(image, GROUPS_TOPIC);
+
+    call->lacks_groups |= topic != NULL && leads_any_partition(topic, METADATA_NO_LEADER);
+    for (unsigned i = 0; topic != NULL && i < metadata_broker_count(image); i++) {
+        int32_t id = metadata_broker_at(image, i)->id;
+
+        if (id != api->node_id && leads_any_partition(topic, id))
+            call->lacks_groups |= !add_groups_of(call, id, version, request, all);
+    }
+    metadata_release(image);
+    drop_repeated_groups(all);
+}
+
+/* ---- OffsetFetch ---- */
+
+static void drop_unseen_offsets(const struct http_call *call, struct offset_fetch_response_group *group)
+{
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < group->topics_count; i++) {
+        if (api_may(call, ACL_DESCRIBE, ACL_TOPIC, group->topics[i].name))
+            group->topics[kept++] = group->topics[i];
+    }
+    group->topics_count = kept;
+}
+
+/* Asks the coordinator of the group at `first` for all its groups, and marks them with -1 in `coordinators`.
+ */
+static void fetch_offsets_of(struct http_call *call, int16_t version, const struct offset_fetch_request *all,
+                             int32_t *coordinators, int32_t first, struct offset_fetch_response *to)
+{
+    int32_t *places = arena_array(call->arena, (size_t)all->groups_count, sizeof *places);
+    struct offset_fetch_request request = *all;
+    int32_t broker_id = coordinators[first];
+    struct offset_fetch_response response;
+
+    request.groups = arena_array(call->arena, (size_t)all->groups_count, sizeof *request.groups);
+    request.groups_count = 0;
+    if (places == NULL || request.groups == NULL)
+        return;
+    for (int32_t i = first; i < all->groups_count; i++) {
+        if (coordinators[i] != broker_id)
+            continue;
+        coordinators[i] = -1;
+        places[request.groups_count] = i;
+        request.groups[request.groups_count++] = all->groups[i];
+    }
+    if (other_broker_send(call, broker_id, PEER_CALL_MS, API_OFFSET_FETCH, version, &request, &response) !=
+        PST_OK)
+        return;
+    for (int32_t i = 0; i < response.groups_count; i++) { /* Kafka's brokers may reorder the groups */
+        drop_unseen_offsets(call, &response.groups[i]);
+        for (int32_t k = 0; k < request.groups_count; k++) {
+            if (str_equal(request.groups[k].group_id, response.groups[i].group_id))
+                to->groups[places[k]] = response.groups[i];
+        }
+    }
+}
+
+static void complete_group_offsets(struct http_call *call, int16_t version,
+                                   const struct offset_fetch_request *request,
+                                   struct offset_fetch_response *response)
+{
+    int32_t *coordinators = arena_array(call->arena, (size_t)request->groups_count, sizeof *coordinators);
+
+    if (coordinators == NULL || response->groups_count != request->groups_count)
+        return;
+    for (int32_t i = 0; i < request->groups_count; i++) {
+        struct str group = request->groups[i].group_id;
+
+        coordinators[i] =
+            api_may(call, ACL_DESCRIBE, ACL_GROUP, group) ? other_coordinator_of(call, group) : -1;
+    }
+    for (int32_t i = 0; i < request->groups_count; i++) {
+        if (coordinators[i] >= 0)
+            fetch_offsets_of(call, version, request, coordinators, i, response);
+    }
+}
+
+void other_brokers_complete(struct http_call *call, int16_t api_key, int16_t version, const void *request,
+                            void *response)
+{
+    if (call->admin->api->peers == NULL)
+        return;
+    if (api_key == API_LIST_GROUPS)
+        complete_group_list(call, version, request, response);
+    else if (api_key == API_OFFSET_FETCH)
+        complete_group_offsets(call, version, request, response);
+}

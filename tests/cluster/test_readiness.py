@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""/health/ready lets a rolling update go on only when a node's controller has caught up, and other nodes' failures do not change it."""
+import os
+import signal
+
+from combined import START_SECONDS, CombinedCluster, CombinedNode, controller_pid, describe_quorum
+from http_api import HttpBroker
+from metrics import scrape
+from nodes import eventually
+from penstock import run
+from routes import Routes
+
+CURRENT, BEHIND = ('penstock_controller_voters{state="%s"}' % state for state in ("current", "behind"))
+
+
+class Node(CombinedNode):
+    http_port, send = HttpBroker.http_port, HttpBroker.send
+
+    def readiness(self) -> tuple[int, str]:
+        response = self.send("/health/ready")
+        return response.status, response.read().decode()
+
+    def wait_until_healthy(self) -> None:
+        eventually(lambda: self.readiness()[0] == 200, START_SECONDS)
+
+
+def all_nodes_become_ready() -> None:
+    for node in cluster.brokers.values():
+        node.wait_until_healthy()
+        eventually(lambda node=node: scrape(node).get(CURRENT) == 3, START_SECONDS)
+
+
+def a_node_is_not_ready_before_its_controller_has_caught_up() -> None:
+    node = cluster.brokers[describe_quorum(Routes(cluster))["leaderId"] % 3 + 1]
+    node.stop()
+    node.launch().wait_for_event(" controller.started ")
+    pid = controller_pid(node)
+    os.kill(pid, signal.SIGSTOP)
+    node.wait_until_ready()
+    eventually(lambda: scrape(node).get(BEHIND) == 1, START_SECONDS)
+    status, text = node.readiness()
+    assert status == 503 and "controller" in text, text
+    os.kill(pid, signal.SIGCONT)
+    node.wait_until_healthy()
+
+
+def the_last_node_stays_ready_and_reports_the_lost_quorum() -> None:
+    cluster.brokers[1].kill()
+    cluster.brokers[2].kill()
+    last = cluster.brokers[3]
+    eventually(lambda: scrape(last)["penstock_controller_silence_seconds"] > 5, START_SECONDS)
+    assert last.readiness() == (200, "ok\n")
+
+
+if __name__ == "__main__":
+    cluster = CombinedCluster()
+    cluster.brokers = {node_id: Node(cluster, node_id, ["penstock.http.listener=http://127.0.0.1:0"]) for node_id in cluster.ports}
+    with cluster:
+        run(all_nodes_become_ready, a_node_is_not_ready_before_its_controller_has_caught_up,
+            the_last_node_stays_ready_and_reports_the_lost_quorum)

@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""The JSON API of any broker shows the groups, records and sizes of the whole cluster, with the caller's permissions."""
+import signal
+import struct
+
+import nodes
+from groups import GroupClient
+from http_api import AUTHORIZER, HttpBroker, plain_users
+from messages import ask
+from nodes import Cluster, eventually
+from penstock import array, batch, run, string
+from transactions import Producer
+
+SECURITY = [AUTHORIZER, "super.users=User:ANONYMOUS;User:root"]  # the nodes use PLAINTEXT
+GROUPS = ["g%d" % i for i in range(4)]  # one for each partition of __consumer_offsets
+READER = "reader:secret"
+
+
+class Node(nodes.Broker, HttpBroker):
+    login = "root:secret"
+
+
+def brokers() -> list[Node]:
+    return list(cluster.brokers.values())
+
+
+def coordinator(name: str, kind: int = 0) -> Node:
+    def find() -> Node | None:
+        found = ask(brokers()[0].client(), "FindCoordinator", 4, {"keyType": kind, "coordinatorKeys": [name]})
+        return cluster.brokers.get(found["coordinators"][0]["nodeId"])
+    return eventually(find, 120)
+
+
+def create(topic: str, leaders: list[int]) -> None:
+    """Each partition has one replica."""
+    places = [{"partitionIndex": i, "brokerIds": [leader]} for i, leader in enumerate(leaders)]
+    request = {"timeoutMs": 60000, "topics": [{"name": topic, "numPartitions": -1, "replicationFactor": -1, "assignments": places}]}
+    assert ask(brokers()[0].client(), "CreateTopics", 7, request)["topics"][0]["errorCode"] == 0
+    for broker in brokers():
+        eventually(lambda broker=broker: broker.get("/topics/" + topic)["records_at_most"] == 0, 120)
+
+
+def search(broker: Node, topic: str, query: str) -> list[str]:
+    lines = broker.get("/topics/%s/records?%s" % (topic, query))
+    assert lines[-1]["end"]["partitions_left_out"] == 0, lines
+    return [line["record"]["value"]["text"] for line in lines if "record" in line]
+
+
+def fill() -> None:
+    create("open", [1, 2, 3])
+    create("closed", [1])
+    for partition, leader in enumerate(brokers()):
+        for i in range(3):
+            data = batch([b"p%d-%d" % (partition, i)], timestamp=1000 * (i + 1) + partition, keys=[b"key%d" % i])
+            assert leader.client().produce("open", data, partition)[0] == 0
+    assert brokers()[0].client().produce("closed", batch([b"secret"]))[0] == 0
+    for group in GROUPS:
+        assert GroupClient(coordinator(group).port).commit(group, {("open", 0): 1, ("closed", 0): 0}) == 0
+    assert len({coordinator(group) for group in GROUPS}) == 3
+    brokers()[0].cli("acls", "allow", "reader", "read", "topic", "open")
+    brokers()[0].cli("acls", "allow", "reader", "read", "group", "g1")
+    for broker in brokers():
+        eventually(lambda broker=broker: broker.get("/groups/g1", login=READER), 120)
+
+
+def every_broker_shows_all_sizes() -> None:
+    size = len(batch([b"p0-0"], keys=[b"key0"])) * 3
+    for broker in brokers():
+        topic = broker.get("/topics/open")
+        assert (topic["bytes"], topic["records_at_most"], topic["written_ms"], topic["replication_factor"]) == (3 * size, 9, 3002, 1), topic
+        assert broker.get("/topics/closed")["cleanup"] == "delete"
+        for order in ("-bytes", "-records"):
+            assert [one["name"] for one in broker.get("/topics?sort=" + order)["topics"]] == ["open", "closed"]
+        assert [(one["start"], one["end"], one["bytes"]) for one in broker.get("/topics/open/partitions")["partitions"]] == [(0, 3, size)] * 3
+        assert all(one["bytes"] >= size for one in broker.get("/cluster")["brokers"])
+
+
+def every_broker_shows_all_records() -> None:
+    for broker in brokers():
+        assert search(broker, "open", "limit=4") == ["p2-2", "p1-2", "p0-2", "p2-1"]
+        assert sorted(search(broker, "open", "from=t2001")) == ["p0-2", "p1-1", "p1-2", "p2-1", "p2-2"]
+        for partition in range(3):
+            record = broker.get("/topics/open/records/%d/1" % partition)
+            assert (record["value"]["text"], record["previous"], record["next"]) == ("p%d-1" % partition, 0, 2), record
+            status, problem = broker.ask("GET", "/topics/open/records/%d/7" % partition)
+            assert status == 404 and "yet" in problem["detail"], problem
+
+
+def transactions_and_deletions_look_the_same_everywhere() -> None:
+    owner = coordinator("t", 1)
+    create("txn", [owner.node_id])
+    producer = Producer(owner.client(), "t")
+    for value, commits in ((b"deleted", True), (b"aborted", False), (b"committed", True), (b"pending", None)):
+        eventually(lambda value=value: producer.send("txn", [value])[0] == 0, 120)
+        assert commits is None or producer.end(commits) == 0
+    assert owner.ask("DELETE", "/topics/txn/records", {"before": {"0": 2}})[0] == 200
+    for broker in brokers():
+        assert search(broker, "txn", "from=oldest") == ["committed"]
+        assert search(broker, "txn", "from=oldest&isolation=read_uncommitted") == ["aborted", "committed", "pending"]
+        for offset, word in ((0, "deleted"), (2, "aborted"), (6, "open transaction")):
+            assert word in broker.ask("GET", "/topics/txn/records/0/%d" % offset)[1]["detail"], (broker.node_id, offset)
+
+
+def every_broker_shows_all_groups() -> None:
+    client = GroupClient(coordinator("g0").port)
+    _, generation, _, _, member, _ = client.join("g0", offers=[("range", b"\0\0" + array([string("open")]) + b"\xff" * 4)], session=600000)
+    assignment = b"\0\0" + array([string("open") + array([struct.pack(">i", p) for p in (0, 1)])]) + b"\xff" * 4
+    assert client.sync("g0", generation, member, {member: assignment})[0] == 0
+    for broker in brokers():
+        listed = broker.get("/groups?sort=-lag")
+        found = {one["group"]: (one["members"], one["lag_records"], one["uncommitted_records"]) for one in listed["groups"]}
+        assert listed["complete"] and found == {"g0": (1, 2, 3), **{group: (0, 3, 0) for group in GROUPS[1:]}}, listed
+        assert [one["member"] for one in broker.get("/groups/g0/offsets")["partitions"]] == [None, member, member]
+        assert broker.get("/overview")["groups"] == 4 and broker.ask("GET", "/groups/none")[0] == 404
+
+
+def the_callers_permissions_hold_on_every_broker() -> None:
+    for broker in brokers():
+        assert [one["group"] for one in broker.get("/groups", login=READER)["groups"]] == ["g1"]
+        assert [one["topic"] for one in broker.get("/groups/g1/offsets", login=READER)["partitions"]] == ["open"]
+        assert broker.get("/topics/open/records/2/0", login=READER)
+        for method, path in (("GET", "/groups/g2"), ("GET", "/groups/g2/offsets"), ("DELETE", "/groups/g1"), ("GET", "/topics/closed/records"),
+                             ("GET", "/topics/closed/records/0/0"), ("GET", "/topics/closed")):
+            assert broker.ask(method, path, login=READER)[0] == 403, (broker.node_id, path)
+        assert broker.ask("DELETE", "/groups/g1/offsets", {"topic": "open"}, login=READER)[0] == 403
+
+
+def any_broker_changes_a_group_and_logs_the_user() -> None:
+    other = next(broker for broker in brokers() if broker is not coordinator("g1"))
+    reset = {"to": "latest", "topics": {"open": [0]}}
+    plan = other.ask("POST", "/groups/g1/offsets", reset, login=READER)[1]
+    assert other.ask("POST", "/groups/g1/offsets", {**reset, "execute": True, "digest": plan["digest"]}, login=READER)[0] == 200
+    assert GroupClient(coordinator("g1").port).committed("g1")["open", 0][0] == 3
+    assert 'http.forwarded principal="User:reader"' in other.text()
+    assert other.ask("DELETE", "/groups/g1")[0] == 204 and coordinator("g1").ask("GET", "/groups/g1")[0] == 404
+
+
+def what_a_silent_broker_has_is_unknown_and_not_zero() -> None:
+    silent = coordinator("g2")
+    other = next(broker for broker in brokers() if broker is not silent)
+    silent.process.send_signal(signal.SIGSTOP)
+    assert not other.get("/groups")["complete"] and other.ask("GET", "/groups/g2")[0] == 503
+    assert other.get("/topics/open")["bytes"] is None
+    assert other.get("/topics/open/records")[-1]["end"]["partitions_left_out"] == 1
+
+
+if __name__ == "__main__":
+    cluster = Cluster(session_ms=600000)  # a stopped broker stays the leader
+    cluster.controllers[0].configure(SECURITY)
+    with cluster:
+        for node_id in (1, 2, 3):
+            node = cluster.brokers[node_id] = Node(cluster, node_id, [*SECURITY, *plain_users("USERS", "root", "reader")])
+            node.settings += ["listeners=PLAINTEXT://127.0.0.1:%d,USERS://127.0.0.1:%d" % (node.fixed_port, node.inner_port),
+                              "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
+                              "penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=USERS", "log.retention.ms=-1"]
+            node.start()
+        run(fill, every_broker_shows_all_sizes, every_broker_shows_all_records, transactions_and_deletions_look_the_same_everywhere,
+            every_broker_shows_all_groups, the_callers_permissions_hold_on_every_broker, any_broker_changes_a_group_and_logs_the_user,
+            what_a_silent_broker_has_is_unknown_and_not_zero)
