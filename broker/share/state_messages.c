@@ -156,7 +156,7 @@ const void *share_state_response_of(const struct share_state_call *call, struct 
             entry->state_epoch = item->state_epoch;
             entry->leader_epoch = item->leader_epoch;
             entry->start_offset = item->start_offset;
-            entry->delivery_complete_count = item->delivery_complete_count;
+            entry->delivery_complete_count = item->error == KAFKA_NONE ? item->delivery_complete_count : -1;
         });
     case SHARE_STATE_READ:
         BUILD_RESPONSE(read_share_group_state_response, {

@@ -13,6 +13,7 @@ const struct cli_command cli_commands[] = {
     {"configs", "describe and change settings of topics and brokers", cli_configs},
     {"offsets", "show start and end offsets, or find offsets by time", cli_offsets},
     {"records", "delete the oldest records of a partition", cli_records},
+    {"redrive", "send the dead letters of share groups back to their topic", cli_redrive},
     {"perf", "measure throughput and latency", cli_perf},
     {"dump", "show segment, index, checkpoint and metadata files", cli_dump},
     {"du", "show the disk usage of topics", cli_du},

@@ -161,6 +161,7 @@ int cli_configs(int argc, char **argv);
 int cli_groups(int argc, char **argv);
 int cli_offsets(int argc, char **argv);
 int cli_records(int argc, char **argv);
+int cli_redrive(int argc, char **argv);
 int cli_perf(int argc, char **argv);
 int cli_dump(int argc, char **argv);
 int cli_du(int argc, char **argv);

@@ -1,11 +1,14 @@
 """Dead letters, retry back-off, the filter, expiry, ordering by key and priority in share groups, and their metrics."""
 import gzip
+import json
+import os
+import subprocess
 import time
 
 from http_api import HttpBroker
 from messages import ask
 from metrics import scrape
-from penstock import batch, run, wait_for
+from penstock import BUILD, batch, run, wait_for
 from share_client import (ACCEPT, ARCHIVING, REJECT, RELEASE, SETTINGS, TOPIC, Member, Queue, Record, acks_of, alter, initialize,
                           offsets, read_records, records_batch, topic_id)
 
@@ -83,6 +86,29 @@ def dead_letters_fit_a_small_target_and_outlive_their_records() -> None:
     assert member.ack((0, 19, *[REJECT, ACCEPT] * 10)) == 0
     assert [(int(one.headers["__dlq.errors.offset"]), one.value) for one in dead_letters(queue, 10)] == [
         (offset, None if offset < 3 else b"v") for offset in range(0, 20, 2)]
+
+
+def redrive_sends_dead_letters_back_once() -> None:
+    def redrive(*words: str, status: int = 0) -> str:
+        done = subprocess.run([os.path.join(BUILD, "penstock"), "redrive", "-b", "127.0.0.1:%d" % broker.port, *words],
+                              capture_output=True, text=True, timeout=120)
+        assert done.returncode == status, done
+        return done.stdout + done.stderr
+
+    queue = with_dead_letters("again", {COPY: "true"})
+    queue.add_records([(b"k", b"v%d" % i, {"own": b"x"}) for i in range(4)])
+    member = queue.member()
+    assert len(member.take()) == 4 and member.ack((0, 0, REJECT)) == 0 and dead_letters(queue, 1)
+    queue.configure({COPY: None})
+    assert member.ack((1, 3, REJECT)) == 0 and dead_letters(queue, 4)
+    assert queue.client.produce("dlq.again", batch([b"not a dead letter"]))[0] == 0
+    assert ask(queue.client, "DeleteRecords", 2, {"timeoutMs": 60000, "topics": [{"name": "again", "partitions": [
+        {"offset": 2}]}]})["topics"][0]["partitions"][0]["errorCode"] == 0
+    assert "again 0 no longer has offset 1" in redrive("dlq.again", "again", status=1)
+    assert redrive("dlq.again", "again", "--skip-missing") == "sent 2 back to again, skipped 2\n"
+    assert json.loads(redrive("dlq.again", "again", "-J")) == {"topic": "again", "sent": 0, "skipped": 0}
+    assert [one.record[1:] for one in member.take()] == [(b"k", b"v%d" % i, {"own": b"x"}) for i in (0, 2, 3)]
+    assert "missing" in redrive("dlq.again", "missing", status=1) and redrive("again", status=2)
 
 
 def a_released_record_waits_for_its_back_off() -> None:
@@ -163,8 +189,9 @@ def higher_priority_comes_first() -> None:
     assert order == ["high"] * 3 + ["normal"] * 3 + ["low"] * 3, order
 
 
-broker = HttpBroker(settings=SETTINGS).start()
+broker = HttpBroker(settings=[*SETTINGS, "offsets.topic.num.partitions=1"]).start()
 run(rejected_and_exhausted_records_become_dead_letters, records_wait_while_their_target_is_unusable,
-    dead_letters_fit_a_small_target_and_outlive_their_records, a_released_record_waits_for_its_back_off, the_filter_selects_by_header,
+    dead_letters_fit_a_small_target_and_outlive_their_records, redrive_sends_dead_letters_back_once,
+    a_released_record_waits_for_its_back_off, the_filter_selects_by_header,
     expired_records_are_not_delivered, a_key_has_one_record_in_delivery, higher_priority_comes_first)
 broker.stop()

@@ -330,6 +330,44 @@ row("ConsumerGroupHeartbeat", "READ Group h, DESCRIBE Topic t, DESCRIBE Topic no
     "groupId": "h", "memberId": MEMBER, "memberEpoch": 3, "subscribedTopicNames": ["t", "none"]})
 row("ConsumerGroupDescribe", "DESCRIBE Group new-g, DESCRIBE Topic t, DESCRIBE Group none", describe_members)
 
+# ---- the records and the state of share groups ----
+
+
+def share_member(k):
+    """Names a new member."""
+    k.share_members = getattr(k, "share_members", 0) + 1
+    return {"groupId": "queue", "memberId": "member-%d" % k.share_members}
+
+
+def share_acknowledgement(k, version):
+    """Opens a session as the administrator, and then acknowledges a record of a partition that does not exist."""
+    who = share_member(k)
+    assert k.call("ShareFetch", 1, who)["errorCode"] == 0
+    return dict(who, shareSessionEpoch=1, topics=[{"topicId": k.id_of_t, "partitions": [{"partitionIndex": 7, "acknowledgementBatches": [
+        {"firstOffset": 0, "lastOffset": 0, "acknowledgeTypes": [1]}]}]}])
+
+
+row("ShareFetch", "READ Group queue, READ Topic t", lambda k, v: dict(share_member(k), maxRecords=1, topics=[
+    {"topicId": k.id_of_t, "partitions": [{"partitionIndex": 7}]}]))
+row("ShareAcknowledge", "READ Group queue, READ Topic t", share_acknowledgement)
+
+
+def share_state(k, version):
+    """Waits for the share coordinator, and then names a partition that cannot exist."""
+    key = {"keyType": 2, "coordinatorKeys": ["queue:%s:-1" % k.id_of_t]}
+    request = {"groupId": "queue", "topics": [{"topicId": k.id_of_t, "partitions": [{"partition": -1}]}]}
+    wait_for(lambda: k.call("FindCoordinator", 6, key)["coordinators"][0]["errorCode"] == 0 and
+             k.call("ReadShareGroupState", 0, request)["results"][0]["partitions"][0]["errorCode"] == 42, "the share coordinator", 60)
+    return request
+
+
+for share_api in ("InitializeShareGroupState", "ReadShareGroupState", "WriteShareGroupState", "DeleteShareGroupState",
+                  "ReadShareGroupStateSummary"):
+    row(share_api, "CLUSTER_ACTION Cluster", share_state)
+row("FindCoordinator", "CLUSTER_ACTION Cluster", {"coordinatorKeys": ["queue"], "keyType": 2}, "a share partition", least=6)
+
+# ---- the members and the offsets of share groups ----
+
 
 def describe_share_members(k, version):
     """Describes a share group whose one member has t-0."""

@@ -6,7 +6,8 @@ from permissions import ROWS, cases, request_title
 from recorded_requests import API_KEYS, differences
 
 # Responses in which Penstock differs on purpose.
-KNOWN_DIFFERENCES = r"Metadata \d+, creation.*: all"  # the topic exists at once; Kafka creates it after responding
+KNOWN_DIFFERENCES = (r"Metadata \d+, creation.*: all"  # the topic exists at once; Kafka creates it after responding
+                     r"|AlterShareGroupOffsets 0: all but READ Topic t$")  # Kafka reveals the id of a topic that it refuses
 RECORD = os.path.join(ROOT, "tests/vectors/permissions.json.gz")
 
 
