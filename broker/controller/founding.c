@@ -194,12 +194,14 @@ static enum founding_step await_founding_step(struct founding *founding, int sto
 {
     int64_t began_us = clock_monotonic_us(&real_clock);
     int64_t log_at_us = began_us + LOG_FIRST_US;
+    char logged[sizeof founding->reason] = "";
     enum founding_step step;
 
     while ((step = decide_founding(founding)) == FOUNDING_WAIT) {
         int64_t now_us = clock_monotonic_us(&real_clock);
 
-        if (now_us >= log_at_us) {
+        if (now_us >= log_at_us || (logged[0] != '\0' && strcmp(logged, founding->reason) != 0)) {
+            memcpy(logged, founding->reason, sizeof logged);
             LOG_WARN("controller.waits", "reason=\"%s\"", founding->reason);
             log_at_us = now_us + LOG_EVERY_US;
         }

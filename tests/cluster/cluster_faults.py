@@ -4,11 +4,13 @@ Only one broker at a time loses data, and only while the other two are running o
 min.insync.replicas=2 that is the most that the protocol survives: after a crash of all, the last leader is elected whatever it has lost."""
 import collections
 import contextlib
+import os
 import random
 import signal
 import time
 from collections.abc import Callable, Iterator
 
+import combined
 import disks
 from history import check_batch, check_floods
 from load import Flood, NewTopics, Writer
@@ -46,12 +48,15 @@ class Faults:
 
     def available(self) -> list[str]:
         """Apache's broker has neither links nor disks that fail on command."""
-        return [name for name, needs in FAULTS.items() if not needs or self.bed.links]
+        offered = {"": True, "links": bool(self.bed.links), "combined": self.bed.is_combined}
+        return [name for name, needs in FAULTS.items() if offered[needs]]
 
     def inject(self, name: str) -> None:
         self.first = not self.injected[name]
         self.injected[name] += 1
         getattr(self, name)()
+        if self.bed.is_combined:
+            self.bed.wait_for_voters()
         self.bed.wait_until_in_sync()
         self.bed.wait_for_progress(self.bed.workers, "after " + name)
 
@@ -69,6 +74,9 @@ class Faults:
         if self.choose(True, False):
             self.bed.make_leader(node_id)
         return self.bed.daemons[node_id]
+
+    def controller_of(self, node_id: int) -> int:
+        return self.bed.wait(lambda: combined.controller_pid(self.bed.daemons[node_id]), "the controller of broker %d" % node_id)
 
     def writers(self) -> list[Writer]:
         return [worker for worker in self.bed.workers if isinstance(worker, Writer)]
@@ -206,6 +214,13 @@ class Faults:
     @fault()
     def kill_controller(self) -> None:
         """Kills the active controller, or a random one if it cannot be found."""
+        if self.bed.is_combined:
+            node_id = self.bed.active_controller()
+            say("kill -9 the controller of broker %d, which has to restart it" % node_id)
+            old = self.controller_of(node_id)
+            os.kill(old, signal.SIGKILL)
+            self.bed.wait(lambda: combined.controller_pid(self.bed.daemons[node_id]) not in (old, None), "a new controller process")
+            return
         index = self.random.randrange(len(self.bed.cluster.controllers))
         with contextlib.suppress(Exception):
             index = range(3001, 3001 + len(self.bed.cluster.controllers)).index(self.bed.routes.ask_any("DescribeQuorum", 0, {"topics": [
@@ -217,11 +232,12 @@ class Faults:
     def pause_controllers(self) -> None:
         seconds = self.random.uniform(1, 2 * SESSION_SECONDS)
         say("SIGSTOP all controllers for %.1f s" % seconds)
-        for node in self.bed.cluster.controllers:
-            node.signal(signal.SIGSTOP)
+        pids = [node.process.pid for node in self.bed.cluster.controllers] or [self.controller_of(node_id) for node_id in BROKERS]
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
         time.sleep(seconds)
-        for node in self.bed.cluster.controllers:
-            node.signal(signal.SIGCONT)
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
 
     def upgrade(self) -> None:
         """A rolling upgrade from the daemon that the brokers were started with. The second broker is killed instead of stopped."""
@@ -233,6 +249,57 @@ class Faults:
             self.bed.wait_until_in_sync()
             self.bed.make_leader(node_id)
             self.bed.wait_for_progress(self.bed.workers, "with the upgraded broker %d as the leader" % node_id)
+
+    # ---- combined nodes ----
+
+    def serving_with_quorum(self, when: str) -> None:
+        """Two nodes have to accept records, and to change the metadata."""
+        self.serving(when)
+        self.bed.wait(lambda: self.bed.routes.create_topic("new-quorum%d" % self.random.randrange(1 << 32), 1, 2) or True, "a new topic " + when)
+
+    @fault("combined")
+    def lose_each_node(self) -> None:
+        """One after the other, beginning with that of the active controller."""
+        first = self.bed.active_controller()
+        for node_id in [first, *others(first)]:
+            self.take_down(node_id, False)
+            self.serving_with_quorum("without node %d" % node_id)
+            self.bed.start(node_id)
+            self.bed.wait_for_voters()
+            self.bed.wait_until_in_sync()
+
+    @fault("combined")
+    def freeze_node(self) -> None:
+        """Both processes come back and believe that they are still leaders."""
+        victim = self.victim(self.choose(self.bed.active_controller(), None))
+        say("SIGSTOP node %d" % victim.node_id)
+        combined.signal_node(victim, signal.SIGSTOP)
+        self.serving("while node %d is stopped" % victim.node_id)
+        combined.signal_node(victim, signal.SIGCONT)
+
+    def lose_all_data(self, victim: Daemon, outage: bool) -> None:
+        old, founded = combined.directory_id(victim.disks[0]), victim.text().count(" controller.founded ")
+        say("node %d loses all its data, the controller's included" % victim.node_id)
+        self.come_back(victim, False, outage, lambda: disks.wipe(victim.disks))
+        if combined.directory_id(victim.disks[0]) == old or victim.text().count(" controller.founded ") > founded:
+            raise Violation("the emptied node %d has kept its identity or founded a cluster" % victim.node_id)
+
+    @fault("combined")
+    def empty_node(self) -> None:
+        """Afterwards the quorum has to rely on the new voter."""
+        victim = self.victim(self.choose(self.bed.active_controller(), None))
+        self.lose_all_data(victim, False)
+        self.bed.wait_for_voters()
+        self.bed.wait_until_in_sync()
+        other = self.random.choice(others(victim.node_id))
+        self.take_down(other, False)
+        self.serving_with_quorum("with the new voter %d and without node %d" % (victim.node_id, other))
+        self.bed.start(other)
+
+    @fault("combined")
+    def outage_empty_node(self) -> None:
+        """At worst the emptied node is the founder, and starts while the others are down."""
+        self.lose_all_data(self.victim(self.choose(BROKERS[0], None)), True)
 
     # ---- links ----
 
@@ -311,6 +378,8 @@ class Faults:
         say("start brokers %s" % starts)
         for started in starts:
             self.bed.start(started)
+            if self.bed.is_combined and started != starts[-1]:
+                time.sleep(self.random.uniform(1, 3))  # it may be unable to get ready yet, but has time to do something wrong
 
     def replace_disks(self, outage: bool) -> None:
         victim = self.victim()

@@ -25,16 +25,20 @@ def controller_settings() -> list[str]:
     return ["penstock.controller.dir=" + HOME, "penstock.controller.cache.dir=" + os.path.join(penstock.ROOT, "build", "controller-cache")]
 
 
+def parent_of(pid: int) -> int | None:
+    """Returns None if the process has ended."""
+    try:
+        with open("/proc/%d/stat" % pid) as f:
+            state, parent = f.read().rpartition(")")[2].split()[:2]
+    except OSError:
+        return None
+    return None if state == "Z" else int(parent)
+
+
 def controller_pid(node: penstock.Broker) -> int | None:
     """Returns the pid of the node's controller while that runs."""
-    with open(node.log, errors="replace") as f:
-        pids = re.findall(r" controller\.started pid=(\d+)", f.read())
-    try:
-        with open("/proc/%s/stat" % pids[-1]) as f:
-            state, parent = f.read().rpartition(")")[2].split()[:2]
-    except (OSError, IndexError):
-        return None
-    return int(pids[-1]) if state != "Z" and int(parent) == node.process.pid else None
+    pids = re.findall(r" controller\.started pid=(\d+)", node.text())
+    return int(pids[-1]) if pids and parent_of(int(pids[-1])) == node.process.pid else None
 
 
 def signal_node(node: penstock.Broker, number: signal.Signals) -> None:

@@ -43,9 +43,11 @@ def back_up(disks: list[str]) -> None:
 
 
 def restore(disks: list[str]) -> None:
+    """Leaves out the controller's folder, as the manual demands: with it, the node would vote with an old log."""
     for disk in disks:
         shutil.rmtree(disk)
         os.rename(disk + ".backup", disk)
+        shutil.rmtree(os.path.join(disk, "controller"), ignore_errors=True)
 
 
 def lose_tails(disks: list[str], zeros: bool) -> None:

@@ -9,6 +9,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterable
 
+import combined
 import nodes
 import penstock
 from faults import FaultyBroker
@@ -80,7 +81,9 @@ class Daemon(nodes.Broker):
 
 
 class Testbed:
-    """Starts, stops and observes the nodes. Every wait ends with a Violation after `patience` seconds."""
+    """Starts, stops and observes the nodes. Every wait ends with a Violation after `patience` seconds.
+
+    Without separate controllers, the nodes are combined: each daemon runs its own controller."""
 
     def __init__(self, controllers: int, patience: float) -> None:
         self.cluster, self.patience = Cluster(controllers=controllers), patience
@@ -88,9 +91,13 @@ class Testbed:
         self.daemons: dict[int, Daemon] = self.cluster.brokers
         self.links: dict[tuple[int, int], Link] = {}  # by the broker that connects and the one that listens
         self.workers: list = []
+        self.settings: list[str] = []  # more for every Penstock broker; set them before build()
+        self.controller_ports = {} if controllers else dict(zip(BROKERS, free_ports(len(BROKERS))))  # of combined nodes
+        self.is_combined = not controllers
 
     def build(self, disks: int, secured: bool, apache: bool, clocks: bool, first_build: str | None) -> None:
         """first_build: the folder of the daemon that the brokers run until they are upgraded."""
+        os.makedirs(self.cluster.folder, exist_ok=True)
         security = self.make_certificates() if secured else []
         for node in self.cluster.controllers:
             # The controllers store this minimum as the default of all topics, the internal ones included.
@@ -106,9 +113,15 @@ class Testbed:
                 daemon.program = os.path.join(first_build, "penstockd")
             if not apache:
                 daemon.settings += security + self.listeners(daemon, secured)
+            daemon.settings += self.settings + (self.combined_settings(secured) if self.is_combined else [])
         self.start(*self.daemons, seconds=600)
         if apache:
             self.cluster.add_apache(3, SETTINGS)
+
+    def combined_settings(self, secured: bool) -> list[str]:
+        return ["process.roles=broker,controller", "penstock.cluster.id=" + nodes.CLUSTER_ID, "min.insync.replicas=2",
+                "controller.quorum.voters=" + ",".join("%d@127.0.0.1:%d" % pair for pair in self.controller_ports.items()),
+                *combined.controller_settings(), *(['penstock.scram.initial.users=node="secret"'] if secured else [])]
 
     def make_certificates(self) -> list[str]:
         """Returns the settings of all nodes. Kafka's controllers authenticate to each other with PLAIN, so their listener has it."""
@@ -129,6 +142,8 @@ class Testbed:
                 link = self.links[source, daemon.node_id] = Link(port)
                 advertised["FROM%d" % source] = link.port
         inner = [name for name in bound if name != "PLAINTEXT"]
+        if self.is_combined:
+            bound["CONTROLLER"] = self.controller_ports[daemon.node_id]
         settings = ["%s=%s" % (key, ",".join("%s://127.0.0.1:%d" % pair for pair in ports.items()))
                     for key, ports in (("listeners", bound), ("advertised.listeners", advertised))]
         settings += ["inter.broker.listener.name=FROM%d" % daemon.node_id, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT," +
@@ -198,7 +213,15 @@ class Testbed:
             return True
         self.wait(in_sync, "all replicas to be in sync")
 
+    def wait_for_voters(self) -> None:
+        """Waits until the controller of each combined node is a voter that has caught up."""
+        self.wait(lambda: combined.has_whole_quorum(self.routes, {
+            node_id: combined.directory_id(daemon.disks[0]) for node_id, daemon in self.daemons.items()}), "all nodes to be voters")
+
     # ---- leaders ----
+
+    def active_controller(self) -> int:
+        return self.wait(lambda: combined.describe_quorum(self.routes)["leaderId"], "an active controller")
 
     def elect(self, order: list[int], only: str | None = None) -> bool:
         """Reorders the replicas of one topic or all and asks for a preferred election; returns whether order[0] was the leader already."""
@@ -223,13 +246,17 @@ class Testbed:
         return self.daemons.get(node_id) or self.cluster.apache[node_id]
 
     def start(self, *node_ids: int, seconds: float | None = None) -> None:
-        """Starts the brokers together and waits until the Penstock brokers are ready."""
+        """Starts the brokers together and waits until the Penstock brokers are ready.
+
+        A combined node may need both others for a quorum, so the wait comes when the last one starts."""
         for node_id in node_ids:
             if node_id in self.daemons:
                 self.daemons[node_id].launch()
                 self.daemons[node_id].expected = True
             else:
                 self.node(node_id).start()
+        if self.is_combined:
+            node_ids = BROKERS if all(daemon.expected for daemon in self.daemons.values()) else ()
         for node_id in set(node_ids) & set(self.daemons):
             self.wait(lambda: self.daemons[node_id].has_logged("daemon.ready"), "broker %d to start" % node_id, seconds)
 
@@ -238,7 +265,10 @@ class Testbed:
         node = self.node(node_id)
         self.watch()
         node.expected = False
+        controller = combined.controller_pid(node) if self.is_combined else None
         node.kill()
+        if controller:
+            self.wait(lambda: combined.parent_of(controller) is None, "the controller of broker %d to die with it" % node_id)
         if node.process.returncode < 0 and node.process.returncode != -signal.SIGKILL:
             raise Violation("broker %d has crashed with signal %d" % (node_id, -node.process.returncode))
 

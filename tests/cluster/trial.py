@@ -1,5 +1,6 @@
 """One chaos run: a cluster, its load, a sequence of faults, and the check of the history."""
 import argparse
+import importlib
 import time
 from collections.abc import Iterator
 
@@ -14,7 +15,7 @@ PARTITIONS = 3
 class Trial:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
-        self.bed = Testbed(options.controllers, options.patience)
+        self.bed = Testbed(0 if options.combined else options.controllers, options.patience)
         self.faults = Faults(self.bed, options.seed)
         cluster = self.bed.cluster
         self.writers = [Writer(cluster, "plain", partition) for partition in range(PARTITIONS)]
@@ -22,6 +23,7 @@ class Trial:
         self.offsets = [Offsets(cluster, "plain", number) for number in range(2)]
         self.topics = NewTopics(cluster, "new", 0.3)
         self.members: list[Member] = []
+        self.loads = [importlib.import_module("load_" + name).Load(self.bed) for name in options.loads]
 
     def run(self) -> list[str]:
         """Returns the violations."""
@@ -49,7 +51,7 @@ class Trial:
         self.members = [Member(bed.cluster, "plain", "readers", number) for number in range(2)]
         if options.upgrade_from:
             self.inject("upgrade")
-        self.start_workers([self.topics])
+        self.start_workers([self.topics, *(worker for load in self.loads for worker in load.set_up())])
 
     def start_workers(self, workers: list) -> None:
         self.bed.workers += workers
@@ -85,7 +87,7 @@ class Trial:
         checks = [lambda writer=writer: check_writer(bed.routes, writer) for writer in self.writers]
         checks += [lambda worker=worker: worker.verify() and [] for worker in self.offsets]
         checks += [lambda topic=topic: check_replicas(bed.routes, topic, PARTITIONS, list(BROKERS)) for topic in ("plain", "txn")]
-        checks += [self.check_transactions, self.check_members]
+        checks += [self.check_transactions, self.check_members, *(check for load in self.loads for check in load.checks())]
         return next(filter(None, map(bed.verdict, checks)), [])
 
     def check_transactions(self) -> list[str]:
@@ -106,4 +108,5 @@ class Trial:
         return {"faults injected": self.faults.injected.total(),
                 "records acknowledged": sum(len(writer.acknowledged) for writer in self.writers) + self.faults.flooded + committed * PARTITIONS,
                 "transactions committed": committed + self.topics.successes,
-                "offsets committed": sum(worker.successes for worker in self.offsets)}
+                "offsets committed": sum(worker.successes for worker in self.offsets),
+                **{what: count for load in self.loads for what, count in load.summary().items()}}

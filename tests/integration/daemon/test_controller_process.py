@@ -1,0 +1,285 @@
+#!/usr/bin/env python3
+"""How penstockd configures, founds and supervises its controller. A script stands in for Java; tests/cluster has the real one."""
+import contextlib
+import itertools
+import os
+import re
+import shutil
+import signal
+import socket
+import stat
+import subprocess
+
+from penstock import TMP, Broker, run, wait_for
+
+SECONDS = 120
+HOME = os.path.join(TMP, "home")
+# The last argument is the file with the settings.
+JAVA = r"""#!/bin/sh
+for last; do :; done
+trap 'echo "INFO Kafka - asked to stop"; exit 0' TERM
+printf 'WARN Raft - a "quoted" warning\nERROR Raft - an error\njava.io.IOException: its cause\n\tat a.frame\n'
+while [ -e "$last" ]; do sleep 0.05; done
+"""
+NAMES = itertools.count()
+started: list["Node"] = []
+reserved: list[socket.socket] = []
+
+
+def install_fake_java(home: str, script: str) -> str:
+    os.makedirs(home + "/runtime/bin")
+    os.makedirs(home + "/libs")
+    open(home + "/libs/kafka_2.13-4.3.1.jar", "w").close()
+    with open(home + "/runtime/bin/java", "w") as f:
+        f.write(script)
+    os.chmod(home + "/runtime/bin/java", 0o755)
+    return home
+
+
+def reserve_ports(count: int) -> dict[int, int]:
+    """A server with SO_REUSEADDR can still listen on them."""
+    for _ in range(count):
+        reserved.append(socket.socket())
+        reserved[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved[-1].bind(("127.0.0.1", 0))
+    return {i + 1: holder.getsockname()[1] for i, holder in enumerate(reserved[-count:])}
+
+
+def read(*path: str) -> str:
+    with open(os.path.join(*path), errors="replace") as f:
+        return f.read()
+
+
+def is_running(pid: int) -> bool:
+    try:
+        return read("/proc/%d/stat" % pid).rpartition(")")[2].split()[0] != "Z"
+    except OSError:
+        return False
+
+
+class Node(Broker):
+    def __init__(self, node_id: int, ports: dict[int, int], *settings: str, has_broker: bool = False) -> None:
+        super().__init__("node%d" % next(NAMES), [
+            "process.roles=%scontroller" % ("broker," * has_broker), "node.id=%d" % node_id, "penstock.cluster.id=test",
+            "listeners=%sCONTROLLER://127.0.0.1:%d" % ("PLAINTEXT://127.0.0.1:0," * has_broker, ports[node_id]), "penstock.http.listener=",
+            "controller.quorum.voters=" + ",".join("%d@127.0.0.1:%d" % pair for pair in ports.items()), "penstock.controller.dir=" + HOME, *settings])
+        self.home = os.path.join(self.dir, "controller")
+        self.metadata = os.path.join(self.home, "__cluster_metadata-0")
+
+    def launch(self, **more: object) -> "Node":
+        with open(self.log, "wb") as out:
+            self.process = subprocess.Popen(self.command(), stdout=out, stderr=out, stdin=subprocess.DEVNULL, env=self.environment, **more)
+        started.append(self)
+        return self
+
+    def logs(self, pattern: str) -> re.Match:
+        def find() -> re.Match | None:
+            is_alive = self.is_alive()
+            found = re.search(pattern, self.text(), re.S)
+            assert found or is_alive, self.text()
+            return found
+        return wait_for(find, "%s in %s" % (pattern, self.log), SECONDS)
+
+    def pid(self) -> int:
+        return int(self.logs(r".* controller\.started pid=(\d+) ")[1])
+
+    def identity(self) -> str:
+        return re.search(r"directory\.id=(\S+)", read(self.home, "meta.properties"))[1]
+
+    def write_log(self) -> None:
+        with open(os.path.join(self.metadata, "0" * 20 + ".log"), "w") as f:
+            f.write("records")
+        wait_for(lambda: "log-pending" not in os.listdir(self.metadata), "the daemon to see the log", SECONDS)
+
+    def has_only_waited(self) -> bool:
+        return " controller.founded " not in self.text() and " controller.started " not in self.text()
+
+    def finish(self, *more: str) -> subprocess.CompletedProcess:
+        return subprocess.run([*self.command(), *more], capture_output=True, text=True, timeout=SECONDS, env=self.environment)
+
+    def is_refused(self, text: str, *more: str) -> None:
+        done = self.finish(*more)
+        assert done.returncode in (1, 2) and text in done.stderr, done
+
+
+def kill_all() -> None:
+    while started:
+        started.pop().kill()
+
+
+def a_quorum_is_founded_once_and_only_with_all_nodes() -> None:
+    ports = reserve_ports(3)
+    one, two, three = nodes = [Node(node_id, ports) for node_id in ports]
+    two.launch()
+    one.launch().logs("controller.waits .*127.0.0.1:%d does not respond" % ports[3])
+    waiting = one.identity()
+    one.kill()
+    assert one.has_only_waited() and two.has_only_waited()
+    three.launch()
+    one.launch().logs("controller.founded cluster=test voters=3")
+    assert one.identity() == waiting and len({node.identity() for node in nodes}) == 3
+    one.pid()
+    one.write_log()
+    assert not any(" controller.founded " in node.text() for node in (two, three))
+    kill_all()
+
+    # A majority is emptied, the founder among it, while the node with the log is down.
+    shutil.rmtree(one.dir)
+    shutil.rmtree(two.dir)
+    two.launch()
+    one.launch().logs("controller.waits")
+    assert one.identity() != waiting and one.has_only_waited() and two.has_only_waited()
+    survivor = Broker("survivor", ["penstock.http.listener="])  # responds to ApiVersions, as a controller does
+    started.append(survivor)
+    survivor.start(ports[3])
+    for node in (one, two):
+        node.logs("controller.joins.* controller.started")
+        assert not any(name.endswith(".checkpoint") for name in os.listdir(node.metadata))
+    kill_all()
+
+
+def nodes_that_disagree_or_have_partitions_found_nothing() -> None:
+    def second(ports: dict[int, int], reason: str) -> Node:
+        if reason == "has partitions":
+            node = Node(2, ports, has_broker=True)
+            os.makedirs(node.dir + "/orders-0")
+            return node
+        return Node(2, ports, "penstock.cluster.id=other")
+    founders = {}
+    for reason in ("has partitions", "has another cluster id"):
+        ports = reserve_ports(2)
+        second(ports, reason).launch().logs("controller.waits|daemon.ready|peers.trouble")
+        founders[reason] = Node(1, ports).launch()
+    ports = reserve_ports(3)
+    Node(1, {1: ports[1], 2: ports[2]}).launch().logs("daemon.ready")
+    founders["give each node its own node.id"] = Node(1, {1: ports[1], 2: ports[2]}, "listeners=CONTROLLER://127.0.0.1:%d" % ports[3]).launch()
+    for reason, founder in founders.items():
+        founder.logs("controller.waits .*" + reason)
+        assert founder.has_only_waited()
+    kill_all()
+
+
+def the_identity_ends_with_the_log() -> None:
+    node = Node(1, reserve_ports(1)).launch()
+    node.pid()
+    first = node.identity()
+    node.write_log()
+    node.kill()
+    node.launch().pid()
+    assert node.identity() == first and " controller.founded " not in node.text()
+    node.is_refused("another penstockd uses this directory")
+    os.unlink(os.path.join(node.metadata, "0" * 20 + ".log"))
+    os.kill(node.pid(), signal.SIGKILL)
+    node.logs("the metadata log is gone")
+    node.stop()
+    assert node.text().count(" controller.started ") == 1
+    node.launch().pid()
+    assert node.identity() != first
+    node.write_log()
+    node.kill()
+    node.is_refused("does not name node 1 of the cluster other", "--set", "penstock.cluster.id=other")
+
+
+def the_controller_is_restarted_and_its_lines_are_passed_on() -> None:
+    node = Node(1, reserve_ports(1)).launch()
+    node.logs("its cause")
+    for line in ("WARN  controller.log text=\"Raft - a 'quoted' warning\"", 'ERROR controller.log text="Raft - an error"',
+                 'ERROR controller.log text="java.io.IOException: its cause"'):
+        assert line in node.text(), node.text()
+    os.kill(node.pid(), signal.SIGKILL)
+    node.logs("controller.ended .*signal=9.* controller.started .*its cause")
+    pid = node.pid()
+    node.stop()
+    assert re.search("asked to stop.* controller.stopped .* daemon.stopped ", node.text(), re.S) and "a.frame" not in node.text()
+    assert not is_running(pid)
+
+
+def the_controller_inherits_nothing_and_dies_with_the_daemon() -> None:
+    home = install_fake_java(os.path.join(TMP, "sleeping"), "#!/bin/sh\nexec sleep 600\n")
+    node = Node(1, reserve_ports(1), "penstock.controller.dir=" + home)
+    node.environment["KAFKA_SSL_KEY_PASSWORD"] = "hunter2"
+    with open(os.devnull) as inherited:
+        pid = node.launch(pass_fds=[inherited.fileno()]).pid()
+    wait_for(lambda: read("/proc/%d/comm" % pid) == "sleep\n" and sorted(os.listdir("/proc/%d/fd" % pid)) == ["0", "1", "2"],
+             "only the standard descriptors", SECONDS)
+    masks = dict(re.findall(r"(SigBlk|SigIgn):\s+(\w+)", read("/proc/%d/status" % pid)))
+    assert all(int(mask, 16) & 0x7fffffff == 0 for mask in masks.values()), masks
+    assert "hunter2" not in read("/proc/%d/environ" % pid) and os.getpgid(pid) == pid
+    node.kill()
+    wait_for(lambda: not is_running(pid), "the controller to die", SECONDS)
+
+
+def settings_reach_the_controller_in_a_private_file() -> None:
+    ports = reserve_ports(1)
+    jaas = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="sécret😀" user_node="a\\\\b";'
+    node = Node(1, ports, "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT", "sasl.mechanism.controller.protocol=PLAIN",
+                "sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN", "listener.name.controller.plain.sasl.jaas.config=" + jaas,
+                "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:node", "min.insync.replicas=2",
+                "default.replication.factor=3", "auto.leader.rebalance.enable=false", "num.io.threads=9", "broker.heartbeat.interval.ms=2000",
+                'penstock.scram.initial.users=admin="hunter2"').launch()
+    node.logs("its cause")
+    lines = read(node.home, "controller.properties").splitlines()
+    for line in ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node", "min.insync.replicas=2",
+                 "default.replication.factor=3", "auto.leader.rebalance.enable=false", "listener.name.controller.sasl.enabled.mechanisms=PLAIN",
+                 "broker.session.timeout.ms=9000", "advertised.listeners=CONTROLLER://127.0.0.1:%d" % ports[1],
+                 "listener.name.controller.plain.sasl.jaas.config=" + jaas.replace("\\", "\\\\").replace("é", "\\u00e9").replace(
+                     "😀", "\\ud83d\\ude00")):
+        assert line in lines, (line, lines)
+    assert "num.io.threads=9" not in lines and "has no effect" not in node.text(), node.text()
+    bootstrap = read(node.home, "bootstrap.checkpoint")
+    assert "admin" in bootstrap and "hunter2" not in bootstrap and not re.search("hunter2|cret", read("/proc/%d/cmdline" % node.pid()))
+    for name, mode in (("", 0o700), ("controller.properties", 0o600), ("bootstrap.checkpoint", 0o600)):
+        assert stat.S_IMODE(os.stat(os.path.join(node.home, name)).st_mode) == mode, name
+    node.kill()
+
+
+def mistakes_get_a_message_that_says_what_to_do() -> None:
+    ports = reserve_ports(2)
+    for text, *settings in (
+            ('"make controller"', "penstock.controller.dir=" + TMP),
+            ("the variable CLUSTER_ID", "penstock.cluster.id="),
+            ("node.id=7 is not among them", "node.id=7"),
+            ("node 1 is named twice", "controller.quorum.voters=1@a:1,1@b:1"),
+            ("add CONTROLLER://HOST:9093", "listeners=PLAINTEXT://127.0.0.1:0"),
+            ("at least twice broker.heartbeat.interval.ms", "broker.session.timeout.ms=600"),
+            ("need PLAIN or client certificates", "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT",
+             "sasl.mechanism.controller.protocol=SCRAM-SHA-512"),
+            ("cannot check revocation lists", "listener.security.protocol.map=CONTROLLER:SSL", "ssl.crl.location=revoked.pem")):
+        Node(1, ports, *settings, has_broker=True).is_refused(text)
+    bare = install_fake_java(os.path.join(TMP, "bare"), "")
+    shutil.rmtree(bare + "/runtime")
+    node = Node(1, ports, "penstock.controller.dir=" + bare)
+    node.environment.update(PATH=bare, JAVA_HOME=bare)
+    node.is_refused("apt-get install")
+    with contextlib.closing(socket.create_server(("127.0.0.1", ports[1]))):
+        Node(1, ports).is_refused("cannot listen on CONTROLLER://127.0.0.1:%d" % ports[1])
+    single = Broker("single", ["penstock.http.listener="]).start()
+    single.stop()
+    Node(1, ports, "log.dirs=" + single.dir, has_broker=True).is_refused("penstock cluster promote")
+    assert "controller" not in os.listdir(single.dir)
+    for host, warns in (("", True), ("127.0.0.1", False)):
+        done = Node(1, ports, "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://%s:9093" % host, has_broker=True).finish("--check-config")
+        assert done.returncode == 0 and ("any client that reaches CONTROLLER" in done.stderr) == warns, done
+
+
+def the_variables_of_the_images_work_too() -> None:
+    ports = reserve_ports(2)
+    node = Node(1, ports)
+    node.environment.update(CLUSTER_ID="MkU3OEVBNTcwNTJENDM2Qk", KAFKA_NODE_ID="1", KAFKA_PROCESS_ROLES="broker,controller",
+                            KAFKA_CONTROLLER_QUORUM_VOTERS="1@127.0.0.1:%d,2@127.0.0.1:%d" % tuple(ports.values()), KAFKA_LOG_DIRS=node.dir,
+                            KAFKA_LISTENERS="PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:%d" % ports[1], KAFKA_PENSTOCK_CONTROLLER_DIR=HOME,
+                            KAFKA_PENSTOCK_HTTP_LISTENER="")
+    program = node.command()[0]
+    node.command = lambda: [program, "--environment"]
+    Node(2, ports, "penstock.cluster.id=MkU3OEVBNTcwNTJENDM2Qk").launch()
+    node.launch().logs("controller.founded cluster=MkU3OEVBNTcwNTJENDM2Qk voters=2")
+    kill_all()
+
+
+install_fake_java(HOME, JAVA)
+try:
+    run(a_quorum_is_founded_once_and_only_with_all_nodes, nodes_that_disagree_or_have_partitions_found_nothing, the_identity_ends_with_the_log,
+        the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
+        settings_reach_the_controller_in_a_private_file, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
+finally:
+    kill_all()

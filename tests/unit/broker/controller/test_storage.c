@@ -1,0 +1,160 @@
+/* The controller's identity and the founding, when any file operation fails or is the last before a crash. */
+#include "broker/controller/storage.h"
+#include "tests/support/temp_dir.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define LOG_FILE      "controller/__cluster_metadata-0/00000000000000000000.log"
+#define SNAPSHOT_FILE "controller/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"
+
+/* After this many changes all further ones fail, which is also what a crash leaves behind. */
+static int changes_left;
+static int change_error;
+
+static bool change_fails(void)
+{
+    errno = change_error;
+    return changes_left-- <= 0;
+}
+
+static ssize_t limited_pwritev(int fd, const struct iovec *iov, int count, off_t offset)
+{
+    return change_fails() ? -1 : posix_files.pwritev(fd, iov, count, offset);
+}
+
+static int limited_fsync(int fd)
+{
+    (void)fd;
+    return change_fails() ? -1 : 0;
+}
+
+static int limited_rename(const char *from, const char *to)
+{
+    return change_fails() ? -1 : posix_files.rename(from, to);
+}
+
+struct node {
+    char *dir;
+    struct file_ops files;
+    struct broker_options options;
+    struct controller_storage storage;
+};
+
+static void make_node(struct node *node)
+{
+    node->dir = temp_dir_make();
+    node->files = posix_files;
+    node->files.pwritev = limited_pwritev;
+    node->files.fsync = limited_fsync;
+    node->files.rename = limited_rename;
+    assert_int_equal(options_init(&node->options), PST_OK);
+    assert_int_equal(options_set(&node->options, "penstock.cluster.id", "test", "", NULL), PST_OK);
+}
+
+static void remove_node(struct node *node)
+{
+    controller_storage_close(&node->storage);
+    options_free(&node->options);
+    temp_dir_remove(node->dir);
+}
+
+static bool open_node(struct node *node, int changes)
+{
+    struct buf messages;
+    enum pst_status status;
+
+    buf_init(&messages, 4096);
+    changes_left = changes;
+    status = controller_storage_open(&node->storage, &node->files, &node->options, node->dir, &messages);
+    assert_int_equal(messages.length > 0, status != PST_OK);
+    buf_free(&messages);
+    return status == PST_OK;
+}
+
+static void a_lost_log_ends_the_identity_wherever_the_next_start_fails(void **state)
+{
+    bool has_opened = false;
+    int changes;
+
+    (void)state;
+    for (changes = 0; !has_opened; changes++) {
+        struct node node;
+        struct uuid old;
+
+        change_error = changes % 2 == 0 ? EIO : ENOSPC;
+        make_node(&node);
+        assert_true(open_node(&node, INT_MAX));
+        old = node.storage.meta.directory_id;
+        file_put(path_in(node.dir, LOG_FILE), "records", 7);
+        controller_storage_watch(&node.storage);
+        controller_storage_close(&node.storage);
+        assert_true(open_node(&node, 0)); /* a voter starts on a full disk */
+        assert_true(node.storage.past == NODE_VOTER && uuid_equal(&node.storage.meta.directory_id, &old));
+        controller_storage_close(&node.storage);
+
+        assert_int_equal(unlink(path_in(node.dir, LOG_FILE)), 0);
+        has_opened = open_node(&node, changes);
+        controller_storage_close(&node.storage);
+        assert_true(open_node(&node, INT_MAX));
+        assert_int_equal(node.storage.past, NODE_NEW);
+        assert_false(uuid_equal(&node.storage.meta.directory_id, &old));
+        remove_node(&node);
+    }
+    assert_true(changes > 5);
+}
+
+static void a_promoted_node_founds_with_its_metadata_and_only_once(void **state)
+{
+    bool has_founded = false;
+
+    (void)state;
+    for (int changes = 0; !has_founded; changes++) {
+        struct node node;
+        size_t length;
+        char *text;
+
+        change_error = changes % 2 == 0 ? EIO : ENOSPC;
+        make_node(&node);
+        assert_int_equal(mkdir(path_in(node.dir, "orders-0"), 0700), 0);
+        assert_int_equal(mkdir(path_in(node.dir, "__cluster_metadata-0"), 0700), 0);
+        file_put(path_in(node.dir, "__cluster_metadata-0/incarnation"), "", 0);
+        file_put(path_in(node.dir, "bootstrap.checkpoint"), "topics", 6);
+        assert_true(open_node(&node, INT_MAX));
+        changes_left = changes;
+        has_founded = controller_storage_found(&node.storage, STR_LITERAL("voters")) == PST_OK;
+        controller_storage_close(&node.storage);
+
+        assert_true(open_node(&node, INT_MAX));
+        assert_int_equal(node.storage.past,
+                         path_exists(path_in(node.dir, SNAPSHOT_FILE)) ? NODE_VOTER : NODE_PROMOTED);
+        if (node.storage.past == NODE_PROMOTED)
+            assert_int_equal(controller_storage_found(&node.storage, STR_LITERAL("voters")), PST_OK);
+        text = file_get(path_in(node.dir, "controller/bootstrap.checkpoint"), &length);
+        assert_string_equal(text, "topics");
+        free(text);
+        controller_storage_close(&node.storage);
+
+        temp_dir_remove(strdup(path_in(node.dir, "controller")));
+        assert_true(open_node(&node, INT_MAX));
+        assert_int_equal(node.storage.past, NODE_MEMBER);
+        remove_node(&node);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lost_log_ends_the_identity_wherever_the_next_start_fails),
+        cmocka_unit_test(a_promoted_node_founds_with_its_metadata_and_only_once),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
