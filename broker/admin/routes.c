@@ -1,9 +1,12 @@
 #include "broker/admin/routes.h"
 
+#include "broker/admin/access/api_acls.h"
+#include "broker/admin/access/api_quotas.h"
+#include "broker/admin/access/api_session.h"
+#include "broker/admin/access/api_users.h"
 #include "broker/admin/console/console.h"
 #include "broker/admin/health.h"
 #include "broker/admin/metrics/metrics.h"
-#include "broker/admin/rest/api_acls.h"
 #include "broker/admin/rest/api_cluster.h"
 #include "broker/admin/rest/api_connections.h"
 #include "broker/admin/rest/api_errors.h"
@@ -11,16 +14,14 @@
 #include "broker/admin/rest/api_openapi.h"
 #include "broker/admin/rest/api_overview.h"
 #include "broker/admin/rest/api_partitions.h"
-#include "broker/admin/rest/api_quotas.h"
 #include "broker/admin/rest/api_record.h"
 #include "broker/admin/rest/api_records.h"
 #include "broker/admin/rest/api_replicas.h"
-#include "broker/admin/rest/api_session.h"
 #include "broker/admin/rest/api_settings.h"
+#include "broker/admin/rest/api_share_delivery.h"
 #include "broker/admin/rest/api_topic_rates.h"
 #include "broker/admin/rest/api_topics.h"
 #include "broker/admin/rest/api_transactions.h"
-#include "broker/admin/rest/api_users.h"
 
 static const struct http_route routes[] = {
     {HTTP_GET, "/health", HTTP_ON_THREAD, HTTP_FOR_ALL, handle_get_health, NULL, HTTP_NO_RECORDS},
@@ -95,6 +96,8 @@ static const struct http_route routes[] = {
      HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/topics/{}/rates", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_topic_rates, "minutes",
      HTTP_NO_RECORDS},
+    {HTTP_GET, "/api/v1/groups/{}/delivery", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_share_delivery,
+     "name", HTTP_NO_RECORDS},
     {HTTP_GET, "/api/v1/users", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_get_users, "find, limit, after",
      HTTP_NO_RECORDS},
     {HTTP_POST, "/api/v1/users", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_user, "", HTTP_NO_RECORDS},

@@ -12,7 +12,7 @@ const OPERATIONS = {
   TRANSACTIONAL_ID: ['WRITE', 'DESCRIBE'],
   CLUSTER: ['DESCRIBE', 'ALTER', 'CREATE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'IDEMPOTENT_WRITE', 'CLUSTER_ACTION'],
 };
-const ROLES = { consumer: 'Consume from a topic', producer: 'Produce to a topic', custom: 'Choose operations' };
+const ROLES = { consumer: 'Consume', producer: 'Produce', custom: 'Other' };
 const PATTERNS = { LITERAL: 'is exactly', PREFIXED: 'starts with' };
 
 /** "alice" means User:alice.  A certificate's subject may contain colons, but only after its first "=". */
@@ -47,7 +47,7 @@ function Create({ onDone, onClose }) {
     onDone();
   };
   const named = (label, name, pattern, required) => html`<div class="pair">
-    <${Field} label=${label}><input required=${required} placeholder="* for all" ...${bind(name)} /><//>
+    <${Field} label=${label}><input required=${required} placeholder="a name, or * for all" ...${bind(name)} /><//>
     <select aria-label=${`Match of: ${label}`} ...${bind(pattern)}>${options(PATTERNS)}</select>
   </div>`;
   const toggle = (operation, on) => change({ operations: [...form.operations.filter((other) => other !== operation), ...(on ? [operation] : [])] });
@@ -74,9 +74,9 @@ function Create({ onDone, onClose }) {
 
 const columns = (open) => [
   { title: 'Principal', wide: true, cell: (acl) => acl.principal },
-  { title: 'Permission', cell: (acl) => html`<${Badge} kind=${acl.permission === 'DENY' ? 'bad' : 'ok'}>${acl.permission.toLowerCase()}<//> <span class="operation">${acl.operation}</span>` },
+  { title: 'Permission', cell: (acl) => html`<${Badge} kind=${acl.permission === 'DENY' ? 'bad' : 'ok'}>${acl.permission.toLowerCase()}<//> ${acl.operation}` },
   { title: 'Resource', wide: true, cell: (acl) => html`<${Resource} of=${acl} />` },
-  { title: 'Client address', less: 2, cell: (acl) => (acl.host === '*' ? html`<span class="dim">any</span>` : acl.host) },
+  { title: 'Client address', cell: (acl) => (acl.host === '*' ? html`<span class="dim less2">any</span>` : acl.host) },
   open && { title: 'Actions', buttons: true, cell: (acl) => html`<button type="button" onClick=${() => open({ acl })}>Delete…</button>` },
 ];
 
@@ -95,7 +95,7 @@ export function Acls({ values }) {
   };
   return html`
     <${SecurityHead} tab="ACLs" actions=${mayAlter && html`<button type="button" class="main" onClick=${() => open({})}>Create ACLs</button>`} />
-    ${isOff ? html`<${NoAuthorizer} />` : html`<div class="acls"><${Listing} from=${polled} field="acls" noun="ACL" caption="ACLs" columns=${columns(mayAlter && open)} id=${JSON.stringify} values=${values}
+    ${isOff ? html`<${NoAuthorizer} />` : html`<div class="stacked"><${Listing} from=${polled} field="acls" noun="ACL" caption="ACLs" columns=${columns(mayAlter && open)} id=${JSON.stringify} values=${values}
       empty="There are no ACLs." command="penstock acls allow alice read topic orders" /></div>`}
     ${chosen && !chosen.acl && html`<${Create} ...${dialog} />`}
     ${chosen?.acl && html`<${Confirm} title="Delete ACL" button="Delete" act=${remove} onClose=${dialog.onClose}>
@@ -115,11 +115,11 @@ const REASONS = {
 function Verdict({ question }) {
   const polled = usePolled(`acls/check${query(question)}`);
   return html`<div role="status"><${Loaded} from=${polled}>${({ allowed, reason, acl, may_depend_on_host }) => html`
-    <div class=${`note verdict ${allowed ? 'ok' : 'bad'}`}>
-      <p><b>${allowed ? 'Allowed' : 'Denied'}:</b> ${question.principal} may ${allowed ? '' : 'not '}${question.operation} <${Resource} of=${{ resource: question.resource, name: question.resource_name }} />${question.host && ` from ${question.host}`}.</p>
+    <div class=${`note verdict ${may_depend_on_host ? '' : allowed ? 'ok' : 'bad'}`}>
+      <p><b>${allowed ? 'Allowed' : 'Denied'}${may_depend_on_host && ', except perhaps from certain addresses'}:</b> ${question.principal} may ${allowed ? '' : 'not '}${question.operation} <${Resource} of=${{ resource: question.resource, name: question.resource_name }} />${question.host && ` from ${question.host}`}.</p>
       <p>${acl ? html`This ACL decides: <${Sentence} of=${acl} />` : REASONS[reason]}</p>
-    </div>
-    ${may_depend_on_host && html`<p class="note verdict">Some ACLs for this user and resource apply only to certain addresses. Enter the client's address to include them.</p>`}`}<//></div>`;
+      ${may_depend_on_host && html`<p>Some ACLs for this user and resource name an address. Enter the client's address to include them.</p>`}
+    </div>`}<//></div>`;
 }
 
 export function Check({ values }) {

@@ -2,7 +2,7 @@
 import { html, useState } from './preact.js';
 import { api, query, usePolled, useTopicRights } from './api.js';
 import { Chart, Loaded, Pages, Table, TopicHead, link, options } from './parts.js';
-import { GROUP_COLUMNS } from './groups.js';
+import { GROUP_COLUMNS, Incomplete } from './groups.js';
 import { SettingValue } from './settings.js';
 import { plural, rate } from './text.js';
 
@@ -18,7 +18,7 @@ function Traffic({ topic }) {
       <button type="button" onClick=${polled.load}>Refresh</button>
     </div>
     <${Loaded} from=${polled}>${({ from_ms, step_s, records_per_s: values }) => html`<div class="charts">
-      <${Chart} title="Records by timestamp" from=${from_ms + step_s * 1000} step=${step_s * 1000} lines=${[{ name: 'latest', values }]} say=${rate} />
+      <${Chart} title="Records by timestamp" from=${from_ms + step_s * 1000} step=${step_s * 1000} lines=${[{ name: 'rate', values }]} say=${rate} />
     </div>`}<//>
   `;
 }
@@ -26,6 +26,7 @@ function Traffic({ topic }) {
 function Readers({ topic, values }) {
   const polled = usePolled(`groups${query({ topic, sort: '-lag', after: values.after, limit: 100 })}`);
   return html`<h2>Groups that read this topic</h2>
+    <${Incomplete} of=${polled.data} />
     <${Loaded} from=${polled}>${({ groups, total, next }) =>
       groups.length > 0
         ? html`<${Table} caption="Groups that read this topic" columns=${GROUP_COLUMNS.filter(({ title }) => title !== 'Trend')} rows=${groups} id=${(g) => g.group} />

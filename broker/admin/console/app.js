@@ -135,8 +135,8 @@ function Tools({ daemon, showHelp }) {
     ${data && data.version !== version.current && html`<button type="button" onClick=${() => location.reload()}>New version: reload</button>`}
     ${problem && html`<span class="state bad">No response</span>`}
     ${data && !data.can_write && html`<span class="state dim">Read-only</span>`}
-    <button type="button" class="plain" onClick=${pause}>${paused ? 'Resume updates' : 'Pause updates'}</button>
-    <button type="button" class="plain" aria-label="Keyboard shortcuts and help" onClick=${showHelp}>?</button>
+    <button type="button" class="plain" aria-label=${paused ? 'Resume updates' : 'Pause updates'} onClick=${pause}>${paused ? 'Resume' : 'Pause'}<span class="less1">\u00a0updates</span></button>
+    <button type="button" class="plain less2" aria-label="Keyboard shortcuts and help" onClick=${showHelp}>?</button>
     ${data && html`<${Account} ...${data} />`}
   `;
 }

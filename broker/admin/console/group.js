@@ -3,20 +3,21 @@ import { html, useState } from './preact.js';
 import { groupPath, send, useDaemon, usePolled } from './api.js';
 import { Chart, Confirm, Empty, Heading, Loaded, Table, go, link } from './parts.js';
 import { GroupState, late, totalLag, totalLate } from './groups.js';
+import { ShareDelivery } from './share.js';
 import { count, plural } from './text.js';
 
 const ROWS_MAX = 500;
 
-const COLUMNS = [
+const columns = (isShare) => [
   { title: 'Topic', wide: true, cell: (p) => html`<a href=${link(['topics', p.topic])}>${p.topic}</a>` },
   { title: 'Partition', number: true, cell: (p) => p.partition },
-  { title: 'Committed', number: true, less: 2, cell: (p) => (p.committed == null ? html`<span class="dim">no commit</span>` : count(p.committed)) },
+  { title: isShare ? 'Start offset' : 'Committed', number: true, less: 2, cell: (p) => (p.committed == null ? html`<span class="dim">${isShare ? 'not started' : 'no commit'}</span>` : count(p.committed)) },
   { title: 'End offset', number: true, less: 2, cell: (p) => count(p.end) },
   { title: 'Lag', number: true, cell: (p) => count(p.lag) },
   { title: 'Time lag', number: true, less: 1, cell: (p) => late(p.lag_s) },
-  { title: 'Member', less: 1, wide: true, cell: (p) => p.member ?? html`<span class="dim">unassigned</span>` },
-  { title: 'Host', less: 1, cell: (p) => p.host },
-];
+  !isShare && { title: 'Member', less: 1, wide: true, cell: (p) => p.member ?? html`<span class="dim">unassigned</span>` },
+  !isShare && { title: 'Host', less: 1, cell: (p) => p.host },
+].filter(Boolean);
 
 const MEMBERS = [
   { title: 'Member', wide: true, cell: (m) => m.id },
@@ -34,14 +35,14 @@ function LagChart({ group }) {
     : null;
 }
 
-function DeleteOffsets({ group, topics, onDone, onClose }) {
+function DeleteOffsets({ group, isShare, topics, onDone, onClose }) {
   const [topic, setTopic] = useState(topics[0]);
   const act = async () => {
     await send('DELETE', groupPath(group, '/offsets'), { topic });
     onDone();
   };
   return html`<${Confirm} title="Delete offsets" button="Delete" act=${act} onClose=${onClose}>
-    <p>This deletes the group's committed offsets for one topic. Its consumers then start where auto.offset.reset says.</p>
+    <p>This deletes the group's committed offsets for one topic. Its consumers then start where ${isShare && 'share.'}auto.offset.reset says.</p>
     <label class="field"><span>Topic</span><select value=${topic} onChange=${(e) => setTopic(e.target.value)}>${topics.map((name) => html`<option>${name}</option>`)}</select></label>
   <//>`;
 }
@@ -52,6 +53,7 @@ export function Group({ names: [group] }) {
   const about = usePolled(groupPath(group));
   const offsets = usePolled(groupPath(group, '/offsets'));
   const topics = [...new Set(offsets.data?.partitions.filter((p) => p.committed != null).map((p) => p.topic))];
+  const isShare = about.data?.protocol === 'share';
   const close = () => setDialog(null);
   const remove = async () => {
     await send('DELETE', groupPath(group));
@@ -75,14 +77,15 @@ export function Group({ names: [group] }) {
     ${g.uncommitted_records > 0 && html`<p class="note">Assigned partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read.</p>`}
     ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
     <${LagChart} group=${group} />
+    ${isShare && html`<${ShareDelivery} group=${group} />`}
     <h2>Partitions</h2>
     <${Loaded} from=${offsets}>${({ partitions }) =>
       partitions.length > 0
-        ? html`<${Table} caption="Partitions" columns=${COLUMNS} rows=${partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
+        ? html`<${Table} caption="Partitions" columns=${columns(isShare)} rows=${partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
             ${partitions.length > ROWS_MAX && html`<p class="dim">Showing the first ${count(ROWS_MAX)} of ${count(partitions.length)}.</p>`}`
         : html`<${Empty}>The group has no committed offsets and no assigned partitions.<//>`}<//>
     ${about.data?.members?.length > 0 && html`<h2>Members</h2><${Table} caption="Members" columns=${MEMBERS} rows=${about.data.members.slice(0, ROWS_MAX)} id=${(m) => m.id} />`}
-    ${dialog === 'offsets' && html`<${DeleteOffsets} group=${group} topics=${topics} onClose=${close} onDone=${() => {
+    ${dialog === 'offsets' && html`<${DeleteOffsets} group=${group} isShare=${isShare} topics=${topics} onClose=${close} onDone=${() => {
       close();
       offsets.load();
     }} />`}

@@ -1,6 +1,6 @@
 // The list of consumer groups, with their lag.
 import { html } from './preact.js';
-import { query, useDaemon, usePolled } from './api.js';
+import { query, usePolled } from './api.js';
 import { Badge, Empty, Find, Heading, Loaded, Pages, Table, link, refine } from './parts.js';
 import { count, plural, span } from './text.js';
 
@@ -17,7 +17,7 @@ export const totalLag = (g) => `${g.lag_records != null && (g.lag_complete === f
 export const totalLate = (g) => (g.lag_s_complete !== false && !g.uncommitted_records ? late(g.lag_s) : g.lag_s >= 1 ? `≥ ${late(g.lag_s)}` : '–');
 
 export const GROUP_COLUMNS = [
-  { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a>` },
+  { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a>${g.protocol === 'share' && html` <${Badge}>share<//>`}` },
   { title: 'State', cell: (g) => html`<${GroupState} word=${g.word} />` },
   { title: 'Members', number: true, less: 2, cell: (g) => count(g.members) },
   { title: 'Lag', name: '-lag', number: true, cell: (g) => html`${totalLag(g)}${g.uncommitted_records > 0 && html` <span class="dim">(${count(g.uncommitted_records)} without a commit)</span>`}` },
@@ -25,14 +25,15 @@ export const GROUP_COLUMNS = [
   { title: 'Trend', less: 1, cell: (g) => TRENDS[g.trend] },
 ];
 
+export const Incomplete = ({ of }) => of?.complete === false && html`<p class="note">Some groups may be missing, because a coordinator is down or does not respond.</p>`;
+
 export function Groups({ values }) {
-  const { alone } = useDaemon();
   const { find, after, sort = '-lag' } = values;
   const polled = usePolled(`groups${query({ find, after, sort, limit: 100 })}`);
   const to = (changes) => link(['groups'], { ...values, ...changes });
   return html`
     <${Heading}>Groups<//>
-    ${alone === false && html`<p class="dim">This page lists the groups that this broker coordinates. To list all groups, run <code>penstock groups list</code></p>`}
+    <${Incomplete} of=${polled.data} />
     <div class="tools"><${Find} label="Search groups" value=${find} /></div>
     <${Loaded} from=${polled}>${({ groups, total, next }) =>
       groups.length > 0

@@ -62,7 +62,7 @@ export function Overview() {
         <${Tile} name="Topics" to="#/topics" hint=${now.offline_partitions > 0 ? `${plural(now.offline_partitions, 'partition')} offline` : plural(now.partitions, 'partition')}>${count(now.topics)}<//>
         <${Tile} name="Groups" to=${link(['groups'], { sort: '-lag' })} hint=${now.groups_behind > 0 && `${now.groups_behind} behind`}>${count(now.groups)}<//>
         ${seesCluster(now) && html`<${Tile} name="Connections" to="#/connections">${count(now.connections)}<//>`}
-        <${Tile} name="Log size">${bytes(now.bytes)}<//>
+        <${Tile} name="Log size" hint=${!now.alone && 'on this broker'}>${bytes(now.bytes)}<//>
       </dl>
       ${seesCluster(now) && html`<${Charts} />`}
       <p class="dim">Penstock ${now.version}, broker ${now.node_id} of cluster ${now.cluster_id}. Uptime ${span(now.now_ms - now.started_ms)}. Times are in ${zoneName}.</p>

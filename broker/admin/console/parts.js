@@ -1,7 +1,7 @@
 // Components that the screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { query, useTopic } from './api.js';
-import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, time } from './text.js';
+import { query, useDaemon, useTopic } from './api.js';
+import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, roughSpan, span, time } from './text.js';
 
 /** Builds a URL such as "#/topics/a%2Fb?find=x". */
 export const link = (path, values = {}) => `#/${path.map(encodeURIComponent).join('/')}${query(values)}`;
@@ -270,6 +270,7 @@ export function Chart({ title, from, step, lines, say }) {
   const element = useRef(null);
   const plot = useRef(null);
   const latest = useRef(null);
+  const [pointed, setPointed] = useState(null);
   const times = lines[0].values.map((_, i) => (from + i * step) / 1000);
   const data = [times, ...lines.map((line) => line.values)];
   const names = lines.map((line) => line.name).join();
@@ -289,9 +290,10 @@ export function Chart({ title, from, step, lines, say }) {
           ...size(),
           legend: { show: false },
           cursor: { y: false, drag: { setScale: false } },
+          hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx)] },
           scales: { y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
           axes: [{ ...axis, size: 24, values: (_, ticks) => ticks.map((t) => tickText(t, ticks[1] - ticks[0])) }, { ...axis, size: 70, values: (_, ticks) => ticks.map((tick) => say(tick)) }],
-          series: [{}, ...lines.map((line, i) => ({ label: line.name, stroke: style.getPropertyValue(COLOURS[i]), width: 1.5, points: { show: false, size: 5, filter: findLone } }))],
+          series: [{}, ...lines.map((line, i) => ({ label: line.name, stroke: style.getPropertyValue(COLOURS[i]), width: 1.5, fill: style.getPropertyValue(COLOURS[i]).replace(/^rgb\((.*)\)$/, 'rgba($1, .08)'), points: { show: false, size: 5, filter: findLone } }))],
         },
         latest.current,
         element.current,
@@ -309,19 +311,22 @@ export function Chart({ title, from, step, lines, say }) {
     };
   }, [names]);
   latest.current = data;
-  useEffect(() => plot.current?.setData(data));
+  useEffect(() => plot.current?.setData(data), [from, ...lines.map((line) => line.values)]);
   const last = (values) => values.findLast((value) => value != null);
   const most = (values) => values.reduce((a, b) => (b != null && (a == null || b > a) ? b : a), null);
+  const moment = (i) => time(times[i] * 1000).slice(step > 60e3 ? 0 : 11, 19);
+  const isPointing = pointed != null && pointed < times.length;
   const every = Math.ceil(times.length / 60);
   return html`<figure class="chart">
     <figcaption>
       <b>${title}</b>
-      ${lines.map((line, i) => html` <span class=${`key key${i + 1}`}>${line.name} ${say(last(line.values))}, max ${say(most(line.values))}</span>`)}
+      ${lines.map((line, i) => html` <span class=${`key key${i + 1}`}>${line.name} ${say(isPointing ? line.values[pointed] : last(line.values))}, max ${say(most(line.values))}</span>`)}
+      ${isPointing && html`<span class="moment">${moment(pointed)}</span>`}
     </figcaption>
     <div ref=${element} aria-hidden="true"></div>
     <details><summary>Show as table</summary>
       <${Table} caption=${title} id=${(t) => t} rows=${times.map((_, i) => i).filter((i) => i % every === 0).reverse()}
-        columns=${[{ title: 'Time', cell: (i) => time(times[i] * 1000).slice(step > 60e3 ? 0 : 11, 19) }, ...lines.map((line) => ({ title: line.name, number: true, cell: (i) => say(line.values[i]) }))]} />
+        columns=${[{ title: 'Time', cell: moment }, ...lines.map((line) => ({ title: line.name, number: true, cell: (i) => say(line.values[i]) }))]} />
     </details>
   </figure>`;
 }
@@ -332,9 +337,29 @@ export function RecordCount({ of: { records_at_most: most, offline_partitions: o
   return most ? html`<span title="At most: compaction and transactions leave gaps">≈ ${count(most)}</span>` : count(most);
 }
 
+/** The progress of a topic whose records the broker delivers later, or copies from another topic. */
+function Relaying({ of: { delivery, copy, partitions } }) {
+  const { alone, node_id } = useDaemon();
+  const due = delivery?.next_due_ms - Date.now();
+  return html`
+    ${[delivery?.problem, copy?.problem].map((text) => text && html`<p class="note bad">${text}</p>`)}
+    <dl class="facts key-figures">
+      ${delivery && html`
+        <div><dt>Waiting</dt><dd>${count(delivery.waiting)}</dd></div>
+        <div><dt>Next due</dt><dd>${delivery.next_due_ms == null ? NONE : due > 0 ? `in ${roughSpan(due)}` : ago(delivery.next_due_ms)}</dd></div>
+        <div><dt>Lateness</dt><dd>${span(delivery.lateness_ms)}</dd></div>
+        <div><dt>Delivered</dt><dd>${count(delivery.delivered)}</dd></div>`}
+      ${copy && html`
+        <div><dt>Behind the source</dt><dd>${count(copy.lag)}</dd></div>
+        <div><dt>Copied</dt><dd>${count(copy.copied)}</dd></div>`}
+      ${alone === false && (copy || delivery.partitions < partitions) && html`<div><dt>Counted on</dt><dd class="dim">${plural((delivery ?? copy).partitions, 'partition')} that broker ${node_id} leads</dd></div>`}
+    </dl>`;
+}
+
 /** The heading, key figures and tabs of a topic's pages. */
 export function TopicHead({ topic, tab, actions }) {
   const { about, may } = useTopic(topic, true);
+  const { alone } = useDaemon();
   const facts = about ?? {};
   const tabs = [
     ['Records', link(['topics', topic])],
@@ -348,11 +373,12 @@ export function TopicHead({ topic, tab, actions }) {
     <dl class="facts key-figures">
       <div><dt>Size</dt><dd>${bytes(facts.bytes)}</dd></div>
       <div><dt>Records</dt><dd><${RecordCount} of=${facts} /></dd></div>
-      <div><dt>Rate</dt><dd>${rate(facts.records_per_s)}</dd></div>
+      <div><dt>${alone === false ? 'Rate on this broker' : 'Rate'}</dt><dd>${rate(facts.records_per_s)}</dd></div>
       <div><dt>Retention</dt><dd>${retention(facts)}</dd></div>
       <div><dt>Partitions</dt><dd>${count(facts.partitions)}${facts.replication_factor > 1 && html` <span class="dim">× ${facts.replication_factor} replicas</span>`}</dd></div>
       <div><dt>Last write</dt><dd>${facts.written_ms == null ? NONE : ago(facts.written_ms)}</dd></div>
     </dl>
+    ${(facts.delivery || facts.copy) && html`<${Relaying} of=${facts} />`}
     <${Tabs} current=${tab} tabs=${tabs.filter(Boolean)} />
   `;
 }

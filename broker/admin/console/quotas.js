@@ -71,7 +71,7 @@ export function Quotas({ values }) {
   return html`
     <${SecurityHead} tab="Quotas" actions=${mayAlter && html`<button type="button" class="main" onClick=${() => open({})}>Set quotas</button>`} />
     <p class="intro">Clients over a quota are throttled, not rejected. The most specific quota applies, and each broker counts by itself.</p>
-    <${Listing} from=${polled} field="quotas" noun="quota" caption="Quotas" columns=${columns(mayAlter && open)} id=${(q) => JSON.stringify(q.entity)} values=${values} empty="There are no quotas." />
+    <div class="stacked"><${Listing} from=${polled} field="quotas" noun="quota" caption="Quotas" columns=${columns(mayAlter && open)} id=${(q) => JSON.stringify(q.entity)} values=${values} empty="There are no quotas." /></div>
     ${chosen && !chosen.deletes && html`<${Edit} row=${chosen.row} ...${dialog} />`}
     ${chosen?.deletes && html`<${Confirm} title="Delete quotas" button="Delete" act=${remove} onClose=${dialog.onClose}>
       <p>This deletes the quotas of <${Entity} of=${chosen.row.entity} />. Less specific quotas apply instead, if there are any.</p>

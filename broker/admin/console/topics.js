@@ -30,7 +30,7 @@ function Create({ onClose }) {
     await send('POST', 'topics', {
       name: form.name,
       partitions: numberOrNull(form.partitions),
-      replication_factor: numberOrNull(form.replicas) ?? undefined,
+      replication_factor: numberOrNull(form.replicas),
       settings: Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== '')),
     });
     go(link(['topics', form.name]));
@@ -67,7 +67,7 @@ export function Topics({ values }) {
   const to = (changes) => link(['topics'], { ...values, ...changes });
   return html`
     <${Heading} actions=${can_write && can_create_topics && html`<button type="button" class="main" onClick=${() => setCreates(true)}>Create topic</button>`}>Topics<//>
-    ${alone === false && html`<p class="outcome dim">Sizes, records and rates count only the replicas on this broker.</p>`}
+    ${alone === false && html`<p class="outcome dim">Sizes count one replica of each partition. Rates count only the replicas on this broker.</p>`}
     <div class="tools">
       <${Find} label="Search topics" value=${find} />
       <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => refine({ internal: e.target.checked })} /> Show internal topics</label>

@@ -1,6 +1,6 @@
 #include "broker/admin/rest/api_overview.h"
 
-#include "broker/admin/rest/api_session.h"
+#include "broker/admin/access/api_session.h"
 #include "broker/admin/stats/disks.h"
 #include "broker/admin/stats/health_checks.h"
 #include "broker/admin/stats/lag_series.h"

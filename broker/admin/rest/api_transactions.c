@@ -5,6 +5,7 @@
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
+#include "broker/http/other_brokers.h"
 #include "broker/metadata/image/image.h"
 #include "broker/request/env.h"
 #include "broker/security/audit.h"
@@ -32,7 +33,7 @@ static enum pst_status send_to_txn_coordinator(struct http_call *call, int32_t b
 {
     if (broker_id == call->admin->api->node_id)
         return local_client_send(call, api_key, version, request, ret_response);
-    return PST_UNSUPPORTED;
+    return other_broker_send(call, broker_id, COORDINATOR_MS, api_key, version, request, ret_response);
 }
 
 static bool is_txn_open(const described_txn *txn)

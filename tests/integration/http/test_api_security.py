@@ -4,12 +4,13 @@ from typing import Any
 from groups import GroupClient
 from http_api import AUTHORIZER, HttpBroker, batch, run, wait_for
 from openapi import Description
+from share_client import RELEASE, SETTINGS, Queue
 from transactions import Producer, read_committed
 
 ROOT_USER, EVE = "root:secret", "eve:secret"
 broker = HttpBroker("data", ["listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", AUTHORIZER, "super.users=User:ANONYMOUS;User:root",
                              "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "transaction.state.log.num.partitions=2",
-                             "offsets.topic.num.partitions=2"]).start()
+                             "offsets.topic.num.partitions=2", *SETTINGS]).start()
 broker.login = ROOT_USER
 for name in ("root", "eve"):
     broker.cli("users", "add", name, stdin="secret\n")
@@ -20,7 +21,7 @@ description = Description(broker.get("/openapi.json"))
 def get(path: str, login: str = ROOT_USER) -> Any:
     """Also checks the response against openapi.json."""
     found = broker.get(path, login=login)
-    described = re.sub(r"^/topics/[^/]+", "/topics/{topic}", path.split("?")[0])
+    described = re.sub(r"^/(topic|group)s/[^/]+", r"/\1s/{\1}", path.split("?")[0])
     description.check_answer(description.document["paths"][described]["get"], (200, found), path)
     return found
 
@@ -172,7 +173,22 @@ def a_topic_shows_its_growth_and_its_readers() -> None:
     assert get("/groups?topic=txn&sort=-lag")["total"] == 2 and get("/groups?topic=grown", EVE)["total"] == 0
 
 
+def a_share_groups_delivery_shows_only_what_acls_allow() -> None:
+    assert client.create_topic("dlq.jobs", 1, [("errors.deadletterqueue.group.enable", "true")])[0] == 0
+    queue = Queue(broker, "jobs", {"penstock.share.retry.backoff.ms": 600000, "errors.deadletterqueue.topic.name": "dlq.jobs"})
+    queue.add(5)
+    member = queue.member()
+    assert len(member.take()) == 5 and member.ack((0, 1, RELEASE)) == 0
+    found = get("/groups/jobs/delivery")
+    assert (found["rules"]["backoff_ms"], found["rules"]["dead_letter_topic"]) == ("600000", "dlq.jobs")
+    assert [(one["topic"], one["acquired"], one["in_backoff"]) for one in found["partitions"]] == [("jobs", 3, 2)]
+    assert get("/groups/other/delivery")["partitions"] == [] and status("GET", "/groups/jobs/delivery", login=EVE) == 403
+    assert status("POST", "/acls", {"acls": [acl("DESCRIBE", "GROUP", "jobs")]}) == 201
+    assert get("/groups/jobs/delivery", EVE) == {"rules": None, "partitions": []}
+
+
 run(users_are_created_changed_and_deleted, acls_are_changed_one_by_one_and_explained, quotas_keep_their_entities_and_digits,
     an_aborted_transaction_cannot_be_committed, each_route_needs_the_permission_of_its_kafka_request,
-    failed_requests_name_their_clients_within_a_bound, a_topic_shows_its_growth_and_its_readers)
+    failed_requests_name_their_clients_within_a_bound, a_topic_shows_its_growth_and_its_readers,
+    a_share_groups_delivery_shows_only_what_acls_allow)
 broker.stop()

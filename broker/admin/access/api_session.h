@@ -1,6 +1,6 @@
 /* /api/v1/session: the console's login and logout. Thread: the handler's. */
-#ifndef PENSTOCK_BROKER_ADMIN_REST_API_SESSION_H
-#define PENSTOCK_BROKER_ADMIN_REST_API_SESSION_H
+#ifndef PENSTOCK_BROKER_ADMIN_ACCESS_API_SESSION_H
+#define PENSTOCK_BROKER_ADMIN_ACCESS_API_SESSION_H
 
 struct http_call;
 

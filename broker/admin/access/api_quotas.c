@@ -1,4 +1,4 @@
-#include "broker/admin/rest/api_quotas.h"
+#include "broker/admin/access/api_quotas.h"
 
 #include "broker/http/api_read.h"
 #include "broker/http/local_client.h"

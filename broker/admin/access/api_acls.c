@@ -1,4 +1,4 @@
-#include "broker/admin/rest/api_acls.h"
+#include "broker/admin/access/api_acls.h"
 
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"

@@ -1,6 +1,6 @@
 /* /api/v1/quotas: client quotas. Thread: the handler's. */
-#ifndef PENSTOCK_BROKER_ADMIN_REST_API_QUOTAS_H
-#define PENSTOCK_BROKER_ADMIN_REST_API_QUOTAS_H
+#ifndef PENSTOCK_BROKER_ADMIN_ACCESS_API_QUOTAS_H
+#define PENSTOCK_BROKER_ADMIN_ACCESS_API_QUOTAS_H
 
 struct http_call;
 

@@ -1,6 +1,6 @@
 /* /api/v1/users: the users that have SCRAM passwords. Thread: the handler's. */
-#ifndef PENSTOCK_BROKER_ADMIN_REST_API_USERS_H
-#define PENSTOCK_BROKER_ADMIN_REST_API_USERS_H
+#ifndef PENSTOCK_BROKER_ADMIN_ACCESS_API_USERS_H
+#define PENSTOCK_BROKER_ADMIN_ACCESS_API_USERS_H
 
 struct http_call;
 

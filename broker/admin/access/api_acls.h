@@ -1,6 +1,6 @@
 /* /api/v1/acls: lists, creates and deletes ACLs, and explains their decisions. Thread: the handler's. */
-#ifndef PENSTOCK_BROKER_ADMIN_REST_API_ACLS_H
-#define PENSTOCK_BROKER_ADMIN_REST_API_ACLS_H
+#ifndef PENSTOCK_BROKER_ADMIN_ACCESS_API_ACLS_H
+#define PENSTOCK_BROKER_ADMIN_ACCESS_API_ACLS_H
 
 struct http_call;
 
