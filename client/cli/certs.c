@@ -7,11 +7,13 @@
 #include "client/cli/core/broker_file.h"
 #include "client/cli/core/client_files.h"
 #include "client/cli/core/issuer.h"
+#include "client/cli/core/node_files.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/password.h"
 #include "client/cli/offline/offline_user.h"
 #include "common/auth/scram.h"
 #include "common/str.h"
+#include "common/uuid.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -40,11 +42,18 @@ static const char usage[] =
     "With --user, clients authenticate with SASL/SCRAM instead, and ACLs control access.  The first user\n"
     "is a super user.  USER.properties, USER.kcat and USER.json hold its generated password.\n"
     "\n"
+    "With --nodes, nodeID.pem and nodeID.properties replace the broker's files.  The first three nodes also "
+    "run\n"
+    "the controllers.  A node uses its port and the next two.  Copy its files and ca.pem to the same "
+    "directory\n"
+    "on its machine.  An existing broker.properties is the template, and a longer list adds nodes.\n"
+    "\n"
     "Later runs add certificates signed by the same CA.\n";
 
 static const char examples[] = "  penstock certs tls\n"
                                "  penstock certs safe --user admin --host broker.example.com\n"
                                "  penstock certs tls --broker kafka-2 --host kafka-2.example.com,10.0.0.2\n"
+                               "  penstock certs nodes --user admin --nodes kafka-1,kafka-2,kafka-3\n"
                                "  penstock certs tls --client alice\n"
                                "  penstock certs tls --client alice --replace\n";
 
@@ -65,6 +74,8 @@ struct certs {
     struct stat data_owner;   /* of --data; all zero without the flag */
     struct broker_file old;   /* the settings from an earlier run */
     bool host_given, port_given;
+    const char *node_text, *cluster_id; /* --nodes and --cluster-id, or NULL */
+    const char *bootstrap;              /* the addresses of a cluster; NULL for a single broker */
     int64_t days;
     int64_t port;
     bool replace;
@@ -133,6 +144,10 @@ static const struct cli_flag flags[] = {
     {'d', "data", "DIRECTORY", CLI_TEXT(struct certs, data), NULL,
      "the broker's data directory, new or existing; the broker must be stopped for --user (default with "
      "--user: the existing log.dirs, else data, beside the certificates)"},
+    {0, "nodes", "HOST,...", CLI_TEXT(struct certs, node_text), NULL,
+     "create the files of a cluster on these machines; each is [ID@]HOST[:PORT]"},
+    {0, "cluster-id", "ID", CLI_TEXT(struct certs, cluster_id), NULL,
+     "with --nodes, the id of a promoted broker's cluster (default: a new one)"},
     {0, "port", "N", CLI_NUMBER(struct certs, port, 1, 65535), NULL,
      "the port in the settings (default: the existing one, else 9093)"},
     {0, "days", "N", CLI_NUMBER(struct certs, days, 1, CA_DAYS), NULL,
@@ -224,7 +239,7 @@ static bool write_client_settings(const struct certs *certs, const char *name, c
 {
     char address[ADDRESS_BYTES], ca[PATH_MAX], key[PATH_MAX];
     const struct client_files files = {.name = name,
-                                       .bootstrap = address,
+                                       .bootstrap = certs->bootstrap != NULL ? certs->bootstrap : address,
                                        .tls = true,
                                        .ca_path = ca,
                                        .key_path = password == NULL ? key : NULL,
@@ -286,7 +301,7 @@ static bool write_broker_files(const struct certs *certs, const char *name, cons
 
     return out_dir_write(&certs->dir, name, ".pem", by_group ? 0640 : 0600,
                          by_owner ? &certs->data_owner : NULL, pem) &&
-           save_broker_settings(certs, name);
+           (certs->node_text != NULL || save_broker_settings(certs, name));
 }
 
 /* ---- creating certificates ---- */
@@ -373,7 +388,8 @@ static bool load_or_create_ca(struct certs *certs)
 static bool make_identity(struct certs *certs, enum identity_use use, const char *name)
 {
     struct identity_spec spec = {.use = use,
-                                 .name = name,
+                                 .name = use == IDENTITY_BROKER && certs->node_text != NULL ? NODE_FILES_CN
+                                                                                            : name,
                                  .hosts = use == IDENTITY_BROKER ? certs->hosts : NULL,
                                  .days = (int)certs->days};
     struct identity made = {0};
@@ -400,9 +416,20 @@ static bool make_identity(struct certs *certs, enum identity_use use, const char
 
 /* ---- the first user ---- */
 
+static void print_created_user(const struct certs *certs)
+{
+    char path[PATH_MAX];
+
+    out_dir_path(&certs->dir, certs->user, ".properties", path);
+    if (certs->cli.json)
+        cli_print_done(&certs->cli, "created", "user", certs->user);
+    else if (!certs->cli.quiet)
+        cli_printf(stdout, "created %s, with the credentials of %s\n", path, certs->user);
+}
+
 static bool make_user(const struct certs *certs)
 {
-    char password[PASSWORD_GENERATED_LENGTH + 1], path[PATH_MAX];
+    char password[PASSWORD_GENERATED_LENGTH + 1];
     const struct offline_user user = {.data = certs->data_path,
                                       .node = 1,
                                       .name = certs->user,
@@ -411,13 +438,10 @@ static bool make_user(const struct certs *certs)
     bool made;
 
     password_generate(password);
-    out_dir_path(&certs->dir, certs->user, ".properties", path);
     made = offline_user_alter(&certs->cli, &user) && write_client_settings(certs, certs->user, password);
     explicit_bzero(password, sizeof password);
-    if (made && certs->cli.json)
-        cli_print_done(&certs->cli, "created", "user", certs->user);
-    else if (made && !certs->cli.quiet)
-        cli_printf(stdout, "created %s, with the credentials of %s\n", path, certs->user);
+    if (made)
+        print_created_user(certs);
     return made;
 }
 
@@ -529,12 +553,129 @@ static void find_hosts(struct certs *certs)
     certs->hosts = (const char *)certs->known_hosts.at;
 }
 
+/* ---- a cluster ---- */
+
+/* Reads into certs->old what the nodes' files inherit: the first node's file, else the single broker's.
+ * Returns false after printing an error. */
+static bool read_node_template(struct certs *certs, struct node_list *nodes, bool *ret_is_node)
+{
+    char name[NODE_FILES_NAME_BYTES];
+    bool is_node;
+
+    if (!node_list_parse(&certs->cli, certs->node_text, 1, PORT, nodes) ||
+        !out_dir_open(&certs->dir, &certs->cli, certs->cli.argv[0], certs->replace))
+        return false;
+    is_node = *ret_is_node = out_dir_has(&certs->dir, node_files_name(nodes->at, name), ".properties");
+    if (!broker_file_read(&certs->dir, is_node ? name : "broker", &certs->old))
+        return false;
+    if (certs->old.text.length > 0 && (certs->user != NULL || certs->data != NULL ||
+                                       (is_node && certs->cluster_id != NULL && !certs->replace))) {
+        cli_error(&certs->cli,
+                  "%s.properties already sets up the users and the data directory%s; leave out those flags",
+                  is_node ? name : "broker", is_node ? ", and has the cluster's id" : "");
+        return false;
+    }
+    if (!is_node && certs->old.has_custom_listeners) {
+        cli_error(&certs->cli, "broker.properties has custom listeners; write the nodes' files yourself, as "
+                               "\"Secure a cluster\" in clusters.md shows");
+        return false;
+    }
+    if (certs->port == 0)
+        certs->port = certs->old.port != 0 ? certs->old.port : PORT;
+    return node_list_parse(&certs->cli, certs->node_text, 1, (int)certs->port, nodes);
+}
+
+/* Makes up the template of a new cluster, and writes its first client's files.  Returns false after printing
+ * an error. */
+static bool begin_new_cluster(struct certs *certs, const struct node_list *nodes, const char *password)
+{
+    struct buf bootstrap;
+    bool is_written;
+
+    snprintf(certs->data_path, sizeof certs->data_path, "%s",
+             certs->data != NULL ? certs->data : "/var/lib/penstock");
+    buf_free(&certs->old.text);
+    buf_init(&certs->old.text, PEM_BYTES_MAX);
+    write_broker_settings(certs, "broker", &certs->old.text);
+    certs->old.has_sasl = certs->user != NULL;
+    buf_init(&bootstrap, PEM_BYTES_MAX);
+    for (unsigned i = 0; i < nodes->count; i++) {
+        node_list_put_address(&nodes->at[i], 0, &bootstrap);
+        buf_put_u8(&bootstrap, i + 1 < nodes->count ? ',' : 0);
+    }
+    certs->bootstrap = (const char *)bootstrap.at;
+    if (bootstrap.status != PST_OK || certs->old.text.status != PST_OK) {
+        cli_error(&certs->cli, "out of memory");
+        is_written = false;
+    } else if (certs->user == NULL) {
+        is_written =
+            check_no_files(certs, "client", "--client") && make_identity(certs, IDENTITY_CLIENT, "client");
+    } else {
+        is_written = check_no_files(certs, certs->user, "--user") &&
+                     write_client_settings(certs, certs->user, password);
+        if (is_written)
+            print_created_user(certs);
+    }
+    certs->bootstrap = NULL;
+    buf_free(&bootstrap);
+    return is_written;
+}
+
+/* Writes what each node lacks, and with --replace new certificates.  Returns false after printing an error.
+ */
+static bool make_nodes(struct certs *certs, const struct node_files *files)
+{
+    bool is_made = true;
+
+    for (unsigned i = 0; i < files->nodes->count && is_made; i++) {
+        char name[NODE_FILES_NAME_BYTES];
+
+        node_files_name(&files->nodes->at[i], name);
+        certs->hosts = files->nodes->at[i].host;
+        if (certs->replace || !out_dir_has(&certs->dir, name, ".pem"))
+            is_made = make_identity(certs, IDENTITY_BROKER, name);
+        if (is_made && !out_dir_has(&certs->dir, name, ".properties"))
+            is_made = node_files_write(files, i);
+    }
+    return is_made;
+}
+
+static int run_cluster_certs(struct certs *certs)
+{
+    char password[PASSWORD_GENERATED_LENGTH + 1], new_id[UUID_TEXT_LENGTH + 1];
+    struct node_list nodes;
+    struct node_files files = {&certs->dir, &nodes, &certs->old, certs->cluster_id, certs->user, password};
+    struct uuid id = uuid_random();
+    bool is_node, is_made;
+
+    if (certs->hosts != NULL || certs->broker != NULL || certs->client != NULL)
+        return cli_usage(&certs->cli, "--nodes cannot be used with --host, --broker or --client");
+    if (certs->cluster_id != NULL &&
+        (certs->cluster_id[0] == '\0' || !cli_is_printable(str_of(certs->cluster_id))))
+        return cli_usage(&certs->cli,
+                         "--cluster-id: expected the id that penstock cluster promote has printed");
+    if (!read_node_template(certs, &nodes, &is_node) || !load_or_create_ca(certs))
+        return CLI_FAILED;
+    uuid_format(&id, new_id);
+    files.cluster_id = is_node ? NULL : certs->cluster_id != NULL ? certs->cluster_id : new_id;
+    certs->hosts = nodes.at[0].host;
+    password_generate(password);
+    is_made = (certs->old.text.length > 0 || begin_new_cluster(certs, &nodes, password)) &&
+              make_nodes(certs, &files);
+    explicit_bzero(password, sizeof password);
+    return is_made ? CLI_OK : CLI_FAILED;
+}
+
 static int run_certs(struct certs *certs)
 {
     bool default_names = certs->broker == NULL && certs->client == NULL;
 
     if (certs->cli.argc != 1)
         return cli_usage(&certs->cli, "expected one directory for the certificates");
+    if (certs->node_text != NULL)
+        return run_cluster_certs(certs);
+    if (certs->cluster_id != NULL)
+        return cli_usage(&certs->cli, "--cluster-id needs --nodes");
     if (certs->user != NULL && certs->client != NULL)
         return cli_usage(&certs->cli, "give either --user (password) or --client (certificate), not both");
     if (default_names) {

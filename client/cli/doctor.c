@@ -1,5 +1,5 @@
 /* penstock doctor: connects step by step as a client would, and reports the step that fails. */
-#include "client/cli/cluster_status.h"
+#include "client/cli/cluster/cluster_status.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"

@@ -10,6 +10,7 @@ const struct cli_command cli_commands[] = {
     {"consume", "print records, optionally in a consumer group", cli_consume},
     {"topics", "list, describe, create, delete topics; add partitions", cli_topics},
     {"groups", "list, describe, reset and delete consumer groups", cli_groups},
+    {"transactions", "list, describe and abort transactions", cli_transactions},
     {"configs", "describe and change settings of topics and brokers", cli_configs},
     {"offsets", "show start and end offsets, or find offsets by time", cli_offsets},
     {"records", "delete the oldest records of a partition", cli_records},
@@ -23,6 +24,7 @@ const struct cli_command cli_commands[] = {
     {"users", "add, list and delete SCRAM users", cli_users},
     {"acls", "add, list, delete and check ACLs", cli_acls},
     {"quotas", "set, list and delete client quotas", cli_quotas},
+    {"profiles", "save the connection settings of a cluster under a name", cli_profiles},
     {"doctor", "find out why a client cannot connect", cli_doctor},
     {"certs", "create TLS certificates and the settings for a secured broker", cli_certs},
     {NULL, NULL, NULL},
@@ -35,7 +37,7 @@ static void print_help(FILE *out)
           "Apache Kafka as well.\n\nCommands:\n",
           out);
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++)
-        fprintf(out, "  %-10s %s\n", command->name, command->summary);
+        fprintf(out, "  %-12s %s\n", command->name, command->summary);
     fputs("\nOptions of every command:\n", out);
     cli_print_common_flags(out);
     fputs("\nExit status: 0 on success, 1 on failure, 2 for a wrong command line.\n"

@@ -5,6 +5,7 @@
 #include "client/cli/core/lines.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "common/buf.h"
 #include "protocol/error_codes.h"
 #include "protocol/schedule_headers.h"
 
@@ -16,7 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define HEADERS_MAX 64
+#define HEADERS_MAX       64
+#define CHECKED_BYTES_MAX 4096 /* later topics of -J are not checked */
 
 static const char usage[] =
     "usage: penstock produce -t TOPIC [OPTION]... [FILE]...\n"
@@ -66,6 +68,7 @@ struct produce {
     bool lines;
     struct json_record json;
     bool keyless_reported;
+    struct buf checked; /* the topics that topic_is_there has seen, separated by commas */
     struct pst_producer *producer;
     struct cli_progress progress;
     uint64_t sent;
@@ -251,6 +254,33 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
     return send_parts(produce, str_null(), line);
 }
 
+/* Checks each topic once, and says so if the broker is going to create it.  Without this check the first
+ * record for a topic that stays missing would wait for max.block.ms.  Returns false after printing an error.
+ */
+static bool topic_is_there(struct produce *produce, const char *topic)
+{
+    const struct pst_topics *found;
+    bool missing;
+
+    if (topic == NULL || produce->checked.status != PST_OK ||
+        str_list_has(buf_view(&produce->checked), str_of(topic)))
+        return true;
+    buf_printf(&produce->checked, "%s,", topic);
+    if (pst_describe_topics(produce->cli.client, &topic, 1, CLI_TIMEOUT_MS, &found, NULL) != 0)
+        return true; /* the producer will get the same error */
+    missing = found->count > 0 && found->topics[0].code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    pst_result_free(found);
+    if (missing && !cli_auto_creates_topics(&produce->cli)) {
+        cli_report_code(&produce->cli, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, NULL, "%s", topic);
+        return false;
+    }
+    if (missing && !produce->cli.quiet)
+        cli_error(&produce->cli,
+                  "the topic %s does not exist; the first record creates it with the broker's defaults",
+                  topic);
+    return true;
+}
+
 static bool send_json(struct produce *produce, const struct lines *lines, char *line, size_t length)
 {
     struct pst_record *record = &produce->json.record;
@@ -271,7 +301,7 @@ static bool send_json(struct produce *produce, const struct lines *lines, char *
                   (unsigned long long)lines->number);
         return false;
     }
-    return send_record(produce, record);
+    return (produce->topic != NULL || topic_is_there(produce, record->topic)) && send_record(produce, record);
 }
 
 static bool send_lines(struct produce *produce, FILE *input, const char *name)
@@ -394,23 +424,6 @@ static int check_options(const struct produce *produce)
     return CLI_OK;
 }
 
-/* Without this check the first record would wait for max.block.ms. Returns false after printing an error. */
-static bool topic_is_there(const struct produce *produce)
-{
-    const struct pst_topics *found;
-    bool missing;
-
-    if (produce->topic == NULL ||
-        pst_describe_topics(produce->cli.client, &produce->topic, 1, CLI_TIMEOUT_MS, &found, NULL) != 0)
-        return true; /* the producer will get the same error */
-    missing = found->count > 0 && found->topics[0].code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    pst_result_free(found);
-    if (!missing || cli_auto_creates_topics(&produce->cli))
-        return true;
-    cli_report_code(&produce->cli, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, NULL, "%s", produce->topic);
-    return false;
-}
-
 /* On any other topic the header is only data, and consumers would get the records at once. Returns false
  * after printing an error. A user who may not describe the topic's settings is not stopped. */
 static bool topic_can_schedule(const struct produce *produce)
@@ -448,7 +461,8 @@ static int run_produce(struct produce *produce)
 
     if (code != CLI_OK)
         return code;
-    if (!cli_connect(&produce->cli) || !topic_is_there(produce) || !topic_can_schedule(produce))
+    if (!cli_connect(&produce->cli) || !topic_is_there(produce, produce->topic) ||
+        !topic_can_schedule(produce))
         return CLI_FAILED;
     if (pst_producer_new(produce->cli.client, produce_delivered, produce, &produce->producer, &error) != 0) {
         cli_report_error(&produce->cli, "producer", &error);
@@ -490,8 +504,10 @@ int cli_produce(int argc, char **argv)
     struct produce produce = {.partition = PST_PARTITION_ANY};
     int code = cli_read(&produce.cli, &syntax, argc, argv, &produce);
 
+    buf_init(&produce.checked, CHECKED_BYTES_MAX);
     if (code == CLI_OK)
         code = run_produce(&produce);
+    buf_free(&produce.checked);
     free((char *)(uintptr_t)produce.key_delimiter.at);
     free((char *)(uintptr_t)produce.delimiter.at);
     json_record_free(&produce.json);

@@ -2,6 +2,7 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/topics_describe.h"
 
 #include "protocol/error_codes.h"
 
@@ -12,7 +13,7 @@
 
 static const char usage[] =
     "usage: penstock topics list [-J]\n"
-    "       penstock topics describe [TOPIC]...\n"
+    "       penstock topics describe [TOPIC]...      (settings, replicas, offsets and sizes)\n"
     "       penstock topics create TOPIC... [-p PARTITIONS] [-r REPLICAS] [-c KEY=VALUE]...\n"
     "       penstock topics delete TOPIC...\n"
     "       penstock topics partitions TOPIC COUNT\n";
@@ -99,86 +100,6 @@ static int topics_list(void *arg)
     }
     pst_result_free(found);
     return CLI_OK;
-}
-
-static void put_nodes(struct buf *json, const char *name, const int32_t *nodes, size_t count)
-{
-    json_open(json, name, '[');
-    for (size_t i = 0; i < count; i++)
-        json_put_number(json, NULL, nodes[i]);
-    json_close(json, ']');
-}
-
-static void print_topic_json(const struct pst_topic_info *topic)
-{
-    struct buf *json = json_line_begin();
-
-    json_put_text(json, "topic", str_of(topic->name));
-    json_put_bool(json, "internal", topic->internal);
-    json_open(json, "partitions", '[');
-    for (size_t i = 0; i < topic->partition_count; i++) {
-        const struct pst_partition_info *p = &topic->partitions[i];
-
-        json_open(json, NULL, '{');
-        json_put_number(json, "partition", p->partition);
-        json_put_number(json, "leader", p->leader);
-        json_put_number(json, "epoch", p->leader_epoch);
-        put_nodes(json, "replicas", p->replicas, p->replica_count);
-        put_nodes(json, "isr", p->in_sync, p->in_sync_count);
-        json_put_text(json, "error", str_of(pst_err_name(p->code)));
-        json_close(json, '}');
-    }
-    json_close(json, ']');
-    json_line_end(stdout);
-}
-
-static void print_nodes(const char *name, const int32_t *nodes, size_t count)
-{
-    printf("  %s %s", name, count == 0 ? "-" : "");
-    for (size_t i = 0; i < count; i++)
-        printf("%s%d", i > 0 ? "," : "", nodes[i]);
-}
-
-static void print_topic(const struct pst_topic_info *topic)
-{
-    cli_printf(stdout, "%s  %zu partition%s%s\n", topic->name, topic->partition_count,
-               topic->partition_count == 1 ? "" : "s", topic->internal ? ", internal" : "");
-    for (size_t i = 0; i < topic->partition_count; i++) {
-        const struct pst_partition_info *p = &topic->partitions[i];
-
-        printf("  %-5d leader %d  epoch %d", p->partition, p->leader, p->leader_epoch);
-        print_nodes("replicas", p->replicas, p->replica_count);
-        print_nodes("isr", p->in_sync, p->in_sync_count);
-        printf("%s%s\n", p->code != 0 ? "  " : "", p->code != 0 ? pst_err_name(p->code) : "");
-    }
-}
-
-static int topics_describe(void *arg)
-{
-    struct topics *topics = arg;
-    const struct pst_topics *found;
-    struct pst_error error;
-    int code = CLI_OK;
-
-    if (!cli_connect(&topics->cli))
-        return CLI_FAILED;
-    if (pst_describe_topics(topics->cli.client, (const char *const *)topics->cli.argv + 1,
-                            (size_t)topics->cli.argc - 1, CLI_TIMEOUT_MS, &found, &error) != 0) {
-        cli_report_error(&topics->cli, "describe", &error);
-        return CLI_FAILED;
-    }
-    for (size_t i = 0; i < found->count; i++) {
-        if (found->topics[i].code != 0) {
-            cli_report_code(&topics->cli, found->topics[i].code, NULL, "%s", found->topics[i].name);
-            code = CLI_FAILED;
-        } else if (topics->cli.json) {
-            print_topic_json(&found->topics[i]);
-        } else {
-            print_topic(&found->topics[i]);
-        }
-    }
-    pst_result_free(found);
-    return code;
 }
 
 /* Reports the outcome for one topic; --if-exists and --if-not-exists excuse a failure. */

@@ -177,8 +177,9 @@ const char *units_convert_setting(const char *key, const char *value, char text[
     enum setting_unit unit = units_of_setting(key);
     int64_t number;
 
-    /* Whoever takes the setting judges plain numbers, including -1, 1.0E7 and surrounding spaces. */
-    if (unit == UNIT_NONE || value[strspn(value, "0123456789+-.eE \t")] == '\0')
+    /* The broker or the library checks words and plain numbers, such as -1 and 1.0E7. */
+    if (unit == UNIT_NONE || !has_digit_at(str_of(value), 0) ||
+        value[strspn(value, "0123456789+-.eE \t")] == '\0')
         return value;
     if (!(unit == UNIT_BYTES ? units_parse_size : units_parse_duration)(str_of(value), &number) ||
         number % divisors[unit] != 0)

@@ -27,9 +27,9 @@ enum setting_unit { UNIT_NONE, UNIT_MS, UNIT_SECONDS, UNIT_MINUTES, UNIT_HOURS, 
 
 /* Derives the unit from the name of one of Kafka's settings or quotas, such as retention.ms. */
 enum setting_unit units_of_setting(const char *key);
-/* Returns what to store for a setting: `value` itself if the setting has no unit or the value is empty or a
- * plain number, and otherwise the converted number in `text`.  Returns NULL if the value is invalid or is
- * not a whole number in the setting's unit. */
+/* Returns what to store for a setting: `value` itself if the setting has no unit or the value is not a
+ * number with a unit, and otherwise the converted number in `text`.  Returns NULL if the value is invalid or
+ * is not a whole number in the setting's unit. */
 const char *units_convert_setting(const char *key, const char *value, char text[UNITS_TEXT_BYTES]);
 
 #endif

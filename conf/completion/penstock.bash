@@ -15,6 +15,7 @@ _penstock_names()
 
     [[ $line =~ \ (-b\ *|--bootstrap-server[=\ ]\ *)([^\ ]+) ]] && at=(-b "${BASH_REMATCH[2]}")
     [[ $line =~ \ (-F\ *|--(command-)?config[=\ ]\ *)([^\ =]+)(\ |$) ]] && at+=(-F "${BASH_REMATCH[3]}")
+    [[ $line =~ \ --profile[=\ ]\ *([^\ ]+)\  ]] && at+=(--profile "${BASH_REMATCH[1]}")
     timeout 2 "$program" "$1" list -q "${at[@]}" 2>/dev/null | sed -E 's/ +[A-Za-z]*$//' # drop a group's state
 }
 
@@ -42,7 +43,7 @@ _penstock()
 
     case "$command ${COMP_WORDS[2]}" in
         "topics create" | "produce "* | "configs "* | "cluster "* | "perf "* | "dump "* | "recover "* | "certs "* | \
-            "acls "* | "quotas "* | "users add") ;;
+            "acls "* | "quotas "* | "profiles "* | "transactions "* | "users add") ;;
         "groups "*) names=groups ;;
         "users "*) names=users ;;
         *) names=topics ;;

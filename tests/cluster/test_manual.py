@@ -1,20 +1,26 @@
 #!/usr/bin/env python3
-"""The commands of broker/docs/clusters.md start a working cluster."""
+"""The commands of broker/docs/clusters.md start a cluster of three combined nodes, and its procedures work on it."""
+import glob
 import os
-import shlex
 
-import nodes
-from install import INSTALL, java
-from manual import Session, write
+import combined
+from install import tail
+from manual import Session
 
-TOOLS = {"storage": "kafka.tools.StorageTool", "leader-election": "org.apache.kafka.tools.LeaderElectionCommand"}
 
-INSTALL["java"]()
-session = Session("broker/docs/clusters.md", tester="tests/cluster/test_manual.py")
-# Kafka comes from Maven, without its scripts: these run the same classes.
-for name, main in TOOLS.items():
-    write(os.path.join(session.folder, "bin/kafka-%s.sh" % name), '#!/bin/sh\nexec %s "$@"\n' % shlex.join(java(main)), 0o700)
-write(os.path.join(session.folder, "bin/kafka-server-start.sh"),
-      '#!/bin/sh\n[ "$1" = -daemon ] || exit 2\n%s "$2" >controller.log 2>&1 &\n' % shlex.join(java("kafka.Kafka")), 0o700)
-session.run(seconds=3 * nodes.START_SECONDS)
+class ClusterSession(Session):
+    def install_wrappers(self) -> None:
+        super().install_wrappers()
+        with open(os.path.join(self.control, "defaults.properties"), "a") as f:
+            # with a longer session, a busy machine does not fence a broker in the middle of a procedure
+            f.writelines(line + "\n" for line in [*combined.controller_settings(), "broker.session.timeout.ms=9000"])
+
+
+session = ClusterSession("broker/docs/clusters.md", tester="tests/cluster/test_manual.py")
+try:
+    session.run(seconds=combined.START_SECONDS)
+except AssertionError:
+    for log in sorted(glob.glob(os.path.join(session.folder, "node*.log"))):
+        print(log, tail(log, 15))
+    raise
 print("ok")

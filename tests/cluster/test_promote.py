@@ -53,8 +53,7 @@ def everything_is_there() -> None:
 
 
 def features_can_rise() -> None:
-    cluster.tool("org.apache.kafka.tools.FeatureCommand", "--bootstrap-controller", cluster.servers(), "upgrade", "--feature",
-                 "metadata.version=30", "--feature", "eligible.leader.replicas.version=1")
+    assert "21 -> 30" in command(cluster.brokers[1], "cluster", "upgrade", "--execute")
     eventually(lambda: len(cluster.brokers[1].client().read_all("orders")) == len(RECORDS) + 1)
     cluster.brokers[1].stop()
     cluster.brokers[1].start()

@@ -76,6 +76,7 @@ LAYERS = {
     "client/consumer": "the consumer and its group membership",
     "client/cli/core": "the command line's flags, input and output",
     "client/cli/offline": "commands that work on data directories",
+    "client/cli/cluster": "commands that show and change a cluster's nodes and partitions",
     "client/cli": "the other commands",
 }
 

@@ -39,8 +39,8 @@ struct cli_syntax {
     const char *usage;    /* the help above the flags */
     const char *examples; /* the help below the flags */
     const struct cli_flag *flags;
-    size_t flag_count;            /* at most 64 */
-    const char *without;          /* letters of the common flags that the command rejects; NULL: none */
+    size_t flag_count;   /* at most 64 */
+    const char *without; /* letters of the common flags that the command rejects (P: --profile); NULL: none */
     const struct cli_verb *verbs; /* ends with a NULL name; NULL if the command has no verbs */
 };
 
@@ -71,10 +71,10 @@ struct cli_command {
 
 extern const struct cli_command cli_commands[]; /* ends with a NULL name */
 
-/* Parses the common flags (-b, -F, -X, -J, -q, -t, -h) into `cli`, and the command's own flags into `arg`.
- * Other arguments, and everything after "--", are collected in cli->argv. Returns CLI_OK if the command
- * should run; otherwise an error or the help has been printed. cli->config must be NULL or an existing
- * configuration, whose settings are kept. */
+/* Parses the common flags (-b, -F, --profile, -X, -J, -q, -t, -h) into `cli`, and the command's own flags
+ * into `arg`. Other arguments, and everything after "--", are collected in cli->argv. Returns CLI_OK if the
+ * command should run; otherwise an error or the help has been printed. cli->config must be NULL or an
+ * existing configuration, whose settings are kept. */
 int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg);
 /* Runs the verb that the first argument names, after checking its arguments and flags. */
 int cli_run_verb(struct cli *cli, void *arg);
@@ -92,7 +92,9 @@ bool cli_set_acks(void *cli, const char *acks);
  * an error. */
 bool cli_set_pair(struct cli *cli, const char *pair);
 bool cli_load_settings(struct cli *cli, const char *path);
-/* Returns whether -X or -F has set this key. */
+/* Applies a saved profile like a file.  Returns false after printing an error. */
+bool cli_load_profile(struct cli *cli, const char *name);
+/* Returns whether -X, -F or a profile has set this key. */
 bool cli_has_setting(const struct cli *cli, const char *key);
 void cli_forget_settings(struct cli *cli);
 /* Creates cli->client and waits for a broker to respond. Unless -q is given, a background thread then
@@ -168,6 +170,8 @@ int cli_du(int argc, char **argv);
 int cli_recover(int argc, char **argv);
 int cli_cluster(int argc, char **argv);
 int cli_partitions(int argc, char **argv);
+int cli_transactions(int argc, char **argv);
+int cli_profiles(int argc, char **argv);
 int cli_users(int argc, char **argv);
 int cli_acls(int argc, char **argv);
 int cli_quotas(int argc, char **argv);

@@ -1,6 +1,7 @@
 /* Parses a command line into flags, a verb and arguments. */
 #include "client/cli/core/cli.h"
 
+#include "client/cli/core/profile.h"
 #include "common/str.h"
 
 #include <stdlib.h>
@@ -32,6 +33,11 @@ static bool take_settings_file(void *cli, const char *path)
     return cli_load_settings(cli, path);
 }
 
+static bool take_profile(void *cli, const char *name)
+{
+    return cli_load_profile(cli, name);
+}
+
 static bool take_setting(void *cli, const char *pair)
 {
     return cli_set_pair(cli, pair);
@@ -47,10 +53,13 @@ static bool take_topic_word(void *arg, const char *topic)
 
 static const struct cli_flag common_flags[] = {
     {'b', "bootstrap-server", "HOST:PORT", CLI_CALL(take_broker), NULL,
-     "the broker (default: from -F, else $PENSTOCK_BROKER, else " DEFAULT_BROKER ")"},
+     "the broker (default: from -F or --profile, else $PENSTOCK_BROKER, else the current profile, "
+     "else " DEFAULT_BROKER ")"},
     {'F', "config", "FILE", CLI_CALL(take_settings_file), NULL,
      "a properties file with client settings, in Java's or kcat's format"},
     {'F', "command-config", "FILE", CLI_CALL(take_settings_file), NULL, NULL},
+    {0, "profile", "NAME", CLI_CALL(take_profile), NULL,
+     "the settings that penstock profiles has saved under this name"},
     {'X', "set", "KEY=VALUE", CLI_CALL(take_setting), NULL,
      "a client setting, by its Kafka name (linger.ms, acks, ...)"},
     {'J', "json", NULL, CLI_SWITCH(struct cli, json), NULL,
@@ -67,8 +76,16 @@ void cli_print_common_flags(FILE *out)
     cli_flags_print(common_flags, COMMON_FLAG_COUNT, out);
 }
 
+/* Lists of common flags write P for --profile, which has no letter because acls uses -P. */
+static char letter_of(const struct cli_flag *flag)
+{
+    return flag->letter != '\0' ? flag->letter : 'P';
+}
+
 static bool accepts_common(const struct cli_syntax *syntax, char letter)
 {
+    if (letter == 'P' && !accepts_common(syntax, 'F'))
+        return false;
     return syntax->without == NULL || strchr(syntax->without, letter) == NULL;
 }
 
@@ -80,7 +97,8 @@ static void print_command_help(const struct cli_syntax *syntax)
     for (const char *letter = "bFXJq"; *letter != '\0'; letter++)
         if (accepts_common(syntax, *letter))
             printf("-%c, ", *letter);
-    printf("-h   see penstock --help\n\nExamples:\n%s", syntax->examples);
+    printf("%s-h   see penstock --help\n\nExamples:\n%s", accepts_common(syntax, 'P') ? "--profile, " : "",
+           syntax->examples);
 }
 
 /* Finds a flag by its letter, or by its long name if the letter is 0. */
@@ -98,8 +116,9 @@ static const struct cli_flag *find_flag(const struct cli_flag *options, size_t c
 /* Returns CLI_OK, CLI_USAGE or CLI_HELP. */
 static int take_common(struct cli *cli, const struct cli_flag *flag, const char *value)
 {
-    if (!accepts_common(cli->syntax, flag->letter))
-        return cli_usage(cli, "-%c does not apply to this command", flag->letter);
+    if (!accepts_common(cli->syntax, letter_of(flag)))
+        return flag->letter == '\0' ? cli_usage(cli, "--%s does not apply to this command", flag->name)
+                                    : cli_usage(cli, "-%c does not apply to this command", flag->letter);
     if (!cli_flag_apply(cli, flag, value, cli))
         return CLI_USAGE;
     return cli->help ? CLI_HELP : CLI_OK;
@@ -111,14 +130,16 @@ struct flag_parser {
     void *arg;
     int argc;
     char **argv;
-    int at;            /* index of the current argument */
-    const char *round; /* letters of the common flags that this pass applies */
+    int at;             /* index of the current argument */
+    const char *round;  /* letters of the common flags that this pass applies */
+    bool skips_profile; /* a flag names the cluster, or asks for help */
 };
 
-/* The command line is parsed in three passes, so that -q is known before files are read, and flags
- * override a file wherever -F appears. The last pass also takes the arguments and the command's own flags. */
-static const char *const rounds[] = {"q", "F", "bXJth"};
-#define LAST_ROUND (rounds[2])
+/* The command line is parsed in several passes, so that -q is known before files are read, and so that flags
+ * override files, and files a profile, wherever they appear. The last pass also takes the arguments and the
+ * command's own flags. */
+static const char *const rounds[] = {"q", "P", "F", "bXJth"};
+#define LAST_ROUND (rounds[3])
 
 /* Parses one flag. `rest` is the remainder of its argument, or NULL or "" if there is none. Sets *ret_used
  * if the flag takes a value. Returns the same codes as take_common. */
@@ -140,7 +161,11 @@ static int read_option(struct flag_parser *parser, char letter, struct str name,
             return cli_usage(parser->cli, "option '%s' needs a value", parser->argv[parser->at]);
         value = parser->argv[++parser->at];
     }
-    if (is_common ? strchr(parser->round, option->letter) == NULL : parser->round != LAST_ROUND)
+    if (is_common &&
+        (strchr("bFPh", letter_of(option)) != NULL ||
+         (option->letter == 'X' && strncmp(value, "bootstrap.servers=", strlen("bootstrap.servers=")) == 0)))
+        parser->skips_profile = true;
+    if (is_common ? strchr(parser->round, letter_of(option)) == NULL : parser->round != LAST_ROUND)
         return CLI_OK;
     if (is_common)
         return take_common(parser->cli, option, value);
@@ -185,6 +210,20 @@ static int read_words(struct flag_parser *parser, const char *round)
     return result;
 }
 
+/* The default profile does not apply when the user names a cluster, so its credentials never go to another
+ * one. */
+static int load_default_profile(const struct flag_parser *parser)
+{
+    const char *name = getenv("PENSTOCK_PROFILE");
+    char current[PROFILE_NAME_BYTES];
+
+    if (parser->skips_profile || !accepts_common(parser->cli->syntax, 'P'))
+        return CLI_OK;
+    if (name == NULL && getenv("PENSTOCK_BROKER") == NULL && profile_current(current))
+        name = current;
+    return name == NULL || name[0] == '\0' || cli_load_profile(parser->cli, name) ? CLI_OK : CLI_USAGE;
+}
+
 int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg)
 {
     const char *broker = getenv("PENSTOCK_BROKER");
@@ -200,8 +239,11 @@ int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **
     if (accepts_common(syntax, 'b') &&
         !set_broker(cli, "PENSTOCK_BROKER", broker != NULL ? broker : DEFAULT_BROKER))
         return CLI_USAGE;
-    for (size_t i = 0; i < sizeof rounds / sizeof rounds[0] && result == CLI_OK; i++)
+    for (size_t i = 0; i < sizeof rounds / sizeof rounds[0] && result == CLI_OK; i++) {
         result = read_words(&parser, rounds[i]);
+        if (i == 0 && result == CLI_OK)
+            result = load_default_profile(&parser);
+    }
     if (result == CLI_HELP)
         print_command_help(syntax);
     return result;

@@ -1,5 +1,6 @@
-/* Client settings from the command line: single ones with -X, and files with -F. */
+/* Client settings from the command line: single ones with -X, files with -F, and profiles. */
 #include "client/cli/core/cli.h"
+#include "client/cli/core/profile.h"
 #include "client/cli/core/registry_settings.h"
 #include "common/auth/jaas.h"
 
@@ -9,6 +10,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define FILE_BYTES_MAX (1u << 20)
 
@@ -82,8 +84,9 @@ bool cli_set_acks(void *cli, const char *acks)
 bool cli_set_pair(struct cli *cli, const char *pair)
 {
     const char *equals = strchr(pair, '=');
+    char *key, number[UNITS_TEXT_BYTES];
+    const char *value;
     struct pst_error error;
-    char *key;
     bool set;
 
     if (equals == NULL || equals == pair) {
@@ -91,8 +94,13 @@ bool cli_set_pair(struct cli *cli, const char *pair)
         return false;
     }
     key = str_dup(str_of_bytes(pair, (size_t)(equals - pair)));
-    set = key != NULL && (cli_registry_set(key, str_of(equals + 1)) ||
-                          pst_config_set(cli->config, key, equals + 1, &error) == 0);
+    value = key == NULL ? "" : cli_setting_value(cli, key, equals + 1, number);
+    if (value == NULL) {
+        free(key);
+        return false;
+    }
+    set = key != NULL &&
+          (cli_registry_set(key, str_of(value)) || pst_config_set(cli->config, key, value, &error) == 0);
     if (!set)
         cli_error(cli, "-X: %s", key == NULL ? "out of memory" : error.text); /* the value may be secret */
     else
@@ -103,39 +111,85 @@ bool cli_set_pair(struct cli *cli, const char *pair)
 
 /* ---- files ---- */
 
-/* Returns whether the key matters only to Java applications. */
-static bool is_java_only_setting(const char *key)
-{
-    static const char *const beginnings[] = {"key.serializer",
-                                             "key.deserializer",
-                                             "value.serializer",
-                                             "value.deserializer",
-                                             "interceptor.",
-                                             "metric.",
-                                             "metrics.",
-                                             "client.dns.lookup",
-                                             "partitioner.",
-                                             "enable.metrics.push",
-                                             "internal.",
-                                             "log4j.",
-                                             "schema.registry.",
-                                             "basic.auth.",
-                                             "bearer.auth.",
-                                             "auto.register.schemas",
-                                             "use.latest.version",
-                                             "specific.avro.",
-                                             "key.subject.",
-                                             "value.subject.",
-                                             "max.poll.records",
-                                             "default.api.timeout.ms",
-                                             "exclude.internal.topics",
-                                             "metadata.max.idle.ms",
-                                             "metadata.recovery."};
+/* Keys that matter only to Java applications, or that only tune what works without them.  Ignoring them does
+ * not weaken a connection. */
+static const char *const harmless_keys[] = {"auto.include.jmx.reporter",
+                                            "auto.register.schemas",
+                                            "basic.auth.",
+                                            "bearer.auth.",
+                                            "client.dns.lookup",
+                                            "default.api.timeout.ms",
+                                            "enable.metrics.push",
+                                            "exclude.internal.topics",
+                                            "interceptor.",
+                                            "internal.",
+                                            "key.deserializer",
+                                            "key.serializer",
+                                            "key.subject.",
+                                            "log4j.",
+                                            "max.poll.records",
+                                            "metadata.max.idle.ms",
+                                            "metadata.recovery.",
+                                            "metric.",
+                                            "metrics.",
+                                            "partitioner.",
+                                            "sasl.kerberos.",
+                                            "sasl.login.connect.timeout.ms",
+                                            "sasl.login.read.timeout.ms",
+                                            "sasl.login.refresh.",
+                                            "sasl.login.retry.",
+                                            "schema.registry.",
+                                            "specific.avro.",
+                                            "ssl.keymanager.algorithm",
+                                            "use.latest.version",
+                                            "value.deserializer",
+                                            "value.serializer",
+                                            "value.subject.",
+                                            NULL};
 
-    for (size_t i = 0; i < sizeof beginnings / sizeof beginnings[0]; i++)
-        if (strncmp(key, beginnings[i], strlen(beginnings[i])) == 0)
+static const char *const security_keys[] = {"ssl.",
+                                            "sasl.",
+                                            "security.",
+                                            "enable.ssl.",
+                                            "enable.sasl.",
+                                            "https.",
+                                            "config.providers",
+                                            "schema.registry.ssl.",
+                                            NULL};
+
+static bool begins_with_any(const char *key, const char *const *beginnings)
+{
+    for (; *beginnings != NULL; beginnings++)
+        if (strncasecmp(key, *beginnings, strlen(*beginnings)) == 0)
             return true;
     return false;
+}
+
+/* Also accepts Java's defaults for TLS, which are what the library does. */
+static bool is_harmless_setting(const char *key, const char *value)
+{
+    if (strncmp(key, "schema.registry.ssl.", strlen("schema.registry.ssl.")) == 0 &&
+        strstr(key, "store.type") == NULL)
+        key += strlen("schema.registry.");
+    return begins_with_any(key, harmless_keys) || value[0] == '\0' ||
+           (strcmp(key, "ssl.protocol") == 0 &&
+            str_list_has(STR_LITERAL("TLS,TLSv1.2,TLSv1.3"), str_of(value))) ||
+           (strcmp(key, "ssl.trustmanager.algorithm") == 0 && strcmp(value, "PKIX") == 0);
+}
+
+/* Reports a key that the library does not know, even with -q if it is about security.  `text` is the
+ * library's message, which names the most similar key. */
+static void report_unknown_setting(const struct cli *cli, const char *path, unsigned line, const char *key,
+                                   const char *text)
+{
+    const char *guess = strstr(text, "did you mean ");
+
+    if (begins_with_any(key, security_keys) || strstr(key, "security.protocol") != NULL ||
+        (guess != NULL && begins_with_any(guess + strlen("did you mean "), security_keys)))
+        cli_error(cli, "%s:%u: %s; ignored, so the connection may be less secure than the file intends", path,
+                  line, text);
+    else if (!cli->quiet)
+        cli_error(cli, "%s:%u: %s; ignored", path, line, text);
 }
 
 struct settings_loader {
@@ -150,20 +204,20 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
     struct settings_loader *loading = arg;
     struct cli *cli = loading->cli;
     struct pst_error error;
-    char *text;
+    char *text = str_dup(option_trim(str_of(value))), number[UNITS_TEXT_BYTES];
+    const char *converted;
 
-    if (cli_registry_set(key, option_trim(str_of(value))) || is_java_only_setting(key))
-        return PST_OK;
-    text = str_dup(option_trim(str_of(value)));
     if (text == NULL)
         return PST_NOMEM;
-    if (pst_config_set(cli->config, key, text, &error) == 0) {
+    converted = units_convert_setting(key, text, number);
+    if (cli_registry_set(key, str_of(text)) ||
+        pst_config_set(cli->config, key, converted != NULL ? converted : text, &error) == 0) {
         loading->failed |= !remember_key(cli, key);
     } else if (pst_config_get(cli->config, key) != NULL) {
         cli_error(cli, "%s:%u: %s", loading->path, line, error.text);
         loading->failed = true;
-    } else if (!cli->quiet) {
-        cli_error(cli, "%s:%u: %s; ignored", loading->path, line, error.text);
+    } else if (!is_harmless_setting(key, text)) {
+        report_unknown_setting(cli, loading->path, line, key, error.text);
     }
     explicit_bzero(text, strlen(text));
     free(text);
@@ -193,4 +247,20 @@ bool cli_load_settings(struct cli *cli, const char *path)
     if (status != PST_OK)
         cli_error(cli, "-F %s: %s", path, pst_status_text(status));
     return status == PST_OK && !loading.failed;
+}
+
+bool cli_load_profile(struct cli *cli, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat info;
+
+    if (!profile_is_name(name) || !profile_path(name, PROFILE_SUFFIX, path) || stat(path, &info) != 0) {
+        cli_error(cli, "there is no profile '%s'; penstock profiles list shows the saved ones", name);
+        return false;
+    }
+    if ((info.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+        cli_error(cli, "other users have access to the profile; run chmod 600 %s", path);
+        return false;
+    }
+    return cli_load_settings(cli, path);
 }

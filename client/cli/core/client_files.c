@@ -6,12 +6,22 @@
 
 #define SETTINGS_BYTES_MAX 65536u
 
+void client_files_put_value(struct buf *to, struct str value)
+{
+    for (size_t i = 0; i < value.length; i++) {
+        char c = value.at[i];
+
+        if (c == '\\' || c == '\n' || c == '\r' || (c == ' ' && i == 0))
+            buf_put_u8(to, '\\');
+        buf_put_u8(to, (uint8_t)(c == '\n' ? 'n' : c == '\r' ? 'r' : c));
+    }
+    buf_put_u8(to, '\n');
+}
+
 void client_files_put_property(struct buf *to, const char *key, const char *value)
 {
     buf_printf(to, "%s=", key);
-    for (; *value != '\0'; value++)
-        buf_printf(to, *value == '\\' ? "\\\\" : "%c", *value);
-    buf_put_u8(to, '\n');
+    client_files_put_value(to, str_of(value));
 }
 
 static const char *protocol_of(const struct client_files *files)

@@ -24,5 +24,7 @@ bool client_files_write(const struct out_dir *dir, const struct client_files *fi
 
 /* Appends KEY=VALUE, escaped for Java. */
 void client_files_put_property(struct buf *to, const char *key, const char *value);
+/* Appends only the value and the end of the line. */
+void client_files_put_value(struct buf *to, struct str value);
 
 #endif

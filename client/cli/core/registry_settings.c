@@ -34,6 +34,14 @@ bool cli_registry_set(const char *key, struct str value)
     return false;
 }
 
+const char *cli_registry_key(size_t index, const char **ret_value)
+{
+    if (index >= sizeof registry_keys / sizeof registry_keys[0])
+        return NULL;
+    *ret_value = *registry_keys[index].value;
+    return registry_keys[index].key;
+}
+
 const struct registry_settings *cli_registry_settings(void)
 {
     return &settings;

@@ -7,6 +7,9 @@
 
 /* Keeps a copy of the value. Returns false if the key is not one of the registry's, or if out of memory. */
 bool cli_registry_set(const char *key, struct str value);
+/* Returns the key at `index` (0, 1, ...) and sets *ret_value to its value or NULL. Returns NULL after the
+ * last. */
+const char *cli_registry_key(size_t index, const char **ret_value);
 /* The strings stay valid until the next cli_registry_set. */
 const struct registry_settings *cli_registry_settings(void);
 

@@ -1,11 +1,10 @@
 #include "client/cli/core/when.h"
 
 #include "common/os/clock.h"
+#include "common/text/iso_duration.h"
 #include "common/text/units.h"
 
 #include <time.h>
-
-#define DAY_MS        (24 * 3600 * INT64_C(1000))
 
 /* March 1973 and the year 9999. A number outside this range is probably seconds, microseconds, nanoseconds
  * or a date without dashes. 0 is accepted as the beginning of time. */
@@ -104,44 +103,5 @@ bool when_parse(const char *text, int64_t *ret_ms)
 
 bool when_parse_duration(const char *text, int64_t *ret_ms)
 {
-    static const struct {
-        char letter;
-        bool is_clock;
-        int64_t ms;
-    } units[] = {{'W', false, 7 * DAY_MS},
-                 {'D', false, DAY_MS},
-                 {'H', true, 3600000},
-                 {'M', true, 60000},
-                 {'S', true, 1000}};
-    const char *at = text;
-    bool clock = false, any = false;
-    int64_t total = 0;
-    size_t unit = 0;
-
-    if (!skip(&at, 'P'))
-        return units_parse_duration(str_of(text), ret_ms);
-    while (*at != '\0') {
-        int64_t number = 0, thousandths = 0, scale = 100;
-        bool digits = false;
-
-        if (!clock && skip(&at, 'T')) {
-            clock = true;
-            any = false;
-            continue;
-        }
-        for (; *at >= '0' && *at <= '9' && number < INT64_C(100000000); ++at, digits = true)
-            number = number * 10 + (*at - '0');
-        if (digits && skip(&at, '.'))
-            for (; *at >= '0' && *at <= '9'; ++at, scale /= 10)
-                thousandths += (*at - '0') * scale;
-        while (unit < 5 && (units[unit].letter != *at || units[unit].is_clock != clock))
-            unit++;
-        if (!digits || unit == 5 || (scale != 100 && *at != 'S'))
-            return false;
-        total += number * units[unit++].ms + thousandths;
-        any = true;
-        at++;
-    }
-    *ret_ms = total;
-    return any;
+    return text[0] == 'P' ? iso_duration_parse(text, ret_ms) : units_parse_duration(str_of(text), ret_ms);
 }

@@ -2,6 +2,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
+#include "client/cli/offline/promote_steps.h"
 
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/log_dir.h"
@@ -21,7 +22,8 @@
 
 struct promotion {
     const struct cli *cli;
-    const char *controllers;
+    const struct promote_request *request;
+    struct promote_steps steps;
     struct ownership ownership;
     struct log_dir *dir; /* locked, so that no broker can start meanwhile */
     const struct metadata_image *image;
@@ -122,6 +124,33 @@ static bool read_promoted(struct promotion *promotion, const char *directory)
     return status == PST_OK;
 }
 
+/* The node's last registration tells its port, and whether it is secured.  Returns false after printing an
+ * error. */
+static bool plan_promotion_steps(struct promotion *promotion)
+{
+    const struct promote_request *request = promotion->request;
+    const struct meta_properties *meta = log_dir_meta(promotion->dir);
+    const struct metadata_broker *broker = metadata_broker_find(promotion->image, meta->node_id);
+    struct promote_steps *steps = &promotion->steps;
+
+    steps->cluster_id = meta->cluster_id;
+    steps->controllers = request->controllers;
+    steps->certs = request->certs;
+    steps->has_transactions =
+        metadata_topic_find(promotion->image, STR_LITERAL("__transaction_state")) != NULL;
+    steps->has_share_state =
+        metadata_topic_find(promotion->image, STR_LITERAL("__share_group_state")) != NULL;
+    for (unsigned i = 0; i < broker->endpoint_count; i++)
+        steps->is_secured |= broker->endpoints[i].security_protocol != 0; /* Kafka's id of PLAINTEXT */
+    if (!node_list_parse(promotion->cli, request->nodes != NULL ? request->nodes : "host1,host2,host3",
+                         meta->node_id, broker->endpoint_count > 0 ? broker->endpoints[0].port : 9092,
+                         &steps->nodes))
+        return false;
+    if (steps->nodes.at[0].id != meta->node_id)
+        cli_error(promotion->cli, "--nodes must begin with this node, whose id is %d", meta->node_id);
+    return steps->nodes.at[0].id == meta->node_id;
+}
+
 /* ---- writing ---- */
 
 static bool write_promoted(const struct promotion *promotion, const char *directory)
@@ -149,32 +178,20 @@ static bool write_promoted(const struct promotion *promotion, const char *direct
 
 static void print_promotion_steps(const struct promotion *promotion, bool dry_run)
 {
-    const struct meta_properties *meta = log_dir_meta(promotion->dir);
-    const char *controllers = promotion->controllers != NULL ? promotion->controllers : "HOST:PORT,...";
-
     cli_printf(stdout, "%s %s: %zu topics with %zu partitions, users, ACLs, quotas and settings\n",
                dry_run ? "would write" : "wrote", promotion->file, metadata_topic_count(promotion->image),
                metadata_partition_total(promotion->image));
     cli_printf(stdout, "%s %s to %s\n", dry_run ? "would move" : "moved", promotion->log, promotion->kept);
-    printf("\nThen:\n"
-           "1. On each controller, whose node.id must not be %d and whose metadata directory is empty:\n"
-           "     kafka-storage.sh format --cluster-id %s --config controller.properties\n"
-           "     cp " BOOTSTRAP_FILE
-           " METADATA_LOG_DIR/     (the same file on all; replace the existing one)\n"
-           "     kafka-server-start.sh controller.properties\n"
-           "2. Start this broker with the same node.id and log.dirs, and\n"
-           "     process.roles=broker\n"
-           "     controller.quorum.bootstrap.servers=%s\n"
-           "3. Once it is running, enable the features that the controllers support:\n"
-           "     kafka-features.sh --bootstrap-controller HOST:PORT upgrade --feature metadata.version=LEVEL "
-           "--feature eligible.leader.replicas.version=1\n"
-           "   LEVEL is the highest that \"kafka-features.sh describe\" shows, at most %d. Leave the second "
-           "feature out before Kafka 4.0.\n"
-           "4. Start more brokers, and give topics more replicas with kafka-reassign-partitions.sh.\n"
-           "\n"
-           "To undo this before step 2: rm -r %s && mv %s %s\n",
-           meta->node_id, meta->cluster_id, controllers, METADATA_VERSION_MAX, promotion->log,
-           promotion->kept, promotion->log);
+    if (promotion->request->nodes == NULL && promotion->request->controllers == NULL)
+        puts("In these steps, host1 to host3 stand for your machines; --nodes names them.");
+    promote_steps_print(&promotion->steps);
+    printf("\nTo undo this before step 2: rm -r");
+    promote_steps_print_word(promotion->log);
+    promote_steps_print_word(promotion->file);
+    printf(" && mv");
+    promote_steps_print_word(promotion->kept);
+    promote_steps_print_word(promotion->log);
+    putchar('\n');
 }
 
 static void print_promotion_json(const struct promotion *promotion, bool dry_run)
@@ -192,9 +209,10 @@ static void print_promotion_json(const struct promotion *promotion, bool dry_run
     json_line_end(stdout);
 }
 
-int promote_directory(const struct cli *cli, const char *directory, const char *controllers, bool dry_run)
+int promote_directory(const struct cli *cli, const char *directory, const struct promote_request *request)
 {
-    struct promotion promotion = {.cli = cli, .controllers = controllers};
+    struct promotion promotion = {.cli = cli, .request = request};
+    bool dry_run = request->dry_run;
     char *path;
     int code = CLI_FAILED;
 
@@ -213,7 +231,7 @@ int promote_directory(const struct cli *cli, const char *directory, const char *
     promotion.file = join_text(path, "/" BOOTSTRAP_FILE);
     if (promotion.log != NULL && promotion.kept != NULL && promotion.file != NULL && may_promote(cli, path) &&
         open_promoted(&promotion, path) && read_promoted(&promotion, path) &&
-        (dry_run || write_promoted(&promotion, path))) {
+        plan_promotion_steps(&promotion) && (dry_run || write_promoted(&promotion, path))) {
         if (cli->json)
             print_promotion_json(&promotion, dry_run);
         else if (!cli->quiet)

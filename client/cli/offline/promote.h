@@ -1,11 +1,16 @@
-/* penstock cluster promote: prepares a standalone broker, with all its metadata, to join KRaft
- * controllers. */
+/* penstock cluster promote: prepares the data directory of a stopped standalone broker to found a cluster. */
 #ifndef PENSTOCK_CLIENT_CLI_OFFLINE_PROMOTE_H
 #define PENSTOCK_CLIENT_CLI_OFFLINE_PROMOTE_H
 
 #include "client/cli/core/cli.h"
 
-/* `controllers` is the address list for the printed steps, or NULL. Returns the exit status. */
-int promote_directory(const struct cli *cli, const char *directory, const char *controllers, bool dry_run);
+/* The strings are the flags of the same names.  They only shape the printed steps, and may be NULL. */
+struct promote_request {
+    const char *nodes, *certs, *controllers;
+    bool dry_run;
+};
+
+/* Returns the exit status. */
+int promote_directory(const struct cli *cli, const char *directory, const struct promote_request *request);
 
 #endif

@@ -67,5 +67,28 @@ def replace_keeps_listeners_that_were_edited():
     assert done.returncode == 0 and "advertised.listeners" in done.stderr and path.read_text() == before, done
 
 
-run(files_go_to_the_directory_that_was_opened, replace_keeps_the_settings_that_no_flag_changes,
+
+def the_nodes_of_a_cluster_share_an_id_and_keep_their_files():
+    folder = os.path.join(TMP, "nodes")
+
+    def run_certs(*words):
+        return subprocess.run([os.path.join(BUILD, "penstock"), "certs", folder, *words], capture_output=True, timeout=60).returncode
+
+    def settings(node):
+        with open(os.path.join(folder, "node%d.properties" % node)) as f:
+            assert os.fstat(f.fileno()).st_mode & 0o077 == 0
+            return dict(line.rstrip("\n").split("=", 1) for line in f if line[0] not in "#\n")
+
+    for nodes in "a,b", "a,b,a", "a,b,1@c", "a,b,c d", "a,b,c:65534", "a,b,", "a,b,x@c", "a,b,c;d":
+        assert run_certs("--nodes", nodes) == 1 and not os.path.exists(folder), nodes
+    assert run_certs("--nodes", "a,b,[::1]:7000", "--user", "admin") == 0
+    first = settings(1)
+    assert first["controller.quorum.voters"] == "1@a:9094,2@b:9094,3@[::1]:7001" and first["super.users"] == "User:node@penstock;User:admin"
+    assert run_certs("--nodes", "a,b,[::1]:7000,9@d", "--replace") == 0 and settings(1) == first
+    assert (settings(9)["process.roles"], settings(9)["penstock.cluster.id"]) == ("broker", first["penstock.cluster.id"])
+    assert "penstock.scram.initial.users" in first and "penstock.scram.initial.users" not in settings(9)
+    assert run_certs("--nodes", "a,b,c", "--user", "other") == 1
+
+
+run(the_nodes_of_a_cluster_share_an_id_and_keep_their_files, files_go_to_the_directory_that_was_opened, replace_keeps_the_settings_that_no_flag_changes,
     replace_keeps_listeners_that_were_edited)

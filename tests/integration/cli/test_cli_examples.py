@@ -8,7 +8,8 @@ PLACE = os.path.join(TMP, "place")  # the user's working directory
 broker = Broker("examples", ["group.initial.rebalance.delay.ms=0", "super.users=User:ANONYMOUS",
                              "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
 ADDRESS = "127.0.0.1:%d" % broker.port
-ENVIRONMENT = dict(os.environ, PENSTOCK_BROKER=ADDRESS, PATH=PLACE + ":" + os.environ["PATH"])
+ENVIRONMENT = dict(os.environ, PENSTOCK_BROKER=ADDRESS, XDG_CONFIG_HOME=os.path.abspath(os.path.join(TMP, "config")),
+                   PATH=PLACE + ":" + os.environ["PATH"])
 
 
 def shell(line):

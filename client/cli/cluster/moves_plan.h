@@ -1,8 +1,8 @@
-/* Plans and shows which replicas move, with core/placement.h.  Changes nothing in the cluster. */
-#ifndef PENSTOCK_CLIENT_CLI_MOVES_PLAN_H
-#define PENSTOCK_CLIENT_CLI_MOVES_PLAN_H
+/* Plans and shows which replicas move, with placement.h.  Changes nothing in the cluster. */
+#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_MOVES_PLAN_H
+#define PENSTOCK_CLIENT_CLI_CLUSTER_MOVES_PLAN_H
 
-#include "client/cli/layout.h"
+#include "client/cli/cluster/layout.h"
 
 /* What should hold for the selected partitions afterwards.  Every field may be zero. */
 struct move_goal {

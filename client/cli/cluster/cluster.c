@@ -1,7 +1,7 @@
 /* penstock cluster: the flags and verbs, and ping, describe and api-versions. */
-#include "client/cli/cluster_members.h"
-#include "client/cli/cluster_settings.h"
-#include "client/cli/cluster_status.h"
+#include "client/cli/cluster/cluster_members.h"
+#include "client/cli/cluster/cluster_settings.h"
+#include "client/cli/cluster/cluster_status.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -40,12 +40,13 @@ static const char usage[] =
     "promote prepares the data directory of a stopped standalone broker to found a cluster, with all its\n"
     "topics, users and settings, and prints the next steps.\n";
 
-static const char examples[] = "  penstock cluster status -b 127.0.0.1:9092\n"
-                               "  penstock cluster quorum\n"
-                               "  penstock cluster drain 4 --throttle 50MB --execute\n"
-                               "  penstock cluster defaults log.retention.ms=30d --execute\n"
-                               "  penstock cluster promote -n /var/lib/penstock\n"
-                               "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n";
+static const char examples[] =
+    "  penstock cluster status -b 127.0.0.1:9092\n"
+    "  penstock cluster quorum\n"
+    "  penstock cluster drain 4 --throttle 50MB --execute\n"
+    "  penstock cluster defaults log.retention.ms=30d --execute\n"
+    "  penstock cluster promote -n /var/lib/penstock --nodes kafka-1,kafka-2,kafka-3\n"
+    "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n";
 
 static int ping(void *arg)
 {
@@ -145,10 +146,10 @@ static int run_cluster_status(void *arg)
 
 struct cluster_command {
     struct cli cli;
-    const char *controllers;
+    struct promote_request promote;
     const char *directory_id;
     int64_t throttle_bytes;
-    bool dry_run, execute;
+    bool execute;
 };
 
 static const struct cli_flag flags[] = {
@@ -158,17 +159,21 @@ static const struct cli_flag flags[] = {
      "the most that a broker copies per second, such as 50MB"},
     {0, "directory-id", "UUID", CLI_TEXT(struct cluster_command, directory_id), "add-voter",
      "chooses among observers with the same ID"},
-    {'n', "dry-run", NULL, CLI_SWITCH(struct cluster_command, dry_run), "promote",
+    {'n', "dry-run", NULL, CLI_SWITCH(struct cluster_command, promote.dry_run), "promote",
      "show what would be done and change nothing"},
-    {0, "controllers", "LIST", CLI_TEXT(struct cluster_command, controllers), "promote",
-     "the controllers' addresses (HOST:PORT,...) to use in the printed steps"},
+    {0, "nodes", "HOST,...", CLI_TEXT(struct cluster_command, promote.nodes), "promote",
+     "the cluster's machines for the printed steps, this one first; each is [ID@]HOST[:PORT]"},
+    {0, "certs", "DIRECTORY", CLI_TEXT(struct cluster_command, promote.certs), "promote",
+     "where penstock certs has written a secured node's files"},
+    {0, "controllers", "LIST", CLI_TEXT(struct cluster_command, promote.controllers), "promote",
+     "print the steps for external controllers at these addresses (HOST:PORT,...)"},
 };
 
 static int promote(void *arg)
 {
     const struct cluster_command *command = arg;
 
-    return promote_directory(&command->cli, command->cli.argv[1], command->controllers, command->dry_run);
+    return promote_directory(&command->cli, command->cli.argv[1], &command->promote);
 }
 
 static int run_quorum(void *arg)

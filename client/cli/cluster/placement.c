@@ -1,7 +1,7 @@
 /* The planner first drops the replicas that must go, then adds the missing ones to the emptiest brokers, and
  * then moves replicas from the fullest to the emptiest broker for as long as the racks allow that.  Last, it
  * reorders the replicas to balance the preferred leaders, which copies no data. */
-#include "client/cli/core/placement.h"
+#include "client/cli/cluster/placement.h"
 
 #include "common/arena.h"
 

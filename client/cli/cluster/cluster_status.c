@@ -1,4 +1,4 @@
-#include "client/cli/cluster_status.h"
+#include "client/cli/cluster/cluster_status.h"
 
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"

@@ -1,5 +1,5 @@
 /* penstock partitions: moves replicas between brokers, and elects leaders. */
-#include "client/cli/moves.h"
+#include "client/cli/cluster/moves.h"
 
 #define IDS_MAX 256
 

@@ -1,5 +1,5 @@
 /* Properties of the planner on random clusters.  A failure names its seed. */
-#include "client/cli/core/placement.h"
+#include "client/cli/cluster/placement.h"
 
 #include "common/random.h"
 

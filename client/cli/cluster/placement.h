@@ -9,8 +9,8 @@
  * 5. Each topic is spread evenly over the brokers.
  *
  * Any thread. */
-#ifndef PENSTOCK_CLIENT_CLI_CORE_PLACEMENT_H
-#define PENSTOCK_CLIENT_CLI_CORE_PLACEMENT_H
+#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_PLACEMENT_H
+#define PENSTOCK_CLIENT_CLI_CLUSTER_PLACEMENT_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,9 +1,9 @@
-#include "client/cli/moves_plan.h"
+#include "client/cli/cluster/moves_plan.h"
 
+#include "client/cli/cluster/placement.h"
+#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
-#include "client/cli/core/placement.h"
 #include "client/cli/core/print.h"
-#include "client/cli/topic_settings.h"
 #include "common/text/units.h"
 
 #include <inttypes.h>

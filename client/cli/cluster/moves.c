@@ -1,8 +1,8 @@
-#include "client/cli/moves.h"
+#include "client/cli/cluster/moves.h"
 
+#include "client/cli/cluster/moves_throttle.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "client/cli/moves_throttle.h"
 #include "common/text/units.h"
 #include "protocol/error_codes.h"
 

@@ -1,6 +1,6 @@
 /* A snapshot of where a cluster's partitions are, for the commands that show or move them.  Main thread. */
-#ifndef PENSTOCK_CLIENT_CLI_LAYOUT_H
-#define PENSTOCK_CLIENT_CLI_LAYOUT_H
+#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_LAYOUT_H
+#define PENSTOCK_CLIENT_CLI_CLUSTER_LAYOUT_H
 
 #include "client/cli/core/cli.h"
 #include "common/arena.h"

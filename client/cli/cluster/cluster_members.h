@@ -1,8 +1,8 @@
 /* penstock cluster quorum, add-voter, remove-voter, drain and remove.
  *
  * The functions connect, take their arguments from cli->argv after the verb, and return the exit status. */
-#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_MEMBERS_H
-#define PENSTOCK_CLIENT_CLI_CLUSTER_MEMBERS_H
+#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_CLUSTER_MEMBERS_H
+#define PENSTOCK_CLIENT_CLI_CLUSTER_CLUSTER_MEMBERS_H
 
 #include "client/cli/core/cli.h"
 

@@ -1,14 +1,16 @@
-#include "client/cli/cluster_settings.h"
+#include "client/cli/cluster/cluster_settings.h"
 
+#include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "client/cli/topic_settings.h"
 #include "common/text/units.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
 
-#define DEFAULTS_MAX     64
+#define DEFAULTS_MAX 64
+#define KRAFT_VERSION                                                                                        \
+    "kraft.version" /* raising it needs other settings on the controllers, so it is left alone */
 #define METADATA_VERSION "metadata.version"
 
 /* ---- defaults ---- */
@@ -158,6 +160,11 @@ static int raise_feature(const struct cli *cli, const struct pst_feature *featur
 static void print_feature_level(const struct cli *cli, const struct pst_feature *feature, int level,
                                 const char *reason)
 {
+    static const char preamble[] =
+        "The update failed for all features since the following feature had an error: ";
+
+    if (reason != NULL && strncmp(reason, preamble, strlen(preamble)) == 0)
+        reason += strlen(preamble);
     if (cli->json) {
         struct buf *json = json_line_begin();
 
@@ -170,7 +177,8 @@ static void print_feature_level(const struct cli *cli, const struct pst_feature 
         cli_printf(stdout, "%-34s %d -> %d\n", feature->name, feature->level, level);
     } else {
         cli_printf(stdout, "%-34s %d%s%s\n", feature->name, level,
-                   reason != NULL ? "  no higher level yet: " : "", reason != NULL ? reason : "");
+                   reason != NULL ? "  the controllers refuse a higher level: " : "",
+                   reason != NULL ? reason : "");
     }
 }
 
@@ -184,7 +192,8 @@ static int upgrade_features(const struct cli *cli, const struct pst_feature *fea
             struct pst_error refusal = {0};
             int level;
 
-            if ((strcmp(features[i].name, METADATA_VERSION) == 0) != (pass == 0))
+            if ((strcmp(features[i].name, METADATA_VERSION) == 0) != (pass == 0) ||
+                strcmp(features[i].name, KRAFT_VERSION) == 0)
                 continue;
             level = raise_feature(cli, &features[i], execute, &refusal);
             if (level < 0)

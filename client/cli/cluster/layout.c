@@ -1,11 +1,11 @@
-#include "client/cli/layout.h"
+#include "client/cli/cluster/layout.h"
 
 #include "common/text/json_writer.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
 
-#define SIZES_MS 10000 /* a broker that hangs costs only the sizes */
+#define SIZES_MS 5000 /* a broker that hangs costs only the sizes */
 
 bool broker_ids_has(struct broker_ids ids, int32_t id)
 {

@@ -3,10 +3,10 @@
  *
  * The lists are set first and removed last, so they show a later run that a throttle is left over.  A list
  * that is "*" and a cluster-wide rate belong to the operator, and are never changed. */
-#ifndef PENSTOCK_CLIENT_CLI_MOVES_THROTTLE_H
-#define PENSTOCK_CLIENT_CLI_MOVES_THROTTLE_H
+#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_MOVES_THROTTLE_H
+#define PENSTOCK_CLIENT_CLI_CLUSTER_MOVES_THROTTLE_H
 
-#include "client/cli/layout.h"
+#include "client/cli/cluster/layout.h"
 
 /* All three return false after printing an error. */
 

@@ -1,6 +1,6 @@
 /* penstock cluster status: reports the health of a cluster. */
-#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_STATUS_H
-#define PENSTOCK_CLIENT_CLI_CLUSTER_STATUS_H
+#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_CLUSTER_STATUS_H
+#define PENSTOCK_CLIENT_CLI_CLUSTER_CLUSTER_STATUS_H
 
 #include "client/cli/core/cli.h"
 #include "protocol/health_report.h"

@@ -1,8 +1,8 @@
-#include "client/cli/cluster_members.h"
+#include "client/cli/cluster/cluster_members.h"
 
+#include "client/cli/cluster/moves.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
-#include "client/cli/moves.h"
 #include "common/text/units.h"
 #include "common/uuid.h"
 #include "protocol/error_codes.h"

@@ -2,10 +2,10 @@
  * later run can wait for it or cancel it.  Main thread.
  *
  * The functions connect, and return the exit status. */
-#ifndef PENSTOCK_CLIENT_CLI_MOVES_H
-#define PENSTOCK_CLIENT_CLI_MOVES_H
+#ifndef PENSTOCK_CLIENT_CLI_CLUSTER_MOVES_H
+#define PENSTOCK_CLIENT_CLI_CLUSTER_MOVES_H
 
-#include "client/cli/moves_plan.h"
+#include "client/cli/cluster/moves_plan.h"
 
 struct move_request {
     struct cli *cli;

@@ -1,0 +1,182 @@
+#!/usr/bin/env python3
+"""The steps that penstock cluster promote prints turn a plain and a secured node into three combined nodes.
+
+A new cluster from the files of penstock certs --nodes works too, and takes a fourth node."""
+import json
+import os
+import re
+import shlex
+import socket
+import ssl
+import subprocess
+import sys
+
+import combined
+from nodes import RESERVED, eventually, free_ports
+from penstock import BUILD, TMP, Broker, run
+
+SECONDS = 300
+PROGRAM = os.path.join(BUILD, "penstock")
+LINES = ["record %d" % number for number in range(100)]
+SMALL = ["penstock.http.listener=", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0"]
+
+
+def free_port_range() -> int:
+    """Returns the first of three consecutive ports, which stay reserved."""
+    while True:
+        (port,) = free_ports(1)
+        try:
+            for offset in 1, 2:
+                RESERVED.append(socket.socket())
+                RESERVED[-1].bind(("127.0.0.1", port + offset))  # without SO_REUSEADDR, so that a reserved port is refused
+                RESERVED[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            return port
+        except OSError:
+            continue
+
+
+class FileNode(combined.CombinedNode):
+    """A node with the settings of a file, except for its data directory and what a test needs."""
+
+    def __init__(self, name: str, node_id: int, file: str) -> None:
+        Broker.__init__(self, "%s%d" % (name, node_id), [*SMALL, *combined.controller_settings()])
+        self.node_id, self.file = node_id, file
+
+    def command(self, port: int = 0) -> list[str]:
+        settings = ["log.dirs=" + self.dir, *self.settings]
+        return [os.path.join(BUILD, "penstockd"), "-c", self.file, *(word for line in settings for word in ("--set", line))]
+
+
+class Site:
+    def __init__(self, name: str) -> None:
+        self.name, self.folder = name, os.path.join(os.path.realpath(TMP), name + " files")
+        self.ports = [free_port_range() for _ in range(4)]
+        self.nodes: list[FileNode] = []
+        self.login = ["-b", "127.0.0.1:%d" % self.ports[0]]
+        os.mkdir(self.folder)
+
+    def hosts(self, count: int = 3) -> str:
+        return ",".join("127.0.0.1:%d" % port for port in self.ports[:count])
+
+    def path(self, name: str) -> str:
+        return os.path.join(self.folder, name)
+
+    def start(self, files: dict[int, str]) -> list[FileNode]:
+        started = [FileNode(self.name, node_id, file).launch() for node_id, file in files.items()]
+        self.nodes += started
+        return [node.wait_until_ready() for node in started]
+
+    def ask(self, *words: str, text: str = "") -> str:
+        return offline(*words, *self.login, text=text)
+
+    def objects(self, *words: str) -> list[dict]:
+        return [json.loads(line) for line in self.ask(*words, "-J").splitlines()]
+
+    def wait_for_nodes(self, brokers: int) -> None:
+        eventually(lambda: len(self.objects("cluster", "describe")) == brokers and
+                   sum(row["role"] != "observer" for row in self.objects("cluster", "quorum")) == 3, SECONDS, "all nodes")
+
+    def __enter__(self) -> "Site":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for node in self.nodes:
+            node.kill()
+
+
+def offline(*words: str, text: str = "") -> str:
+    done = subprocess.run([PROGRAM, *words], input=text, text=True, capture_output=True, timeout=SECONDS)
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+def printed_lines(steps: str, number: int) -> list[list[str]]:
+    """Returns the groups of indented lines in one step."""
+    step = re.search(r"^%d\. .*?(?=^\d\. |^$)" % number, steps, re.M | re.S)[0]
+    return [[line.strip() for line in group.splitlines()] for group in re.findall(r"(?:^ {5}.*\n)+", step, re.M)]
+
+
+def fill_and_promote(site: Site, file: str, *flags: str) -> str:
+    (node,) = site.start({1: file})
+    site.ask("topics", "create", "orders", "-p", "3")
+    site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="\n".join(LINES))
+    site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e")
+    node.stop()
+    return offline("cluster", "promote", node.dir, "--nodes", site.hosts(), *flags)
+
+
+def finish_and_lose_the_first_node(site: Site, steps: str) -> None:
+    site.wait_for_nodes(3)
+    for line in printed_lines(steps, 3)[0]:
+        site.ask(*shlex.split(line)[1:])
+
+    def is_replicated() -> bool:
+        topics = site.objects("topics", "describe")
+        assert {"orders", "__consumer_offsets", "__transaction_state"} <= {topic["topic"] for topic in topics}
+        return all(topic["settings"]["min.insync.replicas"] == "2" and all(len(part["isr"]) == 3 for part in topic["partitions"]) for topic in topics)
+    eventually(is_replicated, SECONDS)
+    site.nodes[-3].kill()
+    site.login += ["-b", "127.0.0.1:%d" % site.ports[1]]
+    eventually(lambda: len(site.objects("cluster", "describe")) == 2, SECONDS, "the failover")
+    site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="later")
+    eventually(lambda: sorted(site.ask("consume", "orders", "-o", "beginning", "-e").splitlines()) == sorted([*LINES, "later"]), SECONDS)
+    assert site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e") == "later\n"
+
+
+def a_plain_node_becomes_a_cluster() -> None:
+    with Site("plain") as site:
+        old = ["listeners=PLAINTEXT://127.0.0.1:%d" % site.ports[0], "offsets.topic.replication.factor=1"]
+
+        def write_settings(node_id: int, lines: list[str]) -> str:
+            with open(site.path("%d.properties" % node_id), "w") as f:
+                f.write("\n".join(old + lines) + "\n")
+            return f.name
+        steps = fill_and_promote(site, write_settings(1, []))
+        shared, *own = printed_lines(steps, 1)
+        site.start({node_id: write_settings(node_id, shared + lines) for node_id, lines in enumerate(own, 1)})
+        finish_and_lose_the_first_node(site, steps)
+
+
+def a_secured_node_becomes_a_cluster() -> None:
+    with Site("secured") as site:
+        offline("certs", site.folder, "--user", "admin", "--host", "127.0.0.1", "--port", str(site.ports[0]), "--data", os.path.join(TMP, "secured1"))
+        site.login = ["-F", site.path("admin.properties")]
+        with open(site.path("broker.properties")) as old, open(site.path("loopback.properties"), "w") as new:
+            new.write(old.read().replace("://:", "://127.0.0.1:"))
+        steps = fill_and_promote(site, new.name, "--certs", site.folder)
+        offline(*shlex.split(printed_lines(steps, 1)[0][0])[1:])
+        site.start({node_id: shlex.split(line)[2] for node_id, line in enumerate(printed_lines(steps, 2)[0], 1)})
+        finish_and_lose_the_first_node(site, steps)
+
+
+def responds_without_a_certificate(site: Site, port: int) -> bool:
+    context = ssl.create_default_context(cafile=site.path("ca.pem"))
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    try:
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), SECONDS), server_hostname="127.0.0.1") as connection:
+            connection.sendall(bytes.fromhex("0000000a" "0012" "0000" "00000001" "ffff"))  # ApiVersions
+            return connection.recv(4) != b""
+    except (ssl.SSLError, ConnectionResetError, BrokenPipeError):
+        return False
+
+
+def a_new_secured_cluster_admits_only_its_own() -> None:
+    with Site("new") as site:
+        offline("certs", site.folder, "--user", "admin", "--nodes", site.hosts())
+        site.login = ["-F", site.path("admin.properties")]
+        site.start({node_id: site.path("node%d.properties" % node_id) for node_id in (1, 2, 3)})
+        offline("certs", site.folder, "--nodes", site.hosts(4))
+        site.start({4: site.path("node4.properties")})
+        site.wait_for_nodes(4)
+        site.ask("topics", "create", "orders", "-r", "4")
+        site.ask("produce", "-t", "orders", text="hello")
+        assert [responds_without_a_certificate(site, site.ports[0] + offset) for offset in range(3)] == [True, False, False]
+
+        site.ask("users", "add", "ann", text="a long password\n")
+        ann = [PROGRAM, "cluster", "remove-voter", "3", "--execute", *site.login, "-X",
+               'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="a long password";']
+        eventually(lambda: "CLUSTER_AUTHORIZATION_FAILED" in subprocess.run(ann, text=True, capture_output=True, timeout=SECONDS).stderr, SECONDS)
+
+
+TESTS = a_plain_node_becomes_a_cluster, a_secured_node_becomes_a_cluster, a_new_secured_cluster_admits_only_its_own
+run(*(test for test in TESTS if all(word in test.__name__ for word in sys.argv[1:])))
