@@ -28,6 +28,7 @@ struct delivery {
     struct relay_task task;
     enum delivery_state state;
     struct timetable table;
+    const struct log_dir *dir; /* of the log from which the timetable was loaded */
     /* The last stable offset at a time. Once the scan has reached it, the records due by then may go, because
      * every cancellation from before that time is known. */
     int64_t goal_offset;
@@ -124,6 +125,7 @@ static int64_t load_delivery(struct delivery *delivery, struct log *log)
     if (delivery->state == DELIVERY_CLOSED)
         status = timetable_open(table, log, context->files, delivery->task.route.default_delay_ms);
     delivery->state = DELIVERY_LOADING;
+    delivery->dir = log_dir_of(log);
     if (status == PST_OK)
         status = timetable_load(table, log, &context->chunk, &is_done);
     if (status == PST_OK && is_done && !resize_delivery_batch(delivery, table->last.count + 1))
@@ -440,6 +442,8 @@ static int64_t step_delivery(struct relay_task *task, struct log *log)
     enum pst_status status;
     int64_t wait_ms;
 
+    if (delivery->state != DELIVERY_CLOSED && delivery->dir != log_dir_of(log))
+        close_delivery(task); /* the queue's file and the limit of retention belong to the old log */
     if (delivery->state < DELIVERY_CONFIRMING)
         return load_delivery(delivery, log);
     if (delivery->state == DELIVERY_CONFIRMING)

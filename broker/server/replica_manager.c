@@ -14,38 +14,58 @@
 #include "common/os/logger.h"
 #include "common/os/notify.h"
 #include "common/os/workers.h"
+#include "protocol/schedule_headers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REOPEN_US 10000000 /* between attempts to open a log */
+#define DELIVERY_HOPS_MAX 32       /* of a chain of waiting topics; also ends a cycle */
+#define REOPEN_US         10000000 /* between attempts to open a log */
 
 static struct str get_topic_config(const void *configs, struct str name)
 {
     return metadata_config_get(configs, name);
 }
 
+/* A batch that the target refuses would hold up a waiting partition. So the topic accepts only what each
+ * topic along the chain of penstock.deliver.to will accept. */
+static void resolve_delivery(const struct replica_manager *replicas, const struct metadata_image *image,
+                             struct str topic, struct log_config *config)
+{
+    config->scheduled_bytes_max = INT32_MAX;
+    for (int64_t hop = 0; hop < DELIVERY_HOPS_MAX; hop++) {
+        struct log_config target;
+        int32_t min_in_sync;
+        int64_t bytes;
+
+        topic = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, topic);
+        if (topic.length == 0)
+            return;
+        topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
+                             replicas->env->options, &target, &min_in_sync);
+        bytes =
+            target.max_message_bytes < target.segment_bytes ? target.max_message_bytes : target.segment_bytes;
+        if (target.compression_codec != LOG_COMPRESSION_PRODUCER && target.compression_codec != COMPRESS_NONE)
+            bytes -= bytes / 100 + 100; /* a codec makes random bytes a little longer */
+        bytes -= hop * SCHEDULE_OVERHEAD_BYTES;
+        if (bytes < config->scheduled_bytes_max)
+            config->scheduled_bytes_max = bytes;
+        config->scheduled_keys = target.compact; /* only the last topic is ever compacted */
+        config->schedules = true;
+        config->compact = false; /* even if that is the broker's default: it would remove waiting records */
+    }
+}
+
 static void resolve_topic(struct replica_manager *replicas, const struct metadata_image *image,
                           struct str topic, struct log_config *ret, int32_t *ret_min_in_sync)
 {
-    struct str target = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, topic);
-    struct log_config of_target;
-    int32_t min_in_sync;
-
     topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
                          replicas->env->options, ret, ret_min_in_sync);
-    ret->ttl_ms = extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
-    if (target.length == 0 || metadata_name_is_internal(topic))
+    if (metadata_name_is_internal(topic))
         return;
-    topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, target),
-                         replicas->env->options, &of_target, &min_in_sync);
-    ret->schedules = true;
-    ret->compact = false; /* even if that is the broker's default, because it would remove waiting records */
-    ret->scheduled_keys = of_target.compact;
-    ret->scheduled_bytes_max = of_target.max_message_bytes < of_target.segment_bytes
-                                   ? of_target.max_message_bytes
-                                   : of_target.segment_bytes;
+    ret->ttl_ms = extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
+    resolve_delivery(replicas, image, topic, ret);
 }
 
 /* Returns true if the list is "*" or contains "PARTITION:BROKER". */
@@ -557,6 +577,17 @@ static bool changes_topic_settings(const struct metadata_delta *delta, struct st
     return false;
 }
 
+static bool changes_delivery_chain(const struct metadata_image *image, const struct metadata_delta *delta,
+                                   struct str topic)
+{
+    for (int hop = 0; hop < DELIVERY_HOPS_MAX && topic.length > 0; hop++) {
+        topic = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, topic);
+        if (changes_topic_settings(delta, topic))
+            return true;
+    }
+    return false;
+}
+
 /* A waiting topic refuses the records that its target would refuse. */
 static void reconfigure_waiting_topics(struct replica_manager *replicas, const struct metadata_image *image,
                                        const struct metadata_delta *delta)
@@ -567,8 +598,7 @@ static void reconfigure_waiting_topics(struct replica_manager *replicas, const s
         const struct metadata_topic *topic =
             entry.which == EXTRA_TOPIC_DELIVER_TO ? metadata_topic_find_by_id(image, &entry.topic_id) : NULL;
 
-        if (topic != NULL &&
-            changes_topic_settings(delta, extra_config_text(image, entry.which, metadata_topic_name(topic))))
+        if (topic != NULL && changes_delivery_chain(image, delta, metadata_topic_name(topic)))
             reconfigure_topic(replicas, image, metadata_topic_name(topic));
     }
 }

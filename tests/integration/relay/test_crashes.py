@@ -61,7 +61,7 @@ def an_unconfirmed_batch_is_recognized_after_days() -> None:
     broker.await_status("later", waiting=1)
     broker.fail("pwritev", "/later-0/*.log", "ENOSPC", 1)  # the record that would say that the batch has arrived
     broker.shift_clock(2 * HOUR)
-    read_until(client, "copy", b"v")
+    read_until(client, "target", b"v")
     broker.stop()
     broker.work()
     broker.shift_clock(3 * DAY)

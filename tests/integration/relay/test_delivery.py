@@ -1,4 +1,5 @@
 """Delayed delivery: order, cancellation, transactions, bad input, clock jumps, retention and targets that refuse."""
+import glob
 import os
 import random
 import subprocess
@@ -27,8 +28,8 @@ def refusal(topic: str, records: list[Sent], **more: object) -> tuple[int, list[
 
 def there_is_no_thread_before_the_first_waiting_topic() -> None:
     def has_thread() -> bool:
-        tasks = "/proc/%d/task/" % broker.process.pid
-        return any(open(tasks + task + "/comm").read() == "relay\n" for task in os.listdir(tasks))
+        names = glob.glob("/proc/%d/task/*/comm" % broker.process.pid)
+        return "relay" in subprocess.run(["cat", *names], capture_output=True, text=True).stdout.split()  # threads may end meanwhile
     create(client, "plain")
     send(client, "plain", [Sent(b"only data", [("penstock-delay-ms", b"soon")])])
     assert not has_thread() and broker.get("/topics/plain")["delivery"] is None
@@ -85,8 +86,8 @@ def a_cancelled_record_is_not_delivered() -> None:
     read_until(client, "cancel", b"done")
     first = send(client, later, [at(b"cancelled", due), at(b"kept", due)])
     other = broker.client()
-    future = send(other, later, [cancel(first), cancel(first), cancel(done), *(cancel(first + ahead) for ahead in range(2, 40))])
-    assert send(client, later, [at(b"newer than its cancellation", due + 1)]) > future
+    send(other, later, [cancel(first), cancel(first), cancel(done), *(cancel(first + ahead) for ahead in range(9, 14))])
+    assert send(client, later, [at(b"newer than its cancellation", due + 1)]) - first in range(9, 14)
     broker.await_status(later, waiting=2)
     broker.shift_clock(2 * HOUR)
     assert values(read_until(client, "cancel", b"newer than its cancellation")) == [b"done", b"kept", b"newer than its cancellation"]
@@ -175,6 +176,34 @@ def chains_default_delays_and_fewer_partitions_work() -> None:
     assert read_until(client, "end", b"before the setting")[0].headers[-1] == ("penstock-origin", b"middle/2/0")
 
 
+def a_chain_accepts_only_what_its_last_topic_accepts() -> None:
+    last_but_one = pair("table")
+    create(client, "head", {"penstock.deliver.to": last_but_one})
+    assert alter(client, TOPIC, "table", {"cleanup.policy": "compact", "max.message.bytes": "3000"})[0] == 0
+    assert refusal("head", [Sent(b"v", [], None)])[0] == 87 and refusal("head", [Sent(bytes(1976), [])])[0] == 10
+    send(client, "head", [Sent(bytes(1975), [])])
+    read_until(client, "table", bytes(1975))
+
+
+def waiting_records_follow_their_log_to_another_directory() -> None:
+    def folder() -> str:
+        return glob.glob(broker.dir + "*/moved.later-0")[0]
+    later, due = pair("moved"), now_ms() + HOUR
+    send(client, later, [at(b"before", due)])
+    broker.await_status(later, waiting=1)
+    old = folder()
+    new = broker.dir + ("" if os.path.dirname(old).endswith("2") else "2")
+    ask(client, "AlterReplicaLogDirs", 2, {"dirs": [{"path": new, "topics": [{"name": later, "partitions": [0]}]}]})
+    wait_for(lambda: not os.path.exists(old), "the move", 60)
+    send(client, later, [at(b"after", due)] * 3000)
+    broker.await_status(later, waiting=3001)
+    files = subprocess.run(["ls", "-l", "/proc/%d/fd" % broker.process.pid], capture_output=True, text=True).stdout
+    assert folder() + "/due-queue.tmp" in files, "the queue is on the new disk, and not in memory"
+    broker.shift_clock(2 * HOUR)
+    broker.await_status(later, waiting=0)
+    assert values(read(client, "moved")) == [b"before"] + [b"after"] * 3000
+
+
 def retention_keeps_undelivered_records() -> None:
     """Each batch is a segment, because their timestamps are further apart than segment.ms."""
     later = pair("kept", waiting={"retention.ms": "1", "retention.bytes": "1", "segment.ms": "1"})
@@ -221,11 +250,14 @@ def the_command_line_schedules_records() -> None:
 
 
 if __name__ == "__main__":
-    broker = RelayBroker("data", ["log.retention.check.interval.ms=50", "transaction.state.log.num.partitions=1"]).start()
+    broker = RelayBroker("data", ["log.retention.check.interval.ms=50", "transaction.state.log.num.partitions=1"])
+    broker.settings.append("log.dirs=%s,%s2" % (broker.dir, broker.dir))
+    broker.start()
     client = broker.client(120)
     run(there_is_no_thread_before_the_first_waiting_topic, a_record_arrives_whole_and_not_early, records_arrive_by_due_time_and_then_by_offset,
         a_clock_that_goes_back_delays_and_never_repeats, a_cancelled_record_is_not_delivered, only_committed_records_and_cancellations_count,
         bad_records_are_refused_at_produce, a_record_that_the_target_refuses_holds_up_no_other, records_wait_while_the_target_is_gone,
         a_client_cannot_stop_the_delivery_by_using_its_producer_id, chains_default_delays_and_fewer_partitions_work,
+        a_chain_accepts_only_what_its_last_topic_accepts, waiting_records_follow_their_log_to_another_directory,
         retention_keeps_undelivered_records, deleted_records_stop_waiting, the_command_line_schedules_records)
     broker.stop()
