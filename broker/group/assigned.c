@@ -27,8 +27,6 @@ bool group_assigned_partitions(const struct group *group, const struct metadata_
     bool fits;
 
     *ret = (struct partition_set){0};
-    if (group->protocol->list_assigned == NULL)
-        return true;
     buf_init(&items, ASSIGNED_BYTES_MAX);
     group->protocol->list_assigned(group, image, arena, &items);
     if (items.status == PST_OK && items.length > 0)

@@ -10,14 +10,18 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include "msg/alter_share_group_offsets.h"
 #include "msg/consumer_group_describe.h"
 #include "msg/delete_groups.h"
+#include "msg/delete_share_group_offsets.h"
 #include "msg/describe_groups.h"
 #include "msg/describe_log_dirs.h"
+#include "msg/describe_share_group_offsets.h"
 #include "msg/list_groups.h"
 #include "msg/offset_commit.h"
 #include "msg/offset_delete.h"
 #include "msg/offset_fetch.h"
+#include "msg/share_group_describe.h"
 
 #include <stdlib.h>
 
@@ -85,6 +89,28 @@ static struct str permitted_group(const struct http_call *call, int16_t api_key,
         const struct consumer_group_describe_request *describe = request;
 
         group = describe->group_ids_count == 1 ? describe->group_ids[0] : group;
+    } else if (api_key == API_SHARE_GROUP_DESCRIBE) {
+        const struct share_group_describe_request *describe = request;
+
+        group = describe->group_ids_count == 1 ? describe->group_ids[0] : group;
+    } else if (api_key == API_DESCRIBE_SHARE_GROUP_OFFSETS) {
+        const struct describe_share_group_offsets_request *describe = request;
+
+        group = describe->groups_count == 1 ? describe->groups[0].group_id : group;
+    } else if (api_key == API_ALTER_SHARE_GROUP_OFFSETS) {
+        const struct alter_share_group_offsets_request *reset = request;
+
+        group = reset->group_id;
+        operation = ACL_READ;
+        for (int32_t i = 0; i < reset->topics_count; i++)
+            may_read_topics &= api_may(call, ACL_READ, ACL_TOPIC, reset->topics[i].topic_name);
+    } else if (api_key == API_DELETE_SHARE_GROUP_OFFSETS) {
+        const struct delete_share_group_offsets_request *deletion = request;
+
+        group = deletion->group_id;
+        operation = ACL_DELETE;
+        for (int32_t i = 0; i < deletion->topics_count; i++)
+            may_read_topics &= api_may(call, ACL_READ, ACL_TOPIC, deletion->topics[i].topic_name);
     } else if (api_key == API_DELETE_GROUPS) {
         const struct delete_groups_request *deletion = request;
 
@@ -132,12 +158,45 @@ static void hide_unseen_members(const struct http_call *call,
     }
 }
 
+static void hide_unseen_share_members(const struct http_call *call,
+                                      const struct share_group_describe_response *response)
+{
+    for (int32_t g = 0; g < response->groups_count; g++) {
+        struct share_group_describe_response_described_group *group = &response->groups[g];
+
+        for (int32_t i = 0; i < group->members_count; i++) {
+            const struct share_group_describe_response_assignment *assignment = &group->members[i].assignment;
+
+            for (int32_t k = 0; k < assignment->topic_partitions_count; k++)
+                if (!api_may(call, ACL_DESCRIBE, ACL_TOPIC, assignment->topic_partitions[k].topic_name))
+                    group->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        }
+        if (group->error_code != KAFKA_NONE)
+            group->members_count = 0;
+    }
+}
+
+static void drop_unseen_share_offsets(const struct http_call *call,
+                                      const struct describe_share_group_offsets_response *response)
+{
+    for (int32_t g = 0; g < response->groups_count; g++) {
+        struct describe_share_group_offsets_response_group *group = &response->groups[g];
+        int32_t kept = 0;
+
+        for (int32_t i = 0; i < group->topics_count; i++)
+            if (api_may(call, ACL_DESCRIBE, ACL_TOPIC, group->topics[i].topic_name))
+                group->topics[kept++] = group->topics[i];
+        group->topics_count = kept;
+    }
+}
+
 bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                             void *ret_response)
 {
     struct str group = call->admin->api->peers == NULL ? str_null() : permitted_group(call, api_key, request);
     int32_t coordinator = str_is_null(group) ? -1 : other_coordinator_of(call, group);
-    bool changes = api_key != API_DESCRIBE_GROUPS && api_key != API_CONSUMER_GROUP_DESCRIBE;
+    bool changes = api_key != API_DESCRIBE_GROUPS && api_key != API_CONSUMER_GROUP_DESCRIBE &&
+                   api_key != API_SHARE_GROUP_DESCRIBE && api_key != API_DESCRIBE_SHARE_GROUP_OFFSETS;
     struct audit_text name;
 
     if (coordinator < 0)
@@ -153,6 +212,10 @@ bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t ver
 
         for (int32_t i = 0; i < response->groups_count; i++)
             hide_unseen_members(call, &response->groups[i]);
+    } else if (api_key == API_SHARE_GROUP_DESCRIBE) {
+        hide_unseen_share_members(call, ret_response);
+    } else if (api_key == API_DESCRIBE_SHARE_GROUP_OFFSETS) {
+        drop_unseen_share_offsets(call, ret_response);
     }
     return true;
 }

@@ -7,6 +7,7 @@
 #include "msg/describe_groups.h"
 #include "msg/leave_group.h"
 #include "msg/list_groups.h"
+#include "msg/share_group_describe.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -296,6 +297,76 @@ static bool describe_848(struct pst_client *client, const char *group_id, int64_
     return found;
 }
 
+static void take_share_group(const struct share_group_describe_response_described_group *from,
+                             struct arena *arena, struct pst_group_info *to)
+{
+    size_t count = from->members_count < 0 ? 0 : (size_t)from->members_count;
+    struct pst_group_member *members = arena_array(arena, count, sizeof *members);
+
+    to->code = from->error_code;
+    to->text = from->error_code == KAFKA_NONE ? "" : pst_err_text(from->error_code);
+    to->type = "share";
+    to->state = copy(arena, from->group_state);
+    to->assignor = copy(arena, from->assignor_name);
+    to->epoch = from->group_epoch;
+    for (size_t i = 0; members != NULL && i < count; i++) {
+        const struct share_group_describe_response_member *member = &from->members[i];
+        const struct share_group_describe_response_topic_partitions *topics =
+            member->assignment.topic_partitions;
+        struct pst_partition_name *partitions;
+        size_t total = 0;
+
+        members[i] = (struct pst_group_member){.member_id = copy(arena, member->member_id),
+                                               .client_id = copy(arena, member->client_id),
+                                               .host = copy(arena, member->client_host)};
+        for (int32_t t = 0; t < member->assignment.topic_partitions_count; t++)
+            total += (size_t)topics[t].partitions_count;
+        partitions = arena_array(arena, total, sizeof *partitions);
+        total = 0;
+        for (int32_t t = 0; partitions != NULL && t < member->assignment.topic_partitions_count; t++)
+            add_assigned(arena, partitions, &total, topics[t].topic_name, topics[t].partitions,
+                         topics[t].partitions_count);
+        set_partitions(&members[i], partitions, total);
+    }
+    to->members = members;
+    to->member_count = members == NULL ? 0 : count;
+    if (to->member_count > 0)
+        qsort(members, count, sizeof *members, compare_group_members);
+}
+
+static pst_err_t error_of_share_group(const void *message, int16_t version)
+{
+    const struct share_group_describe_response *response = message;
+
+    (void)version;
+    return response->groups_count == 1 ? response->groups[0].error_code : PST_ERR_BAD_RESPONSE;
+}
+
+/* Leaves *to unchanged unless the group is a share group. */
+static void describe_if_share_group(struct pst_client *client, const char *group_id, int64_t deadline_us,
+                                    struct arena *arena, struct pst_group_info *to)
+{
+    struct str name = str_of(group_id);
+    struct share_group_describe_request request = {.group_ids = &name, .group_ids_count = 1};
+    struct coordinator_call call = {.call = {.api_key = API_SHARE_GROUP_DESCRIBE,
+                                             .version_min = 1,
+                                             .version_max = 1,
+                                             .request_schema = &share_group_describe_request_schema,
+                                             .request = &request,
+                                             .response_schema = &share_group_describe_response_schema},
+                                    .key = group_id,
+                                    .error_of = error_of_share_group};
+    struct reply reply;
+    pst_err_t code;
+
+    if (coordinator_call_send(client, &call, deadline_us, &reply, NULL, NULL) != PST_ERR_NONE)
+        return;
+    code = error_of_share_group(reply.message, reply.version);
+    if (code == KAFKA_NONE || code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+        take_share_group(((const struct share_group_describe_response *)reply.message)->groups, arena, to);
+    reply_free(&reply);
+}
+
 static pst_err_t describe_any_group(struct pst_client *client, const char *group_id, int64_t deadline_us,
                                     struct arena *arena, struct pst_group_info *to, struct pst_error *error)
 {
@@ -325,6 +396,8 @@ static pst_err_t describe_any_group(struct pst_client *client, const char *group
     else
         take_classic(((const struct describe_groups_response *)reply.message)->groups, arena, to);
     reply_free(&reply);
+    if (code == PST_ERR_NONE && strcmp(to->state, "Dead") == 0)
+        describe_if_share_group(client, group_id, deadline_us, arena, to);
     return code;
 }
 

@@ -1,4 +1,4 @@
-/* penstock configs: describe and alter the settings of topics and brokers. */
+/* penstock configs: describe and alter the settings of topics, groups and brokers. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -9,19 +9,22 @@
 #define CHANGES_MAX 64
 
 static const char usage[] =
-    "usage: penstock configs describe (-t TOPIC | -n BROKER) [--all] [--docs] [NAME]...\n"
-    "       penstock configs set (-t TOPIC | -n BROKER) KEY=VALUE...\n"
-    "       penstock configs delete (-t TOPIC | -n BROKER) KEY...      (restores the default)\n"
-    "       penstock configs append|subtract (-t TOPIC | -n BROKER) KEY=VALUE...   (for list settings)\n";
+    "usage: penstock configs describe (-t TOPIC | -G GROUP | -n BROKER) [--all] [--docs] [NAME]...\n"
+    "       penstock configs set (-t TOPIC | -G GROUP | -n BROKER) KEY=VALUE...\n"
+    "       penstock configs delete (-t TOPIC | -G GROUP | -n BROKER) KEY...      (restores the default)\n"
+    "       penstock configs append|subtract (-t TOPIC | -G GROUP | -n BROKER) KEY=VALUE...   (for list "
+    "settings)\n";
 
 static const char examples[] = "  penstock configs describe -t orders --all --docs\n"
                                "  penstock configs set -t orders retention.ms=12h retention.bytes=10GB\n"
+                               "  penstock configs set -G workers share.auto.offset.reset=earliest\n"
                                "  penstock configs set -n default min.insync.replicas=1\n"
                                "  penstock configs delete -t orders retention.ms\n";
 
 struct configs {
     struct cli cli;
     const char *topic;
+    const char *group;
     const char *node;
     bool all;
     bool docs;
@@ -30,6 +33,8 @@ struct configs {
 
 static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct configs, topic), NULL, "the settings of this topic"},
+    {'G', "group", "GROUP", CLI_TEXT(struct configs, group), NULL,
+     "the settings of this group, which need not exist yet"},
     {'n', "node", "ID", CLI_TEXT(struct configs, node), NULL,
      "the settings of this broker; -n default selects the cluster-wide settings, which override the brokers' "
      "files"},
@@ -76,7 +81,7 @@ static bool is_cluster_default(const struct configs *configs)
 /* Returns the resource's name for messages. */
 static const char *resource_label(const struct configs *configs)
 {
-    return configs->topic != NULL ? configs->topic : configs->node;
+    return configs->topic != NULL ? configs->topic : configs->group != NULL ? configs->group : configs->node;
 }
 
 /* Checks that the broker exists, because a request to a missing broker would wait for it. Returns false
@@ -105,16 +110,18 @@ static bool knows_node(const struct configs *configs)
 
 static struct pst_resource resource_of(const struct configs *configs)
 {
+    if (configs->group != NULL)
+        return (struct pst_resource){PST_RESOURCE_GROUP, configs->group};
     return configs->topic != NULL
                ? (struct pst_resource){PST_RESOURCE_TOPIC, configs->topic}
                : (struct pst_resource){PST_RESOURCE_BROKER, is_cluster_default(configs) ? "" : configs->node};
 }
 
-/* Connects, and checks -t and -n. Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
+/* Connects, and checks -t, -G and -n. Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
 static int find_resource(struct configs *configs)
 {
-    if ((configs->topic == NULL) == (configs->node == NULL))
-        return cli_usage(&configs->cli, "give either -t TOPIC or -n BROKER");
+    if ((configs->topic != NULL) + (configs->group != NULL) + (configs->node != NULL) != 1)
+        return cli_usage(&configs->cli, "give one of -t TOPIC, -G GROUP and -n BROKER");
     return cli_connect(&configs->cli) &&
                    (configs->node == NULL || is_cluster_default(configs) || knows_node(configs))
                ? CLI_OK
@@ -205,7 +212,10 @@ static int alter(struct configs *configs, int op)
         return CLI_FAILED;
     }
     cli_print_done(&configs->cli, configs->validate_only ? "valid for" : "changed",
-                   configs->topic != NULL ? "topic" : "broker", resource_label(configs));
+                   configs->topic != NULL   ? "topic"
+                   : configs->group != NULL ? "group"
+                                            : "broker",
+                   resource_label(configs));
     return CLI_OK;
 }
 

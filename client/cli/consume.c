@@ -15,6 +15,7 @@
 
 static const char usage[] = "usage: penstock consume TOPIC [OPTION]...\n"
                             "       penstock consume -G GROUP TOPIC... [OPTION]...\n"
+                            "       penstock consume --share GROUP TOPIC... [OPTION]...\n"
                             "\n"
                             "Prints the value of each record, followed by a newline, or with -J each record "
                             "as a JSON object.  With -G\n"
@@ -27,6 +28,7 @@ static const char examples[] =
     "  penstock consume orders -o s@-1h -e                 # the last hour\n"
     "  penstock consume orders -s auto -K ' '              # decode numbers, UUIDs, MessagePack\n"
     "  penstock consume orders -s value=avro -r http://127.0.0.1:8081\n"
+    "  penstock consume --share workers orders             # a queue: each record goes to one member\n"
     "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";
 
 static volatile sig_atomic_t interrupted;
@@ -35,6 +37,14 @@ static void on_consume_interrupt(int signal_number)
 {
     (void)signal_number;
     interrupted = 1;
+}
+
+void consume_catch_signals(bool is_member)
+{
+    signal(SIGINT, on_consume_interrupt);
+    signal(SIGTERM, on_consume_interrupt);
+    if (is_member)
+        signal(SIGPIPE, SIG_IGN); /* the member must leave its group even if the reader has exited */
 }
 
 /* "e@WHEN" sets where to stop; any other value sets where to start. */
@@ -62,6 +72,10 @@ static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct consume, topic), NULL, "the same as the TOPIC argument"},
     {'G', "group", "GROUP", CLI_TEXT(struct consume, group), NULL,
      "join this consumer group; a topic that starts with ^ is a pattern"},
+    {0, "share", "GROUP", CLI_TEXT(struct consume, share), NULL,
+     "join this share group, in which each record goes to one member; -e exits when the group has no lag"},
+    {0, "ack", "HOW", CLI_TEXT(struct consume, ack), NULL,
+     "with --share: accept (default), release or reject each record once the reader has taken it"},
     {'p', "partition", "N", CLI_NUMBER(struct consume, partition, 0, INT32_MAX), NULL,
      "read only this partition (default: all)"},
     {'o', "offset", "WHERE", CLI_CALL(take_offset), NULL,
@@ -295,10 +309,7 @@ static int run_consume(struct consume *consume)
     }
     if (!(consume->group != NULL ? consume_subscribe(consume) : assign_consumer(consume)))
         return CLI_FAILED;
-    signal(SIGINT, on_consume_interrupt);
-    signal(SIGTERM, on_consume_interrupt);
-    if (consume->group != NULL)
-        signal(SIGPIPE, SIG_IGN); /* the member must leave its group even if the reader has exited */
+    consume_catch_signals(consume->group != NULL);
     if (!isatty(STDOUT_FILENO))
         cli_progress_start(&consume->progress, &consume->cli);
     code = read_all(consume);
@@ -328,7 +339,8 @@ int cli_consume(int argc, char **argv)
     if (consume.deserializers.cli != NULL)
         consume.printer.deserializers = &consume.deserializers;
     if (code == CLI_OK)
-        code = run_consume(&consume);
+        code = consume.share != NULL || consume.ack != NULL ? consume_share(&consume, &interrupted)
+                                                            : run_consume(&consume);
     if (code == CLI_OK && consume.deserializers.failures > 0)
         code = CLI_FAILED;
     deserializers_close(&consume.deserializers);

@@ -7,6 +7,8 @@
 #include "client/cli/core/output_tracker.h"
 #include "client/cli/core/printer.h"
 
+#include <signal.h>
+
 /* A partition being read. */
 struct consumed_partition {
     uint64_t id; /* unique for each assignment of the partition */
@@ -24,6 +26,8 @@ struct consume {
     struct deserializers deserializers;
     const char *topic;
     const char *group; /* NULL: none */
+    const char *share; /* the share group; NULL: none */
+    const char *ack;   /* NULL: not given */
     int64_t partition; /* -1: all */
     const char *start; /* NULL: not given */
     enum { FROM_OFFSET, FROM_BEFORE_END, FROM_TIME } from;
@@ -68,6 +72,11 @@ bool consume_watch_topics(struct consume *consume, bool silent);
 /* Seeks back to the records that were printed but not read from the pipe, so that the group does not
  * commit them. */
 void consume_rewind_unread(struct consume *consume);
+
+/* Makes SIGINT and SIGTERM end the reading. */
+void consume_catch_signals(bool is_member);
+/* Runs the whole command for --share until *interrupted is set. Returns the exit status. */
+int consume_share(struct consume *consume, const volatile sig_atomic_t *interrupted);
 
 /* Parses -o for a consumer without a group. Returns CLI_OK or CLI_USAGE. */
 int consume_read_start(struct consume *consume);

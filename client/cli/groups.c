@@ -18,11 +18,13 @@ static const char usage[] =
     "       penstock groups delete GROUP...\n"
     "\n"
     "reset-offsets only shows the new offsets unless --execute is given.  The group must have no members.\n"
-    "WHERE is one of --to-..., --by-duration, --shift-by and --from-file.\n";
+    "WHERE is one of --to-..., --by-duration, --shift-by and --from-file.\n"
+    "For a share group, the offsets are its start offsets, and the lag counts its unfinished records.\n";
 
 static const char examples[] =
     "  penstock groups describe billing\n"
     "  penstock groups reset-offsets billing -t orders --to-earliest\n"
+    "  penstock groups reset-offsets workers --share -t orders --to-earliest --execute\n"
     "  penstock groups reset-offsets billing --all-topics --by-duration PT1H --execute\n";
 
 static bool take_reset(struct groups *groups, enum offset_reset kind)
@@ -141,6 +143,8 @@ static const struct cli_flag flags[] = {
     {0, "shift-by", "N", CLI_CALL(take_shift_by), "reset-offsets", "forward by N, or back with -N"},
     {0, "from-file", "FILE", CLI_CALL(take_from_file), "reset-offsets",
      "to the offsets in FILE, as --export writes them"},
+    {0, "share", NULL, CLI_SWITCH(struct groups, is_share), "reset-offsets",
+     "create the group as a share group if it does not exist"},
     {0, "execute", NULL, CLI_SWITCH(struct groups, execute), "reset-offsets", "commit the new offsets"},
     {0, "dry-run", NULL, CLI_CALL(take_dry_run), "reset-offsets", "only show the new offsets (default)"},
     {0, "export", NULL, CLI_SWITCH(struct groups, export_csv), "reset-offsets",
@@ -272,7 +276,8 @@ static int groups_list(void *arg)
             json_put_text(json, "protocol", str_of(group->protocol_type));
             json_line_end(stdout);
         } else {
-            cli_printf(stdout, "%-32s %s\n", group->group_id, group->state);
+            cli_printf(stdout, "%-32s %s%s\n", group->group_id, group->state,
+                       strcmp(group->type, "share") == 0 ? "  share group" : "");
         }
     }
     pst_result_free(found);
@@ -281,7 +286,7 @@ static int groups_list(void *arg)
 
 /* ---- describe ---- */
 
-static void print_number(int64_t number)
+void groups_print_number(int64_t number)
 {
     if (number >= 0)
         printf(" %12" PRId64, number);
@@ -294,9 +299,9 @@ static void print_group_row(const struct group_row *row)
     const struct pst_group_member *member = row->member;
 
     cli_printf(stdout, "%-32s %9d", row->topic, row->partition);
-    print_number(row->offsets.committed);
-    print_number(row->offsets.end);
-    print_number(consumer_lag(row->offsets));
+    groups_print_number(row->offsets.committed);
+    groups_print_number(row->offsets.end);
+    groups_print_number(consumer_lag(row->offsets));
     if (member != NULL)
         cli_printf(stdout, "  %s  %s  %s\n", member->member_id, member->host, member->client_id);
     else
@@ -479,9 +484,14 @@ static int each_group(struct groups *groups,
     return code;
 }
 
+static bool print_any_group(struct groups *groups, const struct pst_group_info *group)
+{
+    return strcmp(group->type, "share") == 0 ? groups_print_share(groups, group) : print_group(groups, group);
+}
+
 static int groups_describe(void *arg)
 {
-    return each_group(arg, print_group);
+    return each_group(arg, print_any_group);
 }
 
 static int members(void *arg)

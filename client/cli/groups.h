@@ -12,6 +12,7 @@ struct groups {
     const char *topics[GROUP_TOPICS_MAX]; /* TOPIC or TOPIC:0,1,2 */
     size_t topic_count;
     bool all_topics;
+    bool is_share; /* --share, or the group is a share group */
     bool has_reset;
     enum offset_reset reset;
     int64_t reset_value;    /* offset, shift, or milliseconds since 1970 */
@@ -45,6 +46,17 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
                               const struct pst_group_offsets **ret);
 /* Fetches each row's start and end offsets. Returns false after printing an error. */
 bool group_rows_measure(struct group_rows *rows, const struct groups *groups);
+
+/* Prints a column of `describe`, with a dash for a negative number. */
+void groups_print_number(int64_t number);
+
+/* Like group_rows_add_committed, for the start offsets of a share group. */
+bool group_rows_add_share(struct group_rows *rows, const struct groups *groups, const char *group,
+                          const struct pst_share_offsets **ret);
+/* Describes a share group. Returns false after printing an error. */
+bool groups_print_share(const struct groups *groups, const struct pst_group_info *group);
+/* Returns the exit status. */
+int groups_delete_share_offsets(const struct groups *groups, const char *group);
 
 /* Verbs; `arg` is the struct groups. */
 int groups_reset(void *arg);

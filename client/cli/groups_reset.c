@@ -19,7 +19,8 @@ struct plan_of_rows {
     struct group_rows rows;
     char *names[GROUP_TOPICS_MAX];
     const struct pst_group_offsets *committed;
-    struct arena *lines; /* holds the topic names from --from-file */
+    const struct pst_share_offsets *started; /* replaces `committed` for a share group */
+    struct arena *lines;                     /* holds the topic names from --from-file */
 };
 
 static void free_plan(struct plan_of_rows *plan)
@@ -29,6 +30,7 @@ static void free_plan(struct plan_of_rows *plan)
     free(plan->rows.rows);
     arena_free(plan->lines);
     pst_result_free(plan->committed);
+    pst_result_free(plan->started);
 }
 
 /* ---- choosing partitions ---- */
@@ -79,12 +81,13 @@ static bool add_topic_rows(struct group_rows *rows, const struct groups *groups,
 static bool choose_rows(struct plan_of_rows *plan, const struct groups *groups, const char *group)
 {
     struct group_rows committed = {0};
+    struct group_rows *to = groups->all_topics ? &plan->rows : &committed;
 
     for (size_t i = 0; i < groups->topic_count; i++)
         if (!add_topic_rows(&plan->rows, groups, groups->topics[i], &plan->names[i]))
             return false;
-    if (!group_rows_add_committed(groups->all_topics ? &plan->rows : &committed, groups, group,
-                                  &plan->committed)) {
+    if (groups->is_share ? !group_rows_add_share(to, groups, group, &plan->started)
+                         : !group_rows_add_committed(to, groups, group, &plan->committed)) {
         free(committed.rows);
         return false;
     }
@@ -269,8 +272,9 @@ static bool commit_plan(const struct plan_of_rows *plan, const struct groups *gr
                                          .partition = plan->rows.rows[i].partition,
                                          .offset = plan->rows.rows[i].target,
                                          .leader_epoch = -1};
-    done = commits != NULL && pst_alter_group_offsets(groups->cli.client, group, commits, plan->rows.count,
-                                                      CLI_TIMEOUT_MS, &error) == 0;
+    done = commits != NULL &&
+           (groups->is_share ? pst_alter_share_group_offsets : pst_alter_group_offsets)(
+               groups->cli.client, group, commits, plan->rows.count, CLI_TIMEOUT_MS, &error) == 0;
     if (!done)
         cli_report_error(&groups->cli, group, &error);
     for (size_t i = 0; done && i < plan->rows.count; i++) {
@@ -284,23 +288,31 @@ static bool commit_plan(const struct plan_of_rows *plan, const struct groups *gr
     return done;
 }
 
-/* Active members would continue from their own positions and overwrite the new offsets. */
-static bool is_idle(const struct groups *groups, const char *group)
+/* Sets groups->is_share for a share group. With must_be_idle it refuses a group with members, which would
+ * continue from their own positions and overwrite new offsets. Returns false after printing an error. */
+static bool inspect_group(struct groups *groups, const char *group, bool must_be_idle)
 {
     const struct pst_group_infos *found;
+    const struct pst_group_info *info;
     struct pst_error error;
-    bool idle;
+    bool is_share, usable = false;
 
     if (pst_describe_groups(groups->cli.client, &group, 1, CLI_TIMEOUT_MS, &found, &error) != 0) {
         cli_report_error(&groups->cli, group, &error);
         return false;
     }
-    idle = found->groups[0].member_count == 0;
-    if (!idle)
-        cli_error(&groups->cli, "%s has %zu members (%s): stop them first", group,
-                  found->groups[0].member_count, found->groups[0].state);
+    info = &found->groups[0];
+    is_share = strcmp(info->type, "share") == 0;
+    if (groups->is_share && !is_share && info->code == 0 && strcmp(info->state, "Dead") != 0)
+        cli_error(&groups->cli, "%s is a consumer group: leave out --share, or choose another name", group);
+    else if (must_be_idle && info->member_count > 0)
+        cli_error(&groups->cli, "%s has %zu members (%s): stop them first", group, info->member_count,
+                  info->state);
+    else
+        usable = true;
+    groups->is_share |= is_share;
     pst_result_free(found);
-    return idle;
+    return usable;
 }
 
 int groups_reset(void *arg)
@@ -315,7 +327,7 @@ int groups_reset(void *arg)
                          "give the new position: --to-earliest, --to-latest, --to-datetime, ...");
     if (groups->reset_file == NULL && groups->topic_count == 0 && !groups->all_topics)
         return cli_usage(&groups->cli, "select partitions with -t TOPIC or --all-topics");
-    done = cli_connect(&groups->cli) && is_idle(groups, group) &&
+    done = cli_connect(&groups->cli) && inspect_group(groups, group, true) &&
            (groups->reset_file != NULL ? read_rows(&plan, groups) : choose_rows(&plan, groups, group)) &&
            group_rows_measure(&plan.rows, groups);
     done = done && move_rows(&plan, groups) && (!groups->execute || commit_plan(&plan, groups, group));
@@ -340,7 +352,11 @@ int groups_delete_offsets(void *arg)
 
     if (groups->topic_count == 0)
         return cli_usage(&groups->cli, "select partitions with -t TOPIC");
-    done = cli_connect(&groups->cli) && choose_rows(&plan, groups, group);
+    if (!cli_connect(&groups->cli) || !inspect_group(groups, group, false))
+        return CLI_FAILED;
+    if (groups->is_share)
+        return groups_delete_share_offsets(groups, group);
+    done = choose_rows(&plan, groups, group);
     if (done) {
         removals = calloc(plan.rows.count + 1, sizeof *removals);
         for (size_t i = 0; removals != NULL && i < plan.rows.count; i++)

@@ -36,6 +36,7 @@ static void request_done(struct exchange *exchange, const struct exchange_result
                              result->text, NULL);
         return;
     }
+    request->frame = result->frame;
     arena = arena_new(REQUEST_ARENA_BYTES);
     response = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(request->response_schema));
     if (response == NULL)

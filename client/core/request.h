@@ -26,6 +26,8 @@ struct request {
      * `text` describes the error. */
     void (*on_response)(struct request *request, pst_err_t code, const char *text, const void *response);
     void (*free_request)(struct request *request);
+
+    struct frame_ref *frame; /* during on_response: the bytes that `response` points into */
 };
 
 /* Takes ownership of the request.  If `channel` is NULL, the request fails at once with PST_ERR_NO_MEMORY. */

@@ -1,13 +1,30 @@
 /* Loads arbitrary __consumer_offsets records into a shard. The accepted state must serve members, and must
  * be unchanged after the shard's own records are loaded again. */
+#include "broker/group/share/share.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/shard_records.h"
 #include "tests/support/group_readers.h"
 
+#include "msg/share_group_heartbeat.h"
+
 #include <stdlib.h>
 
 #define GROUPS_MAX 4 /* groups that are exercised */
+
+static void join_as_share_member(struct group_fixture *fixture, const char *group)
+{
+    struct str topic = STR_LITERAL("foo");
+    struct share_group_heartbeat_request request = {.group_id = str_of(group),
+                                                    .member_id = STR_LITERAL("fuzz"),
+                                                    .subscribed_topic_names = &topic,
+                                                    .subscribed_topic_names_count = 1};
+    struct share_heartbeat heartbeat = {.request = &request};
+
+    fixture_call_free(
+        fixture_run(fixture, share_group_heartbeat, &heartbeat, 1, &share_group_heartbeat_response_schema));
+    group_fixture_wait(fixture, 60000);
+}
 
 static void serve(struct group_fixture *fixture, const char *group)
 {
@@ -17,6 +34,8 @@ static void serve(struct group_fixture *fixture, const char *group)
 
     for (int i = 0; i < 3 && reader_beat(&reader) == KAFKA_NONE; i++)
         group_fixture_wait(fixture, 20000);
+    if (share_group_find(fixture->shard, str_of(group)) != NULL)
+        join_as_share_member(fixture, group);
     picture = group_picture(fixture, group);
     free(picture);
     reader_free(&reader);

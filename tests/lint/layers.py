@@ -74,6 +74,7 @@ LAYERS = {
     "client/admin": "the library's administrative calls",
     "client/producer": "the producer and its transactions",
     "client/consumer": "the consumer and its group membership",
+    "client/share": "the share consumer",
     "client/cli/core": "the command line's flags, input and output",
     "client/cli/offline": "commands that work on data directories",
     "client/cli/cluster": "commands that show and change a cluster's nodes and partitions",

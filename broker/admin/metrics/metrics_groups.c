@@ -11,7 +11,7 @@ static void write_states(const struct lag_snapshot *snapshot, struct buf *to)
     static const char *const states[] = {"Empty",     "PreparingRebalance", "CompletingRebalance",
                                          "Assigning", "Reconciling",        "Stable"};
 
-    metric_family(to, "penstock_groups", "gauge", "Consumer groups, by state.");
+    metric_family(to, "penstock_groups", "gauge", "Consumer groups and share groups, by state.");
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
         int64_t count = 0;
 
@@ -70,6 +70,8 @@ static void write_uncommitted(const struct seen_group *group, const struct seen_
 static void write_committed(const struct seen_group *group, const struct seen_group_topic *topic,
                             struct buf *to)
 {
+    if (group->is_share && topic->lags.total.unknown > 0) /* the sum of its start offsets would fall */
+        return;
     begin_group_topic(to, "penstock_group_committed_records_total", group, topic);
     metric_value(to, (int64_t)topic->advanced);
 }

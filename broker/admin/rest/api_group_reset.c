@@ -6,6 +6,7 @@
 #include "broker/admin/rest/api_groups.h"
 #include "broker/admin/rest/group_offsets.h"
 #include "broker/admin/rest/group_view.h"
+#include "broker/admin/rest/share_offsets.h"
 #include "broker/admin/stats/topic_facts.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
@@ -404,7 +405,9 @@ void handle_reset_offsets(struct http_call *call)
                      "the committed offsets have changed since the plan was made; request a new plan");
         return;
     }
-    if (reset.execute && !commit_targets(call, &reset))
+    if (reset.execute && (str_equal_text(view.protocol, "share")
+                              ? !share_offsets_set(call, view.name, reset.lags, reset.targets, reset.count)
+                              : !commit_targets(call, &reset)))
         return;
     put_plan(call, &reset);
     api_respond(call);
@@ -431,6 +434,11 @@ void handle_delete_group_offsets(struct http_call *call)
     }
     if (topic.partitions_count == 0) {
         http_problem(call, 404, NULL, "topic", "the group has no offsets for this topic");
+        return;
+    }
+    if (lags.is_share) {
+        if (share_offsets_delete(call, call->values[0], topic.name))
+            http_respond(call, 204, API_JSON);
         return;
     }
     message_init(&offset_delete_request_schema, &request);

@@ -1,6 +1,7 @@
 #include "broker/admin/rest/group_offsets.h"
 
 #include "broker/admin/rest/group_view.h"
+#include "broker/admin/rest/share_offsets.h"
 #include "broker/group/assigned.h"
 #include "broker/group/group_snapshot.h"
 #include "broker/http/api_read.h"
@@ -63,6 +64,8 @@ bool group_lag_list(struct http_call *call, const struct str *groups, int32_t co
         kept = keep_group(call, &response.groups[i], &ret[i]);
     if (!kept)
         api_no_memory(call);
+    for (int32_t i = 0; i < count && kept; i++)
+        kept = ret[i].error != KAFKA_NONE || ret[i].count > 0 || share_offsets_read(call, groups[i], &ret[i]);
     return kept;
 }
 
@@ -162,7 +165,7 @@ static bool add_member_partitions(struct http_call *call, const struct metadata_
 
     group_snapshot_named(call->admin->api->groups, groups, count, snapshot_group_members, &snapshot);
     for (int32_t i = 0; i < count && !snapshot.failed; i++) {
-        if (lags[i].error == KAFKA_NONE && other_coordinator_of(call, groups[i]) >= 0 &&
+        if (lags[i].error == KAFKA_NONE && !lags[i].is_share && other_coordinator_of(call, groups[i]) >= 0 &&
             !describe_remote_members(call, image, groups[i], &lags[i], &snapshot.assigned[i]))
             return false;
         drop_hidden_topics(call, image, &snapshot.assigned[i]);

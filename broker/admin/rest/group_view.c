@@ -8,6 +8,7 @@
 #include "msg/consumer_group_describe.h"
 #include "msg/consumer_protocol_assignment.h"
 #include "msg/describe_groups.h"
+#include "msg/share_group_describe.h"
 
 #include <stdlib.h>
 
@@ -73,6 +74,51 @@ static bool read_consumer_group(struct http_call *call, struct group_view *view)
     return view->members != NULL;
 }
 
+/* ---- share groups (KIP-932) ---- */
+
+static bool view_share_member(struct http_call *call, const struct share_group_describe_response_member *from,
+                              struct member_view *ret)
+{
+    const struct share_group_describe_response_topic_partitions *topics = from->assignment.topic_partitions;
+    size_t room = 0;
+    bool fits = true;
+
+    *ret = (struct member_view){
+        .id = from->member_id, .client_id = from->client_id, .host = without_slash(from->client_host)};
+    for (int32_t i = 0; i < from->assignment.topic_partitions_count; i++)
+        room += (size_t)topics[i].partitions_count;
+    for (int32_t i = 0; i < from->assignment.topic_partitions_count && fits; i++)
+        fits = add_parts(call, ret, topics[i].topic_name, topics[i].partitions, topics[i].partitions_count,
+                         room);
+    return fits;
+}
+
+static bool read_share_group(struct http_call *call, struct group_view *view)
+{
+    const struct share_group_describe_request request = {.group_ids = &view->name, .group_ids_count = 1};
+    struct share_group_describe_response response;
+    const struct share_group_describe_response_described_group *group;
+
+    if (!local_client_send_or_fail(call, API_SHARE_GROUP_DESCRIBE, 1, &request, &response))
+        return false;
+    group = response.groups;
+    view->error = response.groups_count == 1 && group->error_code != KAFKA_UNSUPPORTED_VERSION
+                      ? group->error_code
+                      : KAFKA_GROUP_ID_NOT_FOUND;
+    if (view->error != KAFKA_NONE)
+        return true;
+    view->protocol = STR_LITERAL("share");
+    view->state = group->group_state;
+    view->members = arena_array(call->arena, (size_t)group->members_count, sizeof *view->members);
+    for (int32_t i = 0; i < group->members_count && view->members != NULL; i++) {
+        if (!view_share_member(call, &group->members[i], &view->members[view->member_count++]))
+            view->members = NULL;
+    }
+    if (view->members == NULL)
+        api_no_memory(call);
+    return view->members != NULL;
+}
+
 /* ---- the classic protocol: the members encode the assignment themselves ---- */
 
 static bool view_classic_member(struct http_call *call,
@@ -127,12 +173,19 @@ static bool read_classic_group(struct http_call *call, struct group_view *view)
 
 bool group_view_read(struct http_call *call, struct str group, struct str protocol, struct group_view *ret)
 {
+    static const struct {
+        const char *protocol;
+        bool (*read)(struct http_call *call, struct group_view *view);
+    } readers[] = {
+        {"classic", read_classic_group}, {"consumer", read_consumer_group}, {"share", read_share_group}};
+
     *ret = (struct group_view){.name = group, .error = KAFKA_GROUP_ID_NOT_FOUND};
-    if (!str_equal_text(protocol, "consumer") && !read_classic_group(call, ret))
-        return false;
-    if (ret->error == KAFKA_GROUP_ID_NOT_FOUND && !str_equal_text(protocol, "classic") &&
-        !read_consumer_group(call, ret))
-        return false;
+    for (size_t i = 0; i < sizeof readers / sizeof readers[0] && ret->error == KAFKA_GROUP_ID_NOT_FOUND;
+         i++) {
+        if ((protocol.length == 0 || str_equal_text(protocol, readers[i].protocol)) &&
+            !readers[i].read(call, ret))
+            return false;
+    }
     if (ret->error == KAFKA_COORDINATOR_NOT_AVAILABLE) /* no group has ever existed here */
         ret->error = KAFKA_GROUP_ID_NOT_FOUND;
     return true;

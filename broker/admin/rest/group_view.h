@@ -1,4 +1,4 @@
-/* Describes a group and its members, for either group protocol. Thread: the handler's. */
+/* Describes a group and its members, for any group protocol. Thread: the handler's. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_GROUP_VIEW_H
 #define PENSTOCK_BROKER_ADMIN_REST_GROUP_VIEW_H
 
@@ -25,7 +25,7 @@ struct partition_owner {
 /* The strings and arrays are in the call's arena. */
 struct group_view {
     struct str name;
-    struct str protocol; /* "classic" or "consumer" */
+    struct str protocol; /* "classic", "consumer" or "share" */
     struct str state;    /* Kafka's name: "Stable", "Empty", ... */
     int16_t error;
     struct str error_text;
@@ -35,12 +35,12 @@ struct group_view {
     size_t owner_count;
 };
 
-/* Tries both protocols if `protocol` is null. Returns false, and ends the call, if the request fails. */
+/* Tries all protocols if `protocol` is null. Returns false, and ends the call, if the request fails. */
 bool group_view_read(struct http_call *call, struct str group, struct str protocol, struct group_view *ret);
 /* Builds the index for group_view_reader; call it once. Returns false, and ends the call, if out of
  * memory. */
 bool group_view_find_readers(struct http_call *call, struct group_view *view);
-/* Returns the member to which the partition is assigned, or NULL. */
+/* Returns a member to which the partition is assigned, or NULL. */
 const struct member_view *group_view_reader(const struct group_view *view, struct str topic,
                                             int32_t partition);
 

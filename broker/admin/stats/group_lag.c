@@ -47,6 +47,13 @@ bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *
     return true;
 }
 
+void partition_lag_set_share(struct partition_lag *entry, int16_t error, int64_t start_offset, int64_t lag)
+{
+    entry->offsets.committed = error == KAFKA_NONE ? start_offset : -1;
+    entry->has_share_lag = error != KAFKA_NONE || start_offset >= 0;
+    entry->share_lag = error == KAFKA_NONE ? lag : -1;
+}
+
 /* A local follower may be far behind, so the offsets come from the leader if that is another broker. */
 static void measure_partition_range(struct partition_lag *entry, struct leader_offsets *offsets)
 {
@@ -86,7 +93,8 @@ static bool has_only_markers(const struct api_env *api, const struct partition_l
     struct partition *partition;
     struct next_record next;
 
-    if (lag <= 0 || lag > MARKERS_SKIPPED_MAX || clock_monotonic_us(api->clock) >= deadline_us ||
+    if (entry->has_share_lag || lag <= 0 || lag > MARKERS_SKIPPED_MAX ||
+        clock_monotonic_us(api->clock) >= deadline_us ||
         registry_find(api->registry, entry->topic, entry->partition, &partition) != PST_OK)
         return false;
     next = record_find_next(partition, consumer_first_unread(entry->offsets), entry->offsets.end);
@@ -94,18 +102,22 @@ static bool has_only_markers(const struct api_env *api, const struct partition_l
     return next.offset == entry->offsets.end;
 }
 
-static struct consumer_offsets without_markers(const struct partition_lag *entry)
+static struct consumer_offsets offsets_for_lag(const struct partition_lag *entry)
 {
     struct consumer_offsets offsets = entry->offsets;
 
     if (entry->has_only_markers)
         offsets.committed = offsets.end;
+    else if (entry->has_share_lag && entry->share_lag < 0)
+        offsets.end = -1;
+    else if (entry->has_share_lag)
+        offsets.committed = offsets.end > entry->share_lag ? offsets.end - entry->share_lag : 0;
     return offsets;
 }
 
 int64_t partition_lag_records(const struct partition_lag *entry)
 {
-    return consumer_lag(without_markers(entry));
+    return consumer_lag(offsets_for_lag(entry));
 }
 
 void group_lag_sum(const struct api_env *api, struct group_lag *lags, int64_t deadline_us)
@@ -117,7 +129,7 @@ void group_lag_sum(const struct api_env *api, struct group_lag *lags, int64_t de
 
         entry->has_only_markers = has_only_markers(api, entry, deadline_us);
         if (!entry->is_left)
-            lag_total_add(&lags->total, without_markers(entry));
+            lag_total_add(&lags->total, offsets_for_lag(entry));
     }
 }
 

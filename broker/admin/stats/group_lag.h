@@ -17,12 +17,16 @@ struct partition_lag {
     bool is_left;          /* see group_has_unsubscribed; excluded from the totals */
     bool has_only_markers; /* only transaction markers follow the committed offset */
     struct consumer_offsets offsets;
+    /* A share group's start offset counts as committed, and it may have finished later records too. */
+    bool has_share_lag;
+    int64_t share_lag; /* -1: unknown */
 };
 
 struct group_lag {
     struct partition_lag *at;
     int32_t count;
     int16_t error; /* a Kafka error code: the user is not authorized, or the group does not exist */
+    bool is_share;
     struct lag_total total;
 };
 
@@ -30,6 +34,8 @@ struct group_lag {
  * borrowed from the image, which must contain all these partitions. Returns false if out of memory. */
 bool group_lag_add_assigned(struct group_lag *lags, const struct partition_set *assigned,
                             const struct metadata_image *image, struct arena *arena);
+/* Sets a share group's position from the partition's result in DescribeShareGroupOffsets. */
+void partition_lag_set_share(struct partition_lag *entry, int16_t error, int64_t start_offset, int64_t lag);
 /* Looks up the range of each partition. The ranges are complete after leader_offsets_end. */
 void group_lag_measure(struct group_lag *lags, struct leader_offsets *offsets);
 /* Then sets `has_only_markers` and `total`. After deadline_us (monotonic) it reads no more logs, and

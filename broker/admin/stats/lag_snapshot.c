@@ -6,9 +6,11 @@
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/request/env.h"
+#include "broker/request/share_lag.h"
 #include "common/arena.h"
 #include "common/os/logger.h"
 
+#include <semaphore.h>
 #include <stdlib.h>
 
 /* ---- copying: runs on the coordinator's threads, so it does nothing else ---- */
@@ -57,6 +59,7 @@ static struct seen_group *copy_group(const struct lag_snapshot *snapshot, const 
         topics_max++;
     seen->id = str_of_bytes(id, group->id_length);
     seen->state = group->protocol->state(group);
+    seen->is_share = group->protocol->has_share_state;
     seen->member_count = group->protocol->member_count(group);
     seen->rebalances = group->rebalances;
     seen->topics = arena_array(arena, topics_max, sizeof *seen->topics);
@@ -106,6 +109,68 @@ static bool add_assigned_topics(const struct lag_snapshot *snapshot, struct seen
     return true;
 }
 
+struct awaited_share_lags {
+    struct share_lag_query query;
+    sem_t done;
+};
+
+static void wake_share_lags_waiter(struct share_lag_query *query)
+{
+    sem_post(&CONTAINER_OF(query, struct awaited_share_lags, query)->done);
+}
+
+/* The group's topics and their partitions are in the order of `assigned`, as are the items. */
+static void take_share_lags(struct seen_group *group, const struct share_lag *lag)
+{
+    uint32_t next = 0;
+
+    for (struct seen_group_topic *topic = group->topics; topic < group->topics + group->topic_count;
+         topic++) {
+        for (int32_t i = 0; i < topic->lags.count && next < lag->state.item_count; i++, next++) {
+            struct partition_lag *entry = &topic->lags.at[i];
+
+            partition_lag_set_share(entry, lag->state.items[next].error, lag->state.items[next].start_offset,
+                                    share_lag_of(lag, next));
+            topic->advanced += entry->offsets.committed > 0 ? (uint64_t)entry->offsets.committed : 0;
+        }
+    }
+}
+
+/* Returns false if out of memory. */
+static bool read_share_positions(const struct lag_snapshot *snapshot)
+{
+    struct awaited_share_lags awaited = {.query = {.env = snapshot->api,
+                                                   .image = snapshot->image,
+                                                   .timeout_ms = LEADER_OFFSETS_MS,
+                                                   .done = wake_share_lags_waiter}};
+    struct share_lag *lag;
+
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next)
+        awaited.query.count += group->is_share;
+    if (awaited.query.count == 0)
+        return true;
+    lag = awaited.query.groups = arena_array(snapshot->arena, awaited.query.count, sizeof *lag);
+    for (const struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
+        if (!group->is_share)
+            continue;
+        if (lag == NULL || !share_lag_init(lag, group->id, group->assigned.count, snapshot->arena))
+            return false;
+        for (size_t i = 0; i < group->assigned.count; i++)
+            share_lag_add(lag, &group->assigned.items[i].topic_id, group->assigned.items[i].partition);
+        lag++;
+    }
+    sem_init(&awaited.done, 0, 0);
+    share_lag_measure(&awaited.query);
+    while (sem_wait(&awaited.done) != 0)
+        continue; /* after a signal */
+    sem_destroy(&awaited.done);
+    lag = awaited.query.groups;
+    for (struct seen_group *group = snapshot->first; group != NULL; group = group->next)
+        if (group->is_share)
+            take_share_lags(group, lag++);
+    return true;
+}
+
 static void measure_groups(const struct lag_snapshot *snapshot)
 {
     struct leader_offsets offsets;
@@ -138,7 +203,7 @@ struct lag_snapshot *lag_snapshot_new(const struct api_env *api)
         group_snapshot_all(snapshot->api->groups, snapshot_group, snapshot);
     for (struct seen_group *group = snapshot->first; group != NULL && !snapshot->failed; group = group->next)
         snapshot->failed = !add_assigned_topics(snapshot, group);
-    if (snapshot->failed) {
+    if (snapshot->failed || !read_share_positions(snapshot)) {
         LOG_WARN("http.metrics.groups", "reason=\"not enough memory for a snapshot of all groups\"");
         lag_snapshot_free(snapshot);
         return NULL;

@@ -18,6 +18,7 @@ struct seen_group {
     struct seen_group *next;
     struct str id;
     const char *state;
+    bool is_share;
     uint32_t member_count;
     uint64_t rebalances;
     struct seen_group_topic *topics; /* committed or assigned topics, except those that the group has left */

@@ -51,8 +51,8 @@ struct group_protocol {
     /* Returns when the retention period began for an offset committed at commit_ms, or INT64_MAX if the
      * offset cannot expire in the group's current state. */
     int64_t (*offset_idle_since_ms)(const struct group *group, int64_t commit_ms);
-    /* Appends a struct owned_partition to `to` for each partition that a member consumes with committed
-     * offsets, in any order. They need not exist. NULL if the protocol has no committed offsets. */
+    /* Appends a struct owned_partition to `to` for each partition that a member consumes, or that a share
+     * group has state for, in any order. They need not exist. */
     void (*list_assigned)(const struct group *group, const struct metadata_image *image, struct arena *arena,
                           struct buf *to);
     /* Fills the group's DescribeGroups entry, allocating in the arena. NULL: the group is reported as dead.

@@ -41,6 +41,17 @@ static bool is_share_group_subscribed(const struct group *group, struct str topi
     return false;
 }
 
+static void list_share_partitions(const struct group *group, const struct metadata_image *image,
+                                  struct arena *arena, struct buf *to)
+{
+    const struct partition_set *set = &group->share->initialized;
+
+    (void)image;
+    (void)arena;
+    if (set->count > 0)
+        buf_append(to, set->items, set->count * sizeof *set->items);
+}
+
 /* ---- a share group has no committed offsets and no classic members ---- */
 
 static int16_t check_share_commit(struct shard *shard, struct group *group, const struct group_caller *caller)
@@ -285,6 +296,7 @@ const struct group_protocol share_protocol = {
     .check_fetch = check_share_offset_fetch,
     .check_offset_delete = check_share_offset_delete,
     .offset_idle_since_ms = share_offset_idle_since_ms,
+    .list_assigned = list_share_partitions,
     .join = refuse_join_of_share_group,
     .sync = refuse_member_of_share_group,
     .heartbeat = refuse_member_of_share_group,

@@ -84,7 +84,7 @@ void share_update_epoch(struct shard *shard, struct share_group *share, bool cha
     if (!changed && hash == share->metadata_hash)
         return;
     share->metadata_hash = hash;
-    share->epoch++;
+    share->epoch += share->epoch < INT32_MAX;
     share->group->rebalances++;
     share_write_group(shard, share);
 }

@@ -522,6 +522,70 @@ PST_PUBLIC pst_err_t pst_consumer_membership(struct pst_consumer *consumer, cons
 PST_PUBLIC pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms,
                                         struct pst_error *error);
 
+/* ---- share groups ----
+ *
+ * A share group (KIP-932) is a queue: each record goes to one member, which acknowledges it.  Any number of
+ * members can read the same partition.  The broker locks a record for its member for the group's
+ * share.record.lock.duration.ms, and delivers it again if the member releases it, disconnects or lets the
+ * lock expire.  group.id names the group.  Where a new group starts and whether it reads uncommitted records
+ * are settings of the group (share.auto.offset.reset, share.isolation.level), not of the client.
+ *
+ * Only one thread at a time may use a share consumer.  A member that neither polls nor commits for
+ * max.poll.interval.ms leaves the group until its next poll. */
+
+struct pst_share_consumer;
+
+struct pst_share_message {
+    struct pst_message record;
+    int32_t delivery_count; /* 1 at the first delivery */
+};
+
+enum pst_acknowledgement {
+    PST_ACK_ACCEPT = 1,  /* the record is done */
+    PST_ACK_RELEASE = 2, /* deliver it again, unless it has reached share.delivery.count.limit */
+    PST_ACK_REJECT =
+        3, /* never deliver it again; it becomes a dead letter if the group has a topic for them */
+    PST_ACK_RENEW = 4, /* restart its lock at the next pst_share_commit; acknowledge it again afterwards */
+};
+
+/* Returns PST_ERR_INVALID_CONFIG if group.id is not set. */
+PST_PUBLIC pst_err_t pst_share_consumer_new(struct pst_client *client, struct pst_share_consumer **ret,
+                                            struct pst_error *error);
+/* Closes a consumer that is still open, which blocks for at most a few seconds, and frees it.  Accepts NULL.
+ */
+PST_PUBLIC void pst_share_consumer_free(struct pst_share_consumer *consumer);
+
+/* Joins the group and subscribes to one or more topics, replacing any earlier subscription.  The topics need
+ * not exist yet.  The call does not wait for a broker. */
+PST_PUBLIC pst_err_t pst_share_subscribe(struct pst_share_consumer *consumer, const char *const *topics,
+                                         size_t count, struct pst_error *error);
+
+/* Sends the acknowledgements of the last poll's records, and releases those that have none.  Then gets up to
+ * `room` records, waiting for up to timeout_ms.  It acquires at most `room` records from each broker, so
+ * choose a number that the application can finish within the lock duration.  The records' bytes are valid
+ * until the next poll or free.  Returns 0 with *ret_count > 0, or sets *ret_count to 0 and returns
+ * PST_ERR_TIMED_OUT, PST_ERR_WOKEN_UP, or an error that retrying may not cure, such as a missing permission.
+ * The consumer keeps trying, so the application may poll again after any error. */
+PST_PUBLIC pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                                    struct pst_share_message *messages, size_t room, size_t *ret_count,
+                                    struct pst_error *error);
+/* Sets the acknowledgement of a record that the last poll returned.  The next poll, commit or close sends it;
+ * until then another call replaces it.  Does not block. */
+PST_PUBLIC pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer,
+                                           const struct pst_share_message *message,
+                                           enum pst_acknowledgement type, struct pst_error *error);
+/* Sends the acknowledgements and blocks until the brokers have stored them.  Returns the first error of any
+ * acknowledgement since the last commit, such as INVALID_RECORD_STATE after a lock has expired.  Such a
+ * record may be delivered again. */
+PST_PUBLIC pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                                      struct pst_error *error);
+/* Like pst_consumer_wakeup. */
+PST_PUBLIC void pst_share_wakeup(struct pst_share_consumer *consumer);
+/* Commits, releases all other records and leaves the group.  Blocks for at most timeout_ms; the consumer is
+ * closed whatever the result.  Afterwards, only pst_share_consumer_free may be called. */
+PST_PUBLIC pst_err_t pst_share_consumer_close(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                                              struct pst_error *error);
+
 /* ---- administration ----
  *
  * Each call blocks until it has a response, for at most timeout_ms.  Requests that must go to a
@@ -998,7 +1062,7 @@ struct pst_group_info {
     const char *group_id;
     pst_err_t code;                         /* such as GROUP_ID_NOT_FOUND, GROUP_AUTHORIZATION_FAILED */
     const char *text;                       /* never NULL */
-    const char *type;                       /* "classic" or "consumer" */
+    const char *type;                       /* "classic", "consumer" or "share" */
     const char *state;                      /* "Stable", "Empty", ...; "Dead" if it does not exist */
     const char *assignor;                   /* "" if there is none */
     int32_t coordinator;                    /* broker id */
@@ -1059,6 +1123,39 @@ struct pst_member_removal {
 PST_PUBLIC pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_id,
                                               struct pst_member_removal *members, size_t count,
                                               int64_t timeout_ms, struct pst_error *error);
+
+/* ---- administration of share groups ----
+ *
+ * pst_list_groups, pst_describe_groups and pst_delete_groups also cover share groups. */
+
+struct pst_share_offset {
+    const char *topic;
+    int32_t partition;
+    pst_err_t code;
+    int64_t start_offset; /* all records below it are finished; -1 if the group has no position yet */
+    int64_t lag;          /* the offsets that the group has not finished; -1 if unknown */
+};
+
+struct pst_share_offsets {
+    const struct pst_share_offset *offsets; /* sorted by topic and partition */
+    size_t count;
+};
+
+/* Gets the start offset and the lag of each partition of a share group. */
+PST_PUBLIC pst_err_t pst_share_group_offsets(struct pst_client *client, const char *group_id,
+                                             int64_t timeout_ms, const struct pst_share_offsets **ret,
+                                             struct pst_error *error);
+/* Sets start offsets, and creates the share group if necessary.  The group forgets its acknowledgements and
+ * delivery counts for these partitions.  It ignores leader_epoch and metadata.  Returns NON_EMPTY_GROUP if
+ * the group has members. */
+PST_PUBLIC pst_err_t pst_alter_share_group_offsets(struct pst_client *client, const char *group_id,
+                                                   struct pst_commit *offsets, size_t count,
+                                                   int64_t timeout_ms, struct pst_error *error);
+/* Deletes a share group's state for all partitions of a topic.  Returns NON_EMPTY_GROUP if the group has
+ * members, and UNKNOWN_TOPIC_OR_PARTITION if it has no state for the topic. */
+PST_PUBLIC pst_err_t pst_delete_share_group_offsets(struct pst_client *client, const char *group_id,
+                                                    const char *topic, int64_t timeout_ms,
+                                                    struct pst_error *error);
 
 /* ---- administration of users, ACLs and quotas ---- */
 

@@ -1,0 +1,103 @@
+/* The share consumer's internal state.
+ *
+ *   share_consumer.c  the public functions
+ *   share_delivery.c  reads the acquired records of a response, and lists their acknowledgements
+ *   share_member.c    ShareGroupHeartbeat: joins, learns the assignment, leaves
+ *   share_messages.c  builds the partition lists of requests
+ *   share_session.c   ShareFetch and ShareAcknowledge, with one session for each leader
+ *
+ * Threads: each field names its owner. The application's thread reaches the reactor's fields only through
+ * reactor_run, once or twice for each poll. */
+#ifndef PENSTOCK_CLIENT_SHARE_SHARE_CLIENT_H
+#define PENSTOCK_CLIENT_SHARE_SHARE_CLIENT_H
+
+#include "client/core/coordinator.h"
+#include "client/share/share_delivery.h"
+
+struct share_target {
+    struct uuid topic_id;
+    int32_t partition;
+};
+
+/* Owner: the reactor. */
+struct share_client_session {
+    struct list link;
+    struct node *node;
+    struct channel *channel; /* the broker ends the session when this connection closes */
+    int32_t epoch;           /* of the next request; 0: there is no session */
+    uint64_t generation;     /* counts lost sessions, with which all acquired records are lost */
+    struct buf targets; /* struct share_target, sorted: the partitions that the broker has in the session */
+    struct buf led;     /* the same: the assigned partitions that it leads; only during a pump */
+    struct buf acks;    /* struct share_ack_range: not sent yet */
+    struct request *current; /* at most one request is in flight */
+    bool awaits_acks;        /* `current` has acknowledgements, or closes the session */
+    int64_t fetch_at_us;     /* the backoff after an error */
+};
+
+/* Owner: the reactor. */
+struct share_client_member {
+    char id[UUID_TEXT_LENGTH + 1];
+    int32_t epoch;  /* 0: not joined */
+    bool has_asked; /* a request to join was sent, so the member has to leave */
+    bool is_busy;   /* a heartbeat is in flight */
+    struct arena *topics_arena;
+    struct str *topics;
+    int32_t topic_count;
+    bool topics_are_new; /* the coordinator may not have them */
+    int64_t heartbeat_at_us;
+    struct buf assignment; /* struct share_target, sorted */
+    struct coordinator coordinator;
+};
+
+struct pst_share_consumer {
+    struct pst_client *client;
+
+    /* the reactor's */
+    struct share_client_member member;
+    struct list sessions;
+    struct list arrived;   /* struct share_delivery, oldest first */
+    struct list in_flight; /* struct request */
+    struct cluster_listener listener;
+    struct timer timer;
+    int64_t pump_at_us;
+    bool is_closing;
+    struct pst_error failure;     /* for the next poll */
+    struct pst_error ack_failure; /* the first since the last commit */
+
+    /* the application's */
+    struct list taken; /* struct share_delivery whose records polls return, oldest first */
+    bool is_subscribed;
+    bool is_closed;
+
+    /* shared */
+    _Atomic int32_t wanted;     /* how many records the waiting poll takes; 0: no poll waits */
+    _Atomic int64_t poll_by_us; /* the member leaves if the application has not polled by then */
+    pthread_mutex_t lock;       /* for the next three */
+    pthread_cond_t changed;
+    uint64_t change_count;
+    bool wakeup_pending;
+};
+
+/* ---- on the reactor's thread ---- */
+
+/* Makes the reactor look for work at this time at the latest. */
+void share_client_pump_at(struct pst_share_consumer *consumer, int64_t due_us);
+/* Makes a waiting poll, commit or close look at the state again. */
+void share_client_notify(struct pst_share_consumer *consumer);
+
+void share_client_member_init(struct pst_share_consumer *consumer);
+void share_client_member_pump(struct pst_share_consumer *consumer);
+int share_target_compare(const void *a, const void *b);
+
+void share_client_sessions_pump(struct pst_share_consumer *consumer);
+/* Queues acknowledgements of a delivery's records. They fail if its session has been lost. */
+void share_client_queue_acks(struct pst_share_consumer *consumer, const struct share_delivery *delivery,
+                             const struct buf *acks);
+/* Drops the renewals that have not been sent, because newer acknowledgements may name the same records. */
+void share_client_drop_renewals(struct pst_share_consumer *consumer);
+/* Returns true if no acknowledgement is queued or in flight, and no session of a closing consumer remains
+ * to be closed. */
+bool share_client_sessions_are_settled(const struct pst_share_consumer *consumer);
+void share_client_sessions_free(struct pst_share_consumer *consumer);
+
+#endif

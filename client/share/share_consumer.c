@@ -1,0 +1,429 @@
+/* The application's side of the share consumer. */
+#include "client/share/share_client.h"
+
+#include "client/core/call.h"
+#include "common/os/monotonic_cond.h"
+
+#define CLOSE_MS     5000  /* for closing in pst_share_consumer_free */
+#define RECORDS_MAX  10000 /* in one fetch: no broker locks more offsets of a partition */
+#define DELIVERY(at) CONTAINER_OF(at, struct share_delivery, link)
+
+/* ---- on the reactor's thread ---- */
+
+void share_client_pump_at(struct pst_share_consumer *consumer, int64_t due_us)
+{
+    if (due_us >= consumer->pump_at_us)
+        return;
+    consumer->pump_at_us = due_us;
+    reactor_arm(&consumer->client->reactor, &consumer->timer, due_us);
+}
+
+void share_client_notify(struct pst_share_consumer *consumer)
+{
+    pthread_mutex_lock(&consumer->lock);
+    consumer->change_count++;
+    pthread_cond_signal(&consumer->changed);
+    pthread_mutex_unlock(&consumer->lock);
+}
+
+static void pump_share_consumer(struct pst_share_consumer *consumer)
+{
+    share_client_member_pump(consumer);
+    share_client_sessions_pump(consumer);
+}
+
+static void on_share_timer(struct timer *timer)
+{
+    struct pst_share_consumer *consumer = CONTAINER_OF(timer, struct pst_share_consumer, timer);
+
+    consumer->pump_at_us = INT64_MAX;
+    pump_share_consumer(consumer);
+}
+
+static void share_metadata_changed(struct cluster_listener *listener)
+{
+    share_client_pump_at(CONTAINER_OF(listener, struct pst_share_consumer, listener), 0);
+}
+
+static void share_connection_refused(struct cluster_listener *listener, pst_err_t code, const char *text)
+{
+    struct pst_share_consumer *consumer = CONTAINER_OF(listener, struct pst_share_consumer, listener);
+
+    error_set(&consumer->failure, code, "%s", text);
+    share_client_notify(consumer);
+}
+
+static void attach_share_consumer(void *arg)
+{
+    struct pst_share_consumer *consumer = arg;
+
+    list_push_back(&consumer->client->cluster.listeners, &consumer->listener.link);
+}
+
+static void detach_share_consumer(void *arg)
+{
+    struct pst_share_consumer *consumer = arg;
+
+    list_remove(&consumer->listener.link);
+    request_withdraw_all(&consumer->in_flight);
+    share_client_sessions_free(consumer);
+    reactor_disarm(&consumer->client->reactor, &consumer->timer);
+}
+
+/* ---- visits: the application's thread waits while the reactor works on the state of both ---- */
+
+enum visit_purpose { VISIT_POLL, VISIT_COMMIT, VISIT_CLOSE };
+
+struct share_visit {
+    struct pst_share_consumer *consumer;
+    enum visit_purpose purpose;
+    bool has_acks; /* the application may have acknowledged records since the last visit */
+    int32_t room;  /* of a poll */
+
+    bool is_done;
+    uint64_t change_count;
+    struct pst_error error;
+};
+
+/* Also frees the deliveries that a poll has finished with. */
+static void hand_over_share_acks(struct pst_share_consumer *consumer, enum visit_purpose purpose)
+{
+    struct buf acks;
+
+    buf_init(&acks, SHARE_LIST_BYTES_MAX);
+    share_client_drop_renewals(consumer);
+    LIST_FOR_EACH (link, &consumer->taken) {
+        struct share_delivery *delivery = DELIVERY(link);
+
+        if (!delivery->is_read)
+            continue;
+        buf_reset(&acks);
+        share_delivery_list_acks(delivery, purpose == VISIT_COMMIT ? 0 : delivery->returned, &acks);
+        share_client_queue_acks(consumer, delivery, &acks);
+        if (purpose == VISIT_POLL && delivery->returned == delivery->count)
+            share_delivery_free(delivery);
+    }
+    buf_free(&acks);
+}
+
+/* The leader has already released the records of a lost session. */
+static void take_share_deliveries(struct pst_share_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->arrived) {
+        list_remove(link);
+        list_push_back(&consumer->taken, link);
+    }
+    LIST_FOR_EACH (taken, &consumer->taken)
+        if (DELIVERY(taken)->generation != DELIVERY(taken)->session->generation)
+            share_delivery_free(DELIVERY(taken));
+}
+
+static void run_share_visit(void *arg)
+{
+    struct share_visit *visit = arg;
+    struct pst_share_consumer *consumer = visit->consumer;
+    struct pst_error *failure = visit->purpose == VISIT_POLL ? &consumer->failure : &consumer->ack_failure;
+
+    if (visit->has_acks)
+        hand_over_share_acks(consumer, visit->purpose);
+    consumer->is_closing = visit->purpose == VISIT_CLOSE;
+    if (visit->purpose == VISIT_POLL) {
+        take_share_deliveries(consumer);
+        visit->is_done = !list_is_empty(&consumer->taken) || failure->code != PST_ERR_NONE;
+        consumer->wanted = visit->is_done ? 0 : visit->room;
+    }
+    visit->change_count = consumer->change_count; /* only this thread writes it */
+    pump_share_consumer(consumer);
+    if (visit->purpose != VISIT_POLL)
+        visit->is_done = share_client_sessions_are_settled(consumer) &&
+                         (visit->purpose == VISIT_COMMIT || !consumer->member.has_asked);
+    if (visit->is_done) {
+        visit->error = *failure;
+        failure->code = PST_ERR_NONE;
+    }
+}
+
+/* Returns 0 after a change, PST_ERR_TIMED_OUT, or for a poll PST_ERR_WOKEN_UP. */
+static pst_err_t await_share_change(const struct share_visit *visit, int64_t deadline_us)
+{
+    struct pst_share_consumer *consumer = visit->consumer;
+    pst_err_t code = PST_ERR_NONE;
+
+    pthread_mutex_lock(&consumer->lock);
+    while (code == PST_ERR_NONE && consumer->change_count == visit->change_count) {
+        if (visit->purpose == VISIT_POLL && consumer->wakeup_pending)
+            code = PST_ERR_WOKEN_UP;
+        else if (client_now_us(consumer->client) >= deadline_us)
+            code = PST_ERR_TIMED_OUT;
+        else
+            monotonic_cond_wait(&consumer->changed, &consumer->lock, deadline_us);
+    }
+    pthread_mutex_unlock(&consumer->lock);
+    return code;
+}
+
+/* Visits the reactor until the purpose is achieved. */
+static pst_err_t visit_share_reactor(struct pst_share_consumer *consumer, enum visit_purpose purpose,
+                                     int32_t room, int64_t deadline_us, struct pst_error *error)
+{
+    struct share_visit visit = {.consumer = consumer, .purpose = purpose, .has_acks = true, .room = room};
+
+    for (;; visit.has_acks = false) {
+        pst_err_t code;
+
+        reactor_run(&consumer->client->reactor, run_share_visit, &visit);
+        if (visit.is_done)
+            return visit.error.code == PST_ERR_NONE
+                       ? PST_ERR_NONE
+                       : error_set(error, visit.error.code, "%s", visit.error.text);
+        code = await_share_change(&visit, deadline_us);
+        if (code != PST_ERR_NONE)
+            return error_set_code(error, code);
+    }
+}
+
+/* ---- the public functions ---- */
+
+static pst_err_t check_share_consumer(const struct pst_share_consumer *consumer, struct pst_error *error)
+{
+    if (consumer == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "consumer must be given");
+    if (consumer->is_closed)
+        return error_set(error, PST_ERR_CLOSED, "the share consumer is closed");
+    return client_check(consumer->client, error);
+}
+
+static void note_share_poll(struct pst_share_consumer *consumer)
+{
+    consumer->wanted = 0;
+    consumer->poll_by_us =
+        call_deadline_us(consumer->client, client_option(consumer->client, OPTION_POLL_INTERVAL));
+}
+
+pst_err_t pst_share_consumer_new(struct pst_client *client, struct pst_share_consumer **ret,
+                                 struct pst_error *error)
+{
+    struct pst_share_consumer *consumer;
+    pst_err_t code;
+
+    if (client == NULL || ret == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "client and ret must be given");
+    code = client_check(client, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    if (pst_config_get(client->config, "group.id")[0] == '\0')
+        return error_set(error, PST_ERR_INVALID_CONFIG, "a share consumer needs group.id");
+    consumer = calloc(1, sizeof *consumer);
+    if (consumer == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    consumer->client = client;
+    consumer->pump_at_us = INT64_MAX;
+    consumer->listener.changed = share_metadata_changed;
+    consumer->listener.refused = share_connection_refused;
+    list_init(&consumer->sessions);
+    list_init(&consumer->arrived);
+    list_init(&consumer->in_flight);
+    list_init(&consumer->taken);
+    timer_init(&consumer->timer, on_share_timer);
+    pthread_mutex_init(&consumer->lock, NULL);
+    monotonic_cond_init(&consumer->changed);
+    share_client_member_init(consumer);
+    reactor_run(&client->reactor, attach_share_consumer, consumer);
+    *ret = consumer;
+    return PST_ERR_NONE;
+}
+
+struct share_subscription {
+    struct pst_share_consumer *consumer;
+    struct arena *arena;
+    struct str *topics;
+    int32_t count;
+};
+
+static void change_share_subscription(void *arg)
+{
+    const struct share_subscription *subscription = arg;
+    struct share_client_member *member = &subscription->consumer->member;
+
+    arena_free(member->topics_arena);
+    member->topics_arena = subscription->arena;
+    member->topics = subscription->topics;
+    member->topic_count = subscription->count;
+    member->topics_are_new = true;
+    member->heartbeat_at_us = 0;
+    pump_share_consumer(subscription->consumer);
+}
+
+pst_err_t pst_share_subscribe(struct pst_share_consumer *consumer, const char *const *topics, size_t count,
+                              struct pst_error *error)
+{
+    struct share_subscription subscription = {.consumer = consumer, .count = (int32_t)count};
+    pst_err_t code = check_share_consumer(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    if (topics == NULL || count == 0 || count > ITEMS_MAX)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "give 1 to %u topics", ITEMS_MAX);
+    for (size_t i = 0; i < count; i++)
+        if (topics[i] == NULL || topics[i][0] == '\0')
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "topic %zu has no name", i);
+    subscription.arena = arena_new(SHARE_LIST_BYTES_MAX);
+    if (subscription.arena != NULL)
+        subscription.topics = arena_array(subscription.arena, count, sizeof *subscription.topics);
+    for (size_t i = 0; i < count; i++) {
+        const struct topic *topic =
+            subscription.topics == NULL ? NULL : cluster_topic(&consumer->client->cluster, topics[i], false);
+
+        if (topic == NULL) {
+            arena_free(subscription.arena);
+            return error_set_code(error, PST_ERR_NO_MEMORY);
+        }
+        subscription.topics[i] = str_of(topic->name); /* it lives as long as the client */
+    }
+    consumer->is_subscribed = true;
+    note_share_poll(consumer);
+    reactor_run(&consumer->client->reactor, change_share_subscription, &subscription);
+    return PST_ERR_NONE;
+}
+
+/* Reading a delivery decompresses it, so that happens here and not on the reactor. */
+static pst_err_t return_share_records(struct pst_share_consumer *consumer, struct pst_share_message *messages,
+                                      size_t room, size_t *ret_count, struct pst_error *error)
+{
+    LIST_FOR_EACH (link, &consumer->taken) {
+        struct share_delivery *delivery = DELIVERY(link);
+        pst_err_t code =
+            delivery->is_read
+                ? PST_ERR_NONE
+                : share_delivery_read(delivery, client_option(consumer->client, OPTION_CHECK_CRCS), error);
+
+        if (code != PST_ERR_NONE)
+            return code;
+    }
+    LIST_FOR_EACH (next, &consumer->taken) {
+        struct share_delivery *delivery = DELIVERY(next);
+
+        while (*ret_count < room && delivery->returned < delivery->count)
+            messages[(*ret_count)++] = delivery->records[delivery->returned++].message;
+    }
+    return PST_ERR_NONE;
+}
+
+static bool take_share_wakeup(struct pst_share_consumer *consumer)
+{
+    bool was_pending;
+
+    pthread_mutex_lock(&consumer->lock);
+    was_pending = consumer->wakeup_pending;
+    consumer->wakeup_pending = false;
+    pthread_mutex_unlock(&consumer->lock);
+    return was_pending;
+}
+
+pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                         struct pst_share_message *messages, size_t room, size_t *ret_count,
+                         struct pst_error *error)
+{
+    pst_err_t code = check_share_consumer(consumer, error);
+    int64_t deadline_us;
+
+    if (ret_count != NULL)
+        *ret_count = 0;
+    if (code != PST_ERR_NONE)
+        return code;
+    if (messages == NULL || room == 0 || ret_count == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "messages, room and ret_count must be given");
+    if (!consumer->is_subscribed)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "call pst_share_subscribe before pst_share_poll");
+    if (take_share_wakeup(consumer))
+        return error_set_code(error, PST_ERR_WOKEN_UP);
+    deadline_us = call_deadline_us(consumer->client, timeout_ms);
+    consumer->poll_by_us = INT64_MAX;
+    while (code == PST_ERR_NONE && *ret_count == 0) { /* a delivery may hold only transaction markers */
+        code = visit_share_reactor(consumer, VISIT_POLL, room < RECORDS_MAX ? (int32_t)room : RECORDS_MAX,
+                                   deadline_us, error);
+        if (code == PST_ERR_NONE)
+            code = return_share_records(consumer, messages, room, ret_count, error);
+    }
+    if (code == PST_ERR_WOKEN_UP)
+        take_share_wakeup(consumer);
+    note_share_poll(consumer);
+    return code;
+}
+
+pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer, const struct pst_share_message *message,
+                                enum pst_acknowledgement type, struct pst_error *error)
+{
+    pst_err_t code = check_share_consumer(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    if (message == NULL || type < PST_ACK_ACCEPT || type > PST_ACK_RENEW)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "give a message and one of PST_ACK_*");
+    LIST_FOR_EACH (link, &consumer->taken) {
+        struct share_delivery *delivery = DELIVERY(link);
+        struct share_held_record *record =
+            delivery->topic == message->record.topic && delivery->partition == message->record.partition
+                ? share_delivery_find(delivery, message->record.offset)
+                : NULL;
+
+        if (record != NULL && !record->is_settled) {
+            record->ack = (int8_t)type;
+            return PST_ERR_NONE;
+        }
+    }
+    return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                     "offset %lld is not from the last poll, or its acknowledgement has been sent",
+                     (long long)message->record.offset);
+}
+
+pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_ms, struct pst_error *error)
+{
+    pst_err_t code = check_share_consumer(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    note_share_poll(consumer); /* an application that renews its locks is alive */
+    return visit_share_reactor(consumer, VISIT_COMMIT, 0, call_deadline_us(consumer->client, timeout_ms),
+                               error);
+}
+
+void pst_share_wakeup(struct pst_share_consumer *consumer)
+{
+    if (consumer == NULL || client_check(consumer->client, NULL) != PST_ERR_NONE)
+        return;
+    pthread_mutex_lock(&consumer->lock);
+    consumer->wakeup_pending = true;
+    pthread_cond_signal(&consumer->changed);
+    pthread_mutex_unlock(&consumer->lock);
+}
+
+pst_err_t pst_share_consumer_close(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                                   struct pst_error *error)
+{
+    pst_err_t code = check_share_consumer(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    consumer->is_closed = true;
+    code =
+        visit_share_reactor(consumer, VISIT_CLOSE, 0, call_deadline_us(consumer->client, timeout_ms), error);
+    reactor_run(&consumer->client->reactor, detach_share_consumer, consumer);
+    return code;
+}
+
+void pst_share_consumer_free(struct pst_share_consumer *consumer)
+{
+    if (consumer == NULL || client_check(consumer->client, NULL) != PST_ERR_NONE)
+        return;
+    pst_share_consumer_close(consumer, CLOSE_MS, NULL);
+    LIST_FOR_EACH (link, &consumer->taken)
+        share_delivery_free(DELIVERY(link));
+    LIST_FOR_EACH (arrived, &consumer->arrived)
+        share_delivery_free(DELIVERY(arrived));
+    arena_free(consumer->member.topics_arena);
+    buf_free(&consumer->member.assignment);
+    pthread_cond_destroy(&consumer->changed);
+    pthread_mutex_destroy(&consumer->lock);
+    free(consumer);
+}

@@ -1,0 +1,390 @@
+/* The share consumer's sessions. It fetches only while a poll waits and no record is left, because the lock
+ * on a record runs from the moment of its acquisition. Thread: the reactor's. */
+#include "client/share/share_messages.h"
+
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/share_acknowledge.h"
+#include "msg/share_fetch.h"
+
+#define EPOCH_CLOSE       (-1)
+#define MODE_RECORD_LIMIT 1
+
+struct session_request {
+    struct request request;
+    struct pst_share_consumer *consumer;
+    struct share_client_session *session;
+    int32_t epoch;
+    int32_t max_records;
+    struct buf acks;
+    struct buf before; /* the session's partitions before this request */
+};
+
+#define SESSION(at) CONTAINER_OF(at, struct share_client_session, link)
+
+/* ---- errors ---- */
+
+static void fail_share_acks(struct pst_share_consumer *consumer, pst_err_t code, struct str text)
+{
+    if (consumer->ack_failure.code == PST_ERR_NONE)
+        error_set(&consumer->ack_failure, code,
+                  "an acknowledgement failed, so its record may come again: %.*s",
+                  STR_FORMAT(text.length > 0 ? text : str_of(pst_err_text(code))));
+}
+
+/* An error that a retry will not cure goes to the next poll. */
+static void back_off_share_session(const struct session_request *sent, pst_err_t code, const char *subject)
+{
+    struct pst_share_consumer *consumer = sent->consumer;
+    bool lasts = !error_is_transient(code) && code != PST_ERR_TIMED_OUT && code != PST_ERR_CLOSED;
+
+    if (lasts)
+        error_set(&consumer->failure, code, "%.200s: %s", subject, pst_err_text(code));
+    sent->session->fetch_at_us =
+        client_now_us(consumer->client) +
+        client_option(consumer->client, lasts ? OPTION_RETRY_MAX : OPTION_RETRY) * 1000;
+    cluster_refresh(&consumer->client->cluster);
+}
+
+static void lose_share_session(struct share_client_session *session)
+{
+    session->epoch = 0;
+    session->generation++;
+    buf_reset(&session->targets);
+    buf_reset(&session->acks);
+}
+
+/* Handles the outcome of a request as a whole. Returns true if it has succeeded. */
+static bool end_session_request(const struct session_request *sent, pst_err_t code, struct str text)
+{
+    struct share_client_session *session = sent->session;
+
+    session->current = NULL;
+    session->awaits_acks = false;
+    share_client_pump_at(sent->consumer, 0);
+    if (code != PST_ERR_NONE && sent->acks.length + session->acks.length > 0)
+        fail_share_acks(sent->consumer, code, text);
+    if (code != PST_ERR_NONE && sent->epoch != EPOCH_CLOSE)
+        back_off_share_session(sent, code, sent->consumer->member.coordinator.key);
+    if (code != PST_ERR_NONE || sent->epoch == EPOCH_CLOSE)
+        lose_share_session(session);
+    else
+        session->epoch = sent->epoch == INT32_MAX ? 1 : sent->epoch + 1;
+    return code == PST_ERR_NONE;
+}
+
+/* ---- ShareFetch ---- */
+
+static bool fill_share_fetch(struct request *request, int16_t version, struct arena *arena, void *message)
+{
+    const struct session_request *sent = CONTAINER_OF(request, struct session_request, request);
+    const struct pst_client *client = sent->consumer->client;
+    struct share_fetch_request *it = message;
+
+    it->group_id = str_of(sent->consumer->member.coordinator.key);
+    it->member_id = str_of(sent->consumer->member.id);
+    it->share_session_epoch = sent->epoch;
+    it->max_wait_ms = (int32_t)client_option(client, OPTION_FETCH_WAIT);
+    it->min_bytes = (int32_t)client_option(client, OPTION_FETCH_MIN_BYTES);
+    it->max_bytes = (int32_t)client_option(client, OPTION_FETCH_MAX_BYTES);
+    it->max_records = it->batch_size = sent->max_records;
+    it->share_acquire_mode = version >= 2 ? MODE_RECORD_LIMIT : 0;
+    return share_fetch_fill(it, &sent->session->targets, &sent->before, &sent->acks, arena);
+}
+
+static void take_share_partition(const struct session_request *sent, const struct uuid *topic_id,
+                                 const struct share_fetch_response_partition_data *from)
+{
+    struct pst_share_consumer *consumer = sent->consumer;
+    const struct topic *topic = cluster_topic_by_id(&consumer->client->cluster, topic_id);
+    struct share_delivery *delivery;
+
+    if (from->acknowledge_error_code != KAFKA_NONE)
+        fail_share_acks(consumer, from->acknowledge_error_code, from->acknowledge_error_message);
+    if (topic == NULL) /* it has been deleted */
+        return;
+    if (from->error_code != KAFKA_NONE)
+        back_off_share_session(sent, from->error_code, topic->name);
+    if (from->error_code != KAFKA_NONE || from->acquired_records_count <= 0)
+        return;
+    delivery = share_delivery_new(from, sent->request.frame);
+    if (delivery == NULL) {
+        back_off_share_session(sent, PST_ERR_BAD_RESPONSE, topic->name);
+        return;
+    }
+    delivery->session = sent->session;
+    delivery->generation = sent->session->generation;
+    delivery->topic = topic->name;
+    delivery->topic_id = *topic_id;
+    list_push_back(&consumer->arrived, &delivery->link);
+}
+
+static void on_share_fetch_response(struct request *request, pst_err_t code, const char *text,
+                                    const void *message)
+{
+    const struct session_request *sent = CONTAINER_OF(request, struct session_request, request);
+    const struct share_fetch_response *response = message;
+
+    if (end_session_request(sent, response == NULL ? code : response->error_code,
+                            response == NULL ? str_of(text) : response->error_message) &&
+        response != NULL) {
+        for (int32_t i = 0; i < response->responses_count; i++)
+            for (int32_t k = 0; k < response->responses[i].partitions_count; k++)
+                take_share_partition(sent, &response->responses[i].topic_id,
+                                     &response->responses[i].partitions[k]);
+    }
+    share_client_notify(sent->consumer);
+}
+
+/* ---- ShareAcknowledge ---- */
+
+static bool fill_share_acknowledge(struct request *request, int16_t version, struct arena *arena,
+                                   void *message)
+{
+    const struct session_request *sent = CONTAINER_OF(request, struct session_request, request);
+    struct share_acknowledge_request *it = message;
+
+    (void)version;
+    it->group_id = str_of(sent->consumer->member.coordinator.key);
+    it->member_id = str_of(sent->consumer->member.id);
+    it->share_session_epoch = sent->epoch;
+    return share_acknowledge_fill(it, &sent->acks, arena);
+}
+
+static void on_share_acknowledge_response(struct request *request, pst_err_t code, const char *text,
+                                          const void *message)
+{
+    const struct session_request *sent = CONTAINER_OF(request, struct session_request, request);
+    const struct share_acknowledge_response *response = message;
+
+    if (end_session_request(sent, response == NULL ? code : response->error_code,
+                            response == NULL ? str_of(text) : response->error_message) &&
+        response != NULL) {
+        for (int32_t i = 0; i < response->responses_count; i++) {
+            for (int32_t k = 0; k < response->responses[i].partitions_count; k++) {
+                const struct share_acknowledge_response_partition_data *result =
+                    &response->responses[i].partitions[k];
+
+                if (result->error_code != KAFKA_NONE)
+                    fail_share_acks(sent->consumer, result->error_code, result->error_message);
+            }
+        }
+    }
+    share_client_notify(sent->consumer);
+}
+
+/* ---- sending ---- */
+
+static void free_session_request(struct request *request)
+{
+    struct session_request *sent = CONTAINER_OF(request, struct session_request, request);
+
+    buf_free(&sent->acks);
+    buf_free(&sent->before);
+    free(sent);
+}
+
+static int compare_ack_ranges(const void *a, const void *b)
+{
+    const struct share_ack_range *left = a, *right = b;
+    const struct share_target targets[] = {{left->topic_id, left->partition},
+                                           {right->topic_id, right->partition}};
+    int order = share_target_compare(&targets[0], &targets[1]);
+
+    return order != 0 ? order : (left->first > right->first) - (left->first < right->first);
+}
+
+static bool has_share_renewal(const struct buf *acks)
+{
+    const struct share_ack_range *ack = (const void *)acks->at;
+
+    for (size_t i = 0; i < acks->length / sizeof *ack; i++)
+        if (ack[i].type == PST_ACK_RENEW)
+            return true;
+    return false;
+}
+
+/* Sends the session's acknowledgements. With `targets`, which it takes over, the request also fetches. */
+static void send_session_request(struct pst_share_consumer *consumer, struct share_client_session *session,
+                                 struct buf *targets, int32_t max_records)
+{
+    static const struct request fetch = {.api_key = API_SHARE_FETCH,
+                                         .schema = &share_fetch_request_schema,
+                                         .response_schema = &share_fetch_response_schema,
+                                         .fill = fill_share_fetch,
+                                         .on_response = on_share_fetch_response};
+    static const struct request acknowledge = {.api_key = API_SHARE_ACKNOWLEDGE,
+                                               .schema = &share_acknowledge_request_schema,
+                                               .response_schema = &share_acknowledge_response_schema,
+                                               .fill = fill_share_acknowledge,
+                                               .on_response = on_share_acknowledge_response};
+    struct pst_client *client = consumer->client;
+    struct session_request *sent = calloc(1, sizeof *sent);
+
+    if (sent == NULL) {
+        share_client_pump_at(consumer,
+                             client_now_us(client) + client_option(client, OPTION_RETRY_MAX) * 1000);
+        return;
+    }
+    *sent = (struct session_request){.request = targets != NULL ? fetch : acknowledge,
+                                     .consumer = consumer,
+                                     .session = session,
+                                     .epoch = consumer->is_closing ? EPOCH_CLOSE : session->epoch,
+                                     .max_records = max_records,
+                                     .acks = session->acks};
+    sent->request.version_min = has_share_renewal(&sent->acks) ? 2 : 1;
+    sent->request.version_max = 2;
+    sent->request.free_request = free_session_request;
+    buf_init(&session->acks, SHARE_LIST_BYTES_MAX);
+    if (sent->acks.length > 0)
+        qsort(sent->acks.at, sent->acks.length / sizeof(struct share_ack_range),
+              sizeof(struct share_ack_range), compare_ack_ranges);
+    if (targets != NULL) {
+        sent->before = session->targets;
+        session->targets = *targets;
+        buf_init(targets, SHARE_LIST_BYTES_MAX);
+    }
+    session->current = &sent->request;
+    session->awaits_acks = sent->acks.length > 0 || consumer->is_closing;
+    channel_move(session->channel, session->node->host, session->node->port);
+    request_send(client, &sent->request, session->channel, &consumer->in_flight,
+                 client_option(client, OPTION_REQUEST_TIMEOUT) + client_option(client, OPTION_FETCH_WAIT));
+}
+
+/* Returns NULL if the leader is not known yet. */
+static struct node *share_target_leader(struct cluster *cluster, const struct share_target *target)
+{
+    struct topic *topic = cluster_topic_by_id(cluster, &target->topic_id);
+    int32_t epoch;
+    struct node *leader = topic == NULL ? NULL : cluster_leader(cluster, topic, target->partition, &epoch);
+
+    if (leader == NULL && (topic == NULL || !cluster_seeks_leader(topic, target->partition)))
+        cluster_refresh(cluster);
+    return leader;
+}
+
+static bool are_acks_within(const struct buf *acks, const struct buf *targets)
+{
+    const struct share_ack_range *ack = (const void *)acks->at;
+
+    for (size_t i = 0; i < acks->length / sizeof *ack; i++)
+        if (!share_targets_have(targets, &ack[i].topic_id, ack[i].partition))
+            return false;
+    return true;
+}
+
+static void pump_share_session(struct pst_share_consumer *consumer, struct share_client_session *session,
+                               int32_t wanted)
+{
+    if (session->current != NULL)
+        return;
+    if (wanted > 0 && client_now_us(consumer->client) < session->fetch_at_us) {
+        share_client_pump_at(consumer, session->fetch_at_us);
+        wanted = 0;
+    }
+    /* A fetch would add the partition of an acknowledgement to the session. */
+    if (wanted > 0 && session->led.length > 0 && are_acks_within(&session->acks, &session->led))
+        send_session_request(consumer, session, &session->led, wanted);
+    else if (session->acks.length > 0 || (consumer->is_closing && session->epoch != 0))
+        send_session_request(consumer, session, NULL, 0);
+}
+
+/* Returns NULL if memory runs out. */
+static struct share_client_session *get_share_session(struct pst_share_consumer *consumer, struct node *node)
+{
+    struct share_client_session *session;
+
+    LIST_FOR_EACH (link, &consumer->sessions)
+        if (SESSION(link)->node == node)
+            return SESSION(link);
+    session = calloc(1, sizeof *session);
+    if (session != NULL)
+        session->channel = channel_new(&consumer->client->cluster.env, node->host, node->port);
+    if (session == NULL || session->channel == NULL) {
+        free(session);
+        return NULL;
+    }
+    session->node = node;
+    buf_init(&session->targets, SHARE_LIST_BYTES_MAX);
+    buf_init(&session->led, SHARE_LIST_BYTES_MAX);
+    buf_init(&session->acks, SHARE_LIST_BYTES_MAX);
+    list_push_back(&consumer->sessions, &session->link);
+    return session;
+}
+
+void share_client_sessions_pump(struct pst_share_consumer *consumer)
+{
+    const struct share_target *target = (const void *)consumer->member.assignment.at;
+    size_t count = consumer->member.assignment.length / sizeof *target;
+    int32_t wanted = list_is_empty(&consumer->arrived) && !consumer->is_closing ? consumer->wanted : 0;
+
+    for (size_t i = 0; i < count && wanted > 0; i++) {
+        struct node *leader = share_target_leader(&consumer->client->cluster, &target[i]);
+        struct share_client_session *session = leader == NULL ? NULL : get_share_session(consumer, leader);
+
+        if (session != NULL)
+            buf_append(&session->led, &target[i], sizeof *target);
+    }
+    LIST_FOR_EACH (link, &consumer->sessions) {
+        pump_share_session(consumer, SESSION(link), wanted);
+        buf_reset(&SESSION(link)->led);
+    }
+}
+
+/* ---- for the public functions ---- */
+
+void share_client_queue_acks(struct pst_share_consumer *consumer, const struct share_delivery *delivery,
+                             const struct buf *acks)
+{
+    struct share_client_session *session = delivery->session;
+
+    if (acks->length > 0 && delivery->generation != session->generation)
+        fail_share_acks(consumer, KAFKA_SHARE_SESSION_NOT_FOUND,
+                        STR_LITERAL("the session with the leader was lost"));
+    else if (acks->length > 0)
+        buf_append(&session->acks, acks->at, acks->length);
+    if (acks->status != PST_OK || session->acks.status != PST_OK)
+        fail_share_acks(consumer, PST_ERR_NO_MEMORY, str_null());
+}
+
+void share_client_drop_renewals(struct pst_share_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->sessions) {
+        struct buf *acks = &SESSION(link)->acks;
+        struct share_ack_range *ack = (void *)acks->at;
+        size_t kept = 0;
+
+        for (size_t i = 0; i < acks->length / sizeof *ack; i++)
+            if (ack[i].type != PST_ACK_RENEW)
+                ack[kept++] = ack[i];
+        acks->length = kept * sizeof *ack;
+    }
+}
+
+/* A session whose fetch still waits ends with its connection. */
+bool share_client_sessions_are_settled(const struct pst_share_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->sessions) {
+        const struct share_client_session *session = SESSION(link);
+
+        if (session->acks.length > 0 || session->awaits_acks ||
+            (consumer->is_closing && session->epoch != 0 && session->current == NULL))
+            return false;
+    }
+    return true;
+}
+
+void share_client_sessions_free(struct pst_share_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->sessions) {
+        struct share_client_session *session = SESSION(link);
+
+        channel_free(session->channel);
+        buf_free(&session->targets);
+        buf_free(&session->led);
+        buf_free(&session->acks);
+        free(session);
+    }
+    list_init(&consumer->sessions);
+}

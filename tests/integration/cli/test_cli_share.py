@@ -1,0 +1,89 @@
+"""Share groups on the command line: consume --share, groups and configs."""
+import json
+import os
+import subprocess
+from typing import Any
+
+from penstock import BUILD, Broker, run, wait_for
+
+broker = Broker("cli-share", ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
+                              "group.share.assignment.interval.ms=0", "share.coordinator.write.timeout.ms=60000"]).start()
+ENVIRONMENT = dict(os.environ, PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
+PROGRAM = os.path.join(BUILD, "penstock")
+
+
+def penstock(line: str, data: str = "", status: int = 0) -> str:
+    """Returns standard output, or standard error if the command must fail."""
+    result = subprocess.run([PROGRAM, *line.split()], input=data, capture_output=True, text=True, env=ENVIRONMENT, timeout=120)
+    assert result.returncode == status, (line, result)
+    return result.stderr if status else result.stdout
+
+
+def queue(name: str, count: int) -> None:
+    penstock("topics create " + name)
+    penstock("produce -t " + name, "".join("%d\n" % i for i in range(count)))
+    penstock("groups reset-offsets %s --share -t %s --to-earliest --execute" % (name, name))
+
+
+def described(group: str) -> dict[str, Any]:
+    return json.loads(penstock("groups describe -J " + group))
+
+
+def consume_takes_only_what_it_prints() -> None:
+    queue("jobs", 1000)
+    assert penstock("consume --share jobs jobs -c 5").split() == list("01234")
+    assert described("jobs")["lag"] == 995
+    assert penstock("consume --share jobs jobs -c 1 --ack release") == "5\n"
+    assert penstock("consume --share jobs jobs -c 1 --ack reject") == "5\n"
+    assert penstock("consume --share jobs jobs -e").split() == [str(i) for i in range(6, 1000)]
+    assert penstock("groups describe jobs").endswith("total lag 0\n")
+
+
+def records_that_the_reader_did_not_take_come_again() -> None:
+    queue("piped", 50)
+    process = subprocess.Popen([PROGRAM, "consume", "--share", "piped", "piped"], stdout=subprocess.PIPE, bufsize=0, env=ENVIRONMENT)
+    try:
+        assert [process.stdout.readline() for _ in range(4)] == [b"0\n", b"1\n", b"2\n", b"3\n"]
+        assert described("piped")["members"] == 1 and "piped:0" in penstock("groups members piped")
+        assert "stop them first" in penstock("groups reset-offsets piped -t piped --to-latest", status=1)
+        process.stdout.close()
+        process.wait(120)
+    finally:
+        process.kill()
+        process.wait()
+    wait_for(lambda: described("piped")["members"] == 0, "the member to leave", 60)
+    assert sorted(map(int, penstock("consume --share piped piped -e").split())) == list(range(4, 50))
+
+
+def groups_are_reset_and_deleted() -> None:
+    queue("moved", 10)
+    assert "moved Empty share group" in " ".join(penstock("groups list").split())
+    penstock("groups reset-offsets moved --all-topics --shift-by 7 --execute")
+    assert described("moved") == {"group": "moved", "type": "share", "state": "Empty", "topic": "moved", "partition": 0,
+                                  "start": 7, "end": 10, "lag": 3, "members": 0}
+    assert "whole topics" in penstock("groups delete-offsets moved -t moved:0", status=2)
+    penstock("groups delete-offsets moved -t moved")
+    assert penstock("groups describe -J moved") == ""
+    penstock("groups delete moved")
+    penstock("groups describe moved", status=1)
+    penstock("configs set -G moved share.auto.offset.reset=earliest")
+    assert "share.auto.offset.reset=earliest" in penstock("configs describe -G moved")
+    assert penstock("consume --share moved moved -c 1") == "0\n"
+
+
+def mistakes_are_explained() -> None:
+    penstock("groups reset-offsets plain -t jobs --to-earliest --execute")
+    for line, status, words in (("consume --share g jobs -o beginning", 2, "reset-offsets g --share"),
+                                ("consume --share g -G g jobs", 2, "-G"),
+                                ("consume --ack reject jobs", 2, "--share"),
+                                ("consume --share g jobs --ack drop", 2, "accept, release or reject"),
+                                ("consume --share g ^j.*", 2, "pattern"),
+                                ("consume --share g nothing -e", 1, "there is no topic nothing"),
+                                ("consume --share plain jobs", 1, "not a share group"),
+                                ("groups reset-offsets plain --share -t jobs --to-latest", 1, "is a consumer group"),
+                                ("configs set -G g share.heartbeat.interval.ms=1", 1, "group.share.min.heartbeat.interval.ms")):
+        assert words in penstock(line, status=status), line
+
+
+run(consume_takes_only_what_it_prints, records_that_the_reader_did_not_take_come_again, groups_are_reset_and_deleted, mistakes_are_explained)
+broker.stop()

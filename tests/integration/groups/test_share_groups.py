@@ -1,0 +1,157 @@
+"""The members and the offsets of share groups: Kafka's recorded responses, restarts and disk errors."""
+import contextlib
+import gzip
+import json
+import os
+from typing import Any
+
+from faults import FaultyBroker
+from messages import ask
+from penstock import ROOT, Broker, Client, Closed, batch, run, wait_for
+from share_client import COORDINATOR_ERRORS, GROUP, Member, alter, offsets, state, topic_id
+
+SETTINGS = ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=2", "share.coordinator.write.timeout.ms=60000"]
+LEFT_OUT = "throttleTimeMs", "errorMessage", "acknowledgeErrorMessage", "leaderEpoch"
+
+
+def lowered(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name[0].lower() + name[1:]: lowered(part) for name, part in value.items()}
+    return [lowered(part) for part in value] if isinstance(value, list) else value
+
+
+def as_recorded(value: Any, name: str = "") -> Any:
+    if isinstance(value, dict):
+        return {key: as_recorded(part, key) for key, part in value.items() if key not in LEFT_OUT}
+    if isinstance(value, list):
+        return [as_recorded(part) for part in value]
+    if isinstance(value, bytes):
+        return "%d bytes" % len(value) if value else ""
+    return "N" if name in ("memberEpoch", "groupEpoch", "assignmentEpoch") and value > 0 else value
+
+
+def renamed(value: Any, names: dict[str, str]) -> Any:
+    if isinstance(value, dict):
+        return {key: renamed(part, names) for key, part in value.items()}
+    if isinstance(value, list):
+        return [renamed(part, names) for part in value]
+    return names.get(value, value) if isinstance(value, str) else value
+
+
+def served(client: Client, api: str, version: int, request: dict[str, Any]) -> dict[str, Any]:
+    """Sends a request with a top-level error code until the group's coordinator is there."""
+    def attempt() -> dict[str, Any] | None:
+        ask(client, "FindCoordinator", 4, {"coordinatorKeys": [request["groupId"]]})
+        response = ask(client, api, version, request)
+        return None if response["errorCode"] in COORDINATOR_ERRORS else response
+
+    return wait_for(attempt, api, 60)
+
+
+def beat(client: Client, group: str, epoch: int, topic: str | None = None) -> dict[str, Any]:
+    return served(client, "ShareGroupHeartbeat", 1, {"groupId": group, "memberId": "m", "memberEpoch": epoch,
+                                                     "subscribedTopicNames": topic and [topic]})
+
+
+def join(client: Client, group: str, topic: str) -> int:
+    """Returns the member's epoch once it has partitions."""
+    return wait_for(lambda: (response := beat(client, group, 0, topic))["assignment"]["topicPartitions"] and response["memberEpoch"],
+                    "an assignment", 60)
+
+
+def start_offsets(client: Client, group: str) -> list[tuple[int, int]]:
+    """Returns each partition's start offset and lag."""
+    found = ask(client, "DescribeShareGroupOffsets", 1, {"groups": [{"groupId": group, "topics": None}]})["groups"][0]
+    parts = [part for topic in found["topics"] for part in topic["partitions"]]
+    assert found["errorCode"] == 0 and not any(part["errorCode"] for part in parts), found
+    return [(part["startOffset"], part["lag"]) for part in parts]
+
+
+def reset(client: Client, group: str, topic: str, offset: int) -> int:
+    response = served(client, "AlterShareGroupOffsets", 0, {"groupId": group, "topics": [
+        {"topicName": topic, "partitions": [{"partitionIndex": 0, "startOffset": offset}]}]})
+    return response["errorCode"] or response["responses"][0]["partitions"][0]["errorCode"]
+
+
+def delete_group(client: Client, group: str) -> int:
+    return ask(client, "DeleteGroups", 2, {"groupsNames": [group]})["results"][0]["errorCode"]
+
+
+def responses_match_apache_kafka() -> None:
+    with gzip.open(os.path.join(ROOT, "tests/vectors/share-requests.jsonl.gz")) as f:
+        recorded = [lowered(json.loads(line)) for line in f]
+    admin = broker.client(120)
+    assert admin.create_topic("TOPIC")[0] == 0 and alter(admin, GROUP, "GROUP", {"share.auto.offset.reset": "earliest"}) == 0
+    assert admin.produce("TOPIC", batch([b"r%d" % i for i in range(10)], keys=[None] * 10))[0] == 0
+    beat(admin, "GROUP", 1)
+    ids = {"TOPIC-ID": topic_id(admin, "TOPIC"), "NO-SUCH-ID": "B" * 21 + "A"}
+    names = {**{id: name for name, id in ids.items()}, "test": "admin"}
+    peers, joined = {"admin": admin}, 1
+    for one in recorded:
+        title, request, expected = one["question"], renamed(one["request"], ids), one["answer"]
+        if request.get("memberEpoch") == "N":
+            request["memberEpoch"] = joined + 7 * (title == "epoch too high")
+        if request.get("maxWaitMs") and not request.get("isRenewAck"):
+            request["maxWaitMs"] = 60000 if " bytes" in json.dumps(expected) else 0
+        if title.startswith("the holder's connection is gone"):
+            peers["a"].close()
+        if one["peer"] not in peers:
+            peers[one["peer"]] = broker.client(120)
+        response = ask(peers[one["peer"]], one["api"], one["version"], request)
+        if title.startswith("join: "):
+            joined = response["memberEpoch"]
+            expected["heartbeatIntervalMs"] = 50  # the member returns for its partitions sooner than in Kafka
+            wait_for(lambda: start_offsets(admin, "GROUP"), "initialized partitions", 60)
+        if (title, one["api"]) == ("unknown topic id", "ShareFetch"):  # Kafka fails the whole request with -1
+            assert response["responses"][0]["partitions"][0]["errorCode"] == 100, response
+        else:
+            assert renamed(as_recorded(response), names) == expected, (title, response, expected)
+
+
+def members_and_resets_survive_a_kill() -> None:
+    client = broker.client(120)
+    assert client.create_topic("kept")[0] == 0 and client.produce("kept", batch([b"v"] * 10))[0] == 0
+    assert reset(client, "kept", "kept", 4) == 0 and reset(client, "gone", "kept", 7) == 0
+    epoch = join(client, "kept", "kept")
+    assert delete_group(client, "gone") == 0
+    client = broker.restart().client(120)
+    assert beat(client, "kept", epoch)["errorCode"] == 0
+    listed = ask(client, "ListGroups", 5, {"typesFilter": ["Share"]})["groups"]
+    assert listed == [{"groupId": "kept", "protocolType": "share", "groupState": "Stable", "groupType": "share"}], listed
+    assert start_offsets(client, "kept") == [(4, 6)]
+    join(client, "gone", "kept")
+    assert start_offsets(client, "gone") == [(-1, -1)], "a new group has found the state of a deleted one"
+    assert reset(client, "kept", "kept", 0) == 68
+
+
+def a_reset_moves_a_session_that_is_still_open() -> None:
+    client = broker.client(120)
+    assert reset(client, "moved", "kept", 8) == 0
+    member = Member(broker.client(120), "moved", [(topic_id(client, "kept"), 0)])
+    assert offsets(member.take()) == [8, 9] and member.ack((8, 9, 1)) == 0
+    assert reset(client, "moved", "kept", -2) == 42 and reset(client, "moved", "kept", 6) == 0
+    assert offsets(member.take()) == [6, 7, 8, 9]
+
+
+def a_deletion_that_is_interrupted_at_any_step_can_be_repeated() -> None:
+    faulty = FaultyBroker("faulty", [*SETTINGS, "penstock.log.map.landing.enable=false"]).start()
+    client = faulty.client(120)
+    assert client.create_topic("t")[0] == 0
+    for path, fault, after in (("__consumer_offsets", "ENOSPC", 0), ("__consumer_offsets", "EIO", 1), ("__consumer_offsets", "KILL", 1),
+                               ("__share_group_state", "KILL", 0)):
+        assert reset(client, "g", "t", 5) == 0
+        faulty.fail("pwritev", path, fault, after)
+        with contextlib.suppress(Closed):
+            assert delete_group(client, "g") != 0, (path, fault)
+        faulty.kill()
+        faulty.work()
+        client = faulty.start().client(120)
+        assert wait_for(lambda client=client: delete_group(client, "g") == 0, "the deletion", 60)
+        assert state(client, "ReadShareGroupStateSummary", "g", (topic_id(client, "t"), 0))["startOffset"] == -1
+    faulty.stop()
+
+
+broker = Broker(settings=SETTINGS).start()
+run(responses_match_apache_kafka, members_and_resets_survive_a_kill, a_reset_moves_a_session_that_is_still_open,
+    a_deletion_that_is_interrupted_at_any_step_can_be_repeated)
+broker.stop()
