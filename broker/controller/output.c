@@ -16,6 +16,20 @@ static bool is_controller_detail(struct str line)
     return line.at[0] == '\t' || memmem(line.at, line.length, "Log4j", 5) != NULL;
 }
 
+/* Kafka logs an error for each heartbeat and registration that it refuses, which is routine during an
+ * election or a restart. The broker reports a refusal that lasts. */
+static bool is_refusal_of_broker(struct str line)
+{
+    static const char *const starts[] = {"request RequestHeader(apiKey=BROKER_HEARTBEAT,",
+                                         "request RequestHeader(apiKey=BROKER_REGISTRATION,"};
+    const char *found = memmem(line.at, line.length, "request ", 8);
+
+    if (found == NULL || !take_line_prefix(&(struct str){line.at, line.length}, "ControllerApis - "))
+        return false;
+    line = str_of_bytes(found, line.length - (size_t)(found - line.at));
+    return take_line_prefix(&line, starts[0]) || take_line_prefix(&line, starts[1]);
+}
+
 /* slf4j-simple prints "WARN Class - text". The JVM's own lines have no level. */
 static enum logger_level take_line_level(struct controller_output *output, struct str *line)
 {
@@ -27,7 +41,7 @@ static enum logger_level take_line_level(struct controller_output *output, struc
     for (enum logger_level level = LOGGER_ERROR; level <= LOGGER_DEBUG; level++) {
         if (take_line_prefix(line, prefixes[level])) {
             output->has_level = true;
-            return output->level = level;
+            return output->level = is_refusal_of_broker(*line) ? LOGGER_DEBUG : level;
         }
     }
     if (is_controller_detail(*line))

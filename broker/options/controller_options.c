@@ -79,7 +79,7 @@ enum pst_status options_controller_listeners(const struct broker_options *option
     return advertise_as_voter(options, &ret->advertised.at[0], reason);
 }
 
-static int64_t heartbeat_in_cluster_ms(const struct broker_options *options)
+int64_t controller_heartbeat_interval_ms(const struct broker_options *options)
 {
     return options_is_set(options, options_find("broker.heartbeat.interval.ms"))
                ? options->broker_heartbeat_interval_ms
@@ -89,7 +89,8 @@ static int64_t heartbeat_in_cluster_ms(const struct broker_options *options)
 int64_t controller_session_timeout_ms(const struct broker_options *options)
 {
     const char *written = options_written(options, SESSION_KEY);
-    int64_t session_ms = heartbeat_in_cluster_ms(options) * 9 / 2; /* the ratio of Kafka's defaults */
+    int64_t session_ms =
+        controller_heartbeat_interval_ms(options) * 9 / 2; /* the ratio of Kafka's defaults */
 
     if (written != NULL)
         return str_parse_i64(option_trim(str_of(written)), &session_ms) ? session_ms : -1;
@@ -173,11 +174,11 @@ enum pst_status controller_options_check(const struct broker_options *options, s
         if (check_controller_security(options, &listeners.bound.at[i], i == 0, reason) != PST_OK)
             return PST_INVALID;
     }
-    if (session_ms >= 2 * heartbeat_in_cluster_ms(options) && session_ms <= INT32_MAX)
+    if (session_ms >= 2 * controller_heartbeat_interval_ms(options) && session_ms <= INT32_MAX)
         return PST_OK;
     buf_printf(reason,
                SESSION_KEY ": expected a number of milliseconds, at least twice "
                            "broker.heartbeat.interval.ms (%" PRId64 ")",
-               heartbeat_in_cluster_ms(options));
+               controller_heartbeat_interval_ms(options));
     return PST_INVALID;
 }

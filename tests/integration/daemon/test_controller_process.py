@@ -18,6 +18,7 @@ HOME = os.path.join(TMP, "home")
 JAVA = r"""#!/bin/sh
 for last; do :; done
 trap 'echo "INFO Kafka - asked to stop"; exit 0' TERM
+echo 'ERROR ControllerApis - [] Unexpected error handling request RequestHeader(apiKey=BROKER_HEARTBEAT, a.frame'
 printf 'WARN Raft - a "quoted" warning\nERROR Raft - an error\njava.io.IOException: its cause\n\tat a.frame\n'
 while [ -e "$last" ]; do sleep 0.05; done
 """
@@ -171,6 +172,7 @@ def the_identity_ends_with_the_log() -> None:
     os.unlink(os.path.join(node.metadata, "0" * 20 + ".log"))
     os.kill(node.pid(), signal.SIGKILL)
     node.logs("the metadata log is gone")
+    node.logs("daemon.ready")
     node.stop()
     assert node.text().count(" controller.started ") == 1
     node.launch().pid()
@@ -189,6 +191,7 @@ def the_controller_is_restarted_and_its_lines_are_passed_on() -> None:
     os.kill(node.pid(), signal.SIGKILL)
     node.logs("controller.ended .*signal=9.* controller.started .*its cause")
     pid = node.pid()
+    node.logs("daemon.ready")
     node.stop()
     assert re.search("asked to stop.* controller.stopped .* daemon.stopped ", node.text(), re.S) and "a.frame" not in node.text()
     assert not is_running(pid)
@@ -221,7 +224,8 @@ def settings_reach_the_controller_in_a_private_file() -> None:
     lines = read(node.home, "controller.properties").splitlines()
     for line in ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node", "min.insync.replicas=2",
                  "default.replication.factor=3", "auto.leader.rebalance.enable=false", "listener.name.controller.sasl.enabled.mechanisms=PLAIN",
-                 "broker.session.timeout.ms=9000", "advertised.listeners=CONTROLLER://127.0.0.1:%d" % ports[1],
+                 "broker.session.timeout.ms=9000", "broker.heartbeat.interval.ms=2000",
+                 "advertised.listeners=CONTROLLER://127.0.0.1:%d" % ports[1],
                  "listener.name.controller.plain.sasl.jaas.config=" + jaas.replace("\\", "\\\\").replace("é", "\\u00e9").replace(
                      "😀", "\\ud83d\\ude00")):
         assert line in lines, (line, lines)
