@@ -49,7 +49,8 @@ def a_change_is_visible_with_its_response() -> None:
     acl = {"principal": "User:eve", "permission": "ALLOW", "operation": "DESCRIBE", "resource": "TRANSACTIONAL_ID", "name": "pay",
            "pattern": "LITERAL", "host": "*"}
     quota = {"entity": {"user": "batch"}, "values": {"producer_byte_rate": 1000}}
-    assert first.ask("POST", "/users", {"name": "eve", "password": "secret"})[0] == 201 and len(first.get("/users?find=eve")["users"][0]["mechanisms"]) == 2
+    assert first.ask("POST", "/users", {"name": "eve", "password": "secret"})[0] == 201
+    assert len(first.get("/users?find=eve")["users"][0]["mechanisms"]) == 2
     assert first.ask("POST", "/acls", {"acls": [acl]})[0] == 201 and first.get("/acls")["acls"] == [acl]
     assert first.ask("PATCH", "/quotas", {"entity": quota["entity"], "set": quota["values"]})[0] == 204 and first.get("/quotas")["quotas"] == [quota]
     for node in brokers:
