@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#define SETTINGS_AGE_MS_MAX 1000
+
 int partition_key_compare(const void *a, const void *b)
 {
     const struct partition_key *left = a;
@@ -38,6 +40,7 @@ void served_group_configure(struct served_group *group)
     bool was_read_committed = group->config.read_committed;
 
     group->config = share_config_get(group->id, image, group->shares->settings.options);
+    group->configured_ms = shares_time_ms(group->shares);
     configure_delivery(group, image);
     if (is_ordered == rules->is_ordered && has_expiry == rules->has_expiry &&
         was_read_committed == group->config.read_committed &&
@@ -48,6 +51,12 @@ void served_group_configure(struct served_group *group)
     rules->has_expiry = has_expiry;
     rules->filter_length = filter.length < sizeof rules->filter ? filter.length : sizeof rules->filter;
     memcpy(rules->filter, filter.at, rules->filter_length);
+}
+
+void served_group_refresh(struct served_group *group)
+{
+    if (shares_time_ms(group->shares) - group->configured_ms >= SETTINGS_AGE_MS_MAX)
+        served_group_configure(group);
 }
 
 void served_group_unref(struct served_group *group)

@@ -31,6 +31,7 @@ struct served_group {
     struct delivery_rules delivery;
     struct record_rules records;
     uint32_t rules_version; /* rises when `records` or the isolation level changes */
+    int64_t configured_ms;  /* when the settings were read */
     struct str id;          /* any thread, while it has a reference */
     char text[];
 };
@@ -48,6 +49,8 @@ struct served_group *served_group_get(struct shares *shares, struct str id);
 void served_group_unref(struct served_group *group);
 /* Reads the settings from the latest image. */
 void served_group_configure(struct served_group *group);
+/* Reads them again if they are old, because the broker's options can change without a new image. */
+void served_group_refresh(struct served_group *group);
 
 static inline bool served_group_opens_records(const struct served_group *group)
 {

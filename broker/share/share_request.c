@@ -403,6 +403,7 @@ static void share_request_arrived(struct mail *mail)
         limit_share_wait(request, request->error == KAFKA_SHARE_SESSION_LIMIT_REACHED ? SHORT_WAIT_MS : 0);
         return;
     }
+    served_group_refresh(session->group);
     request->lock_duration_ms = session->group->config.lock_duration_ms;
     for (uint32_t i = 0; i < request->part_count; i++)
         begin_share_part(request, &request->parts[i], session);

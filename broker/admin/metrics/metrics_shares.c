@@ -104,7 +104,7 @@ void metrics_write_shares(struct shares *shares, struct buf *to)
     struct arena *arena = arena_new(FIGURES_BYTES_MAX);
     struct share_figures figures;
 
-    if (arena != NULL && share_figures_get(shares, arena, &figures) && figures.is_used) {
+    if (arena != NULL && share_figures_get(shares, arena, &figures)) {
         metric_single(to, "penstock_share_sessions", "gauge", "Open share sessions.", figures.session_count);
         write_share_counts(&figures.counts, to);
         for (enum share_gauge gauge = 0; gauge < SHARE_GAUGES; gauge++)

@@ -6,7 +6,7 @@
 
 struct shares;
 
-/* Writes nothing until a share group has been used. Blocks until the share thread has responded. */
+/* Blocks until the share thread has responded, if there is one. */
 void metrics_write_shares(struct shares *shares, struct buf *to);
 
 #endif

@@ -30,7 +30,7 @@ def gauge(queue: Queue, name: str) -> float:
 
 
 def rejected_and_exhausted_records_become_dead_letters() -> None:
-    assert not [name for name in scrape(broker) if name.startswith("penstock_share_sessions")]
+    assert scrape(broker)["penstock_share_sessions"] == 0
     queue = with_dead_letters("orders", {COPY: "true", "share.delivery.count.limit": 2})
     queue.add_records([(b"k%d" % i, b"v%d" % i, {"own": b"x", "__dlq.errors.group": b"earlier"}) for i in range(3)])
     member = queue.member()
