@@ -6,6 +6,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration/lib"))
 import applications
 import cleaners
 import comparisons
+import decoders
 import exactly_once
 import members
 import old_clients
@@ -512,6 +513,7 @@ SUITES = {
                                runs=PLATFORMATIC_RUNS),
     "groups-mixed": mixed,
     "resets": resets,
+    "decoders": decoders.decoders,
     "secured": secured.secured,
     "secure-guide": secured.guide,
     **KAFKA_SUITES,

@@ -2,7 +2,7 @@
 """Generates seed inputs for fuzzing from data that Apache Kafka wrote (tests/vectors): seeds.py DIRECTORY
 
 Writes DIRECTORY/<target>/<name>.  The inputs that fuzzing derives from them and that are worth keeping are in corpus/."""
-import gzip, json, os, pathlib, re, struct, sys, tarfile
+import base64, gzip, json, os, pathlib, re, struct, sys, tarfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 VECTORS = ROOT / "tests/vectors"
@@ -192,6 +192,18 @@ def logins(put):
         put("login", "jaas-%d" % number, b"\3" + part(line["jaas"].encode()) + part(keys))
 
 
+def decoded_records(put):
+    for number, line in enumerate(lines("decoded.jsonl.gz")):
+        value, responses = base64.b64decode(line["value"]), [json.loads(text) for text in line["responses"]]
+        put("decoder", str(number), b"\0" + b"".join(map(part, [value, base64.b64decode(line["header"] or ""), *map(str.encode, line["responses"])])))
+        if responses and not line["header"] and responses[0].get("schemaType") != "JSON":
+            schema = responses[0]["schema"].encode()
+            if "schemaType" not in responses[0]:
+                put("avro", str(number), part(value[5:]) + part(b"text") + schema)
+            else:
+                put("protobuf", str(number), part(value[5:]) + (b"\0" + schema if b" " in schema else b"\1" + base64.b64decode(schema)))
+
+
 def main():
     top = pathlib.Path(sys.argv[1])
 
@@ -200,7 +212,7 @@ def main():
         folder.mkdir(parents=True, exist_ok=True)
         (folder / re.sub(r"\W", "-", name)).write_bytes(content)
 
-    for make in (messages, batches, answers, controllers, kafka_files, dumps, configurations, certificates, logins):
+    for make in (messages, batches, answers, controllers, kafka_files, dumps, configurations, certificates, logins, decoded_records):
         make(put)
     print(" ".join("%s:%d" % (folder.name, len(os.listdir(folder))) for folder in sorted(top.iterdir())))
 

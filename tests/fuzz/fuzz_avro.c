@@ -1,0 +1,55 @@
+/* Avro schemas and values: the result is JSON or a reason, and a search may skip only what cannot match.
+ *
+ * Input: a part with the value, a part with a text to search for, and the schema. */
+#include "broker/decode/decoder.h"
+#include "broker/decode/json_scan.h"
+#include "common/bug.h"
+#include "tests/fuzz/fuzz.h"
+
+static bool holds_text(struct str bytes, struct str text)
+{
+    return memmem(bytes.at, bytes.length, text.at, text.length) != NULL;
+}
+
+static void decode_avro_value(const struct avro_schema *schema, struct str value, struct str text)
+{
+    struct buf json;
+    bool is_valid;
+
+    buf_init(&json, 1u << 20);
+    is_valid = avro_to_json(schema, value, NULL, &json) == NULL;
+    if (is_valid) {
+        BUG_ON(json_checked(buf_view(&json)).length != json.length || !decode_is_text(buf_view(&json)));
+        /* an escape such as \n is not meant to be found by its letter */
+        BUG_ON(text.length > 0 && holds_text(buf_view(&json), text) && !holds_text(value, text) &&
+               !holds_text(buf_view(&json), STR_LITERAL("\\")) && !avro_may_generate(schema, text));
+    }
+    buf_reset(&json);
+    if (avro_to_json(schema, value, (struct str[]){text, str_null()}, &json) == NULL)
+        BUG_ON(str_is_null(json_checked(buf_view(&json))));
+    else
+        BUG_ON(is_valid);
+    buf_free(&json);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct wire_reader reader = wire_reader_of(data, size);
+    const struct avro_schema *schema;
+    struct str value, text, rest;
+    struct arena *arena;
+    struct buf reason;
+
+    if (!fuzz_next_part(&reader, &value) || !fuzz_next_part(&reader, &text) ||
+        (arena = arena_new(SCHEMA_BYTES_MAX)) == NULL)
+        return 0;
+    rest = str_of_bytes(data + size - wire_left(&reader), wire_left(&reader));
+    buf_init(&reason, 4096);
+    schema = avro_parse(&rest, 1, arena, &reason);
+    BUG_ON((schema == NULL) != (reason.length > 0));
+    if (schema != NULL)
+        decode_avro_value(schema, value, text);
+    buf_free(&reason);
+    arena_free(arena);
+    return 0;
+}
