@@ -367,6 +367,7 @@ enum pst_status broker_stop(struct broker *broker)
      * handlers use the other parts and send requests to the loops. */
     if (broker->api.logs != NULL)
         log_manager_begin_shutdown(broker->api.logs);
+    key_indexer_stop(&broker->key_indexer);
     http_server_shut(broker->http);
     series_stop(broker->admin.series);
     socket_server_stop(&broker->network);
@@ -444,6 +445,7 @@ int64_t broker_tick(struct broker *broker)
         registry_tick(broker->api.registry);
     }
     readiness_update(&broker->api, &broker->health);
+    key_indexer_tick(&broker->key_indexer, &broker->api);
     certificates_watch(broker->api.certificates, broker->api.workers, broker->log_env.clock);
     if (!log_manager_is_online(broker->api.logs))
         broker->health.state = HEALTH_FAILED;

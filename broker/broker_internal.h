@@ -9,6 +9,7 @@
 #include "broker/security/acl/acl_authorizer.h"
 #include "broker/server/cluster.h"
 #include "broker/server/health.h"
+#include "broker/server/key_indexer.h"
 #include "broker/server/metadata_home.h"
 #include "broker/server/replica_manager.h"
 #include "broker/server/socket_server.h"
@@ -27,6 +28,7 @@ struct broker {
     struct marker_router marker_router;
     struct replica_manager replicas;
     struct extra_sweep extra_sweep;
+    struct key_indexer key_indexer;
     struct health health;
     struct admin admin;
     struct http_server *http; /* NULL: not configured */

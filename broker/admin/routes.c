@@ -10,6 +10,7 @@
 #include "broker/admin/rest/api_cluster.h"
 #include "broker/admin/rest/api_connections.h"
 #include "broker/admin/rest/api_errors.h"
+#include "broker/admin/rest/api_find.h"
 #include "broker/admin/rest/api_groups.h"
 #include "broker/admin/rest/api_openapi.h"
 #include "broker/admin/rest/api_overview.h"
@@ -65,6 +66,9 @@ static const struct http_route routes[] = {
     {HTTP_GET, "/api/v1/topics/{}/records", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_get_records,
      "from, until, partition, key, value, header, match, path, equals, limit, max_bytes, follow, isolation, "
      "where, fields, key_format, value_format, export",
+     HTTP_READS_RECORDS},
+    {HTTP_GET, "/api/v1/topics/{}/find", HTTP_ON_SEARCHER, HTTP_FOR_USERS, handle_get_find,
+     "key, header, value, partition, from, limit, max_bytes, isolation, fields, key_format, value_format",
      HTTP_READS_RECORDS},
     {HTTP_POST, "/api/v1/topics/{}/records", HTTP_ON_WORKER, HTTP_FOR_USERS, handle_post_record, "",
      HTTP_WRITES_RECORDS},

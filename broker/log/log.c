@@ -1,5 +1,6 @@
 #include "broker/log/log_internal.h"
 
+#include "broker/log/files/key_index.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/files/set_aside.h"
@@ -403,6 +404,17 @@ unsigned log_close_files(struct log *log, uint64_t used_until, unsigned count_ma
 
 /* ---- deleting segments ---- */
 
+/* Few segments have a key index, and it can be rebuilt, so a failure here is no failure of the log. */
+static void discard_key_index(struct log *log, int64_t base_offset)
+{
+    char *path = segment_file_path(log->path, base_offset, KEY_INDEX_SUFFIX);
+
+    if (path != NULL && access(path, F_OK) == 0)
+        (void)log->env.files->unlink(path);
+    free(path);
+    log->keys.has_gaps = true;
+}
+
 void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
 {
     char *from = segment_file_path(log->path, base_offset, suffix);
@@ -410,6 +422,8 @@ void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
 
     if (from == NULL)
         return;
+    if (strcmp(suffix, ".log") == 0)
+        discard_key_index(log, base_offset);
     if (asprintf(&to, "%s%s", from, DELETED_FILE_SUFFIX) < 0) {
         to = NULL;
     } else if (log->env.files->rename(from, to) == 0) {

@@ -40,6 +40,17 @@ enum log_role {
     LOG_FOLLOWER,
 };
 
+/* How far the key indexes are built (lookup_build.c). Only the indexer's thread uses the plain fields. */
+struct key_index_progress {
+    _Atomic bool has_gaps;      /* an index was removed or found damaged, so all must be checked */
+    _Atomic int64_t end_offset; /* everything below is indexed */
+    int64_t target_offset;      /* where the current pass ends */
+    int64_t segment_offset;     /* the segment in which it continues */
+    int64_t retry_us;           /* monotonic; no step before this time */
+    uint32_t fields_hash;       /* 0: no index */
+    unsigned truncations;
+};
+
 struct log {
     struct log_env env;
     struct log_dir *dir;
@@ -133,6 +144,8 @@ struct log {
     bool tick_waiting; /* flush_lock; tick_waiter is queued */
     bool dir_dirty;    /* flush_lock; the name of a new file is not durable yet */
     unsigned jobs;     /* flush_lock; unfinished jobs other than the flush */
+
+    struct key_index_progress keys;
 };
 
 /* Returns the last segment. The caller holds append_lock or state_lock. */

@@ -8,9 +8,14 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
             CurrentLeaderEpoch int32 4+ default -1 ignorable
             Timestamp int64 0+
             MaxNumOffsets int32 0 default 1
+            FindFrom int64 6+ tag 1000 ignorable # the first offset to consider
         }
     }
     TimeoutMs int32 10+ ignorable
+    # Tags from 1000 on are a Penstock extension, for lookup by key or header. Other brokers ignore them.
+    FindField string 6+ tag 1000 ignorable # "key" or "header:NAME"
+    FindValue bytes 6+ tag 1001 ignorable
+    FindLimit int32 6+ tag 1002 ignorable
 }
 
 message ListOffsetsResponse response 2 0-11 flexible 6+ {
@@ -24,6 +29,9 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
             Timestamp int64 1+ default -1
             Offset int64 1+ default -1
             LeaderEpoch int32 4+ default -1
+            IsFind bool 6+ tag 1000 ignorable # the broker has understood FindField; Offset is the end of the log
+            FoundOffsets []int64 6+ tag 1001 ignorable
+            FindNext int64 6+ tag 1002 ignorable # the FindFrom that continues the lookup
         }
     }
 }

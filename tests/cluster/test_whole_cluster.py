@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 """The JSON API of any broker shows the groups, records and sizes of the whole cluster, with the caller's permissions."""
+import glob
+import os
 import signal
 import struct
+import subprocess
 
 import nodes
 from groups import GroupClient
 from http_api import AUTHORIZER, HttpBroker, plain_users
 from messages import ask
 from nodes import Cluster, eventually
-from penstock import array, batch, run, string
+from penstock import BUILD, array, batch, run, string
 from transactions import Producer
 
 SECURITY = [AUTHORIZER, "super.users=User:ANONYMOUS;User:root"]  # the nodes use PLAINTEXT
@@ -86,6 +89,27 @@ def every_broker_shows_all_records() -> None:
             assert status == 404 and "yet" in problem["detail"], problem
 
 
+def every_broker_finds_records_by_key() -> None:
+    brokers()[0].cli("configs", "set", "-t", "open", "penstock.index=key")
+    for broker in brokers():
+        eventually(lambda broker=broker: [record["value"]["text"] for record in broker.get("/topics/open/find?key=key1", login=READER)["records"]]
+                   == ["p0-1", "p1-1", "p2-1"], 120)
+        assert broker.ask("GET", "/topics/closed/find?key=k", login=READER)[0] == 403
+    command = [os.path.join(BUILD, "penstock"), "find", "open", "key2", "-b", cluster.bootstrap()]
+    assert subprocess.check_output(command, text=True, timeout=120) == "0\t2\tp0-2\n1\t2\tp1-2\n2\t2\tp2-2\n"
+
+
+def followers_have_the_index_when_they_become_leaders() -> None:
+    assert brokers()[0].client().create_topic("copied", 1, [("penstock.index", "key")], 3)[0] == 0
+    leader = cluster.brokers[eventually(lambda: brokers()[0].get("/topics/copied/partitions")["partitions"][0]["leader"], 120)]
+    eventually(lambda: leader.client().produce("copied", batch([b"v"]))[0] == 0, 120)
+    others = [broker for broker in brokers() if broker is not leader]
+    eventually(lambda: all(glob.glob(broker.dir + "/copied-0/*.keyindex") for broker in others), 120)
+    leader.stop()
+    for broker in others:
+        eventually(lambda broker=broker: len(broker.get("/topics/copied/find?key=k")["records"]) == 1, 120)
+
+
 def transactions_and_deletions_look_the_same_everywhere() -> None:
     owner = coordinator("t", 1)
     create("txn", [owner.node_id])
@@ -142,6 +166,8 @@ def what_a_silent_broker_has_is_unknown_and_not_zero() -> None:
     assert not other.get("/groups")["complete"] and other.ask("GET", "/groups/g2")[0] == 503
     assert other.get("/topics/open")["bytes"] is None
     assert other.get("/topics/open/records")[-1]["end"]["partitions_left_out"] == 1
+    assert other.get("/topics/open/find?key=key1")["partitions_left_out"] == 1
+    silent.process.send_signal(signal.SIGCONT)
 
 
 if __name__ == "__main__":
@@ -156,4 +182,4 @@ if __name__ == "__main__":
             node.start()
         run(fill, every_broker_shows_all_sizes, every_broker_shows_all_records, transactions_and_deletions_look_the_same_everywhere,
             every_broker_shows_all_groups, the_callers_permissions_hold_on_every_broker, any_broker_changes_a_group_and_logs_the_user,
-            what_a_silent_broker_has_is_unknown_and_not_zero)
+            every_broker_finds_records_by_key, what_a_silent_broker_has_is_unknown_and_not_zero, followers_have_the_index_when_they_become_leaders)

@@ -10,6 +10,7 @@ const SCREENS = [
   ['topics', 'topics', 'Topics'],
   ['topics/*', 'records', 'Records'],
   ['topics/*/activity', 'activity', 'Activity'],
+  ['topics/*/find', 'find', 'Lookup'],
   ['topics/*/partitions', 'topic', 'Partitions'],
   ['topics/*/settings', 'topic', 'TopicSettings'],
   ['topics/*/produce', 'produce', 'Produce'],

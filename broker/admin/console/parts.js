@@ -364,6 +364,7 @@ export function TopicHead({ topic, tab, actions }) {
   const tabs = [
     ['Records', link(['topics', topic])],
     ['Activity', link(['topics', topic, 'activity'])],
+    may('READ') && ['Find', link(['topics', topic, 'find'])],
     ['Partitions', link(['topics', topic, 'partitions'])],
     may('DESCRIBE_CONFIGS') && ['Settings', link(['topics', topic, 'settings'])],
     may('WRITE') && ['Produce', link(['topics', topic, 'produce'])],

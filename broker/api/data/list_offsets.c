@@ -1,5 +1,6 @@
 /* ListOffsets. The earliest and latest offsets are served on the loop; searches by timestamp run on a
  * worker. */
+#include "broker/api/data/find_offsets.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/handlers.h"
@@ -246,7 +247,11 @@ fail:
 
 void api_handle_list_offsets(struct call *call)
 {
-    if (needs_disk(call->request))
+    const struct list_offsets_request *request = call->request;
+
+    if (request->find_field.length > 0)
+        call_on_worker(call, find_offsets_respond);
+    else if (needs_disk(request))
         call_on_worker(call, respond_offsets);
     else
         respond_offsets(call);

@@ -1,6 +1,7 @@
 #include "broker/log/manager/log_move.h"
 
 #include "broker/log/compaction/compaction.h"
+#include "broker/log/files/key_index.h"
 #include "broker/log/files/trash.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/manager/log_manager_internal.h"
@@ -461,7 +462,8 @@ static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
     const struct dirent *entry;
 
     while (status == PST_OK && (entry = readdir(listing)) != NULL)
-        if (!is_temporary_file(entry->d_name))
+        /* appends wait for this copy, and key indexes are large and are built again */
+        if (!is_temporary_file(entry->d_name) && !file_name_ends_with(entry->d_name, KEY_INDEX_SUFFIX))
             status = copy_named(move, entry->d_name, base_offset_of(entry->d_name) < active_base);
     if (listing != NULL)
         closedir(listing);

@@ -162,6 +162,7 @@ int cli_consume(int argc, char **argv);
 int cli_configs(int argc, char **argv);
 int cli_groups(int argc, char **argv);
 int cli_offsets(int argc, char **argv);
+int cli_find(int argc, char **argv);
 int cli_records(int argc, char **argv);
 int cli_redrive(int argc, char **argv);
 int cli_perf(int argc, char **argv);
