@@ -1,15 +1,16 @@
 // Looks up records by key or header, through the topic's index.
 import { html, useState } from './preact.js';
 import { api, query, usePolled } from './api.js';
-import { Empty, Field, Loaded, Preview, Table, TopicHead, go, link } from './parts.js';
+import { Empty, Field, Loaded, Table, TopicHead, go, link } from './parts.js';
+import { PartPreview } from './record_view.js';
 import { ago, plural, time, zoneName } from './text.js';
 
 const columns = (topic) => [
   { title: 'Offset', cell: (r) => html`<a href=${link(['topics', topic, 'records', String(r.partition), String(r.offset)])}>${r.offset}</a>` },
   { title: 'Partition', number: true, less: 2, cell: (r) => r.partition },
   { title: `Time (${zoneName})`, less: 1, cell: (r) => html`<span class="time" title=${ago(r.time_ms)}>${time(r.time_ms)}</span>` },
-  { title: 'Key', wide: true, cell: (r) => html`<${Preview} part=${r.key} />` },
-  { title: 'Value', wide: true, most: true, cell: (r) => html`<${Preview} part=${r.value} />` },
+  { title: 'Key', wide: true, cell: (r) => html`<${PartPreview} part=${r.key} />` },
+  { title: 'Value', wide: true, most: true, cell: (r) => html`<${PartPreview} part=${r.value} />` },
 ];
 
 function Results({ topic, values }) {

@@ -1,24 +1,26 @@
 // A topic's records: the newest first, or the results of a search.
 import { html, useCallback, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { api, query, readLines, useDaemon, usePolled } from './api.js';
-import { Empty, Field, Preview, Refused, Table, TopicHead, TransactionState, go, link } from './parts.js';
-import { ago, bytes, count, plural, time, zoneName } from './text.js';
+import { api, get, query, readLines, useDaemon, usePolled } from './api.js';
+import { Empty, Refused, TopicHead, TransactionState, link } from './parts.js';
+import { JsonLine, parseJson } from './record_json.js';
+import { ColumnsDialog, ExportDialog, Search, splitFields } from './record_search.js';
+import { ZoneChoice, timeIn, useZone } from './record_time.js';
+import { ANY, PartPreview, RecordFacts, RecordParts, formatsOf, useMemo } from './record_view.js';
+import { NONE, ago, bytes, count, plural, time } from './text.js';
 
 const ROWS_MAX = 500;
 const SHOW_MS = 100; // rows that arrive within this time are rendered together
-const NOTHING = { rows: [], found: 0, unsearched: 0, runs: false, progress: null, end: null, problem: null };
+const VISITS_MAX = 5;
+const FILTERS = ['partition', 'key', 'value', 'header', 'match', 'path', 'equals', 'where', 'until'];
+// `opened` has {record, problem?} for each row that is open
+const NOTHING = { rows: [], opened: {}, found: 0, unsearched: 0, runs: false, progress: null, end: null, problem: null };
 
 const place = (record) => `${record.partition}/${record.offset}`;
-
-// The rows and the scroll position of a finished search, kept while the user views one of its records: {hash, state, top}
-let left = null;
-addEventListener('hashchange', () => {
-  if (left && location.hash !== left.hash && !/^#\/topics\/[^/]+\/records\//.test(location.hash)) left = null;
-});
+const pathOf = (topic, record) => api`topics/${topic}/records/${record.partition}/${record.offset}`;
 
 /** Streams the results of a search, keeping at most ROWS_MAX rows. */
-function useSearch(topic, initial) {
-  const [state, setState] = useState(initial ?? NOTHING);
+function useSearch(topic) {
+  const [state, setState] = useState(NOTHING);
   const control = useRef(null);
   const stop = useCallback(() => control.current?.abort(), []);
   useEffect(() => stop, []);
@@ -66,7 +68,13 @@ function useSearch(topic, initial) {
       else show({ runs: false, problem });
     }
   }, [topic]);
-  return { ...state, run, stop };
+  const restore = (kept) => {
+    stop();
+    control.current = null;
+    setState(kept);
+  };
+  const setOpened = (change) => setState((old) => ({ ...old, opened: change(old.opened) }));
+  return { state, run, stop, restore, setOpened };
 }
 
 const ENDS = {
@@ -90,89 +98,97 @@ function outcome({ runs, found, end, progress }, follows) {
   return `${plural(found, 'record')}${ENDS[end.reason] ? `; ${ENDS[end.reason]}${end.reason === 'limit' ? '' : read + share}` : ''}`;
 }
 
-const localTime = (ms) => time(ms).slice(0, 19).replace(' ', 'T');
+// The last searches, as {id, subject, state, top}.  The browser's history entry holds the id.
+let visits = [];
 
-/** Converts URL parameters to the form's initial values. */
-function readForm(values) {
-  const from = values.from ?? 'newest';
-  const at = /^t\d+$/.test(from) ? localTime(Number(from.slice(1))) : '';
-  return {
-    ...values,
-    start: at ? 'time' : /^\d+$/.test(from) ? 'offset' : from,
-    at,
-    offset: /^\d+$/.test(from) ? from : '',
-  };
+/** Starts the search for each new `subject`.  After Back or Forward, it shows the rows and the scroll position of that visit. */
+function useVisit(subject, search, start, follows) {
+  const visit = useRef(null);
+  const returning = useRef(null);
+  useLayoutEffect(() => {
+    const old = visits.find((one) => one.id === history.state?.records && one.subject === subject);
+    const mine = (visit.current = old ?? { id: Math.random(), subject, top: 0 });
+    const noteScroll = () => {
+      if (history.state?.records === mine.id && !returning.current) mine.top = scrollY;
+    };
+    visits = [mine, ...visits.filter((one) => one !== mine)].slice(0, VISITS_MAX);
+    history.replaceState({ records: mine.id }, '');
+    returning.current = old?.state;
+    if (old?.state) search.restore(old.state);
+    else start();
+    addEventListener('scroll', noteScroll);
+    return () => removeEventListener('scroll', noteScroll);
+  }, [subject]);
+  useLayoutEffect(() => {
+    const { state } = search;
+    const stopped = state.runs && state.rows.length > 0 && !follows ? { ...state, runs: false, end: { reason: 'stopped' } } : null;
+    if (!returning.current) visit.current.state = state.end && !follows ? { ...state, runs: false } : stopped;
+  }, [search.state]);
+  // not a layout effect, because app.js scrolls a new screen to its top after those
+  useEffect(() => {
+    if (returning.current !== search.state) return;
+    scrollTo(0, visit.current.top);
+    returning.current = null;
+  });
 }
 
-function writeForm({ start, at, offset, ...values }) {
-  const from = start === 'time' ? (at ? `t${new Date(at).getTime()}` : 'newest') : start === 'offset' ? offset || 'oldest' : start;
-  return { ...values, from: from === 'newest' ? null : from };
+function FieldCell({ field }) {
+  const tree = field && parseJson(field.json, field.cut);
+  return tree ? html`<${JsonLine} tree=${tree} />` : html`<span class="dim">${field?.json ?? NONE}</span>`;
 }
 
-const FILTERS = ['partition', 'key', 'value', 'header', 'match', 'path', 'equals'];
-const RARE = ['partition', 'header', 'match', 'path', 'equals', 'isolation'];
-
-function Search({ topic, values, runs, stop, again }) {
-  const [form, setForm] = useState(readForm(values));
-  const shown = JSON.stringify(values);
-  useLayoutEffect(() => setForm(readForm(values)), [shown]); // a normal effect would run a frame later, and erase text typed in between
-  const set = (name) => (event) => {
-    const { value } = event.target; // read the value now, because the state update runs after the event
-    setForm((old) => ({ ...old, [name]: value }));
-  };
-  const submit = (event) => {
-    event.preventDefault();
-    const to = link(['topics', topic], writeForm(form));
-    if (to === location.hash) again();
-    else go(to);
-  };
-  const text = (name, label, hint) => html`<${Field} label=${label}><input value=${form[name] ?? ''} placeholder=${hint} autocomplete="off" spellcheck="false" data-find=${name === 'value' ? '' : undefined} onInput=${set(name)} /><//>`;
-  return html`<form class="search" onSubmit=${submit}>
-    <div class="tools">
-      <${Field} label="Start from">
-        <select value=${form.start} onChange=${set('start')}>
-          <option value="newest">Newest first</option>
-          <option value="oldest">Oldest first</option>
-          <option value="time">Timestamp</option>
-          <option value="offset">Offset</option>
-          ${!['newest', 'oldest', 'time', 'offset'].includes(form.start) && html`<option value=${form.start}>Where the search paused</option>`}
-        </select>
-      <//>
-      ${form.start === 'time' && html`<${Field} label=${`Time (${zoneName})`}><input type="datetime-local" step="1" required value=${form.at} onInput=${set('at')} /><//>`}
-      ${form.start === 'offset' && html`<${Field} label="Offset"><input inputmode="numeric" pattern="[0-9]+" required value=${form.offset} onInput=${set('offset')} /><//>`}
-      ${text('value', 'Value contains')}
-      ${text('key', 'Key contains')}
-      <button class="main">Search</button>
-      ${runs && html`<button type="button" onClick=${stop}>Stop</button>`}
-      ${!runs && !values.follow && html`<a class="button" href=${link(['topics', topic], { ...values, from: null, follow: 1 })}>Follow</a>`}
-    </div>
-    <details class="more" open=${RARE.some((name) => values[name])}>
-      <summary>More filters</summary>
-      <div class="tools">
-        ${text('partition', 'Partitions', '0,1')}
-        ${text('header', 'Header', 'name or name:value')}
-        ${text('path', 'JSON path', '$.items[*].sku')}
-        ${text('equals', 'Equals')}
-        <${Field} label="Match as">
-          <select value=${form.match ?? 'text'} onChange=${set('match')}><option value="text">Plain text</option><option value="regex">Regular expression</option></select>
-        <//>
-        <${Field} label="Transactions">
-          <select value=${form.isolation ?? ''} onChange=${set('isolation')}><option value="">Committed only</option><option value="read_uncommitted">Also open and aborted</option></select>
-        <//>
-      </div>
-      <small>Searches are case-sensitive. To ignore case, begin a regular expression with (?i).</small>
-    </details>
-  </form>`;
+function Row({ topic, record, values, zone, fields, opened, toggle }) {
+  const click = (event) => !event.target.closest('a, button') && getSelection().isCollapsed && toggle();
+  const to = link(['topics', topic, 'records', String(record.partition), String(record.offset)], formatsOf(values));
+  // while a topic is followed, the list is rendered ten times a second
+  return useMemo(() => html`
+    <tr class="record" onClick=${click}>
+      <td><button type="button" class="opener" aria-expanded=${Boolean(opened)} aria-label=${`Record ${place(record)}`} onClick=${toggle}></button></td>
+      <th scope="row"><a href=${to}>${record.offset}</a><${TransactionState} of=${record} /></th>
+      <td class="number less2">${record.partition}</td>
+      <td class="less1">${timeIn(record.time_ms, zone)}</td>
+      <td class="wide"><${PartPreview} part=${record.key} /></td>
+      ${fields.map((_, i) => html`<td class="wide"><${FieldCell} field=${record.fields?.[i]} /></td>`)}
+      ${!fields.length && html`<td class="wide most"><${PartPreview} part=${record.value} /></td>`}
+      <td class="number less2">${bytes(record.bytes)}</td>
+    </tr>
+    ${opened && html`<tr class="details"><td colspan=${6 + (fields.length || 1)}><div>
+      <${RecordFacts} record=${record} zone=${zone} inList />
+      <${Refused} problem=${opened.problem} />
+      <${RecordParts} record=${opened.record} path=${pathOf(topic, record)} inList />
+    </div></td></tr>`}
+  `, [record, opened, zone, values]);
 }
 
-const columns = (topic, leave) => [
-  { title: 'Offset', cell: (r) => html`<a href=${link(['topics', topic, 'records', String(r.partition), String(r.offset)])} onClick=${leave}>${r.offset}</a><${TransactionState} of=${r} />` },
-  { title: 'Partition', number: true, less: 2, cell: (r) => r.partition },
-  { title: `Time (${zoneName})`, less: 1, cell: (r) => html`<span class="time" title=${ago(r.time_ms)}>${time(r.time_ms)}</span>` },
-  { title: 'Key', wide: true, cell: (r) => html`<${Preview} part=${r.key} />` },
-  { title: 'Value', wide: true, most: true, cell: (r) => html`<${Preview} part=${r.value} />` },
-  { title: 'Size', number: true, less: 2, cell: (r) => bytes(r.bytes) },
-];
+function RecordTable({ topic, search, values, zone }) {
+  const { rows, opened } = search.state;
+  const fields = splitFields(values.fields);
+  // a row has only the beginning of a long key or value
+  const complete = async (record) => {
+    const { key, value, headers } = record;
+    if (![key, value, ...headers.map((header) => header.value)].some((part) => part?.cut || part?.decoded?.cut)) return;
+    const whole = await get(pathOf(topic, record) + query({ ...ANY, ...formatsOf(values) })).then((found) => ({ record: found }), (problem) => ({ record, problem }));
+    search.setOpened((old) => (old[place(record)] ? { ...old, [place(record)]: whole } : old));
+  };
+  const toggle = (record, isOpen) => {
+    search.setOpened(({ [place(record)]: _, ...others }) => (isOpen ? others : { ...others, [place(record)]: { record } }));
+    if (!isOpen) complete(record);
+  };
+  const head = (title, classes) => html`<th scope="col" class=${classes}>${title}</th>`;
+  return html`<div class="table records" tabindex="0" role="region" aria-label="Records">
+    <table>
+      <caption class="unseen">Records</caption>
+      <thead><tr>
+        ${head(html`<span class="unseen">Details</span>`)}${head('Offset')}${head('Partition', 'number less2')}${head(`Time (${zone})`, 'less1')}${head('Key')}
+        ${fields.length ? fields.map((field) => head(field)) : head('Value')}${head('Size', 'number less2')}
+      </tr></thead>
+      <tbody>
+        ${rows.map((record) => html`<${Row} key=${place(record)} topic=${topic} record=${record} values=${values} zone=${zone} fields=${fields}
+          opened=${opened[place(record)]} toggle=${() => toggle(record, opened[place(record)])} />`)}
+      </tbody>
+    </table>
+  </div>`;
+}
 
 function Nothing({ topic, filtered }) {
   const { data } = usePolled(api`topics/${topic}`, false);
@@ -183,34 +199,39 @@ function Nothing({ topic, filtered }) {
   <//>`;
 }
 
-export function Records({ names: [topic], values }) {
-  const { shows_records } = useDaemon();
-  const restored = useRef(left?.hash === location.hash ? left : null);
-  const search = useSearch(topic, restored.current?.state);
-  const params = { from: 'newest', limit: 50, max_bytes: 1024, ...values };
+function Results({ topic, values, user }) {
+  const search = useSearch(topic);
+  const [zone, choose] = useZone();
+  const [Open, open] = useState(null);
+  const params = { from: 'newest', limit: 50, max_bytes: 1024, ...values, export: null };
   const start = () => search.run(params);
-  const hidden = shows_records === false;
-  useEffect(() => {
-    if (restored.current) scrollTo(0, restored.current.top);
-    else if (!hidden) start();
-    restored.current = left = null;
-  }, [JSON.stringify(params), hidden]);
-  const { rows, found, unsearched, runs, end, problem, progress } = search;
-  const leave = () => (left = runs ? null : { hash: location.hash, state: { ...NOTHING, rows, found, unsearched, end }, top: scrollY });
+  useVisit(JSON.stringify([user, topic, params]), search, start, params.follow);
+  const { rows, found, unsearched, runs, end, problem } = search.state;
   const isComplete = end?.reason === 'end' && !end.resume && !end.partitions_left_out && !end.held_back_by_transactions && !unsearched;
-  const filtered = FILTERS.some((name) => values[name]);
-  if (hidden) return html`<${TopicHead} topic=${topic} tab="Records" /><${Empty}>This console does not show records (penstock.http.records).<//>`;
+  return html`
+    <${Search} topic=${topic} values=${values} zone=${zone} runs=${runs} stop=${search.stop} again=${start} />
+    <${Refused} problem=${problem} again=${start} />
+    <div class="results">
+      <p class="outcome dim" role="status">${outcome(search.state, params.follow)}</p>
+      ${useMemo(() => html`<${ZoneChoice} zone=${zone} choose=${choose} />`, [zone])}
+      <button type="button" onClick=${() => open(() => ColumnsDialog)}>Columns…</button>
+      <button type="button" disabled=${Boolean(problem)} onClick=${() => open(() => ExportDialog)}>Export…</button>
+    </div>
+    ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline or damaged.</p>`}
+    ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not decoded, not JSON, too large, or too costly for the pattern.</p>`}
+    ${end?.held_back_by_transactions > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back_by_transactions, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
+    ${rows.length > 0 && html`<${RecordTable} topic=${topic} search=${search} values=${values} zone=${zone} />`}
+    ${!runs && !problem && !rows.length && isComplete && html`<${Nothing} topic=${topic} filtered=${FILTERS.some((name) => values[name])} />`}
+    ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...params, from: end.resume }, true)}>Load more</button>
+      ${found > rows.length && html`<span>Showing the last ${count(ROWS_MAX)} records loaded.</span>`}</div>`}
+    ${Open && html`<${Open} topic=${topic} values=${values} rows=${rows} onClose=${() => open(null)} />`}
+  `;
+}
+
+export function Records({ names: [topic], values }) {
+  const { shows_records, user } = useDaemon();
   return html`
     <${TopicHead} topic=${topic} tab="Records" />
-    <${Search} topic=${topic} values=${values} runs=${runs} stop=${search.stop} again=${start} />
-    <${Refused} problem=${problem} again=${start} />
-    <p class="outcome dim" role="status">${outcome({ ...search, progress }, params.follow)}</p>
-    ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline, damaged or on other brokers.</p>`}
-    ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not JSON, too large, or too costly for the pattern.</p>`}
-    ${end?.held_back_by_transactions > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back_by_transactions, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
-    ${rows.length > 0 && html`<${Table} caption="Records" columns=${columns(topic, leave)} rows=${rows} id=${place} />`}
-    ${!runs && !problem && !rows.length && isComplete && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
-    ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...params, from: end.resume }, true)}>Load more</button>
-      ${search.found > rows.length && html`<span>Showing the last ${count(ROWS_MAX)} records loaded.</span>`}</div>`}
+    ${shows_records === false ? html`<${Empty}>This console does not show records (penstock.http.records).<//>` : html`<${Results} topic=${topic} values=${values} user=${user} />`}
   `;
 }
