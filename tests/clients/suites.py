@@ -11,6 +11,7 @@ import exactly_once
 import members
 import old_clients
 import penstock
+import queues
 import secured
 import turns
 from install import (Failure, INSTALL, Skip, command, go, java, java_client, librdkafka, need, node, python, tail)
@@ -495,6 +496,7 @@ KAFKA_SUITES = {
     "same-tools": comparisons.tools,
     "apache-kafka": apache_kafka,
     "cleaners": cleaners.cleaners,
+    **queues.KAFKA_SUITES,
 }
 
 SUITES = {
@@ -522,6 +524,7 @@ SUITES = {
     **old_clients.SUITES,
     **members.SUITES,
     **exactly_once.SUITES,
+    **queues.SUITES,
 }
 
 # These suites run only when they are named in full, because they are slow or need extra tools.

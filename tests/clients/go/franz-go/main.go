@@ -137,7 +137,29 @@ func copyTopic(bootstrap, from, to, group, protocol string) {
 	}
 }
 
+// share prints the jobs as a member of a share group, and rejects those without a value.
+func share(bootstrap string) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"),
+		kgo.ShareMaxRecords(10))
+	trip.Check(err)
+	for {
+		fetches := client.PollFetches(context.Background())
+		trip.Check(fetches.Err())
+		fetches.EachRecord(func(record *kgo.Record) {
+			if record.Value == nil {
+				record.Ack(kgo.AckReject)
+				return
+			}
+			fmt.Println(string(record.Value))
+			record.Ack(kgo.AckAccept)
+		})
+	}
+}
+
 func main() {
+	if os.Args[1] == "share" {
+		share(os.Args[2])
+	}
 	if os.Args[1] == "copy" {
 		copyTopic(os.Args[2], os.Args[3], os.Args[4], os.Args[5], os.Args[6])
 		return

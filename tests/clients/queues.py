@@ -1,0 +1,200 @@
+"""Share groups with other projects' clients, Kafka's tools and Apache Kafka. See README.md."""
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from typing import Any
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration/lib"))
+import manual
+import penstock
+from install import INSTALL, Failure, go, java, java_client, need, python, tail
+from kafka import Kafka
+from penstock import ROOT, Client, batch, wait_for
+
+SECONDS = 180
+SETTINGS = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=2",
+            "group.share.min.heartbeat.interval.ms=100", "group.share.heartbeat.interval.ms=200", "group.share.assignment.interval.ms=0",
+            "group.share.max.record.lock.duration.ms=600000", "group.share.record.lock.duration.ms=600000",
+            "share.coordinator.write.timeout.ms=60000"]
+SHARE_GROUPS = "org.apache.kafka.tools.consumer.group.ShareGroupCommand"
+SHARE_CONSUMER = "org.apache.kafka.tools.consumer.ConsoleShareConsumer"
+
+
+class Queues:
+    """Uses a broker, which may be Apache Kafka, through the command line."""
+
+    def __init__(self, suite: Any, broker: Any) -> None:
+        self.suite, self.broker = suite, broker
+
+    @property
+    def address(self) -> str:
+        return "127.0.0.1:%d" % self.broker.port
+
+    def cli(self, line: str) -> str:
+        return self.suite.output([os.path.join(penstock.BUILD, "penstock"), *line.split(), "-b", self.address]).decode()
+
+    def create(self, name: str) -> None:
+        """Creates a topic with one batch of the values 0 to 9, and a group of the same name that starts at 0."""
+        self.cli("topics create " + name)
+        self.cli("groups reset-offsets %s --share -t %s --to-earliest --execute" % (name, name))
+        assert Client(self.broker.port).produce(name, batch([b"%d" % i for i in range(10)]))[0] == 0
+
+    def lag(self, group: str) -> int | None:
+        lags = [json.loads(line)["lag"] for line in self.cli("groups describe -J " + group).splitlines()]
+        return sum(lags) if lags and None not in lags else None
+
+    def take(self, group: str, topic: str, flags: str) -> str:
+        return "".join(self.cli("consume --share %s %s %s" % (group, topic, flags)).split())
+
+
+def java_modes(queues: Queues) -> None:
+    cases = ["explicit", "implicit", "read_committed", "record_limit", "renew"]
+    for name in cases:
+        queues.create(name)
+    queues.cli("configs set -G read_committed share.isolation.level=read_committed")
+    printed = queues.suite.output(java_client(os.path.join(HERE, "java", "Sharer.java"), queues.address)).decode()
+    assert sorted(printed.split()) == cases, printed
+    lags = {name: queues.lag(name) for name in cases}
+    assert lags.pop("read_committed") in (0, 1) and set(lags.values()) == {0}, lags  # the last marker may be left
+
+
+def kafkas_tools(queues: Queues) -> None:
+    queues.create("tools")
+    reset = "--reset-offsets --group tools --topic tools "
+    calls = [(SHARE_CONSUMER, "--group tools --topic tools --max-messages 10", r"^0\n(\d\n){8}9\n"),
+             (SHARE_GROUPS, "--list --state", r"^tools +Empty"),
+             (SHARE_GROUPS, "--describe --group tools --offsets", r"^tools +tools +0 +10 +0 *$"),
+             (SHARE_GROUPS, "--describe --group tools --state", r"^tools +\S+ +\(1\) +Empty +0"),
+             (SHARE_GROUPS, "--describe --group tools --members", r"has no active members"),
+             (SHARE_GROUPS, reset + "--to-latest --dry-run", r"^tools +tools +0 +10"),
+             (SHARE_GROUPS, reset + "--to-datetime 2000-01-01T00:00:00.000 --execute", r"^tools +tools +0 +0"),
+             (SHARE_GROUPS, "--describe --group tools", r"^tools +tools +0 +0 +10 *$"),
+             (SHARE_GROUPS, "--delete-offsets --group tools --topic tools", r"^tools +Successful"),
+             (SHARE_GROUPS, "--delete --group tools", r"was successful")]
+    lines = ["\t".join([tool, "--bootstrap-server", queues.address, *words.split()]) + "\n" for tool, words, _ in calls]
+    rest = queues.suite.output(java("Tools", queues.address), "".join(lines).encode())
+    for _, words, pattern in calls:
+        head, rest = rest.split(b"\n", 1)
+        status, length = map(int, head.split())
+        printed, rest = rest[:length].decode(), rest[length:]
+        assert status == 0 and re.search(pattern, printed, re.M), (words, status, printed)
+    assert "tools" not in queues.cli("groups list")
+
+
+def workers_of_the_guide(queues: Queues) -> dict[str, list[str]]:
+    """Returns the command of each worker in the manual."""
+    paths = {language: os.path.join(queues.suite.scratch, name) for language, name in (("java", "Worker.java"), ("python", "worker.py"), ("c", "worker.c"))}
+    for block in manual.blocks("broker/docs/queues.md"):
+        if block.language in paths:
+            manual.write(paths[block.language], block.text)
+    compiler = os.environ.get("CC", "cc").split()
+    need(compiler[0])
+    queues.suite.run([*compiler, "-Wall", "-Wextra", "-Werror", "-I", os.path.join(ROOT, "client/include"), paths["c"], "-o", "worker",
+                      "-L", penstock.BUILD, "-Wl,-rpath," + penstock.BUILD, "-lpenstock"])
+    return {"java": java_client(paths["java"], queues.address), "python": python(paths["python"], queues.address),
+            "c": [os.path.join(queues.suite.scratch, "worker"), queues.address]}
+
+
+def share_the_jobs(queues: Queues, commands: dict[str, list[str]]) -> None:
+    """Produces until every worker has had records. Each number must be printed once, and the records without a value are rejected."""
+    suite, client, workers, sent = queues.suite, Client(queues.broker.port), [], 0
+    paths = [os.path.join(suite.scratch, name + ".out") for name in commands]
+    queues.cli("topics create jobs -p 2")
+    queues.cli("groups reset-offsets workers --share -t jobs --to-earliest --execute")
+
+    def all_have_records() -> bool:
+        nonlocal sent
+        time.sleep(0.2)  # leaves the CPU to the workers that are starting
+        if any(worker.poll() is not None for worker in workers):
+            raise Failure("a worker has exited: " + tail(suite.log))
+        if queues.lag("workers") == 0:
+            for turn in range(20):
+                assert client.produce("jobs", batch([None, *(b"%d" % (sent + i) for i in range(5))]), turn % 2)[0] == 0
+                sent += 5
+        return all(os.path.getsize(path) > 0 for path in paths)
+
+    try:
+        for path, command in zip(paths, commands.values()):
+            with open(path, "wb") as out, open(suite.log, "ab") as log:
+                workers.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=log))
+        wait_for(all_have_records, "records for every worker", SECONDS)
+        wait_for(lambda: queues.lag("workers") == 0, "all acknowledgements", SECONDS)
+    finally:
+        for worker in workers:
+            worker.kill()
+            worker.wait()
+    printed = sorted(int(line) for path in paths for line in manual.read(path).split())
+    assert printed == list(range(sent)), "%d sent, %d printed, %d of them distinct" % (sent, len(printed), len(set(printed)))
+
+
+def java_and_guide(suite: Any) -> None:
+    INSTALL["java"]()
+    queues = Queues(suite, suite.broker("broker", SETTINGS).start())
+
+    def three_clients() -> None:
+        INSTALL["python"]()
+        share_the_jobs(queues, workers_of_the_guide(queues))
+
+    suite.test("Java's share consumer in each of its modes", java_modes, queues)
+    suite.test("kafka-console-share-consumer and kafka-share-groups", kafkas_tools, queues)
+    suite.test("the guide's Java, Python and C workers share one group", three_clients)
+    suite.test("the daemon stops cleanly", queues.broker.stop)
+
+
+def franz_go(suite: Any) -> None:
+    INSTALL["go"]()
+    queues = Queues(suite, suite.broker("broker", SETTINGS).start())
+    suite.test("three members share one group", share_the_jobs, queues, {name: go("franz-go", "share", queues.address) for name in "abc"})
+    suite.test("the daemon stops cleanly", queues.broker.stop)
+
+
+def apache_kafka(suite: Any) -> None:
+    """Penstock and Apache Kafka take turns on one data directory."""
+    INSTALL["java"]()
+    broker = suite.broker("broker", SETTINGS)
+    kafka = Kafka(os.path.join(suite.scratch, "kafka"), SETTINGS, data=broker.dir)
+    ours, theirs = Queues(suite, broker), Queues(suite, kafka)
+
+    def penstock_begins() -> None:
+        broker.start()
+        for name in "first", "gone":
+            ours.create(name)
+            assert ours.take(name, name, "-c 3") == "012"
+        ours.cli("groups delete gone")
+        assert ours.take("first", "first", "-c 1 --ack release") == "3"
+        member = subprocess.Popen([os.path.join(penstock.BUILD, "penstock"), "consume", "--share", "held", "gone", "-b", ours.address])
+        try:
+            wait_for(lambda: "held" in ours.cli("groups list") and ours.lag("held") == 0, "a member", SECONDS)
+        finally:
+            member.kill()
+            member.wait()
+        broker.stop()
+
+    def kafka_continues() -> None:
+        kafka.start()
+        wait_for(lambda: re.findall(r"^\w+", theirs.cli("groups list"), re.M) == ["first", "held"], "the groups", SECONDS)
+        assert "gone:0" in theirs.cli("groups members held")
+        assert theirs.lag("first") == 7 and theirs.take("first", "first", "-c 3") == "345"
+        theirs.cli("configs set -G second share.auto.offset.reset=earliest")
+        assert theirs.take("second", "first", "-c 8") == "01234567"
+        kafka.stop_cleanly()
+
+    def penstock_continues() -> None:
+        broker.start()
+        assert (ours.lag("first"), ours.lag("second")) == (4, 2)
+        assert (ours.take("first", "first", "-e"), ours.take("second", "first", "-e")) == ("6789", "89")
+        broker.stop()
+
+    try:
+        if suite.test("Penstock creates share groups", penstock_begins) and suite.test("Kafka continues them", kafka_continues):
+            suite.test("Penstock continues Kafka's share groups", penstock_continues)
+    finally:
+        kafka.stop()
+
+
+SUITES = {"queues": java_and_guide, "queues-franz-go": franz_go}
+KAFKA_SUITES = {"queues-kafka": apache_kafka}
