@@ -303,7 +303,7 @@ check-cluster: all $(BUILD)/penstockd-faults ## inject faults under load into th
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
 
 SCENARIOS ?=
-check-scenarios: all $(BUILD)/penstockd-faults ## run the cluster scenarios tests/cluster/test_*.py, or those named in SCENARIOS
+check-scenarios: all $(BUILD)/penstockd-faults $(STATIC) ## run the cluster scenarios tests/cluster/test_*.py, or those named in SCENARIOS
 	tests/run --jobs 1 --timeout 1800 --build $(BUILD) --only cluster $(SCENARIOS)
 
 check-browser: all ## test the web console in a real browser (conf/deps.sh --browser installs one)
@@ -355,10 +355,14 @@ demo: ## start a broker, produce a file, consume it back, stop
 # --- Apache Kafka's controller: the daemon looks for its jars in ../controller/libs and ../share/penstock/controller/libs ---
 CONTROLLER ?= build/controller
 HAS_JARS    = $(wildcard $(CONTROLLER)/libs/*.jar)
-.PHONY: controller install-controller
+.PHONY: controller demo-cluster install-controller
 controller: ## download and verify the jars that a node of a cluster needs; install, deb, rpm and image then include them
 	$(Q)conf/controller/fetch.sh $(CONTROLLER)/libs
 install deb rpm image: $(filter controller,$(MAKECMDGOALS))
+
+demo-cluster: controller ## start three nodes, produce, kill one, consume everything back, stop; needs Java 17
+	$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) $(BUILD)/penstockd $(BUILD)/penstock
+	tests/demo-cluster.sh $(BUILD)
 
 # Does nothing before `make controller`. The jars of another release must not stay on the class path.
 install-controller:

@@ -182,7 +182,7 @@ bool json_number(struct json_reader *reader, int64_t *ret)
     return str_parse_i64(read_json_word(reader), ret) || json_fail(reader, "expected a whole number");
 }
 
-bool json_real(struct json_reader *reader, double *ret)
+bool json_double(struct json_reader *reader, double *ret)
 {
     return str_parse_double(read_json_word(reader), ret) || json_fail(reader, "expected a number");
 }

@@ -30,7 +30,7 @@ bool json_bytes(struct json_reader *reader, struct str *ret);
 /* Reads an integer. */
 bool json_number(struct json_reader *reader, int64_t *ret);
 /* Reads a finite number, which may have a fraction and an exponent. */
-bool json_real(struct json_reader *reader, double *ret);
+bool json_double(struct json_reader *reader, double *ret);
 bool json_bool(struct json_reader *reader, bool *ret);
 /* Consumes null and returns true if null is next. Any other value is left unread and is not an error. */
 bool json_take_null(struct json_reader *reader);

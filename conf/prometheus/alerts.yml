@@ -219,6 +219,34 @@ groups:
         annotations:
           summary: "The controller rejects the ISR changes of {{ $labels.instance }}"
           action: The logs of the active controller and of this broker say why.
+      - alert: PenstockDeliveryBlocked
+        expr: penstock_delivery_blocked > 0 or penstock_copy_blocked > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "Records of {{ $labels.topic }} cannot move to their target topic"
+          action: The broker's log (relay.blocked) says why.
+      - alert: PenstockDeliveryLate
+        expr: penstock_delivery_overdue_seconds > 60
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Delayed records of {{ $labels.topic }} are overdue"
+          action: More records are due than the broker can deliver, or their target is slow.
+      - alert: PenstockDeadLettersFailing
+        expr: penstock_share_dead_letters_failing_partitions > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The dead letters of {{ $labels.group }} cannot be written"
+          action: Check that the group's dead letter topic exists and accepts records. The broker's log says more.
+      - alert: PenstockShareGroupBlocked
+        expr: penstock_share_window_blocked_seconds > 600
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "One record blocks a partition of {{ $labels.group }}"
+          action: The broker's log (coordinator.share.blocked) names the record and the remedy.
       - alert: PenstockCertificateExpiring
         expr: penstock_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h

@@ -267,3 +267,51 @@ tests:
             exp_annotations:
               summary: 1 voters of the controller quorum are down or behind
               action: The cluster tolerates fewer failures. Start the node, or remove its voter if it is gone for good. `penstock cluster status` names it.
+
+  - interval: 1m
+    input_series: # queues: only a lasting condition counts
+      - series: 'penstock_delivery_blocked{topic="t"}'
+        values: 1x10
+      - series: 'penstock_delivery_blocked{topic="brief"}'
+        values: 0x9 1
+      - series: 'penstock_delivery_overdue_seconds{topic="t"}'
+        values: 90x10
+      - series: 'penstock_delivery_overdue_seconds{topic="brief"}'
+        values: 0x9 90
+      - series: 'penstock_share_dead_letters_failing_partitions{group="g"}'
+        values: 1x10
+      - series: 'penstock_share_dead_letters_failing_partitions{group="brief"}'
+        values: 0x9 1
+      - series: 'penstock_share_window_blocked_seconds{group="g"}'
+        values: 700x10
+      - series: 'penstock_share_window_blocked_seconds{group="brief"}'
+        values: 0x9 700
+    alert_rule_test:
+      - alertname: PenstockDeliveryBlocked
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, topic: t}
+            exp_annotations:
+              summary: Records of t cannot move to their target topic
+              action: The broker's log (relay.blocked) says why.
+      - alertname: PenstockDeliveryLate
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, topic: t}
+            exp_annotations:
+              summary: Delayed records of t are overdue
+              action: More records are due than the broker can deliver, or their target is slow.
+      - alertname: PenstockDeadLettersFailing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: The dead letters of g cannot be written
+              action: Check that the group's dead letter topic exists and accepts records. The broker's log says more.
+      - alertname: PenstockShareGroupBlocked
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g}
+            exp_annotations:
+              summary: One record blocks a partition of g
+              action: The broker's log (coordinator.share.blocked) names the record and the remedy.

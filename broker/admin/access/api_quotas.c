@@ -121,7 +121,7 @@ static void read_quota_ops(struct json_reader *reader, bool removes, struct quot
         op = &edit->ops[edit->entry.ops_count++];
         op->remove = removes;
         if (!removes && json_name(reader, &op->key))
-            json_real(reader, &op->value);
+            json_double(reader, &op->value);
         else if (removes && json_text(reader, &op->key) && str_is_null(op->key))
             json_fail(reader, "expected the name of a quota");
     }

@@ -1,7 +1,7 @@
 """Installs, upgrades, removes and purges the packages in a throwaway copy of this system.
 
 PENSTOCK_ROOT names another root to install into, such as one from mmdebstrap with the libraries that the packages need."""
-import functools, glob, os, shutil, subprocess, sys
+import functools, glob, os, shutil, subprocess, sys, zipfile
 
 import chroot
 from penstock import ROOT, BUILD, TMP, left_out, run
@@ -12,12 +12,12 @@ CONFIGURATION = "/etc/penstock/penstock.properties"
 
 
 @functools.cache
-def make(version, target="deb-files"):
-    """Returns the packages' paths."""
-    folder = os.path.join(TMP, target + version)
+def make(version, target="deb-files", controller=TMP):
+    """Returns the packages' paths. `controller` is the folder with the controller's jars in libs/; the default has none."""
+    folder = os.path.join(controller, target + version)
     environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
     subprocess.run(["make", "-s", target, "BUILD=" + os.path.relpath(BUILD, ROOT), "VERSION=" + version, "PACKAGES=" + folder,
-                    "CONTROLLER=" + TMP], check=True, cwd=ROOT, env=environment)
+                    "CONTROLLER=" + controller], check=True, cwd=ROOT, env=environment)
     return sorted(glob.glob(folder + "/*.deb") + glob.glob(folder + "/*/*.rpm"))
 
 
@@ -28,6 +28,23 @@ def the_packages_pass_lintian():
         left_out("no lintian: the packages are not checked for Debian's rules")
         return
     subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", *first], check=True)
+
+
+def the_controllers_jars_get_a_package_of_their_own() -> None:
+    home = os.path.join(TMP, "controller")
+    os.makedirs(home + "/libs")
+    with zipfile.ZipFile(home + "/libs/kafka.jar", "w") as jar:
+        jar.writestr("NOTICE", "")
+    wanted = ["/usr/share/penstock/controller/libs/kafka.jar", "/usr/share/penstock/controller/LICENSES", "penstock.service.d/controller.conf"]
+    for target, lister in (("deb-files", ["dpkg-deb", "--contents"]), ("rpm-files", ["rpm", "--query", "--list", "--package"])):
+        if shutil.which(lister[0]) is None:
+            left_out("no %s: that package is not built" % lister[0])
+            continue
+        packages = make(VERSION, target, home)
+        assert len(packages) == 4, packages
+        for path in packages:
+            files = subprocess.check_output([*lister, path], text=True)
+            assert [name in files for name in wanted] == [os.path.basename(path).startswith("penstock-controller")] * 3, (path, files)
 
 
 def copy_of_the_system():
@@ -122,7 +139,7 @@ inside rpm --erase penstock
 if os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz") or shutil.which("dpkg-shlibdeps") is None:
     print("packages are made by Debian's tools, of a release")
     sys.exit(77)
-tests = [the_packages_pass_lintian]
+tests = [the_packages_pass_lintian, the_controllers_jars_get_a_package_of_their_own]
 missing = chroot.why_unavailable() or (None if shutil.which("systemd-sysusers") or SYSTEM != "/" else "no systemd-sysusers")
 if not missing:
     sandbox = copy_of_the_system()

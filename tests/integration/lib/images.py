@@ -1,0 +1,60 @@
+"""Builds the container images, and unpacks and runs them as an engine would."""
+import json, os, socket, subprocess, tarfile, tempfile
+
+import chroot
+from penstock import ROOT, BUILD, TMP, python_with
+
+ARCHIVE = os.path.join(TMP, "penstock-image.tar")
+YAML_PYTHON = python_with("yaml")
+
+
+class Image:
+    def __init__(self, tag):
+        """Unpacks the image by Docker's manifest, and compares that manifest with the OCI layout's."""
+        with tarfile.open(ARCHIVE) as archive:
+            read = lambda name: json.load(archive.extractfile(name))
+            manifest = next(image for image in read("manifest.json") if "penstock:" + tag in image["RepoTags"])
+            described = next(entry for entry in read("index.json")["manifests"]
+                             if entry["annotations"]["org.opencontainers.image.ref.name"] == tag)
+            layout = read("blobs/sha256/" + described["digest"].split(":")[1])
+            assert ["blobs/sha256/" + layer["digest"].split(":")[1] for layer in layout["layers"]] == manifest["Layers"]
+            self.config = read(manifest["Config"])["config"]
+            self.bytes = sum(layer["size"] for layer in layout["layers"])
+            self.folder = tempfile.mkdtemp(prefix=tag, dir=TMP)
+            os.chmod(self.folder, 0o755)
+            for name in manifest["Layers"]:
+                with tarfile.open(fileobj=archive.extractfile(name), mode="r:gz") as layer:
+                    layer.extractall(self.folder, numeric_owner=True)
+        # container engines create these
+        for name in ("dev", "proc"):
+            os.makedirs(os.path.join(self.folder, name), exist_ok=True)
+        with open(self.folder + "/etc/hosts", "w") as f:
+            f.write("127.0.0.1 localhost %s\n" % socket.gethostname())
+
+    def run(self, script, writable=(), user=None, **environment):
+        """$run before a command runs it in the container, as its user and with its environment.  Each volume is new, and has
+        the owner and mode of the image's folder."""
+        variables = dict(variable.split("=", 1) for variable in self.config["Env"])
+        variables.update(environment)
+        words = " ".join("%s=%s" % pair for pair in variables.items())
+        mounts = """
+mount --bind $ROOT $ROOT
+mount -o remount,bind,ro $ROOT
+mount --bind /dev $ROOT/dev
+for folder in %s; do mount -t tmpfs -o $(stat -c uid=%%u,gid=%%g,mode=%%a $ROOT$folder) tmpfs $ROOT$folder; done
+run="env -i %s $(command -v chroot) --userspec=%s $ROOT"
+""" % (" ".join([*self.config["Volumes"], *writable]), words, user or self.config["User"])
+        return chroot.Chroot(self.folder, mounts).run(script)
+
+
+def make(controller: str = TMP) -> None:
+    """`controller` is the folder with the controller's jars in libs/; the default has none."""
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
+    subprocess.run(["make", "-s", "image-files", "BUILD=" + os.path.relpath(BUILD, ROOT), "PACKAGES=" + TMP, "CONTROLLER=" + controller],
+                   check=True, cwd=ROOT, env=environment)
+
+
+def read_yaml(path):
+    """Returns the file's documents."""
+    script = "import json, sys, yaml; json.dump(list(yaml.safe_load_all(open(sys.argv[1]))), sys.stdout)"
+    return json.loads(subprocess.check_output([YAML_PYTHON, "-c", script, os.path.join(ROOT, path)]))
