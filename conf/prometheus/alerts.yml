@@ -105,7 +105,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A transaction on {{ $labels.instance }} has been open for {{ $value | humanizeDuration }}"
-          action: Consumers with isolation.level=read_committed are blocked until it ends. Find it with kafka-transactions.sh list.
+          action: Consumers with isolation.level=read_committed are blocked until it ends. Find it with penstock transactions list.
 
       - alert: PenstockGroupBehind
         expr: >-

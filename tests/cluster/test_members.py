@@ -77,12 +77,13 @@ def external_voters_are_added_and_removed() -> None:
     with DynamicCluster() as cluster:
         port = cluster.add(1).start().port
         first, second = ("127.0.0.1:%d" % at for at in cluster.ports)
-        assert "no majority" in penstock(port, "cluster", "remove-voter", "3001", "--execute", status=1)
+        assert "only voter" in penstock(port, "cluster", "remove-voter", "3001", "--execute", status=1)
         assert "as an observer" in penstock(port, "cluster", "add-voter", "3003", second, "--execute", status=1)
         eventually(lambda: "Nothing was changed" in penstock(port, "cluster", "add-voter", "3002", second), SECONDS)
         eventually(lambda: voters(port) == {3001: first}, SECONDS)
         eventually(lambda: penstock(port, "cluster", "add-voter", "3002", second, "--execute"), SECONDS)
         eventually(lambda: voters(port) == {3001: first, 3002: second}, SECONDS)
+        eventually(lambda: "unchanged" in penstock(port, "cluster", "add-voter", "3002", second, "--execute"), SECONDS)
         penstock(port, "cluster", "remove-voter", "3001", "--execute")
         eventually(lambda: voters(port) == {3002: second}, SECONDS)
         cluster.controllers[0].kill()

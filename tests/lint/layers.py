@@ -78,6 +78,7 @@ LAYERS = {
     "client/cli/core": "the command line's flags, input and output",
     "client/cli/offline": "commands that work on data directories",
     "client/cli/cluster": "commands that show and change a cluster's nodes and partitions",
+    "client/cli/access": "commands for certificates, users, ACLs and quotas",
     "client/cli": "the other commands",
 }
 

@@ -141,11 +141,16 @@ static bool preview_voter_change(const struct cli *cli, const struct pst_quorum 
     for (size_t i = 0; i < quorum->voter_count; i++)
         fetching += is_node_fetching(quorum, &quorum->voters[i]);
     spare = fetching - (voters / 2 + 1);
+    if (voters == 0) {
+        cli_error(cli, "node %d is the only voter; add another one first", id);
+        return false;
+    }
     if (spare < 0) {
-        cli_error(cli,
-                  "only %d of the then %d voters would be running, which is no majority; start or remove the "
-                  "missing voters first",
-                  fetching, voters);
+        cli_error(
+            cli,
+            "afterwards only %d of %d voters would be running, which is no majority; start or remove the "
+            "missing voters first",
+            fetching, voters);
         return false;
     }
     if (cli->json) {
@@ -170,6 +175,9 @@ static int report_member_change(const struct cli *cli, pst_err_t code, const str
 
     if (code != 0) {
         cli_report_code(cli, code, error->text, "%s %s", kind, cli->argv[1]);
+        if (code == KAFKA_REQUEST_TIMED_OUT || code == PST_ERR_TIMED_OUT)
+            fputs("The change may still take effect; penstock cluster quorum shows whether it has.\n",
+                  stderr);
         return CLI_FAILED;
     }
     snprintf(words, sizeof words, "%s %s", done, kind);
@@ -208,6 +216,15 @@ find_candidate(const struct cli *cli, const struct pst_quorum *quorum, int32_t i
     return NULL;
 }
 
+static bool is_running_voter(const struct pst_quorum *quorum, int32_t id, const char *host, int32_t port)
+{
+    size_t at = find_voter(quorum, id);
+
+    return at < quorum->voter_count && is_node_fetching(quorum, &quorum->voters[at]) &&
+           str_equal_text(str_of(quorum->voter_identities[at].host), host) &&
+           quorum->voter_identities[at].port == port;
+}
+
 int cluster_add_voter(struct cli *cli, const char *directory_id, bool execute)
 {
     const struct pst_quorum_identity *candidate;
@@ -224,6 +241,12 @@ int cluster_add_voter(struct cli *cli, const char *directory_id, bool execute)
         return cli_usage(cli, "%s: expected the HOST:PORT of the controller's listener", cli->argv[2]);
     snprintf(host, sizeof host, "%.*s", STR_FORMAT(address.host));
     quorum = cli_connect(cli) ? fetch_quorum(cli) : NULL;
+    if (quorum != NULL &&
+        is_running_voter(quorum, id, host, address.port)) { /* as after a request that timed out */
+        cli_print_done(cli, "unchanged", "voter", cli->argv[1]);
+        pst_result_free(quorum);
+        return CLI_OK;
+    }
     candidate = quorum == NULL ? NULL : find_candidate(cli, quorum, id, directory_id);
     if (candidate != NULL && preview_voter_change(cli, quorum, id, 1, true)) {
         struct pst_quorum_identity identity = *candidate;

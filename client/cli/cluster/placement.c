@@ -44,7 +44,7 @@ static uint32_t *rack_count_of(const struct planner *planner, uint32_t broker)
 }
 
 /* Call with 1 before using in_rack, and with -1 afterwards. */
-static void count_racks(struct planner *planner, size_t index, int change)
+static void tally_racks(struct planner *planner, size_t index, int change)
 {
     for (uint32_t i = 0; i < planner->counts[index]; i++)
         *rack_count_of(planner, planner->in->partitions[index].after[i]) += (uint32_t)change;
@@ -128,13 +128,13 @@ static void drop_unwanted_replicas(struct planner *planner, size_t index)
 {
     const struct placement_partition *partition = &planner->in->partitions[index];
 
-    count_racks(planner, index, 1);
+    tally_racks(planner, index, 1);
     for (uint32_t i = planner->counts[index]; i > 0; i--)
         if (planner->in->brokers[partition->after[i - 1]].role == PLACEMENT_LEAVING)
             drop_replica_at(planner, index, i - 1);
     while (planner->counts[index] > partition->after_count)
         drop_replica_at(planner, index, choose_dropped(planner, index));
-    count_racks(planner, index, -1);
+    tally_racks(planner, index, -1);
 }
 
 /* Also moves replicas out of crowded racks in a rebalance.  Returns false if there are too few brokers. */
@@ -143,7 +143,7 @@ static bool add_missing_replicas(struct planner *planner, size_t index)
     const struct placement_partition *partition = &planner->in->partitions[index];
     uint32_t added;
 
-    count_racks(planner, index, 1);
+    tally_racks(planner, index, 1);
     while (planner->counts[index] < partition->after_count &&
            (added = choose_added(planner, index)) != NOBODY)
         add_replica_on(planner, index, added);
@@ -157,7 +157,7 @@ static bool add_missing_replicas(struct planner *planner, size_t index)
         drop_replica_at(planner, index, position);
         add_replica_on(planner, index, added);
     }
-    count_racks(planner, index, -1);
+    tally_racks(planner, index, -1);
     return planner->counts[index] == partition->after_count;
 }
 
@@ -453,7 +453,7 @@ static bool start_planner(struct planner *planner)
            planner->first_offer != NULL && planner->cursors != NULL;
 }
 
-static enum placement_result place_replicas(struct planner *planner, size_t *ret_partition)
+static enum placement_result place_all_replicas(struct planner *planner, size_t *ret_partition)
 {
     const struct placement *in = planner->in;
 
@@ -485,7 +485,7 @@ enum placement_result placement_plan(const struct placement *placement, size_t *
     enum placement_result result = PLACEMENT_NO_MEMORY;
 
     if (planner.arena != NULL && start_planner(&planner))
-        result = place_replicas(&planner, ret_partition);
+        result = place_all_replicas(&planner, ret_partition);
     arena_free(planner.arena);
     return result;
 }

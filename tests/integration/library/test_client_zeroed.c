@@ -42,6 +42,12 @@ static void zeroed_structs_are_rejected(void **state)
     REJECTED(pst_delete_group_offsets(client, "g", NULL, 1, ms, &error));
     REJECTED(pst_describe_quorum(NULL, ms, NULL, &error));
     REJECTED(pst_list_reassignments(client, ms, NULL, &error));
+    REJECTED(pst_alter_reassignments(client, &(struct pst_partition_move){0}, 1, ms, &error));
+    REJECTED(pst_elect_leaders(client, &(struct pst_election){0}, 1, false, ms, &error));
+    REJECTED(pst_add_voter(client, 0, &(struct pst_quorum_identity){0}, ms, &error));
+    REJECTED(pst_upgrade_feature(client, NULL, 0, false, ms, &error));
+    REJECTED(pst_fence_producer(client, NULL, ms, &error));
+    REJECTED(pst_abort_hanging_transaction(client, NULL, 0, &(struct pst_producer_state){0}, ms, &error));
     REJECTED(pst_create_topics(client, &(struct pst_new_topic){0}, 1, false, ms, &error));
     REJECTED(pst_delete_topics(client, &(struct pst_topic_removal){0}, 1, ms, &error));
     REJECTED(pst_create_partitions(client, &(struct pst_more_partitions){0}, 1, false, ms, &error));

@@ -1,5 +1,5 @@
 /* penstock acls: creates, lists and deletes ACLs. */
-#include "client/cli/acls.h"
+#include "client/cli/access/acls.h"
 #include "client/cli/core/json_line.h"
 
 #include <stdlib.h>

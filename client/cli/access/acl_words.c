@@ -1,4 +1,4 @@
-#include "client/cli/acls.h"
+#include "client/cli/access/acls.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 

@@ -1,8 +1,8 @@
 /* Shared by the files of `penstock acls`, which parses and prints ACLs in this form:
  *
  *     allow alice read,write topic orders payments --host 10.0.0.1 */
-#ifndef PENSTOCK_CLIENT_CLI_ACLS_H
-#define PENSTOCK_CLIENT_CLI_ACLS_H
+#ifndef PENSTOCK_CLIENT_CLI_ACCESS_ACLS_H
+#define PENSTOCK_CLIENT_CLI_ACCESS_ACLS_H
 
 #include "client/cli/core/cli.h"
 #include "common/buf.h"

@@ -1,6 +1,6 @@
 /* penstock acls check: fetches the ACLs from the broker, and evaluates them with the broker's own
  * authorizer code. */
-#include "client/cli/acls.h"
+#include "client/cli/access/acls.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
