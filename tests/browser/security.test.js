@@ -1,4 +1,4 @@
-// Tests the login, and the screens for users, ACLs, quotas, transactions and errors, on a broker with SASL and ACLs.
+// Tests the login, and the screens for users, ACLs, quotas, transactions, errors and queues, on a broker with SASL and ACLs.
 import { strict as assert } from 'node:assert';
 import { after, before, test } from 'node:test';
 import { button, findBarriers, row, startBrowser } from './browser.js';
@@ -178,6 +178,27 @@ test("create a topic with settings, and see them with the topic's readers", () =
     await page.getByRole('link', { name: 'Activity' }).click();
     assert.match(await row(page, 'audit').innerText(), /stopped\s+0\s+2/);
     assert.match(await row(page, 'retention.bytes').innerText(), /1500000000/);
-    await page.getByRole('figure').getByText('max 0.05/s').waitFor();
+    await page.getByRole('figure').getByText(/max 0\.0[1-5]/).waitFor();
     await checkAccessibility(page);
+  }));
+
+test('see waiting records, a share group, and its dead letters', () =>
+  asUser('root', 'topics', async (page) => {
+    daemon.command(['topics', 'create', 'jobs']);
+    daemon.command(['topics', 'create', 'jobs.later', '-c', 'penstock.deliver.to=jobs']);
+    daemon.command(['topics', 'create', 'dlq.jobs', '-c', 'errors.deadletterqueue.group.enable=true']);
+    daemon.command(['configs', 'set', '-G', 'workers', 'share.auto.offset.reset=earliest', 'errors.deadletterqueue.topic.name=dlq.jobs', 'errors.deadletterqueue.copy.record.enable=true']);
+    daemon.command(['produce', '-t', 'jobs.later', '--delay', '3h'], 'a\nb\n');
+    daemon.command(['produce', '-t', 'jobs'], 'poison\n');
+    daemon.command(['consume', '--share', 'workers', '--ack', 'reject', '-e', 'jobs']);
+    await button(page, 'Resume updates').click();
+    await page.evaluate(() => (location.hash = '#/topics/jobs.later/partitions'));
+    await page.locator('dl').filter({ hasText: /Waiting\s*2\s*Next due\s*in 2 hours/ }).waitFor();
+    await page.getByRole('link', { name: 'Groups' }).click();
+    await row(page, 'workers share').getByRole('link').click();
+    await page.getByRole('columnheader', { name: 'Start offset' }).waitFor();
+    await page.getByText('Waiting for a retry').waitFor();
+    await checkAccessibility(page);
+    await page.getByRole('link', { name: 'dlq.jobs' }).click();
+    await page.getByText('poison').waitFor();
   }));

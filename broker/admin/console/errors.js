@@ -24,7 +24,7 @@ export function Errors({ values }) {
   const totals = [...(polled.data?.totals ?? [])].sort((a, b) => b.count - a.count);
   return html`
     <${Heading} path=${[['Overview', '#/']]}>Failed requests<//>
-    <p class="intro">The latest error responses of ${alone === false ? `broker ${node_id}` : 'this broker'}, by client. Some are part of normal work, such as MEMBER_ID_REQUIRED when a consumer joins its group.</p>
+    <p class="intro">The latest error responses of ${alone === false ? `broker ${node_id}` : 'this broker'}, by client. Some are part of normal work, such as MEMBER_ID_REQUIRED when a consumer joins its group, or NOT_COORDINATOR and GROUP_ID_NOT_FOUND while the console (client id <code>console</code>) looks for a group.</p>
     <div class="stacked"><${Listing} from=${polled} field="errors" noun="error" caption="Failed requests" columns=${RECENT} id=${(e) => JSON.stringify([e.request, e.error, e.user, e.client_id, e.host])} values=${values}
       empty="This broker has returned no errors since it started." /></div>
     ${totals.length > 0 && !values.find && html`<h2>Totals since the start</h2>

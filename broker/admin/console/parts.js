@@ -1,7 +1,7 @@
 // Components that the screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { query, useDaemon, useTopic } from './api.js';
-import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, roughSpan, span, time } from './text.js';
+import { NONE, ago, bytes, count, hexWords, plural, rate, readFramed, retention, span, time } from './text.js';
 
 /** Builds a URL such as "#/topics/a%2Fb?find=x". */
 export const link = (path, values = {}) => `#/${path.map(encodeURIComponent).join('/')}${query(values)}`;
@@ -291,7 +291,7 @@ export function Chart({ title, from, step, lines, say }) {
           legend: { show: false },
           cursor: { y: false, drag: { setScale: false } },
           hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx)] },
-          scales: { y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
+          scales: { x: { range: (_, min, max) => (latest.current[0].length > 1 ? [min, max] : [min - 60, min]) }, y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
           axes: [{ ...axis, size: 24, values: (_, ticks) => ticks.map((t) => tickText(t, ticks[1] - ticks[0])) }, { ...axis, size: 70, values: (_, ticks) => ticks.map((tick) => say(tick)) }],
           series: [{}, ...lines.map((line, i) => ({ label: line.name, stroke: style.getPropertyValue(COLOURS[i]), width: 1.5, fill: style.getPropertyValue(COLOURS[i]).replace(/^rgb\((.*)\)$/, 'rgba($1, .08)'), points: { show: false, size: 5, filter: findLone } }))],
         },
@@ -346,7 +346,7 @@ function Relaying({ of: { delivery, copy, partitions } }) {
     <dl class="facts key-figures">
       ${delivery && html`
         <div><dt>Waiting</dt><dd>${count(delivery.waiting)}</dd></div>
-        <div><dt>Next due</dt><dd>${delivery.next_due_ms == null ? NONE : due > 0 ? `in ${roughSpan(due)}` : ago(delivery.next_due_ms)}</dd></div>
+        <div><dt>Next due</dt><dd>${delivery.next_due_ms == null ? NONE : due > 0 ? `in ${span(due)}` : ago(delivery.next_due_ms)}</dd></div>
         <div><dt>Lateness</dt><dd>${span(delivery.lateness_ms)}</dd></div>
         <div><dt>Delivered</dt><dd>${count(delivery.delivered)}</dd></div>`}
       ${copy && html`
@@ -374,7 +374,7 @@ export function TopicHead({ topic, tab, actions }) {
     <dl class="facts key-figures">
       <div><dt>Size</dt><dd>${bytes(facts.bytes)}</dd></div>
       <div><dt>Records</dt><dd><${RecordCount} of=${facts} /></dd></div>
-      <div><dt>${alone === false ? 'Rate on this broker' : 'Rate'}</dt><dd>${rate(facts.records_per_s)}</dd></div>
+      <div><dt>${alone === false ? 'Local rate' : 'Rate'}</dt><dd>${rate(facts.records_per_s)}</dd></div>
       <div><dt>Retention</dt><dd>${retention(facts)}</dd></div>
       <div><dt>Partitions</dt><dd>${count(facts.partitions)}${facts.replication_factor > 1 && html` <span class="dim">× ${facts.replication_factor} replicas</span>`}</dd></div>
       <div><dt>Last write</dt><dd>${facts.written_ms == null ? NONE : ago(facts.written_ms)}</dd></div>

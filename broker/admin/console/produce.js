@@ -1,6 +1,6 @@
 // Sends one record, new or a copy of another.
 import { html, useEffect, useState } from './preact.js';
-import { api, get, seesCluster, send, useDaemon, usePolled } from './api.js';
+import { api, get, seesCluster, send, useDaemon, usePolled, useTopic } from './api.js';
 import { Copy, Empty, Field, Refused, TopicHead, go, link, useAction } from './parts.js';
 import { indentJson, shellWord, toBase64 } from './text.js';
 
@@ -110,6 +110,8 @@ const FRESH = { partition: '', key: NULL, value: TEXT, headers: [] };
 
 export function Produce({ names: [topic], values: { copy } }) {
   const { can_write } = useDaemon();
+  const { about, may } = useTopic(topic, false);
+  const refusal = can_write === false ? 'This console is read-only (penstock.http.write).' : about && !may('WRITE') && 'Producing needs the permission WRITE on this topic.';
   const [initial, setInitial] = useState(copy ? null : FRESH);
   const load = useAction(async () => {
     const [partition, offset] = copy.split('/');
@@ -124,6 +126,6 @@ export function Produce({ names: [topic], values: { copy } }) {
   return html`
     <${TopicHead} topic=${topic} tab="Produce" />
     <${Refused} problem=${load.problem} />
-    ${can_write === false ? html`<${Empty}>This console is read-only (penstock.http.write).<//>` : initial && html`<${Form} topic=${topic} initial=${initial} />`}
+    ${refusal ? html`<${Empty}>${refusal}<//>` : initial && html`<${Form} topic=${topic} initial=${initial} />`}
   `;
 }

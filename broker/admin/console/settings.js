@@ -5,6 +5,8 @@ import { Badge, Dialog, Field, Find, Heading, Loaded, Refused, Table, refine, us
 import { count, meaning, plural } from './text.js';
 
 const shown = (value) => (value === '' || value == null ? html`<${Badge}>empty<//>` : html`<code>${value}</code>`);
+/** Lets a long name wrap at its dots. */
+const dotted = (name) => name.split(/(?<=\.)/).map((part) => html`${part}<wbr />`);
 const inWords = (value, unit) => {
   const words = meaning(value, unit);
   return words && html` <span class="dim">${words}</span>`;
@@ -60,7 +62,7 @@ const columns = (changes) => [
   {
     title: 'Setting',
     wide: true,
-    cell: (s) => (changes && !s.read_only && s.dynamic !== false ? html`<button type="button" class="link" title=${s.text} onClick=${() => changes(s)}>${s.name}</button>` : html`<span title=${s.text}>${s.name}</span>`),
+    cell: (s) => (changes && !s.read_only && s.dynamic !== false ? html`<button type="button" class="link" title=${s.text} aria-label=${s.name} onClick=${() => changes(s)}>${dotted(s.name)}</button>` : html`<span title=${s.text}>${dotted(s.name)}</span>`),
   },
   { title: 'Value', wide: true, cell: (s) => html`<${SettingValue} of=${s} />` },
   { title: 'Source', less: 2, cell: (s) => (s.source === 'default' ? html`<span class="dim">default</span>` : SOURCES[s.source] || s.source) },

@@ -10,7 +10,7 @@ const columns = (alone) => [
   { title: 'Partition', cell: (p) => html`${p.partition}${!p.online && html` <${Badge} kind="bad">offline<//>`}` },
   !alone && { title: 'Leader', number: true, less: 2, cell: (p) => p.leader ?? '–' },
   !alone && { title: 'Replicas', cell: (p) => html`<${Replicas} of=${p} />` },
-  { title: 'Start offset', number: true, cell: (p) => count(p.start) },
+  { title: 'Start offset', number: true, less: !alone && 2, cell: (p) => count(p.start) },
   { title: 'End offset', number: true, cell: (p) => count(p.end) },
   { title: 'Size', number: true, cell: (p) => bytes(p.bytes) },
   { title: 'Oldest record', less: 1, cell: (p) => (p.oldest_ms == null ? '–' : ago(p.oldest_ms)) },
