@@ -63,7 +63,7 @@ def measure(series: Series, brokers: list[Broker], members: int, passes: int) ->
             wait_for(group.is_assigned, "the assignment", 180)
         for _ in range(0 if series.quick else 3):  # for the JVM of Penstock's members
             groups[0].measure()
-        series.warm_up({"%d members" % members: group.measure for group in groups[1:]})
+        series.warm_up({"%d members" % members: groups[1].measure} if groups[1:] else {})
         series.passes, series.passes_max = 0, passes
         for _ in series.turns():
             for group in series.in_order(groups):

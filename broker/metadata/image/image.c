@@ -30,7 +30,10 @@ struct metadata_image *image_derive(const struct metadata_image *base)
         free(brokers);
         return NULL;
     }
-    memcpy(image, base, sizeof *image);
+    /* Other threads change the reference count meanwhile, so the copy begins after it. */
+    _Static_assert(offsetof(struct metadata_image, references) == 0, "the reference count comes first");
+    memcpy((char *)image + sizeof base->references, (const char *)base + sizeof base->references,
+           sizeof *image - sizeof base->references);
     atomic_init(&image->references, 1);
     persistent_map_copy(&image->topics_by_name, &base->topics_by_name);
     persistent_map_copy(&image->topics_by_id, &base->topics_by_id);

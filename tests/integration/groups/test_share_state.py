@@ -92,7 +92,7 @@ def epochs_fence_and_pruning_keeps_the_state() -> None:
         INVALID_REQUEST] * 3 + [FENCED_STATE] * 2
     assert state(queue.client, "InitializeShareGroupState", queue.name, queue.partition, stateEpoch=0)["errorCode"] == FENCED_STATE
     gone = Queue(broker, "gone")
-    assert gone.client.delete_topic("gone") == 0
+    assert gone.client.delete_topic("gone") == 0 and write(9) == 0  # the write comes after the tombstone
     end = queue.client.list_offset(STATE_TOPIC, -1)[2]
     wait_for(lambda: write(9) == 0 and queue.client.list_offset(STATE_TOPIC, -2)[2] >= end, "the log to be pruned", 60)
     broker.stop()
