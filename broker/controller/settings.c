@@ -155,8 +155,9 @@ static void put_quorum_properties(struct settings_writer *writer,
     buf_printf(writer->out,
                "controller.quorum.auto.join.enable=true\nbroker.session.timeout.ms=%" PRId64 "\n",
                controller_session_timeout_ms(writer->options));
-    buf_printf(writer->out, "broker.heartbeat.interval.ms=%" PRId64 "\n", /* Kafka compares the two */
-               controller_heartbeat_interval_ms(writer->options));
+    /* The longest that Kafka allows. A controller drops a heartbeat that has been queued for half of it. */
+    buf_printf(writer->out, "broker.heartbeat.interval.ms=%" PRId64 "\n",
+               controller_session_timeout_ms(writer->options) / 2);
 }
 
 /* ---- the options of the node ---- */

@@ -79,7 +79,7 @@ enum pst_status options_controller_listeners(const struct broker_options *option
     return advertise_as_voter(options, &ret->advertised.at[0], reason);
 }
 
-int64_t controller_heartbeat_interval_ms(const struct broker_options *options)
+static int64_t controller_heartbeat_interval_ms(const struct broker_options *options)
 {
     return options_is_set(options, options_find("broker.heartbeat.interval.ms"))
                ? options->broker_heartbeat_interval_ms

@@ -15,8 +15,6 @@ struct controller_listeners {
 MUST_CHECK enum pst_status options_controller_listeners(const struct broker_options *options,
                                                         struct controller_listeners *ret, struct buf *reason);
 MUST_CHECK enum pst_status controller_options_check(const struct broker_options *options, struct buf *reason);
-/* Returns broker.heartbeat.interval.ms, or its default in a cluster. */
-int64_t controller_heartbeat_interval_ms(const struct broker_options *options);
 /* Returns broker.session.timeout.ms, or its default, which follows broker.heartbeat.interval.ms. */
 int64_t controller_session_timeout_ms(const struct broker_options *options);
 

@@ -47,9 +47,10 @@ FAILOVER_TARGET_SECONDS = 4
 class Ours:
     name = "auto"
 
-    def __init__(self, folder: str, settings: tuple[str, ...] = ()) -> None:
-        penstock.TMP, self.cache = folder, os.path.join(folder, "cache")
-        self.cluster = CombinedCluster([*SETTINGS, "penstock.controller.cache.dir=" + self.cache, *settings])
+    def __init__(self, folder: str, quick: bool, settings: tuple[str, ...] = ()) -> None:
+        """A measured cluster begins without a class archive. A quick run takes that of the tests, if there is one."""
+        penstock.TMP, self.cache = folder, None if quick else os.path.join(folder, "cache")
+        self.cluster = CombinedCluster([*SETTINGS, *(["penstock.controller.cache.dir=" + self.cache] if self.cache else []), *settings])
         self.nodes, self.routes, self.topics = self.cluster.brokers, Routes(self.cluster), 0
 
     def format(self) -> None:
@@ -66,7 +67,7 @@ class Ours:
 
     def settle(self) -> None:
         """Waits for the class archive, so that its making disturbs no measurement."""
-        nodes.eventually(lambda: glob.glob(self.cache + "/*.jsa"), START_SECONDS, "the class archive")
+        nodes.eventually(lambda: not self.cache or glob.glob(self.cache + "/*.jsa"), START_SECONDS, "the class archive")
 
 
 class Theirs(Ours):
@@ -226,8 +227,7 @@ def failover(three: Ours, row: str) -> dict:
 def measure_failover(clusters: list[Ours], series: Series, options: argparse.Namespace, conditions: Conditions) -> str:
     for three in clusters:
         start(three, None)
-    if not options.quick:
-        clusters[0].settle()
+    clusters[0].settle()
     for turn in series.turns():
         for three in clusters if turn == 1 else clusters[:1]:  # Kafka takes most of the time
             for row in DEATHS:
@@ -307,7 +307,7 @@ def main() -> int:
     series, clusters = Series(options.quick, options.passes, options.minutes), []
     with Conditions(tune=not options.quick) as conditions:
         try:
-            clusters.append(Ours(conditions.folder, ("log.retention.check.interval.ms=1000",) if is_saturated else ()))
+            clusters.append(Ours(conditions.folder, options.quick, ("log.retention.check.interval.ms=1000",) if is_saturated else ()))
             if not options.no_kafka and not is_saturated:
                 clusters.append(Theirs(conditions.folder))
             text = PARTS[options.part](clusters, series, options, conditions)

@@ -224,7 +224,7 @@ def settings_reach_the_controller_in_a_private_file() -> None:
     lines = read(node.home, "controller.properties").splitlines()
     for line in ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node", "min.insync.replicas=2",
                  "default.replication.factor=3", "auto.leader.rebalance.enable=false", "listener.name.controller.sasl.enabled.mechanisms=PLAIN",
-                 "broker.session.timeout.ms=9000", "broker.heartbeat.interval.ms=2000",
+                 "broker.session.timeout.ms=9000", "broker.heartbeat.interval.ms=4500",
                  "advertised.listeners=CONTROLLER://127.0.0.1:%d" % ports[1],
                  "listener.name.controller.plain.sasl.jaas.config=" + jaas.replace("\\", "\\\\").replace("é", "\\u00e9").replace(
                      "😀", "\\ud83d\\ude00")):
