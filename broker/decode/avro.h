@@ -21,8 +21,15 @@ struct str avro_name(const struct avro_schema *schema);
 const char *avro_to_json(const struct avro_schema *schema, struct str bytes, const struct str *fields,
                          struct buf *to);
 
-/* Returns false if `text` can occur in the JSON of this schema's values only as a part of a string that the
- * binary encoding holds unchanged. A search for such text need not decode anything. */
-bool avro_may_generate(const struct avro_schema *schema, struct str text);
+/* Like avro_to_json, but appends only the numbers, times and bytes, each followed by a comma. */
+const char *avro_to_scalars(const struct avro_schema *schema, struct str bytes, struct buf *to);
+
+/* Where a text can occur in the JSON of a schema's values. */
+enum avro_place {
+    AVRO_IN_STRINGS, /* which the binary encoding holds unchanged, so a search need not decode anything */
+    AVRO_IN_SCALARS, /* or in what avro_to_scalars writes */
+    AVRO_ANYWHERE,
+};
+enum avro_place avro_place_of(const struct avro_schema *schema, struct str text);
 
 #endif

@@ -10,6 +10,7 @@ struct avro_reader {
     const uint8_t *at;
     const uint8_t *end;
     int64_t values_left;
+    struct buf *scalars; /* gets the numbers, times and bytes that are skipped; may be NULL */
     const char *problem;
 };
 
@@ -99,9 +100,7 @@ static void write_big_decimal(struct str bytes, struct buf *to)
 
 static void write_avro_bytes(const struct avro_type *type, struct str bytes, struct buf *to)
 {
-    if (type->kind == AVRO_STRING)
-        emit_text(to, bytes);
-    else if (type->logical == AVRO_DECIMAL)
+    if (type->logical == AVRO_DECIMAL)
         emit_decimal(to, bytes, type->decimals);
     else if (type->logical == AVRO_BIG_DECIMAL)
         write_big_decimal(bytes, to);
@@ -112,6 +111,35 @@ static void write_avro_bytes(const struct avro_type *type, struct str bytes, str
                    avro_le32(bytes.at + 4), avro_le32(bytes.at + 8));
     else
         emit_base64(to, bytes);
+}
+
+static inline bool read_avro_scalar(struct avro_reader *reader, const struct avro_type *type, struct buf *to)
+{
+    struct str bytes;
+    int64_t number;
+
+    if (type->kind == AVRO_INT || type->kind == AVRO_LONG) {
+        if (!read_avro_long(reader, &number))
+            return false;
+        if (to != NULL)
+            write_avro_integer(type, number, to);
+        return type->kind == AVRO_LONG || number == (int32_t)number ||
+               fail_avro(reader, "an int is too large");
+    }
+    if (type->kind == AVRO_BYTES ? !read_avro_bytes(reader, &bytes)
+                                 : !read_avro_fixed(reader,
+                                                    type->kind == AVRO_FIXED   ? type->count
+                                                    : type->kind == AVRO_FLOAT ? 4
+                                                                               : 8,
+                                                    &bytes))
+        return false;
+    if (to != NULL && type->kind == AVRO_FLOAT)
+        emit_float(to, avro_le32(bytes.at));
+    else if (to != NULL && type->kind == AVRO_DOUBLE)
+        emit_double(to, (uint64_t)avro_le32(bytes.at + 4) << 32 | avro_le32(bytes.at));
+    else if (to != NULL)
+        write_avro_bytes(type, bytes, to);
+    return true;
 }
 
 static bool read_avro_value(struct avro_reader *reader, const struct avro_type *type, unsigned depth,
@@ -190,7 +218,6 @@ static bool read_avro_value(struct avro_reader *reader, const struct avro_type *
 {
     const struct avro_member *member;
     struct str bytes;
-    int64_t number;
 
     if (--reader->values_left < 0 || depth > DECODE_DEPTH_MAX)
         return fail_avro(reader, reader->values_left < 0 ? DECODE_TOO_LARGE : DECODE_TOO_DEEP);
@@ -210,31 +237,11 @@ static bool read_avro_value(struct avro_reader *reader, const struct avro_type *
         if (to != NULL)
             emit_bool(to, bytes.at[0] != 0);
         return (uint8_t)bytes.at[0] <= 1 || fail_avro(reader, "a boolean is neither 0 nor 1");
-    case AVRO_INT:
-    case AVRO_LONG:
-        if (!read_avro_long(reader, &number))
-            return false;
-        if (to != NULL)
-            write_avro_integer(type, number, to);
-        return type->kind == AVRO_LONG || number == (int32_t)number ||
-               fail_avro(reader, "an int is too large");
-    case AVRO_FLOAT:
-    case AVRO_DOUBLE:
-        if (!read_avro_fixed(reader, type->kind == AVRO_FLOAT ? 4 : 8, &bytes))
-            return false;
-        if (to != NULL && type->kind == AVRO_FLOAT)
-            emit_float(to, avro_le32(bytes.at));
-        else if (to != NULL)
-            emit_double(to, (uint64_t)avro_le32(bytes.at + 4) << 32 | avro_le32(bytes.at));
-        return true;
-    case AVRO_BYTES:
     case AVRO_STRING:
-    case AVRO_FIXED:
-        if (type->kind == AVRO_FIXED ? !read_avro_fixed(reader, type->count, &bytes)
-                                     : !read_avro_bytes(reader, &bytes))
+        if (!read_avro_bytes(reader, &bytes))
             return false;
         if (to != NULL)
-            write_avro_bytes(type, bytes, to);
+            emit_text(to, bytes);
         return true;
     case AVRO_ENUM:
         if (!read_avro_choice(reader, type, &member))
@@ -244,26 +251,46 @@ static bool read_avro_value(struct avro_reader *reader, const struct avro_type *
         return true;
     case AVRO_RECORD:
         return read_avro_record(reader, type, depth, NULL, to);
-    default:
+    case AVRO_ARRAY:
+    case AVRO_MAP:
         return read_avro_blocks(reader, type, depth, to);
+    default:
+        if (!read_avro_scalar(reader, type, to != NULL ? to : reader->scalars))
+            return false;
+        if (reader->scalars != NULL)
+            emit_char(reader->scalars, ',');
+        return true;
     }
 }
 
-const char *avro_to_json(const struct avro_schema *schema, struct str bytes, const struct str *fields,
-                         struct buf *to)
+/* Exactly one of `json` and `scalars` is NULL. */
+static const char *read_avro_root(const struct avro_type *root, struct str bytes, const struct str *fields,
+                                  struct buf *json, struct buf *scalars)
 {
     struct avro_reader reader = {.at = (const uint8_t *)bytes.at,
                                  .end = (const uint8_t *)bytes.at + bytes.length,
-                                 .values_left = decode_values_max(bytes.length)};
-    const struct avro_type *root = schema->root;
+                                 .values_left = decode_values_max(bytes.length),
+                                 .scalars = scalars};
+    struct buf *to = json != NULL ? json : scalars;
 
     if (root->kind == AVRO_BYTES) { /* Confluent's serializers leave out the length in this one case */
         write_avro_bytes(root, bytes, to);
-    } else if (root->kind == AVRO_RECORD ? !read_avro_record(&reader, root, 0, fields, to)
-                                         : !read_avro_value(&reader, root, 0, to)) {
+    } else if (root->kind == AVRO_RECORD ? !read_avro_record(&reader, root, 0, fields, json)
+                                         : !read_avro_value(&reader, root, 0, json)) {
         return reader.problem;
     } else if (reader.at != reader.end) {
         return DECODE_LEFT_OVER;
     }
     return to->status == PST_OK ? NULL : DECODE_TOO_LARGE;
+}
+
+const char *avro_to_json(const struct avro_schema *schema, struct str bytes, const struct str *fields,
+                         struct buf *to)
+{
+    return read_avro_root(schema->root, bytes, fields, to, NULL);
+}
+
+const char *avro_to_scalars(const struct avro_schema *schema, struct str bytes, struct buf *to)
+{
+    return read_avro_root(schema->root, bytes, NULL, NULL, to);
 }

@@ -166,7 +166,7 @@ static const struct avro_type *parse_avro_type(struct avro_parser *parser, struc
 static bool parse_avro_members(struct avro_parser *parser, struct avro_type *type, struct str list,
                                struct str space)
 {
-    struct str item, field[OF_NAME + 1];
+    struct str item, field[OF_NAME + 1] = {{0}};
     struct avro_member *member;
 
     if (json_kind(list) != '[') {
@@ -287,7 +287,7 @@ static const struct avro_schema *parse_avro_texts(struct avro_parser *parser, co
 
     if (schema == NULL)
         return NULL;
-    buf_append_text(&parser->words, "\"NaN\"-Infinity\"months\"days\"milliseconds\"");
+    buf_append_text(&parser->words, "true\"false\"null\"NaN\"-Infinity\"months\"days\"milliseconds\"");
     for (size_t i = 0; i < count && parser->words.status == PST_OK; i++) {
         struct str json = json_checked(texts[i]);
 
@@ -334,14 +334,24 @@ static bool consists_of(struct str text, const char *characters)
     return true;
 }
 
-/* Text without quotes lies either inside one JSON string or between two strings. */
-bool avro_may_generate(const struct avro_schema *schema, struct str text)
+static bool has_any_of(struct str text, const char *characters)
 {
-    return memchr(text.at, '"', text.length) != NULL || memchr(text.at, '\\', text.length) != NULL ||
-           memmem(text.at, text.length, "\xef\xbf\xbd", 3) != NULL || /* stands for invalid UTF-8 */
-           memmem(schema->words.at, schema->words.length, text.at, text.length) != NULL ||
-           consists_of(text, "0123456789+-.{}[],:aeflnrstu") || /* between strings */
-           consists_of(text, "0123456789-.:TZ") || consists_of(text, "0123456789-abcdef") ||
-           (schema->has_base64 &&
-            consists_of(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="));
+    while (*characters != '\0' && memchr(text.at, *characters, text.length) == NULL)
+        characters++;
+    return *characters != '\0';
+}
+
+/* Text without quotes lies either inside one JSON string or between two strings. */
+enum avro_place avro_place_of(const struct avro_schema *schema, struct str text)
+{
+    /* the bytes are those of U+FFFD, which stands for invalid UTF-8 */
+    if (has_any_of(text, "\"\\\xef") || consists_of(str_of_bytes(text.at, text.length > 0), "\xbf\xbd") ||
+        memmem(schema->words.at, schema->words.length, text.at, text.length) != NULL ||
+        (has_any_of(text, "{}[],:") && consists_of(text, "0123456789+-.{}[],:aeflnrstu")))
+        return AVRO_ANYWHERE;
+    if (consists_of(text, "0123456789+-.:TZabcdef") ||
+        (schema->has_base64 &&
+         consists_of(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=")))
+        return AVRO_IN_SCALARS;
+    return AVRO_IN_STRINGS;
 }

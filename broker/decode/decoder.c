@@ -271,9 +271,11 @@ static void decode_avro(const struct decoding *it, struct decoder_slot *slot, st
 
     if (it->focus != NULL && !str_is_null(it->focus->text)) {
         if (slot->focus_text != it->focus->text.at)
-            slot->may_generate = avro_may_generate(avro, it->focus->text);
+            slot->place = avro_place_of(avro, it->focus->text);
         slot->focus_text = it->focus->text.at;
-        if (!slot->may_generate)
+        if (slot->place == AVRO_IN_SCALARS)
+            end_decoding(it, DECODE_AVRO, avro_to_scalars(avro, bytes, it->to));
+        if (slot->place != AVRO_ANYWHERE)
             return;
     }
     it->result->type_name = avro_name(avro);

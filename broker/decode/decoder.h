@@ -79,8 +79,8 @@ struct decoder {
         struct schema *schema; /* NULL: the slot is free */
         uint64_t used;
         int64_t retry_us;       /* of a failure */
-        const char *focus_text; /* the last text for which may_generate was computed */
-        bool may_generate;
+        const char *focus_text; /* the last text whose place was looked up */
+        enum avro_place place;
     } slots[DECODER_SLOTS];
     uint64_t uses;
     struct decoder_lookup {
@@ -91,7 +91,7 @@ struct decoder {
     } lookups[2];
     struct buf json[2];
     struct buf scratch;
-    char problems[2][SCHEMA_PROBLEM_BYTES + 64];
+    char problems[2][SCHEMA_PROBLEM_BYTES + 96];
 };
 
 /* Starts with DECODE_AUTO for both parts. Allocates nothing. */
@@ -109,7 +109,8 @@ static inline bool decoder_is_waiting(const struct decoder *decoder)
  * Afterwards the decoder is ready for that record, whatever the registry said. */
 void decoder_fetch(struct decoder *decoder);
 
-/* `focus` may be NULL. With a focus, `json` may lack parts of the value or be null. */
+/* `focus` may be NULL. With a focus on fields, `json` may lack the others. With a focus on text, it is only
+ * good for finding that text, and may be null. */
 void decoder_run(struct decoder *decoder, const struct record *record, enum record_part part,
                  const struct decode_focus *focus, struct decoded *ret);
 

@@ -14,7 +14,7 @@
 #define SCOPES_MAX           (PROTO_NESTING_MAX + 16) /* nested messages, and the parts of a package's name */
 
 /* Registries do not store these imports. */
-static const char *const built_in_files[] = {
+static const char google_protobuf_file[] =
     "syntax='proto3'; package google.protobuf;"
     "message Timestamp {int64 seconds=1; int32 nanos=2;} message Duration {int64 seconds=1; int32 nanos=2;}"
     "message Any {string type_url=1; bytes value=2;} message Empty {}"
@@ -27,18 +27,18 @@ static const char *const built_in_files[] = {
     "message Struct {map<string,Value> fields=1;} message ListValue {repeated Value values=1;}"
     "enum NullValue {NULL_VALUE=0;}"
     "message Value {oneof kind {NullValue null_value=1; double number_value=2; string string_value=3;"
-    "bool bool_value=4; Struct struct_value=5; ListValue list_value=6;}}",
-
+    "bool bool_value=4; Struct struct_value=5; ListValue list_value=6;}}";
+static const char google_type_file[] =
     "syntax='proto3'; package google.type;"
     "message Date {int32 year=1; int32 month=2; int32 day=3;}"
     "message TimeOfDay {int32 hours=1; int32 minutes=2; int32 seconds=3; int32 nanos=4;}"
     "message Money {string currency_code=1; int64 units=2; int32 nanos=3;}"
     "message LatLng {double latitude=1; double longitude=2;} message Decimal {string value=1;}"
-    "message Interval {google.protobuf.Timestamp start_time=1; google.protobuf.Timestamp end_time=2;}",
-
+    "message Interval {google.protobuf.Timestamp start_time=1; google.protobuf.Timestamp end_time=2;}";
+static const char confluent_type_file[] =
     "syntax='proto3'; package confluent.type;"
-    "message Decimal {bytes value=1; uint32 precision=2; int32 scale=3;}",
-};
+    "message Decimal {bytes value=1; uint32 precision=2; int32 scale=3;}";
+static const char *const built_in_files[] = {google_protobuf_file, google_type_file, confluent_type_file};
 
 static const struct {
     const char *name;

@@ -75,14 +75,15 @@ def scrapes(broker, times, packed):
 class Searches:
     """Repeats a search that matches no record until the `with` block ends."""
 
-    def __init__(self, broker):
+    def __init__(self, broker, topic="large", query="value=nowhere"):
+        self.path = "/api/v1/topics/%s/records?from=oldest&%s" % (topic, query)
         self.broker, self.ended, self.read_bytes = broker, False, 0
         self.thread = threading.Thread(target=self.run)
 
     def run(self):
         while not self.ended:
             connection = http.client.HTTPConnection("127.0.0.1", self.broker.http_port, timeout=120)
-            connection.request("GET", "/api/v1/topics/large/records?from=oldest&value=nowhere")
+            connection.request("GET", self.path)
             response = connection.getresponse()
             for line in response:
                 found = json.loads(line)
@@ -183,4 +184,5 @@ def main():
         record(os.path.join(HERE, "README.md"), "console figures", text, "tests/bench/console.py")
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -21,8 +21,12 @@ static void decode_avro_value(const struct avro_schema *schema, struct str value
     if (is_valid) {
         BUG_ON(json_checked(buf_view(&json)).length != json.length || !decode_is_text(buf_view(&json)));
         /* an escape such as \n is not meant to be found by its letter */
-        BUG_ON(text.length > 0 && holds_text(buf_view(&json), text) && !holds_text(value, text) &&
-               !holds_text(buf_view(&json), STR_LITERAL("\\")) && !avro_may_generate(schema, text));
+        if (text.length > 0 && holds_text(buf_view(&json), text) && !holds_text(value, text) &&
+            !holds_text(buf_view(&json), STR_LITERAL("\\")) && avro_place_of(schema, text) != AVRO_ANYWHERE) {
+            buf_reset(&json);
+            BUG_ON(avro_place_of(schema, text) == AVRO_IN_STRINGS ||
+                   avro_to_scalars(schema, value, &json) != NULL || !holds_text(buf_view(&json), text));
+        }
     }
     buf_reset(&json);
     if (avro_to_json(schema, value, (struct str[]){text, str_null()}, &json) == NULL)

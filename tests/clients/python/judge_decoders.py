@@ -40,7 +40,8 @@ def random_protobuf(chance: random.Random, registry: MockRegistry) -> list[Case]
         for _ in range(5):
             indexes, data, shown = protobuf_case(chance, pool, name)
             prefix = b"\0" if indexes == [0] else b"".join(map(varint, [len(indexes), *indexes]))
-            cases += [(framed(registry.add(form[name], "PROTOBUF", name, imports)["id"], prefix + data), [], shown) for form, imports in zip(forms, references)]
+            cases += [(framed(registry.add(form[name], "PROTOBUF", name, imports)["id"], prefix + data), [], shown) for form,
+                imports in zip(forms, references)]
     return cases
 
 
@@ -58,7 +59,8 @@ def random_msgpack(chance: random.Random, registry: MockRegistry) -> list[Case]:
         plain = chance.choice([None, True, False, any_integer(chance, 64), any_integer(chance, 64, False), "é" * size])
         return chance.choice([(plain, plain)] * 4 + [
             (real, Real(real, form)), (data, base64.b64encode(data).decode()), (msgpack.Timestamp(seconds), time + "Z"),
-            (msgpack.Timestamp(seconds, 5), time + ".000000005Z"), (msgpack.ExtType(7, data), {"extension": 7, "base64": base64.b64encode(data).decode()})])
+            (msgpack.Timestamp(seconds, 5), time + ".000000005Z"), (msgpack.ExtType(7, data),
+                {"extension": 7, "base64": base64.b64encode(data).decode()})])
     made = [(form, *make(0, form)) for form in "fd" * 100]
     return [(msgpack.packb(value, use_single_float=form == "f"), [], shown) for form, value, shown in made]
 
@@ -78,9 +80,11 @@ def serializers(chance: random.Random, registry: MockRegistry) -> list[Case]:
     client.register_schema("address", Schema('{"type":"record","name":"shop.Address","fields":[{"name":"city","type":"string"}]}', "AVRO"))
     order = Schema(json.dumps({"type": "record", "name": "shop.Order", "fields": [
         {"name": "id", "type": {"type": "string", "logicalType": "uuid"}}, {"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}},
-        {"name": "total", "type": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}}, {"name": "to", "type": ["null", "shop.Address"]}]}),
+        {"name": "total", "type": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}}, {"name": "to",
+            "type": ["null", "shop.Address"]}]}),
         "AVRO", [SchemaReference("shop.Address", "address", 1)])
-    value = {"id": uuid.UUID(int=7), "at": datetime.datetime(2024, 5, 1, 13, tzinfo=datetime.timezone.utc), "total": decimal.Decimal("-10.50"), "to": {"city": "Zürich"}}
+    value = {"id": uuid.UUID(int=7), "at": datetime.datetime(2024, 5, 1, 13, tzinfo=datetime.timezone.utc), "total": decimal.Decimal("-10.50"),
+        "to": {"city": "Zürich"}}
     with tempfile.TemporaryDirectory() as folder:
         pool, _ = compile_files(folder, {"base/common.proto": COMMON, "shop.proto": """syntax = "proto3"; import "base/common.proto";
             import "google/protobuf/timestamp.proto"; message First { string name = 1; }
@@ -94,7 +98,8 @@ def serializers(chance: random.Random, registry: MockRegistry) -> list[Case]:
                (lambda conf: ProtobufSerializer(first, client, conf), first(), {"name": ""}),
                (lambda conf: ProtobufSerializer(line, client, conf), line(shared={"n": -3}, at={"seconds": 86400}),
                 {"shared": {"n": -3, "level": "LOW"}, "at": "1970-01-02T00:00:00Z"}),
-               (lambda conf: ProtobufSerializer(decimal_pb2.Decimal, client, conf), decimal_pb2.Decimal(value=struct.pack(">h", -1234), precision=4, scale=3),
+               (lambda conf: ProtobufSerializer(decimal_pb2.Decimal, client, conf),
+                   decimal_pb2.Decimal(value=struct.pack(">h", -1234), precision=4, scale=3),
                 decimal.Decimal("-1.234"))]
     cases = []
     for number, (new_serializer, sent, shown) in enumerate(samples):
@@ -111,19 +116,23 @@ def save_vectors(path: str, registry: MockRegistry, cases: list[Case], texts: li
             if len(value) < 2000:
                 schema = registry.find(["schemas", "guids", str(uuid.UUID(bytes=headers[0][1][1:17]))] if headers else
                                        ["schemas", "ids", str(int.from_bytes(value[1:5], "big"))]) if registry.versions else None
-                responses = [schema, *[registry.find(["subjects", one["subject"], "versions", str(one["version"])]) for one in schema["references"]]] if schema else []
-                print(json.dumps({"responses": [json.dumps(one) for one in responses if one], "header": base64.b64encode(headers[0][1]).decode() if headers else None,
+                responses = [schema, *[registry.find(["subjects", one["subject"], "versions", str(one["version"])])
+                    for one in schema["references"]]] if schema else []
+                print(json.dumps({"responses": [json.dumps(one) for one in responses if one],
+                    "header": base64.b64encode(headers[0][1]).decode() if headers else None,
                                   "value": base64.b64encode(value).decode(), "json": text}), file=file)
 
 
 def main(program: str, bootstrap: str, topic: str, seed: str = "1", vectors: str | None = None) -> None:
     registry = MockRegistry()
-    cases = {"serializers": serializers, "avro": random_avro, "protobuf": random_protobuf, "msgpack": random_msgpack}[topic](random.Random(int(seed)), registry)
+    cases = {"serializers": serializers, "avro": random_avro, "protobuf": random_protobuf,
+        "msgpack": random_msgpack}[topic](random.Random(int(seed)), registry)
     producer, name = confluent_kafka.Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True}), topic + seed
     for value, headers, _ in cases:
         producer.produce(name, value, partition=0, headers=headers)
     assert producer.flush(120) == 0
-    done = subprocess.run([program, "consume", name, "-b", bootstrap, "-o", "beginning", "-e", "-r", registry.url, "-s", "value=auto"], stdout=subprocess.PIPE, check=True)
+    done = subprocess.run([program, "consume", name, "-b", bootstrap, "-o", "beginning", "-e", "-r", registry.url, "-s", "value=auto"],
+        stdout=subprocess.PIPE, check=True)
     texts = done.stdout.decode().split("\n")[:-1]
     assert len(texts) == len(cases), (len(texts), len(cases))
     for offset, ((value, _, expected), text) in enumerate(zip(cases, texts)):

@@ -69,9 +69,11 @@ class Schemas:
             "time": lambda: ({"type": "int" if digits == 3 else "long", "logicalType": "time" + unit},
                              both(moment, lambda value: stamp(value, digits)[11:], datetime.datetime.time)),
             "timestamp": lambda: ({"type": "long", "logicalType": "timestamp" + unit}, both(moment, lambda value: stamp(value, digits) + "Z")),
-            "local-timestamp": lambda: ({"type": "long", "logicalType": "local-timestamp" + unit}, both(moment, lambda value: stamp(value, digits), ticks)),
+            "local-timestamp": lambda: ({"type": "long", "logicalType": "local-timestamp" + unit},
+                both(moment, lambda value: stamp(value, digits), ticks)),
             "nanos": lambda: ({"type": "long", "logicalType": "timestamp-nanos"}, both(
-                lambda: any_integer(chance, 64), lambda value: "%s%03dZ" % (stamp(EPOCH + datetime.timedelta(microseconds=value // 1000), 6), value % 1000))),
+                lambda: any_integer(chance, 64), lambda value: "%s%03dZ" % (stamp(EPOCH + datetime.timedelta(microseconds=value // 1000), 6),
+                    value % 1000))),
             "uuid": lambda: ({"type": "fixed", "size": 16, "logicalType": "uuid", **self.name(space)[0]},
                              both(lambda: chance.randbytes(16), lambda value: str(uuid.UUID(bytes=value)))),
             "duration": lambda: ({"type": "fixed", "size": 12, "logicalType": "duration", **self.name(space)[0]}, both(

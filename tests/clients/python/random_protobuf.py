@@ -45,9 +45,9 @@ def message_text(chance: random.Random, name: str, syntax: str, types: list[str]
 def file_text(chance: random.Random, number: int) -> str:
     syntax = chance.choice(["proto2", "proto3", "proto3", "2023"])
     types = ["base.v1.Level", ".base.v1.Shared", "M0", "p%d.M1" % number]
-    return '%s = "%s";\n%simport "base/common.proto";\noption java_package = "a.b";\n%s\npackage p%d;\n%s\nservice S { rpc Call(M0) returns (M1) {} }\n' % (
+    return '%s = "%s";\n%simport "base/common.proto";\noption java_package = "a.b";\n%s\npackage p%d;\n%s\n%s\n' % (
         "edition" if syntax == "2023" else "syntax", syntax, IMPORTS, message_text(chance, "M0", syntax, types, 0), number,
-        message_text(chance, "M1", syntax, types, 0))
+        message_text(chance, "M1", syntax, types, 0), "service S { rpc Call(M0) returns (M1) {} }")
 
 
 def compile_files(folder: str, texts: dict[str, str]) -> tuple[descriptor_pool.DescriptorPool, dict[str, bytes]]:
@@ -71,7 +71,8 @@ def any_scalar(chance: random.Random, field: FieldDescriptor) -> object:
             field.CPPTYPE_UINT32: lambda: any_integer(chance, 32, False), field.CPPTYPE_UINT64: lambda: any_integer(chance, 64, False),
             field.CPPTYPE_DOUBLE: lambda: any_real(chance, "d"), field.CPPTYPE_FLOAT: lambda: any_real(chance, "f"),
             field.CPPTYPE_BOOL: lambda: chance.random() < 0.5, field.CPPTYPE_ENUM: lambda: chance.choice(field.enum_type.values).number,
-            field.CPPTYPE_STRING: lambda: chance.randbytes(chance.randrange(5)) if field.type == field.TYPE_BYTES else chance.choice(TEXTS)}[field.cpp_type]()
+            field.CPPTYPE_STRING: lambda: chance.randbytes(chance.randrange(5)) if field.type == field.TYPE_BYTES else chance.choice(TEXTS),
+            }[field.cpp_type]()
 
 
 def fill_message(chance: random.Random, message: Message, depth: int) -> None:
@@ -118,7 +119,8 @@ class Parsed:
 
     def __eq__(self, shown: object) -> bool:
         again = json_format.Parse(json.dumps(shown, default=float), type(self.message)())
-        return again.SerializeToString(deterministic=True) == self.message.SerializeToString(deterministic=True) and names_of(shown) == names_of(self.printed)
+        is_same = again.SerializeToString(deterministic=True) == self.message.SerializeToString(deterministic=True)
+        return is_same and names_of(shown) == names_of(self.printed)
 
     def __repr__(self) -> str:
         return json.dumps(self.printed)

@@ -242,6 +242,7 @@ static void a_focus_leaves_out_what_cannot_matter(void **state)
                         "{\"Name\":\"x\",\"n\":2}");
     assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("2}")}),
                         "{\"Name\":\"x\",\"n\":2}");
+    assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("12")}), "2,");
 }
 
 static void failures_are_kept_briefly(void **state)

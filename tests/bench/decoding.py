@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+"""Measures the broker's CPU time for searches of Avro and of JSON, and the latency of producers during a search of Avro.
+
+  tests/bench/decoding.py              3 minutes; the table goes to standard output
+  tests/bench/decoding.py --record     and into tests/bench/README.md
+  tests/bench/decoding.py --quick      a smoke test; the figures are meaningless"""
+import argparse, datetime, json, os, random, struct, sys, urllib.request
+from urllib.parse import urlencode
+
+from brokers import HERE, ROOT, Clock, Conditions, Unavailable
+from console import Failed, Searches, WatchedPenstock, penstock, produce_p99
+from mock_registry import MockRegistry, avro_text, batch_of, framed
+from penstock import Client, varint
+from tables import estimate, median, record, spread, table, verdict
+
+TARGET = 3
+BATCH_RECORDS, BATCHES = 500, 20
+STATES = ["NEW", "PAID", "SHIPPED"]
+CITIES = ["Oslo", "Zürich", "San Francisco", "Kyoto", "Buenos Aires"]
+SEARCHES = {"a word": {"value": "Reykjavik"}, "digits": {"value": "98765432109"},
+            "a filter on two fields": {"where": "total > 100 and customer.city = 'Reykjavik'"}}
+
+
+def avro_record(name: str, **fields: object) -> dict:
+    return {"type": "record", "name": name, "fields": [{"name": field, "type": kind} for field, kind in fields.items()]}
+
+
+SCHEMA = avro_record("Order", id="long", reference="string", state={"type": "enum", "name": "State", "symbols": STATES}, total="double",
+                     placed={"type": "long", "logicalType": "timestamp-millis"}, customer=avro_record("Customer", email="string", city="string"),
+                     items={"type": "array", "items": avro_record("Item", sku="string", quantity="int")}, note=["null", "string"])
+
+
+def order(chance: random.Random) -> dict[str, bytes]:
+    """Returns one order in both formats."""
+    number, state, total, ms = chance.randrange(10 ** 9), chance.randrange(3), chance.randrange(10 ** 5) / 100, 1714568400000 + chance.randrange(10 ** 9)
+    reference, note = chance.randbytes(12).hex(), chance.choice([None, None, "Please leave the parcel with the neighbour."])
+    customer = {"email": "customer%d@example.com" % chance.randrange(10 ** 6), "city": chance.choice(CITIES)}
+    items = [{"sku": "SKU-%d" % chance.randrange(10 ** 5), "quantity": chance.randint(1, 9)} for _ in range(chance.randint(1, 3))]
+    placed = datetime.datetime.fromtimestamp(ms / 1000, datetime.timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    text = json.dumps({"id": number, "reference": reference, "state": STATES[state], "total": total, "placed": placed, "customer": customer,
+                       "items": items, "note": note}, separators=(",", ":"), ensure_ascii=False)
+    binary = [varint(number), avro_text(reference), varint(state), struct.pack("<d", total), varint(ms), *map(avro_text, customer.values()),
+        varint(len(items)),
+              *[avro_text(item["sku"]) + varint(item["quantity"]) for item in items], b"\0", b"\2" + avro_text(note) if note else b"\0"]
+    return {"json": text.encode(), "avro": framed(1, b"".join(binary))}
+
+
+def fill(broker: WatchedPenstock, topic: str, total_bytes: float) -> tuple[int, int]:
+    """Repeats a few batches. Returns the records and the bytes."""
+    chance, client = random.Random(1), Client(broker.port)
+    batches = [batch_of([(None, order(chance)[topic]) for _ in range(BATCH_RECORDS)]) for _ in range(BATCHES)]
+    rounds = max(1, round(total_bytes / sum(map(len, batches))))
+    for batch in batches * rounds:
+        if client.produce(topic, batch)[0] != 0:
+            raise Failed("the broker refused a batch")
+    client.close()
+    return rounds * BATCHES * BATCH_RECORDS, rounds * sum(map(len, batches))
+
+
+def search(broker: WatchedPenstock, topic: str, query: dict[str, object]) -> list[dict]:
+    url = "http://127.0.0.1:%d/api/v1/topics/%s/records?%s" % (broker.http_port, topic, urlencode({"from": "oldest", **query}))
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=120) as response:
+        return [json.loads(line) for line in response]
+
+
+def search_seconds(broker: WatchedPenstock, topic: str, query: dict[str, object]) -> float:
+    clock = Clock(broker.process.pid)
+    end = search(broker, topic, query)[-1]["end"]
+    if (end["reason"], end["found"], end["records_not_searched"]) != ("end", 0, 0):
+        raise Failed("the search did not test every record: %s" % end)
+    return clock.seconds()
+
+
+def measure(options: argparse.Namespace, conditions: Conditions, broker: WatchedPenstock) -> str:
+    broker.start()
+    penstock(options, conditions, broker, "topics", "create", "avro", "json", "steady", "-p", "1", "-q")
+    sizes = [fill(broker, topic, options.gigabytes * 1e9) for topic in ("avro", "json")]
+    first = [search(broker, topic, {"limit": 1})[0]["record"]["value"] for topic in ("avro", "json")]
+    if first[0]["decoded"]["json"] != first[1]["text"]:
+        raise Failed("the topics differ: %s" % first)
+    os.sync()
+    rows = [["search for", "Avro, CPU s/GB", "JSON, CPU s/GB", "ratio, same records", "target", "ratio, same bytes", "target"]]
+    for name, query in SEARCHES.items():
+        passes = [[search_seconds(broker, topic, query) for topic in ("avro", "json")] for _ in range(options.passes)]
+        rows.append([name, *[median([one[side] / sizes[side][1] * 1e9 for one in passes]) for side in (0, 1)]])
+        for unit in (0, 1):
+            ratios = [avro / sizes[0][unit] / (plain / sizes[1][unit]) for avro, plain in passes]
+            rows[-1] += [spread(ratios), verdict(ratios, TARGET)]
+    alone, beside = [], []
+    for _ in range(2 * options.passes):
+        alone.append(produce_p99(options, conditions, broker))
+        with Searches(broker, "avro", urlencode(SEARCHES["digits"])):
+            beside.append(produce_p99(options, conditions, broker))
+    latency = [["producers' p99 at 1,000/s, ms", "beside a search for digits in Avro, ms", "ratio"],
+               [spread(alone), spread(beside), estimate([b / a for a, b in zip(alone, beside)])[0]]]
+    return "%s\n\n%s\n\n%s. A record takes %d bytes in Avro and %d in JSON. %d passes of each search, and %d of the producers." % (
+        table(rows), table(latency), conditions.describe(), *[size / records for records, size in sizes], options.passes, len(alone))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", default=os.path.join(ROOT, "build/release"))
+    parser.add_argument("--quick", action="store_true")
+    parser.add_argument("--record", action="store_true")
+    options = parser.parse_args()
+    options.passes, options.records, options.gigabytes = (1, 300, 0.005) if options.quick else (3, 5000, 1)
+    registry = MockRegistry()
+    registry.add(json.dumps(SCHEMA))
+    with Conditions(tune=not options.quick) as conditions:
+        broker = WatchedPenstock(os.path.join(options.build, "penstockd"), conditions)
+        broker.settings.append("schema.registry.url=" + registry.url)
+        try:
+            text = measure(options, conditions, broker)
+        except (Unavailable, Failed) as why:
+            sys.exit(str(why))
+        finally:
+            broker.stop()
+    print(text + ("\nThis was a smoke test: the figures are meaningless." if options.quick else ""))
+    if options.record:
+        record(os.path.join(HERE, "README.md"), "decoding figures", text, "tests/bench/decoding.py")
+
+
+main()
