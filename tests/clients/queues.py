@@ -87,7 +87,8 @@ def kafkas_tools(queues: Queues) -> None:
 
 def workers_of_the_guide(queues: Queues) -> dict[str, list[str]]:
     """Returns the command of each worker in the manual."""
-    paths = {language: os.path.join(queues.suite.scratch, name) for language, name in (("java", "Worker.java"), ("python", "worker.py"), ("c", "worker.c"))}
+    names = {"java": "Worker.java", "python": "worker.py", "c": "worker.c"}
+    paths = {language: os.path.join(queues.suite.scratch, name) for language, name in names.items()}
     for block in manual.blocks("broker/docs/queues.md"):
         if block.language in paths:
             manual.write(paths[block.language], block.text)
