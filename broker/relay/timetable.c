@@ -56,8 +56,8 @@ static enum pst_status read_timetable_chunk(struct log *log, int64_t *offset, in
 
 /* ---- progress records ---- */
 
-static enum pst_status note_progress(struct timetable *table, const uint8_t *batch,
-                                     const struct record_batch_info *info)
+static enum pst_status replay_progress_record(struct timetable *table, const uint8_t *batch,
+                                              const struct record_batch_info *info)
 {
     enum pst_status status = relay_progress_decode(batch, info, &table->last);
 
@@ -82,7 +82,7 @@ static enum pst_status read_progress_chunk(struct timetable *table, struct log *
 
     while (status == PST_OK && table->cursor < table->range_to &&
            (status = relay_next_batch(&rest, &batch, &info)) == PST_OK) {
-        status = note_progress(table, batch, &info);
+        status = replay_progress_record(table, batch, &info);
         table->cursor = info.last_offset + 1;
     }
     if (status == PST_CORRUPT)

@@ -104,15 +104,15 @@ class RocketMQ:
         self.conditions, self.processes, self.topics, self.lead_ms = conditions, [], 0, 0
         self.home = os.path.join(conditions.folder, "rocketmq")
         self.jars = os.path.join(install.CACHE, "rocketmq")
-        pom, source = (os.path.join(HERE, "rocketmq", name) for name in ("pom.xml", "Timers.java"))
+        pom, *sources = (os.path.join(HERE, "rocketmq", name) for name in ("pom.xml", "Timers.java", "NoReplication.java"))
         install.need("java", "javac", "mvn")
-        install.installed("rocketmq", [pom, source], [(["mvn", "-B", "-q", "-f", pom, "dependency:copy-dependencies",
-                                                        "-DoutputDirectory=" + self.jars + "/libs"], None)],
-                          (["javac", "-cp", self.jars + "/libs/*", "-d", self.jars, source], None))
+        install.installed("rocketmq", [pom, *sources], [(["mvn", "-B", "-q", "-f", pom, "dependency:copy-dependencies",
+                                                          "-DoutputDirectory=" + self.jars + "/libs"], None)],
+                          (["javac", "-cp", self.jars + "/libs/*", "-d", self.jars, *sources], None))
 
     def java(self, heap: str, *arguments: str) -> list[str]:
         return ["java", "-Xms" + heap, "-Xmx" + heap, "-XX:+UseG1GC", "-Duser.home=" + self.home, "-Drocketmq.home.dir=" + self.home,
-                "-cp", "%s:%s/libs/*" % (self.jars, self.jars), *arguments]
+                "-cp", "%s:%s:%s/libs/*" % (self.home, self.jars, self.jars), *arguments]
 
     def launch(self, main: str, heap: str, settings: dict[str, object]) -> None:
         path = os.path.join(self.home, main)
@@ -127,7 +127,9 @@ class RocketMQ:
             raise Unavailable("RocketMQ does not start: " + install.tail(path + ".log", 5))
 
     def start(self) -> None:
-        os.makedirs(self.home)
+        os.makedirs(self.home + "/META-INF/service")
+        with open(self.home + "/META-INF/service/org.apache.rocketmq.store.ha.HAService", "w") as file:
+            file.write("NoReplication\n")
         names, port, replication = kafka.free_ports(3)
         self.names = "127.0.0.1:%d" % names
         self.launch("namesrv.NamesrvStartup", "128m", {"listenPort": names})

@@ -6,7 +6,6 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
-import org.apache.rocketmq.client.exception.MQClientException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageQueue;
@@ -23,8 +22,8 @@ public class Timers {
             try {
                 producer.send(new Message(topic, new byte[1]));
                 return producer.fetchPublishMessageQueues(topic);
-            } catch (MQClientException notRegisteredYet) {
-                if (attempt == 300)
+            } catch (Exception notRegisteredYet) {
+                if (attempt == 100)
                     throw notRegisteredYet;
                 Thread.sleep(200);
             }
@@ -61,6 +60,7 @@ public class Timers {
         DefaultMQProducer producer = new DefaultMQProducer("timers");
         producer.setNamesrvAddr(arguments[0]);
         producer.setSendMsgTimeout(60000);
+        producer.setMqClientApiTimeout(60000);
         producer.start();
         List<MessageQueue> queues = createQueues(producer, arguments[1]);
         long count = Long.parseLong(arguments[2]);
@@ -86,7 +86,8 @@ public class Timers {
             measure(arguments);
             System.exit(0);
         } catch (Exception error) {
-            error.printStackTrace();
+            for (Throwable cause = error; cause != null; cause = cause.getCause())
+                System.err.println(cause);
             System.exit(1);
         }
     }
