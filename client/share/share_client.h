@@ -12,12 +12,7 @@
 #define PENSTOCK_CLIENT_SHARE_SHARE_CLIENT_H
 
 #include "client/core/coordinator.h"
-#include "client/share/share_delivery.h"
-
-struct share_target {
-    struct uuid topic_id;
-    int32_t partition;
-};
+#include "client/share/share_messages.h"
 
 /* Owner: the reactor. */
 struct share_client_session {
@@ -87,7 +82,6 @@ void share_client_notify(struct pst_share_consumer *consumer);
 
 void share_client_member_init(struct pst_share_consumer *consumer);
 void share_client_member_pump(struct pst_share_consumer *consumer);
-int share_target_compare(const void *a, const void *b);
 
 void share_client_sessions_pump(struct pst_share_consumer *consumer);
 /* Queues acknowledgements of a delivery's records. They fail if its session has been lost. */

@@ -15,14 +15,6 @@ struct share_beat {
     bool has_topics;
 };
 
-int share_target_compare(const void *a, const void *b)
-{
-    const struct share_target *left = a, *right = b;
-    int order = memcmp(&left->topic_id, &right->topic_id, sizeof left->topic_id);
-
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
-}
-
 static bool fill_share_beat(struct request *request, int16_t version, struct arena *arena, void *message)
 {
     const struct share_beat *beat = CONTAINER_OF(request, struct share_beat, request);

@@ -3,6 +3,14 @@
 #include "msg/share_acknowledge.h"
 #include "msg/share_fetch.h"
 
+int share_target_compare(const void *a, const void *b)
+{
+    const struct share_target *left = a, *right = b;
+    int order = memcmp(&left->topic_id, &right->topic_id, sizeof left->topic_id);
+
+    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
 bool share_targets_have(const struct buf *targets, const struct uuid *topic_id, int32_t partition)
 {
     const struct share_target key = {*topic_id, partition};

@@ -2,10 +2,18 @@
 #ifndef PENSTOCK_CLIENT_SHARE_SHARE_MESSAGES_H
 #define PENSTOCK_CLIENT_SHARE_SHARE_MESSAGES_H
 
-#include "client/share/share_client.h"
+#include "client/share/share_delivery.h"
+#include "common/arena.h"
 
 struct share_acknowledge_request;
 struct share_fetch_request;
+
+struct share_target {
+    struct uuid topic_id;
+    int32_t partition;
+};
+
+int share_target_compare(const void *a, const void *b); /* for qsort */
 
 /* `targets` and `before` hold sorted struct share_target, and `acks` holds sorted struct share_ack_range.
  * The results point into them and into the arena. Both return false if memory runs out. */

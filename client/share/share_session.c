@@ -1,6 +1,6 @@
 /* The share consumer's sessions. It fetches only while a poll waits and no record is left, because the lock
  * on a record runs from the moment of its acquisition. Thread: the reactor's. */
-#include "client/share/share_messages.h"
+#include "client/share/share_client.h"
 
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

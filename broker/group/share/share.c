@@ -144,7 +144,7 @@ static bool drop_deleted_share_topics(const struct metadata_image *image, struct
 }
 
 /* The share coordinators delete the state of deleted topics by themselves. */
-static void share_topics_deleted(struct shard *shard, struct group *group)
+static void forget_deleted_share_topics(struct shard *shard, struct group *group)
 {
     struct share_group *share = group->share;
     bool changed = drop_deleted_share_topics(shard->image, &share->initializing);
@@ -302,7 +302,7 @@ const struct group_protocol share_protocol = {
     .heartbeat = refuse_member_of_share_group,
     .leave = refuse_member_of_share_group,
     .loaded = share_group_loaded,
-    .topics_deleted = share_topics_deleted,
+    .topics_deleted = forget_deleted_share_topics,
     .write_tombstones = share_write_tombstones,
     .clear = clear_share_group,
 };

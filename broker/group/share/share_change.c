@@ -9,11 +9,6 @@
 
 #define INITIALIZE_RETRY_MS 1000
 
-bool share_needs_initialization(const struct shard *shard, const struct share_group *share)
-{
-    return share->lacks_state && share->change == NULL && shard_time_ms(shard) >= share->retry_ms;
-}
-
 enum item_choice { ITEMS_ALL, ITEMS_SUCCEEDED, ITEMS_FAILED };
 
 /* Returns the chosen items as a sorted set in shard->scratch: their partitions, or else their topics. */
@@ -132,6 +127,7 @@ static void record_intention(struct shard *shard, struct share_group *share, str
         change->items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     share->change = change;
+    share->change_bars_joins = change->kind != SHARE_CHANGE_INITIALIZE;
     change->has_begun = true;
 }
 

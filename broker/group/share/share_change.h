@@ -42,7 +42,4 @@ struct share_change {
 void share_change_begin(struct shard *shard, struct shard_request *request);
 void share_change_end(struct shard *shard, struct shard_request *request);
 
-/* Returns true if a SHARE_CHANGE_INITIALIZE would begin now. */
-bool share_needs_initialization(const struct shard *shard, const struct share_group *share);
-
 #endif

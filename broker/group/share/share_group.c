@@ -35,6 +35,11 @@ void share_group_free(struct shard *shard, struct share_group *share)
     free(share);
 }
 
+bool share_needs_initialization(const struct shard *shard, const struct share_group *share)
+{
+    return share->lacks_state && share->change == NULL && shard_time_ms(shard) >= share->retry_ms;
+}
+
 /* ---- members ---- */
 
 struct share_member *share_member_find(const struct share_group *share, struct str id)

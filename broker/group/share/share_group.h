@@ -46,6 +46,7 @@ struct share_group {
     struct partition_set deleting;     /* topics whose partitions may still have state; the index is 0 */
     bool lacks_state;                  /* a subscribed partition is not initialized */
     const struct share_change *change; /* the one that is under way, or NULL */
+    bool change_bars_joins;            /* `change` is a reset or a deletion */
     int64_t retry_ms;                  /* monotonic: no initialization begins before this time */
 };
 
@@ -54,6 +55,8 @@ struct share_group {
 /* Returns NULL if the shard has failed. */
 struct share_group *share_group_new(struct shard *shard, struct group *group);
 void share_group_free(struct shard *shard, struct share_group *share);
+/* Returns true if a SHARE_CHANGE_INITIALIZE would begin now. */
+bool share_needs_initialization(const struct shard *shard, const struct share_group *share);
 
 /* Returns NULL if there is no such member. */
 struct share_member *share_member_find(const struct share_group *share, struct str id);

@@ -1,7 +1,6 @@
 /* ShareGroupHeartbeat: members join, change their subscription, get their partitions, and leave. */
 #include "broker/group/core/group_config.h"
 #include "broker/group/share/share.h"
-#include "broker/group/share/share_change.h"
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
 #include "protocol/error_codes.h"
@@ -116,7 +115,7 @@ static int16_t check_share_join(const struct beat *beat)
     if (share == NULL)
         return group_find(beat->shard, beat->body->group_id) == NULL ? KAFKA_NONE : KAFKA_GROUP_ID_NOT_FOUND;
     /* The member would read from a position that is about to change. */
-    if (share->change != NULL && share->change->kind != SHARE_CHANGE_INITIALIZE)
+    if (share->change != NULL && share->change_bars_joins)
         return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     if (beat->member == NULL &&
         share->member_count >= OPTION_NOW(beat->shard->env->options, group_share_max_size))
