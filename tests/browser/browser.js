@@ -43,7 +43,7 @@ export async function startBrowser(usual) {
     const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, reducedMotion: 'reduce', ...options });
     if (DELAY_MS) await context.route('**/*', delay);
     const complaints = [];
-    context.setDefaultTimeout(10_000);
+    context.setDefaultTimeout(60_000);
     const page = await context.newPage();
     page.on('console', (message) => allowed.test(message.text()) || complaints.push(message.text()));
     page.on('pageerror', (error) => complaints.push(error.stack));

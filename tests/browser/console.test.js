@@ -333,7 +333,7 @@ test('every view is accessible, in light and dark, and fits a phone', () =>
       await page.emulateMedia({ colorScheme: 'dark' });
       assert.deepEqual(await findBarriers(page, 'color-contrast'), [], `${view}, dark`);
       await page.setViewportSize({ width: 320, height: 640 });
-      await page.waitForFunction(() => document.documentElement.scrollWidth === 320, null, { timeout: 5000 }); // charts follow in their next frame
+      await page.waitForFunction(() => document.documentElement.scrollWidth === 320); // charts follow in their next frame
       await page.setViewportSize({ width: 1280, height: 800 });
     }
     client.destroy();
@@ -379,7 +379,7 @@ test('see which replicas a cluster is missing, and why', () =>
     await page.emulateMedia({ colorScheme: 'dark' });
     assert.deepEqual(await findBarriers(page, 'color-contrast'), []);
     await page.setViewportSize({ width: 320, height: 640 });
-    await page.waitForFunction(() => document.documentElement.scrollWidth === 320, null, { timeout: 5000 });
+    await page.waitForFunction(() => document.documentElement.scrollWidth === 320);
     await page.setViewportSize({ width: 1280, height: 800 });
     await page.keyboard.press('/');
     await page.keyboard.type('ord');

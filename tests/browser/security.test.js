@@ -163,7 +163,7 @@ test('abort a transaction, and find the client behind an error', () =>
     await checkAccessibility(page);
   }));
 
-test("create a topic with settings, and see them with the topic's readers", () =>
+test("create a topic with settings, see them with the topic's readers, and find a key", () =>
   asUser('root', 'topics', async (page) => {
     const dialog = page.getByRole('dialog');
     await button(page, 'Create topic').click();
@@ -179,6 +179,12 @@ test("create a topic with settings, and see them with the topic's readers", () =
     assert.match(await row(page, 'audit').innerText(), /stopped\s+0\s+2/);
     assert.match(await row(page, 'retention.bytes').innerText(), /1500000000/);
     await page.getByRole('figure').getByText(/max 0\.0[1-5]/).waitFor();
+    await checkAccessibility(page);
+    daemon.command(['configs', 'set', '-t', 'stock', 'penstock.index=key']);
+    await page.getByRole('link', { name: 'Find' }).click();
+    await page.getByLabel('Key', { exact: true }).fill('b');
+    await button(page, 'Find').click();
+    assert.match(await row(page, '1').innerText(), /b\s+2$/);
     await checkAccessibility(page);
   }));
 
