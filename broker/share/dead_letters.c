@@ -165,7 +165,7 @@ static void build_dead_letters(struct worker_job *job)
                               .bytes = &bytes,
                               .may_block = true};
     enum pst_status status;
-    struct str batch;
+    struct str batch = str_null();
 
     buf_init(&bytes, INT32_MAX);
     status = scan.partition == NULL ? PST_NOT_FOUND : read_dead_letters(letters, &scan);

@@ -144,7 +144,7 @@ static void find_share_start(struct worker_job *job)
 {
     struct share_partition *share = CONTAINER_OF(job, struct share_partition, start_job);
     struct partition *source = share_partition_source(share);
-    unsigned pin;
+    unsigned pin = 0;
     struct log *log = source == NULL ? NULL : partition_pin_log(source, &pin);
 
     share->item.error = KAFKA_KAFKA_STORAGE_ERROR;

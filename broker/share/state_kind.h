@@ -4,7 +4,7 @@
 #define PENSTOCK_BROKER_SHARE_STATE_KIND_H
 
 #include "broker/coordinator/shard.h"
-#include "broker/share/state_call.h"
+#include "broker/share/state_item.h"
 
 extern const struct shard_kind share_shard_kind;
 

@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_BROKER_SHARE_STATE_MESSAGES_H
 #define PENSTOCK_BROKER_SHARE_STATE_MESSAGES_H
 
-#include "broker/share/state_call.h"
+#include "broker/share/state_item.h"
 #include "common/arena.h"
 
 int16_t share_state_api_key(enum share_state_operation operation);

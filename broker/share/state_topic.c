@@ -2,7 +2,7 @@
 
 #include "broker/options/options.h"
 #include "broker/share/host.h"
-#include "broker/share/state_call.h"
+#include "broker/share/state_item.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
