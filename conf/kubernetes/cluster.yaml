@@ -29,7 +29,7 @@ spec:
     - {name: controller, port: 9093}
     - {name: http, port: 9644}
 ---
-# Whoever reaches a controller can change the cluster, so only the nodes may.
+# A client that reaches a controller can change the cluster, so only the nodes may connect.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -7,6 +7,7 @@ import struct
 import subprocess
 
 import nodes
+from consumer_protocol import ConsumerClient
 from groups import GroupClient
 from http_api import AUTHORIZER, HttpBroker, plain_users
 from messages import ask
@@ -149,6 +150,16 @@ def the_callers_permissions_hold_on_every_broker() -> None:
         assert broker.ask("DELETE", "/groups/g1/offsets", {"topic": "open"}, login=READER)[0] == 403
 
 
+def a_group_that_reads_a_hidden_topic_is_refused_by_every_broker() -> None:
+    client = ConsumerClient(coordinator("new").port)
+    state = client.beat("new", "member", 0, rebalance_ms=60000, names=["closed"], owned=[])
+    eventually(lambda: state["assignment"] or state.update(client.beat("new", "member", state["epoch"])), 120)
+    brokers()[0].cli("acls", "allow", "reader", "describe", "group", "new")
+    for broker in brokers():
+        assert broker.get("/groups/new")["members"][0]["partitions"] == 1
+        eventually(lambda broker=broker: broker.ask("GET", "/groups/new", login=READER)[1]["code"] == "TOPIC_AUTHORIZATION_FAILED", 120)
+
+
 def any_broker_changes_a_group_and_logs_the_user() -> None:
     other = next(broker for broker in brokers() if broker is not coordinator("g1"))
     reset = {"to": "latest", "topics": {"open": [0]}}
@@ -182,4 +193,5 @@ if __name__ == "__main__":
             node.start()
         run(fill, every_broker_shows_all_sizes, every_broker_shows_all_records, transactions_and_deletions_look_the_same_everywhere,
             every_broker_shows_all_groups, the_callers_permissions_hold_on_every_broker, any_broker_changes_a_group_and_logs_the_user,
-            every_broker_finds_records_by_key, what_a_silent_broker_has_is_unknown_and_not_zero, followers_have_the_index_when_they_become_leaders)
+            a_group_that_reads_a_hidden_topic_is_refused_by_every_broker, every_broker_finds_records_by_key,
+            what_a_silent_broker_has_is_unknown_and_not_zero, followers_have_the_index_when_they_become_leaders)

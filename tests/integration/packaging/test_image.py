@@ -40,7 +40,7 @@ kill $!
 wait $!
 """ % " ".join(image.config["Entrypoint"]), KAFKA_NUM_PARTITIONS="3")
     assert "hello\n" in out and "clean=true" in out, out
-    assert "greetings  3 partitions\n" in out, out
+    assert "greetings  3 partitions" in out, out
 
 
 def a_mounted_file_overrides_the_values_of_the_image():

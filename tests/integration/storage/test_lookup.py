@@ -1,10 +1,10 @@
 """Lookup by key or header: its results equal a scan's, whatever has happened to the index files."""
-import glob, gzip, json, os, shutil, struct, subprocess, time
+import contextlib, glob, gzip, json, os, shutil, struct, subprocess, time
 
 from faults import FaultyBroker
 from http_api import AUTHORIZER, HttpBroker, plain_users
 from messages import ask
-from penstock import BUILD, TMP, batch, parse_batches, run, varint, wait_for
+from penstock import BUILD, TMP, Closed, batch, parse_batches, run, varint, wait_for
 from transactions import Producer
 
 INDEX = ("penstock.index", "key, header:order")
@@ -17,8 +17,8 @@ INVALID_REQUEST = 42
 class Node(FaultyBroker, HttpBroker):
     login = "root:secret"
 
-    def __init__(self) -> None:
-        FaultyBroker.__init__(self, "data", [
+    def __init__(self, name: str = "data") -> None:
+        FaultyBroker.__init__(self, name, [
             "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", *plain_users("SASL_PLAINTEXT", "root", "looker"), AUTHORIZER,
             "super.users=User:ANONYMOUS;User:root", "log.cleaner.backoff.ms=20", "log.cleaner.min.cleanable.ratio=0.01",
             "log.retention.check.interval.ms=50", "transaction.state.log.num.partitions=1"])
@@ -161,9 +161,9 @@ def damaged_indexes_are_built_again() -> None:
 
 def a_kill_while_an_index_is_written_loses_nothing() -> None:
     wait_until_indexed("orders")
-    broker.fail("ftruncate", ".keyindex", "HOLD")  # until the producer has its response
-    add_orders(2, 300)
     broker.fail("pwritev", ".keyindex", "KILL", after=1)  # between a run's entries and its header
+    with contextlib.suppress(Closed):  # the records are in the log, but the response may be late
+        add_orders(2, 300)
     broker.process.wait(120)
     broker.work()
     broker.start()
@@ -251,13 +251,31 @@ def mistakes_and_missing_permissions_are_refused() -> None:
     assert len(find_command("txn", "k", *looker).stdout.splitlines()) == 2
 
 
+def a_moved_partition_gets_a_new_index() -> None:
+    global broker
+    broker.stop()
+    broker = Node("moved")
+    broker.settings.append("log.dirs=%s,%s-2" % (broker.dir, broker.dir))
+    broker.start()
+    create("t")
+    append("t", keyed_batch([b"a"]))
+    source = broker.get("/topics/t/partitions")["partitions"][0]["dir"]
+    (target,) = {broker.dir, broker.dir + "-2"} - {source}
+    broker.dir = source
+    wait_until_indexed("t")
+    assert broker.ask("POST", "/topics/t/partitions/0", {"dir": target})[0] == 202
+    broker.dir = target
+    wait_until_indexed("t")
+    assert found("t", "key=a") == [0]
+
+
 orders: list[bytes | None] = []
 broker = Node().start()
 try:
     run(records_are_found_before_and_after_they_are_indexed, a_lookup_reads_only_the_batches_that_the_index_names, damaged_indexes_are_built_again,
         a_kill_while_an_index_is_written_loses_nothing, an_index_of_other_records_is_not_believed, write_errors_leave_the_log_online,
         indexes_follow_compaction_retention_and_the_setting, transactions_and_partitions_are_treated_as_by_consumers,
-        mistakes_and_missing_permissions_are_refused)
+        mistakes_and_missing_permissions_are_refused, a_moved_partition_gets_a_new_index)
     broker.stop()
 finally:
     broker.kill()
