@@ -1,6 +1,7 @@
 /* The five requests that other brokers send to this broker's share coordinator. */
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
+#include "broker/share/state_call.h"
 #include "broker/share/state_messages.h"
 #include "protocol/error_codes.h"
 
