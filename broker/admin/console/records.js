@@ -147,7 +147,7 @@ function Row({ topic, record, values, zone, fields, opened, toggle }) {
       <th scope="row"><a href=${to}>${record.offset}</a><${TransactionState} of=${record} /></th>
       <td class="number less2">${record.partition}</td>
       <td class="less1">${timeIn(record.time_ms, zone)}</td>
-      <td class="wide"><${PartPreview} part=${record.key} /></td>
+      <td class="wide record-key"><${PartPreview} part=${record.key} /></td>
       ${fields.map((_, i) => html`<td class="wide"><${FieldCell} field=${record.fields?.[i]} /></td>`)}
       ${!fields.length && html`<td class="wide most"><${PartPreview} part=${record.value} /></td>`}
       <td class="number less2">${bytes(record.bytes)}</td>
