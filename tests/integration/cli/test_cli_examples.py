@@ -1,5 +1,5 @@
 """Runs every example in the help texts, which the manual pages quote, and checks its effect."""
-import os, re, signal, subprocess
+import os, re, signal, socket, subprocess
 
 from penstock import ROOT, BUILD, TMP, Broker, run, wait_for
 
@@ -8,6 +8,8 @@ PLACE = os.path.join(TMP, "place")  # the user's working directory
 broker = Broker("examples", ["group.initial.rebalance.delay.ms=0", "super.users=User:ANONYMOUS",
                              "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
 ADDRESS = "127.0.0.1:%d" % broker.port
+REGISTRY = socket.socket()  # refuses connections; no record here names a schema
+REGISTRY.bind(("127.0.0.1", 0))
 ENVIRONMENT = dict(os.environ, PENSTOCK_BROKER=ADDRESS, XDG_CONFIG_HOME=os.path.abspath(os.path.join(TMP, "config")),
                    PATH=PLACE + ":" + os.environ["PATH"])
 
@@ -27,6 +29,7 @@ def output(line):
 def here(line):
     """Adapts an example to the test's broker and directory, and reduces its data."""
     line = line.replace("127.0.0.1:9092", ADDRESS).replace("/var/lib/penstock", broker.dir)
+    line = line.replace("127.0.0.1:8081", "127.0.0.1:%d" % REGISTRY.getsockname()[1])
     return re.sub(r" -n \d+", " -n 50", line)
 
 
@@ -49,7 +52,7 @@ def try_reader(line):
         process.send_signal(signal.SIGINT)
         os.set_blocking(process.stdout.fileno(), True)
         process.stdout.read()
-        assert process.wait(SECONDS) == 0, line
+        assert process.wait(SECONDS) == ("=avro" in line), line  # these records are text, which Avro's decoder reports
     finally:
         process.kill()
         process.wait()
@@ -77,6 +80,7 @@ def topics():
     for line in examples(output("penstock topics --help")):
         output(line)
     output("penstock topics create payments bench; seq 1200 | penstock produce -t orders -p 0")
+    output("penstock topics create orders.later -c penstock.deliver.to=orders")
 
 
 def everything_with_a_broker():
