@@ -30,7 +30,7 @@ const base64 = (bytes) => Buffer.from(bytes.flat(Infinity)).toString('base64');
 function order(i) {
   const cents = 999 + i * 137;
   const items = Array.from({ length: 1 + (i % 3) }, (_, n) => [text(`SKU-${100 + i + n}`), long(n + 1)]);
-  const note = i === 118 ? `${'Leave it at the door. '.repeat(60)}Thank you.` : i === 119 ? MARKUP : null;
+  const note = i === 118 ? `${'Please call me first. '.repeat(60)}Thank you.` : i === 119 ? MARKUP : null;
   const value = [0, 0, 0, 0, i === 117 ? 9 : 1, long(9007199254740993n + BigInt(i)), long(i % 3), long(2), cents >> 8, cents & 255, CUSTOMERS[i % 4].map(text), i % 2,
     long(items.length), items, 0, long(FIRST_MS + i * 60e3), note ? [2, text(note)] : 0];
   return JSON.stringify({ ts: FIRST_MS + i * 60e3, key_base64: base64([0, 0, 0, 0, 0, 0, 16, i]), payload_base64: base64(value), headers: ['source', i % 2 ? 'web' : 'app'] });
