@@ -241,6 +241,7 @@ bool cli_load_settings(struct cli *cli, const char *path)
         loading.failed = true;
     } else {
         status = properties_each(str_of_bytes(text, length), load_client_setting, &loading);
+        cli_registry_end_file();
     }
     explicit_bzero(text, length);
     free(text);

@@ -29,14 +29,16 @@ bool deserializers_choose(struct deserializers *it, const struct cli *cli, const
 
 static int open_registry_cache(struct deserializers *it)
 {
-    struct registry_settings settings = *cli_registry_settings();
+    const struct registry_settings *settings = cli_registry_settings();
     const enum decode_format *formats = it->decoder.formats;
     struct buf reason;
     int code = CLI_OK;
 
-    if (it->registry != NULL)
-        settings.urls = it->registry;
-    if (settings.urls == NULL || settings.urls[0] == '\0') {
+    if (it->registry != NULL && !cli_registry_set("schema.registry.url", str_of(it->registry))) {
+        cli_error(it->cli, "out of memory");
+        return CLI_FAILED;
+    }
+    if (settings->urls == NULL || settings->urls[0] == '\0') {
         for (enum record_part part = RECORD_KEY; part <= RECORD_VALUE; part++) {
             if (formats[part] == DECODE_AVRO || formats[part] == DECODE_PROTOBUF)
                 return cli_usage(it->cli, "-s %s needs a schema registry; add -r URL", it->names[part]);
@@ -44,9 +46,9 @@ static int open_registry_cache(struct deserializers *it)
         return CLI_OK;
     }
     buf_init(&reason, 4096);
-    if (registry_settings_check(&settings, true, &reason) != PST_OK) {
+    if (registry_settings_check(settings, true, &reason) != PST_OK) {
         code = cli_usage(it->cli, "%.*s", STR_FORMAT(buf_view(&reason)));
-    } else if ((it->decoder.cache = schema_cache_new(&settings, &real_clock)) == NULL) {
+    } else if ((it->decoder.cache = schema_cache_new(settings, &real_clock)) == NULL) {
         cli_error(it->cli, "out of memory");
         code = CLI_FAILED;
     }

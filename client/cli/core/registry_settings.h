@@ -10,6 +10,9 @@ bool cli_registry_set(const char *key, struct str value);
 /* Returns the key at `index` (0, 1, ...) and sets *ret_value to its value or NULL. Returns NULL after the
  * last. */
 const char *cli_registry_key(size_t index, const char **ret_value);
+/* Call after each file or profile. If a URL is known by then, the login belongs to it, and is dropped when
+ * another URL is set, so that it never goes to another registry. */
+void cli_registry_end_file(void);
 /* The strings stay valid until the next cli_registry_set. */
 const struct registry_settings *cli_registry_settings(void);
 

@@ -157,6 +157,17 @@ def the_command_line_has_the_flags_of_kcat() -> None:
         assert done.returncode == 2 and message in done.stderr and "hunter2" not in done.stderr, done
 
 
+def a_saved_login_goes_only_to_its_own_registry() -> None:
+    other, settings = MockRegistry(LOGIN), os.path.join(TMP, "saved.properties")
+    login = "basic.auth.user.info=reader:" + PASSWORD
+    with open(settings, "w") as file:
+        file.write("%s\nschema.registry.url=%s\n" % (login, registry.url))
+    for flags, message in ((["-r", other.url], "status 401"), (["-X", "schema.registry.url=" + other.url], "status 401"),
+                           (["-X", login, "-r", other.url], "does not have it")):
+        assert message in consume("orders", "-s", "auto", "-c", "1", "-F", settings, *flags).stderr, flags
+    assert consume("orders", "-c", "1", "-F", settings, "-r", registry.url).returncode == 0
+
+
 def searches_and_deletions_go_on_during_a_lookup() -> None:
     fill(broker, "slow", [(None, framed(registry.add('"string"')["id"], avro_text("late")))])
     registry.is_open.clear()
@@ -241,6 +252,6 @@ fill(broker, "orders", RECORDS)
 run(the_registry_is_asked_once_for_each_schema, what_cannot_be_decoded_keeps_its_bytes_and_gets_a_reason, responses_match_the_description,
     filters_see_the_decoded_record, exports_keep_text_as_text, an_incomplete_export_says_so, large_results_and_lookalike_ids_lose_no_record,
     internal_topics_are_decoded, the_command_line_has_the_flags_of_kcat, searches_and_deletions_go_on_during_a_lookup,
-    a_registry_that_is_down_does_not_end_the_listing,
+    a_saved_login_goes_only_to_its_own_registry, a_registry_that_is_down_does_not_end_the_listing,
     the_password_is_never_shown, tls_verifies_both_sides, hidden_records_are_not_decoded_or_exported)
 broker.stop()
