@@ -1,18 +1,17 @@
 #include "broker/controller/format.h"
 
-#include "broker/metadata/image/image_internal.h"
+#include "broker/metadata/export.h"
 #include "broker/metadata/image/record.h"
-#include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/quorum_lifecycle.h"
 #include "broker/reconfig/initial_users.h"
 #include "common/auth/jaas.h"
 #include "common/auth/scram.h"
-#include "protocol/record_batch_builder.h"
 
 #include "msg/user_scram_credential_record.h"
 #include "msg/voters_record.h"
 
 #define ARENA_BYTES      (64u << 20)
+#define RECORD_BYTES_MAX (1u << 20)
 #define METADATA_VERSION 30 /* 4.3-IV0, the release of the jars that `make controller` fetches */
 
 /* Kafka 4.3's default levels. kraft.version is not among them: the snapshot with the voters sets it. */
@@ -57,7 +56,7 @@ static enum pst_status add_first_credential(struct image_change *change, const s
     if (!scram_salt_password(mechanism, user->value, record.salt, record.iterations, salted) ||
         !scram_make_keys(mechanism, salted, &keys))
         return PST_NOMEM;
-    buf_init(&frame, METADATA_BATCH_BYTES_MAX);
+    buf_init(&frame, RECORD_BYTES_MAX);
     status =
         record_frame(RECORD_USER_SCRAM_CREDENTIAL, 0, &user_scram_credential_record_schema, &record, &frame);
     if (status == PST_OK)
@@ -66,8 +65,9 @@ static enum pst_status add_first_credential(struct image_change *change, const s
     return status;
 }
 
-static enum pst_status add_first_records(struct image_change *change, const struct broker_options *options)
+static enum pst_status add_first_records(struct image_change *change, const void *arg)
 {
+    const struct broker_options *options = arg;
     struct arena *arena = arena_new(ARENA_BYTES);
     struct jaas_module users;
     enum pst_status status = initial_users_parse(options, arena, &users);
@@ -83,34 +83,9 @@ static enum pst_status add_first_records(struct image_change *change, const stru
     return status;
 }
 
-/* Without `options`, the snapshot has only control records. */
-static enum pst_status encode_first_snapshot(struct snapshot_source source,
-                                             const struct broker_options *options, struct buf *out)
-{
-    struct metadata_image *empty = image_new();
-    struct image_change change;
-    enum pst_status status;
-
-    if (empty == NULL)
-        return PST_NOMEM;
-    status = image_change_begin(empty, &change);
-    source.builder = record_batch_builder_new();
-    source.image = change.next;
-    if (source.builder == NULL)
-        status = PST_NOMEM;
-    if (status == PST_OK && options != NULL)
-        status = add_first_records(&change, options);
-    if (status == PST_OK)
-        status = metadata_encode_snapshot(&source, out);
-    record_batch_builder_free(source.builder);
-    image_change_end(&change);
-    metadata_release(empty);
-    return status;
-}
-
 enum pst_status format_bootstrap(const struct broker_options *options, struct buf *out)
 {
-    return encode_first_snapshot((struct snapshot_source){0}, options, out);
+    return metadata_export_new(add_first_records, options, str_null(), out);
 }
 
 enum pst_status format_voters(const struct first_voter *voters, unsigned count, const char *listener,
@@ -135,11 +110,10 @@ enum pst_status format_voters(const struct first_voter *voters, unsigned count, 
     message_init(&voters_record_schema, &record);
     record.voters = entries;
     record.voters_count = (int32_t)count;
-    buf_init(&encoded, METADATA_BATCH_BYTES_MAX);
+    buf_init(&encoded, RECORD_BYTES_MAX);
     status = message_encode(&voters_record_schema, 0, &record, &encoded);
     if (status == PST_OK)
-        status = encode_first_snapshot(
-            (struct snapshot_source){.kraft_version = 1, .voters = buf_view(&encoded)}, NULL, out);
+        status = metadata_export_new(NULL, NULL, buf_view(&encoded), out);
     buf_free(&encoded);
     return status;
 }

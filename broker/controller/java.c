@@ -33,6 +33,7 @@ struct java {
     struct buf class_path; /* NUL-terminated */
     uint32_t build;        /* a checksum of the names, sizes and times of the program and the jars */
     const char *dir;       /* of the running controller */
+    const char *cache_dir; /* NULL before the first controller starts */
     bool uses_archive;     /* the running controller does */
     bool has_tried;        /* to make an archive; once is enough for a process */
     pid_t archiver;        /* 0: none runs */
@@ -220,20 +221,34 @@ static pid_t run_java_command(struct java_command *command, int output_fd, bool 
     return pid;
 }
 
-static const char *java_cache_dir(const struct java *java)
+/* The JVM runs the classes of an archive unverified, so no other user may be able to put one there. */
+static const char *choose_java_cache_dir(const char *named, const char *own)
 {
-    return java->options->controller_cache_dir[0] != '\0' ? java->options->controller_cache_dir : java->dir;
+    struct stat dir;
+
+    if (named[0] == '\0')
+        return own;
+    (void)mkdir(named, 0755);
+    if (stat(named, &dir) == 0 && (dir.st_uid == geteuid() || dir.st_uid == 0) &&
+        (dir.st_mode & (S_IWGRP | S_IWOTH)) == 0)
+        return named;
+    LOG_WARN("controller.archive",
+             "dir=%s reason=\"the directory cannot be created, or other users may write to it, so it is not "
+             "used\" "
+             "help=\"correct penstock.controller.cache.dir\"",
+             named);
+    return own;
 }
 
 static const char *class_archive_path(const struct java *java, char ret[PATH_MAX])
 {
-    snprintf(ret, PATH_MAX, "%s/classes-%08" PRIx32 ".jsa", java_cache_dir(java), java->build);
+    snprintf(ret, PATH_MAX, "%s/classes-%08" PRIx32 ".jsa", java->cache_dir, java->build);
     return ret;
 }
 
 static const char *java_cache_path(const struct java *java, const char *name, char ret[PATH_MAX])
 {
-    snprintf(ret, PATH_MAX, "%s/%s", java_cache_dir(java), name);
+    snprintf(ret, PATH_MAX, "%s/%s", java->cache_dir, name);
     return ret;
 }
 
@@ -254,6 +269,8 @@ pid_t java_start_controller(struct java *java, const char *dir, const char *sett
     if (!begin_java_command(java, &command))
         return -1;
     java->dir = dir;
+    if (java->cache_dir == NULL)
+        java->cache_dir = choose_java_cache_dir(java->options->controller_cache_dir, dir);
     java->uses_archive = access(class_archive_path(java, archive), R_OK) == 0;
     add_java_argument(&command,
                       java->uses_archive
@@ -313,7 +330,6 @@ static void begin_class_archive(struct java *java)
     pid_t pid = -1;
 
     java->has_tried = true;
-    (void)mkdir(java_cache_dir(java), 0755);
     java->cache_fd = open(java_cache_path(java, "classes.lock", path), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     if (java->cache_fd < 0) {
         LOG_WARN("controller.archive", "file=%s reason=\"%s\" help=\"correct penstock.controller.cache.dir\"",
@@ -330,7 +346,7 @@ static void begin_class_archive(struct java *java)
 
 static void remove_class_archives(const struct java *java)
 {
-    DIR *folder = opendir(java_cache_dir(java));
+    DIR *folder = opendir(java->cache_dir);
     const struct dirent *entry;
 
     while (folder != NULL && (entry = readdir(folder)) != NULL) {
@@ -375,7 +391,7 @@ void java_make_archive(struct java *java)
         LOG_WARN("controller.archive",
                  "dir=%s reason=\"Java could not write a class archive\" effect=\"the controller starts more "
                  "slowly\"",
-                 java_cache_dir(java));
+                 java->cache_dir);
 }
 
 void java_discard_archive(const struct java *java)

@@ -118,3 +118,28 @@ enum pst_status metadata_export(const struct metadata_image *image, int32_t node
     buf_free(&export.frame);
     return status;
 }
+
+enum pst_status metadata_export_new(enum pst_status (*fill)(struct image_change *change, const void *arg),
+                                    const void *arg, struct str voters, struct buf *out)
+{
+    struct snapshot_source source = {.kraft_version = str_is_null(voters) ? 0 : 1, .voters = voters};
+    struct metadata_image *empty = image_new();
+    struct image_change change;
+    enum pst_status status;
+
+    if (empty == NULL)
+        return PST_NOMEM;
+    status = image_change_begin(empty, &change);
+    source.builder = record_batch_builder_new();
+    source.image = change.next;
+    if (source.builder == NULL)
+        status = PST_NOMEM;
+    if (status == PST_OK && fill != NULL)
+        status = fill(&change, arg);
+    if (status == PST_OK)
+        status = metadata_encode_snapshot(&source, out);
+    record_batch_builder_free(source.builder);
+    image_change_end(&change);
+    metadata_release(empty);
+    return status;
+}

@@ -17,4 +17,12 @@
 MUST_CHECK enum pst_status metadata_export(const struct metadata_image *image, int32_t node_id,
                                            struct buf *out, struct buf *reason);
 
+struct image_change;
+
+/* Appends a snapshot for a new cluster. `fill` adds its records, and may be NULL. `voters` is an encoded
+ * VotersRecord, or null. Fails with PST_NOMEM, PST_FULL or the error of `fill`. */
+MUST_CHECK enum pst_status metadata_export_new(enum pst_status (*fill)(struct image_change *change,
+                                                                       const void *arg),
+                                               const void *arg, struct str voters, struct buf *out);
+
 #endif

@@ -128,7 +128,7 @@ static enum pst_status check_voter_ids(const struct broker_options *options, str
                                      options->node_id);
 }
 
-/* Refuses what Kafka's controller would ignore, or could not start with. */
+/* Refuses what Kafka's controller would ignore, could not start with, or would leave open. */
 static enum pst_status check_controller_security(const struct broker_options *options,
                                                  const struct listener_address *listener, bool is_first,
                                                  struct buf *reason)
@@ -139,6 +139,29 @@ static enum pst_status check_controller_security(const struct broker_options *op
         buf_append_text(reason, "ssl.crl.location: the controller cannot check revocation lists. If that is "
                                 "acceptable, add the line ");
         listener_key(listener->name, NULL, "ssl.crl.location=", reason);
+        return PST_INVALID;
+    }
+    /* Java would accept every client certificate from a public CA */
+    if (has_tls && strcmp(listener_option(options, listener->name, NULL, "ssl.client.auth"), "none") != 0 &&
+        listener_option(options, listener->name, NULL, "ssl.truststore.location")[0] == '\0' &&
+        listener_option(options, listener->name, NULL, "ssl.truststore.certificates")[0] == '\0') {
+        buf_printf(reason,
+                   "ssl.truststore.location is missing: ssl.client.auth of listener %s needs the CA "
+                   "certificates that verify clients",
+                   listener->name);
+        return PST_INVALID;
+    }
+    /* Kafka's default handler accepts unsigned tokens */
+    if (listener_has_sasl(listener) &&
+        listener_option(options, listener->name, "OAUTHBEARER", "sasl.jaas.config")[0] != '\0' &&
+        str_list_has(str_of(listener_option(options, listener->name, NULL, "sasl.enabled.mechanisms")),
+                     STR_LITERAL("OAUTHBEARER")) &&
+        listener_option(options, listener->name, "OAUTHBEARER", "sasl.server.callback.handler.class")[0] ==
+            '\0') {
+        listener_key(listener->name, "OAUTHBEARER", "sasl.server.callback.handler.class", reason);
+        buf_append_text(reason,
+                        " is missing, so the controller would accept unsigned tokens. Set it to "
+                        "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler");
         return PST_INVALID;
     }
     if (!is_first || !listener_has_sasl(listener))

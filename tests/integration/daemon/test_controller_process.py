@@ -183,8 +183,11 @@ def the_identity_ends_with_the_log() -> None:
 
 
 def the_controller_is_restarted_and_its_lines_are_passed_on() -> None:
-    node = Node(1, reserve_ports(1)).launch()
-    node.logs("its cause")
+    shared = os.path.join(TMP, "shared")
+    os.mkdir(shared)
+    os.chmod(shared, 0o1777)
+    node = Node(1, reserve_ports(1), "penstock.controller.cache.dir=" + shared).launch()
+    node.logs("other users may write to it.*its cause")
     for line in ("WARN  controller.log text=\"Raft - a 'quoted' warning\"", 'ERROR controller.log text="Raft - an error"',
                  'ERROR controller.log text="java.io.IOException: its cause"'):
         assert line in node.text(), node.text()
@@ -248,6 +251,9 @@ def mistakes_get_a_message_that_says_what_to_do() -> None:
             ("at least twice broker.heartbeat.interval.ms", "broker.session.timeout.ms=600"),
             ("need PLAIN or client certificates", "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT",
              "sasl.mechanism.controller.protocol=SCRAM-SHA-512"),
+            ("ssl.truststore.location is missing", "listener.security.protocol.map=CONTROLLER:SSL", "ssl.client.auth=required"),
+            ("would accept unsigned tokens", "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER",
+             "listener.name.controller.oauthbearer.sasl.jaas.config=Module required;"),
             ("cannot check revocation lists", "listener.security.protocol.map=CONTROLLER:SSL", "ssl.crl.location=revoked.pem")):
         Node(1, ports, *settings, has_broker=True).is_refused(text)
     bare = install_fake_java(os.path.join(TMP, "bare"), "")
