@@ -216,7 +216,7 @@ static bool read_avro_blocks(struct avro_reader *reader, const struct avro_type 
 static bool read_avro_value(struct avro_reader *reader, const struct avro_type *type, unsigned depth,
                             struct buf *to)
 {
-    const struct avro_member *member;
+    const struct avro_member *member = NULL;
     struct str bytes;
 
     if (--reader->values_left < 0 || depth > DECODE_DEPTH_MAX)
