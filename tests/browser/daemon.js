@@ -60,8 +60,8 @@ export function fill({ command }) {
 
 /** A broker whose console needs a login.  The command line and the user root may do everything. */
 export const startSecuredDaemon = (...more) =>
-  startDaemon('authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:ANONYMOUS;User:root', 'transaction.state.log.num.partitions=2',
-    'offsets.topic.num.partitions=2', 'share.coordinator.state.topic.num.partitions=2', 'group.share.min.heartbeat.interval.ms=200', 'group.share.heartbeat.interval.ms=200',
+  startDaemon('authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:ANONYMOUS;User:root', 'transaction.state.log.num.partitions=1',
+    'offsets.topic.num.partitions=1', 'share.coordinator.state.topic.num.partitions=2', 'group.share.min.heartbeat.interval.ms=200', 'group.share.heartbeat.interval.ms=200',
     'listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0', 'sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256', ...more);
 
 /** Leaves a transaction open, with one record in the topic. */

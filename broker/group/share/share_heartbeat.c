@@ -43,13 +43,14 @@ static int32_t next_heartbeat_ms(const struct beat *beat)
     int64_t interval_ms = group_config_get(GROUP_SHARE_HEARTBEAT_INTERVAL_MS, group_id(share->group),
                                            shard->image, shard->env->options);
     int64_t soon_ms = interval_ms;
+    int64_t now_ms = shard_time_ms(shard);
 
     if (!share->lacks_state)
         member->waits_since_ms = -1;
     else if (member->waits_since_ms < 0)
-        member->waits_since_ms = shard_time_ms(shard);
+        member->waits_since_ms = now_ms;
     if (share->lacks_state)
-        soon_ms = FIRST_RETURN_MS + shard_time_ms(shard) - member->waits_since_ms;
+        soon_ms = FIRST_RETURN_MS + now_ms - member->waits_since_ms;
     else if (member->assigned.count == 0 && share->assignment_epoch < share->epoch &&
              shard_is_writable(shard))
         soon_ms = FIRST_RETURN_MS + share_assignment_delay_ms(shard, share);

@@ -10,7 +10,7 @@ import socket
 import stat
 import subprocess
 
-from penstock import TMP, Broker, run, wait_for
+from penstock import TMP, Broker, reserve_port, run, wait_for
 
 SECONDS = 120
 HOME = os.path.join(TMP, "home")
@@ -38,11 +38,7 @@ def install_fake_java(home: str, script: str) -> str:
 
 
 def reserve_ports(count: int) -> dict[int, int]:
-    """A server with SO_REUSEADDR can still listen on them."""
-    for _ in range(count):
-        reserved.append(socket.socket())
-        reserved[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reserved[-1].bind(("127.0.0.1", 0))
+    reserved.extend(reserve_port() for _ in range(count))
     return {i + 1: holder.getsockname()[1] for i, holder in enumerate(reserved[-count:])}
 
 

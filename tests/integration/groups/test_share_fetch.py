@@ -7,7 +7,7 @@ from messages import ask, encode
 from penstock import Broker, batch, run, wait_for
 from share_client import (ACCEPT, ACKNOWLEDGED, ARCHIVED, AVAILABLE, GAP, INVALID_RECORD_STATE, REJECT, RELEASE, RENEW,
                           SESSION_NOT_FOUND, SETTINGS, Member, Queue, acks_of, initialize, offsets, state, topic_id)
-from transactions import Producer
+from transactions import Producer, patient
 
 UNKNOWN_PARTITION, INVALID_REQUEST, UNKNOWN_TOPIC_ID, INVALID_SESSION_EPOCH, SESSION_LIMIT = 3, 42, 100, 123, 133
 
@@ -195,11 +195,13 @@ def transactions_follow_the_isolation_level() -> None:
     x, y = Producer(broker.client(), "x"), Producer(broker.client(), "y")
     for producer, value, commit in ((x, b"aborted", None), (y, b"a", None), (x, b"aborted", False), (x, b"b", True), (y, b"c", True),
                                     (x, b"aborted", False), (y, b"open", None)):
-        assert producer.send("txn", [value])[0] == 0
-        assert commit is None or producer.end(commit) == 0
+        error, offset = patient(lambda producer=producer, value=value: producer.send("txn", [value]), "an append")
+        assert error == 0 and (commit is None or producer.end(commit) == 0)
+        if commit is not None:  # the response to EndTxn waits only briefly for the marker
+            wait_for(lambda offset=offset: queue.client.list_offset("txn", -1)[2] == offset + 2, "the marker", 60)
     member = queue.member()
     wait_for(lambda: ask(queue.client, "ListOffsets", 2, {"replicaId": -1, "isolationLevel": 1, "topics": [
-        {"name": "txn", "partitions": [{"timestamp": -1}]}]})["topics"][0]["partitions"][0]["offset"] == 10, "the markers", 60)
+        {"name": "txn", "partitions": [{"timestamp": -1}]}]})["topics"][0]["partitions"][0]["offset"] == 10, "the last stable offset", 60)
     taken = member.take()
     assert [one.record.value for one in taken] == [b"a", b"b", b"c"]
     assert len(Member(queue.client, "uncommitted", queue.partitions).take()) == 7

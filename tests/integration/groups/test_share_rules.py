@@ -121,7 +121,7 @@ def a_released_record_waits_for_its_back_off() -> None:
     assert member.ack((0, 0, RELEASE)) == 0
     member.close()
     member = queue.member()
-    assert member.take()[0].count == 3 and time.monotonic() - released >= 0.15
+    assert member.take()[0].count == 3 and time.monotonic() - released >= 0.149  # the broker counts whole milliseconds
     queue.add(1)
     assert offsets(member.fetch({queue.partition: [(0, 0, RELEASE)]})) == [1] and gauge(queue, "backoff_records") == 1
 

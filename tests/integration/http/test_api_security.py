@@ -100,6 +100,7 @@ def an_aborted_transaction_cannot_be_committed() -> None:
     for epochs in (True, False):
         producer = Producer(client, "pay/1", epochs, 600000)
         assert producer.send("txn", [b"aborted"])[0] == 0
+        wait_for(lambda: get("/transactions")["complete"], "all transaction coordinators to load", 60)
         seen, = get("/transactions")["transactions"]
         assert (seen["id"], seen["state"], seen["producer_id"], seen["topics"]) == ("pay/1", "Ongoing", producer.id, [{"topic": "txn", "partitions": [0]}])
         assert status("DELETE", "/transactions/pay%%2F1?started_ms=%d" % (seen["started_ms"] - 1)) == 409
@@ -163,9 +164,10 @@ def a_topic_shows_its_growth_and_its_readers() -> None:
     assert client.create_topic("grown", 3, [("retention.ms", "-1")])[0] == 0
     for partition, hours, count in ((0, 3.5, 4), (0, 1.5, 2), (1, 1.5, 5), (0, 0.5, 1)):
         assert client.produce("grown", batch([b"v"] * count, int((time.time() - hours * 3600) * 1000)), partition)[0] == 0
-    assert counts() == [0] * 56 + [4, 0, 7, 1]
+    assert wait_for(lambda: (found := counts())[0] is not None and found, "a response with every step", 60) == [0] * 56 + [4, 0, 7, 1]
     assert status("DELETE", "/topics/grown/records", {"before": {"0": 2}}) == 200
-    assert counts() == [None] * 57 + [0, 7, 1]  # deleted records are unknown, not zero
+    # Deleted records are unknown, not zero. So are the older steps of a response that has run out of time.
+    wait_for(lambda: counts() == [None] * 57 + [0, 7, 1], "the steps after the deleted records", 60)
     for group, offsets in (("both", {("grown", 1): 1, ("txn", 0): 0}), ("other", {("txn", 0): 0})):
         GroupClient(broker.port).find_coordinator(group)
         wait_for(lambda group=group, offsets=offsets: GroupClient(broker.port).commit(group, offsets) == 0, "a commit", 60)

@@ -1,7 +1,7 @@
 """The manual's recipe for single sign-on, with a real oauth2-proxy (from the PATH) and a mock OpenID Connect provider."""
 import base64, http.client, http.server, json, os, pathlib, re, shutil, socket, subprocess, threading, time, urllib.parse
 from typing import Any
-from http_api import ROOT, TMP, HttpBroker, next_line, run, wait_for
+from http_api import ROOT, TMP, HttpBroker, next_line, reserve_port, run, wait_for
 
 PROXY = shutil.which("oauth2-proxy")
 if not PROXY:
@@ -101,8 +101,8 @@ provider = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Provider)
 threading.Thread(target=provider.serve_forever, daemon=True).start()
 ISSUER = "http://127.0.0.1:%d" % provider.server_port
 broker = HttpBroker("data", re.sub(r"://[\d.]*:909\d", "://127.0.0.1:0", recipe("properties")).splitlines()).start()
-with socket.create_server(("127.0.0.1", 0)) as free:
-    PORT = free.getsockname()[1]
+holder = reserve_port()
+PORT = holder.getsockname()[1]
 pathlib.Path(TMP, "proxy.cfg").write_text(recipe("toml").replace(":4180", ":%d" % PORT).replace(":9644", ":%d" % broker.http_port))
 proxy = subprocess.Popen([PROXY, "--config", TMP + "/proxy.cfg"],
                          env=dict(os.environ, OAUTH2_PROXY_CLIENT_SECRET="secret", OAUTH2_PROXY_COOKIE_SECRET=os.urandom(16).hex()))

@@ -210,8 +210,7 @@ def tls_verifies_both_sides() -> None:
     context.load_cert_chain(files["both"])
     context.verify_mode = ssl.CERT_REQUIRED
     secure, gone = MockRegistry("Bearer t0ken", context), MockRegistry()
-    gone.socket.shutdown(socket.SHUT_RDWR)  # refuses connections, and keeps its port
-    gone.shutdown()
+    gone.stop()
     settings = ["schema.registry.url=%s,%s" % (gone.url, secure.url), "schema.registry.bearer.auth.token=t0ken",
                 "schema.registry.ssl.keystore.location=" + files["both"], "schema.registry.ssl.truststore.location=" + files["certificate"]]
     other = HttpBroker("tls", settings).start()

@@ -2,7 +2,7 @@
 import hashlib, http.server, json, ssl, struct, threading, uuid
 from urllib.parse import parse_qs, unquote, urlsplit
 
-from penstock import batch, varint
+from penstock import batch, reserve_port, varint
 
 
 def framed(schema_id: int, payload: bytes) -> bytes:
@@ -58,7 +58,8 @@ class MockRegistry(http.server.ThreadingHTTPServer):
     """`authorization` is the header that GET requests must have. They wait while `is_open` is cleared."""
 
     def __init__(self, authorization: str | None = None, tls: ssl.SSLContext | None = None) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
+        self.holder = reserve_port()  # no other program gets the port after stop()
+        super().__init__(self.holder.getsockname(), Handler)
         self.authorization = authorization
         self.versions: list[dict] = []
         self.descriptors: dict[int, str] = {}  # what format=serialized returns

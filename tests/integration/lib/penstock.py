@@ -19,6 +19,14 @@ def wait_for(condition, what, seconds=20):
     raise AssertionError("waited %d s for: %s" % (seconds, what))
 
 
+def reserve_port():
+    """Returns a socket that keeps a free port of 127.0.0.1 and refuses connections. A server with SO_REUSEADDR can still listen there."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return holder
+
+
 def left_out(reason):
     """Reports that a part of a test cannot run without a tool that `conf/deps.sh --develop` installs. In CI that is a failure."""
     assert os.environ.get("PENSTOCK_STRICT_SKIPS") != "1", reason + "; run conf/deps.sh --develop"

@@ -2,8 +2,8 @@
 
 As root, the broker runs as another user, as the service does.  An ordinary user runs everything as itself.
 The Java step runs where kafka-console-consumer.sh is on PATH, as it is in the suite secure-guide of tests/clients."""
-import base64, os, re, shlex, shutil, signal, socket, ssl, stat, subprocess, tempfile, urllib.error, urllib.request
-from penstock import BUILD, Broker, left_out, python_with, run, wait_for
+import base64, os, re, shlex, shutil, signal, ssl, stat, subprocess, tempfile, urllib.error, urllib.request
+from penstock import BUILD, Broker, left_out, python_with, reserve_port, run, wait_for
 
 os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # a handshake's thread may still hold OpenSSL's memory at exit
 IS_ROOT = os.geteuid() == 0
@@ -23,14 +23,6 @@ def read(path):
 def write(path, text, mode="w"):
     with open(path, mode) as f:
         f.write(text)
-
-
-def reserve_port():
-    """A server with SO_REUSEADDR can listen on the port, but the kernel gives it to no other test."""
-    holder = socket.socket()
-    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", 0))
-    return holder
 
 
 HOLDERS = {port: reserve_port() for port in ("9093", "9094", "9644")}

@@ -1,5 +1,5 @@
 """Lookup by key or header: its results equal a scan's, whatever has happened to the index files."""
-import contextlib, glob, gzip, json, os, shutil, struct, subprocess, time
+import contextlib, functools, glob, gzip, json, os, shutil, struct, subprocess, time
 
 from faults import FaultyBroker
 from http_api import AUTHORIZER, HttpBroker, plain_users
@@ -84,10 +84,13 @@ def runs(path: str) -> list[tuple[int, int, int]]:
 
 
 def wait_until_indexed(*topics: str) -> None:
-    for topic in topics:
-        end = broker.client().list_offset(topic, -1)[2]
+    def is_indexed(topic: str, end: int) -> bool:
+        """The files of segments that compaction has replaced may still be there for a moment."""
         ends = [int(os.path.basename(path)[:20]) for path in files(topic, "log")[1:]] + [end]
-        wait_for(lambda topic=topic, ends=ends: [one[1] for path in files(topic) for one in runs(path)[-1:]] == ends, "the index of " + topic, 120)
+        return [one[1] for path in files(topic) for one in runs(path)[-1:]] == ends
+
+    for topic in topics:
+        wait_for(functools.partial(is_indexed, topic, broker.client().list_offset(topic, -1)[2]), "the index of " + topic, 120)
 
 
 def overwrite(path: str, position: int, data: bytes) -> None:
