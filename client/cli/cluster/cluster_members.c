@@ -315,7 +315,7 @@ int cluster_drain(struct cli *cli, int64_t throttle_bytes, bool execute)
 static bool is_broker_removable(struct cli *cli, int32_t id)
 {
     struct layout layout;
-    bool is_removable = layout_load(&layout, cli, NULL, 0, 0);
+    bool is_removable = layout_load(&layout, cli, NULL, 0, LAYOUT_SIZES) && layout_check_complete(&layout);
     size_t replicas = 0;
 
     for (size_t i = 0; i < layout.row_count; i++)

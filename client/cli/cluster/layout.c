@@ -148,6 +148,24 @@ bool layout_load(struct layout *layout, struct cli *cli, const char *const *name
     return true;
 }
 
+bool layout_check_complete(const struct layout *layout)
+{
+    for (size_t i = 0; layout->dirs != NULL && i < layout->dirs->count; i++) {
+        const struct pst_log_dir *dir = &layout->dirs->dirs[i];
+
+        for (size_t k = 0; k < dir->replica_count; k++) {
+            if (layout_find(layout, dir->replicas[k].topic, dir->replicas[k].partition) != NULL)
+                continue;
+            cli_error(layout->cli,
+                      "this user may not describe the topic %s, so its replicas would be overlooked; allow "
+                      "that, or try again if the topic has just been created or deleted",
+                      dir->replicas[k].topic);
+            return false;
+        }
+    }
+    return true;
+}
+
 void layout_free(struct layout *layout)
 {
     pst_result_free(layout->dirs);

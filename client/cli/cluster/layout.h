@@ -49,6 +49,9 @@ const struct pst_broker_info *layout_broker(const struct layout *layout, int32_t
 /* Selects the partitions that words such as "orders" and "orders:0,1" name, or all if `count` is 0.  Returns
  * false after printing an error. */
 bool layout_select(struct layout *layout, char *const *words, int count);
+/* Returns false after printing an error if a broker has reported a replica that has no row, because the user
+ * may not describe its topic.  The layout needs all topics and LAYOUT_SIZES. */
+bool layout_check_complete(const struct layout *layout);
 /* Returns zeroed memory that lives as long as the layout.  Exits with status 1 if memory runs out. */
 void *layout_array(const struct layout *layout, size_t count, size_t item_bytes);
 

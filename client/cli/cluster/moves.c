@@ -294,7 +294,7 @@ static void report_moves_continue(const struct cli *cli)
 }
 
 /* Removes the throttle unless partitions are still moving.  Returns false after printing an error. */
-static bool end_throttle(const struct layout *layout, bool was_set)
+static bool end_throttle(const struct layout *layout, enum throttle_evidence evidence)
 {
     const struct pst_reassignments *moving = NULL;
     struct pst_error error;
@@ -303,20 +303,20 @@ static bool end_throttle(const struct layout *layout, bool was_set)
     if (!is_ended)
         cli_report_error(layout->cli, "reassignments", &error);
     else if (moving->count == 0)
-        is_ended = moves_throttle_remove(layout, was_set);
+        is_ended = moves_throttle_remove(layout, evidence);
     if (!is_ended || moving->count > 0)
         report_moves_continue(layout->cli);
     pst_result_free(moving);
     return is_ended;
 }
 
-static bool cancel_selected_moves(struct layout *layout, bool was_throttled)
+static bool cancel_selected_moves(struct layout *layout, enum throttle_evidence evidence)
 {
     size_t count;
     bool is_cancelled = alter_moves(layout, true, &count);
 
     print_move_outcome(layout->cli, "cancelled", "cancelled the moves of", count);
-    return end_throttle(layout, was_throttled) && is_cancelled;
+    return end_throttle(layout, evidence) && is_cancelled;
 }
 
 static bool has_wanted_replicas(const struct layout_row *old, const struct layout_row *now)
@@ -328,16 +328,18 @@ static bool execute_plan(struct layout *layout, int64_t throttle_bytes)
 {
     struct layout now = {0};
     bool is_throttled = false, is_done, is_shown;
+    enum throttle_evidence evidence;
     size_t count = 0;
 
     for (size_t i = 0; i < layout->row_count; i++)
         is_throttled |= throttle_bytes > 0 && layout->rows[i].adding.count > 0;
+    evidence = is_throttled ? THROTTLE_WAS_SET : THROTTLE_LISTED;
     fflush(stdout);
     catch_move_interrupts();
-    if (!is_throttled && !moves_throttle_remove(layout, false))
+    if (!is_throttled && !moves_throttle_remove(layout, evidence))
         return false;
     if ((is_throttled && !moves_throttle_set(layout, throttle_bytes)) || stop_signal != 0) {
-        (void)moves_throttle_remove(layout, is_throttled);
+        (void)moves_throttle_remove(layout, evidence);
         cli_error(layout->cli, "no partition was moved");
         return false;
     }
@@ -346,12 +348,12 @@ static bool execute_plan(struct layout *layout, int64_t throttle_bytes)
         for (size_t i = 0; i < layout->row_count; i++)
             layout->rows[i].is_selected &= layout->rows[i].wanted.count > 0;
         if (stop_signal != 0)
-            (void)cancel_selected_moves(layout, is_throttled);
+            (void)cancel_selected_moves(layout, evidence);
         else
             report_moves_continue(layout->cli);
         return false;
     }
-    is_done &= !is_throttled || end_throttle(layout, true);
+    is_done &= !is_throttled || end_throttle(layout, evidence);
     if (!is_done && count == 0)
         return false;
     is_shown =
@@ -397,7 +399,8 @@ int moves_run(const struct move_request *request, const struct move_goal *goal)
         has_work |= row->is_selected;
     }
     if (!has_work) /* an earlier run may have ended before it removed its throttle */
-        return end_move_command(&layout, !request->execute || moves_throttle_remove(&layout, false));
+        return end_move_command(&layout,
+                                !request->execute || moves_throttle_remove(&layout, THROTTLE_LISTED));
     return end_move_command(&layout, !cli_executes(cli, request->execute) ||
                                          execute_plan(&layout, request->throttle_bytes));
 }
@@ -462,7 +465,7 @@ int moves_wait(const struct move_request *request)
         return end_move_command(&layout, false);
     }
     print_move_outcome(cli, "ended", "waited for", layout.moving->count);
-    return end_move_command(&layout, end_throttle(&layout, is_throttled));
+    return end_move_command(&layout, end_throttle(&layout, is_throttled ? THROTTLE_WAS_SET : THROTTLE_LEFT));
 }
 
 int moves_cancel(const struct move_request *request)
@@ -478,6 +481,6 @@ int moves_cancel(const struct move_request *request)
         if (layout.rows[i].is_selected)
             print_moving_row(cli, &layout.rows[i]);
     }
-    return end_move_command(&layout,
-                            !cli_executes(cli, request->execute) || cancel_selected_moves(&layout, false));
+    return end_move_command(&layout, !cli_executes(cli, request->execute) ||
+                                         cancel_selected_moves(&layout, THROTTLE_LEFT));
 }

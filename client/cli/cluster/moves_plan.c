@@ -258,6 +258,8 @@ bool moves_plan(struct layout *layout, const struct move_goal *goal)
                   layout->moving->count);
         return false;
     }
+    if (goal->leaving.count > 0 && !layout_check_complete(layout))
+        return false;
     if (!are_brokers_online(layout, goal->only) || !are_brokers_online(layout, goal->exactly))
         return false;
     for (size_t i = 0; goal->exactly.count > 0 && i < layout->row_count; i++)

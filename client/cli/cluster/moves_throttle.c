@@ -19,6 +19,12 @@ struct topic_throttle {
     enum throttle_list lists[SIDES];
 };
 
+static bool lists_all_replicas(const struct topic_throttle *throttle)
+{
+    return throttle->lists[LEADER_SIDE] == LIST_OF_OPERATOR &&
+           throttle->lists[FOLLOWER_SIDE] == LIST_OF_OPERATOR;
+}
+
 static void note_topic_throttle(void *arg, size_t topic_index, const struct pst_resource_configs *settings)
 {
     struct topic_throttle *throttle = (struct topic_throttle *)arg + topic_index;
@@ -122,7 +128,7 @@ static bool throttle_topic(const struct cli *cli, const struct layout_row *rows,
     buf_put_u8(&lists[LEADER_SIDE], 0);
     buf_put_u8(&lists[FOLLOWER_SIDE], 0);
     if (lists[LEADER_SIDE].status != PST_OK || lists[FOLLOWER_SIDE].status != PST_OK) {
-        is_set = old->lists[LEADER_SIDE] == LIST_OF_OPERATOR && old->lists[FOLLOWER_SIDE] == LIST_OF_OPERATOR;
+        is_set = lists_all_replicas(old);
         if (!is_set)
             cli_error(cli,
                       "%s: too many partitions move for a throttle to list them; set the topic's %s and %s "
@@ -161,10 +167,10 @@ static bool has_move_throttle(const struct topic_throttle *throttle)
     return throttle->lists[LEADER_SIDE] == LIST_OF_MOVES || throttle->lists[FOLLOWER_SIDE] == LIST_OF_MOVES;
 }
 
-bool moves_throttle_remove(const struct layout *layout, bool was_set)
+bool moves_throttle_remove(const struct layout *layout, enum throttle_evidence evidence)
 {
     struct topic_throttle *throttles = read_topic_throttles(layout);
-    bool is_throttled = was_set, is_removed = true;
+    bool was_set = evidence == THROTTLE_WAS_SET, is_throttled = was_set, is_removed = true;
 
     if (throttles == NULL)
         return false;
@@ -173,7 +179,8 @@ bool moves_throttle_remove(const struct layout *layout, bool was_set)
             if (throttles[layout->rows[i].topic_index].lists[side] == LIST_NONE)
                 throttles[layout->rows[i].topic_index].lists[side] = LIST_OF_MOVES;
     for (size_t i = 0; i < layout->topics->count; i++)
-        is_throttled |= has_move_throttle(&throttles[i]);
+        is_throttled |= has_move_throttle(&throttles[i]) ||
+                        (evidence == THROTTLE_LEFT && lists_all_replicas(&throttles[i]));
     if (is_throttled && !alter_throttle_rates(layout, NULL))
         return false;
     for (size_t i = 0; i < layout->topics->count; i++)

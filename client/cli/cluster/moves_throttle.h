@@ -8,13 +8,18 @@
 
 #include "client/cli/cluster/layout.h"
 
+/* What shows that there is a throttle to remove. */
+enum throttle_evidence {
+    THROTTLE_LISTED,  /* a topic lists some replicas */
+    THROTTLE_LEFT,    /* that, or both its lists are "*": the rates of a killed run are then its only trace */
+    THROTTLE_WAS_SET, /* this run has set one, which the broker that responds may not show yet */
+};
+
 /* All three return false after printing an error. */
 
 /* Throttles the rows that are adding replicas, to a rate per broker and direction. */
 bool moves_throttle_set(const struct layout *layout, int64_t bytes_per_second);
-/* Removes the throttle if a topic has one.  `was_set` says that this run has set one, which the broker that
- * responds may not show yet. */
-bool moves_throttle_remove(const struct layout *layout, bool was_set);
+bool moves_throttle_remove(const struct layout *layout, enum throttle_evidence evidence);
 bool moves_throttle_count_topics(const struct layout *layout, size_t *ret_count);
 
 #endif

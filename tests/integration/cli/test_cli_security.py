@@ -220,6 +220,17 @@ def acls_allow_and_deny_access():
     assert penstock("acls", "list", "-F", alice, status=1).endswith("(CLUSTER_AUTHORIZATION_FAILED)\n")
 
 
+def a_broker_with_hidden_topics_is_not_called_empty():
+    alice = settings_of("alice", "secret")
+    penstock("topics", "create", "payroll", "-F", ADMIN, "-q")
+    penstock("acls", "allow", "alice", "describe,alter", "cluster", "-F", ADMIN)
+    for verb in "drain", "remove":
+        assert "may not describe the topic payroll" in penstock("cluster", verb, "7", "-F", alice, status=1)
+    assert penstock("cluster", "drain", "7", "-F", ADMIN) == "no replica needs to move\n"
+    penstock("acls", "delete", "alice", "describe,alter", "cluster", "-F", ADMIN)
+    penstock("topics", "delete", "payroll", "-F", ADMIN, "-q")
+
+
 def what_list_prints_can_be_typed_again():
     penstock("acls", "allow", "User:CN=it's me,O=x", "write,describe-configs", "topic", "a", "b", "-H", "::1,10.0.0.1", "-F", ADMIN)
     penstock("acls", "allow", "Robot:7", "all", "cluster", "-F", ADMIN)
@@ -287,7 +298,8 @@ try:
     run(settings_come_from_a_file, a_sloppy_file_reads_like_a_clean_one, flags_override_the_file,
         a_bad_file_is_named_with_its_line, a_user_is_added_changed_and_deleted, a_terminal_asks_twice_and_shows_nothing,
         unusable_credentials_are_rejected, a_data_directory_gets_users_before_its_first_start,
-        acls_allow_and_deny_access, what_list_prints_can_be_typed_again, meaningless_acls_are_rejected,
+        acls_allow_and_deny_access, a_broker_with_hidden_topics_is_not_called_empty,
+        what_list_prints_can_be_typed_again, meaningless_acls_are_rejected,
         quotas_are_set_listed_and_deleted, bash_completes_users_permissions_and_quotas)
 finally:
     broker.kill()
