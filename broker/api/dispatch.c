@@ -385,6 +385,17 @@ static void on_frames_end(struct conn *conn)
     produce_round_end(context->env->loops[loop_index(conn_loop(conn))]);
 }
 
+/* Otherwise the waiting ShareFetch of a member that is gone would keep its records, and acquire more. */
+static void on_input_end(struct conn *conn)
+{
+    struct session *session = conn_data(conn);
+
+    if (session == NULL)
+        return;
+    share_connection_close(session->share);
+    session->share = NULL;
+}
+
 static void on_close(struct conn *conn)
 {
     struct session *session = conn_data(conn);
@@ -399,6 +410,7 @@ static void on_close(struct conn *conn)
 const struct conn_owner api_conn_owner = {
     .on_frame = on_frame,
     .on_frames_end = on_frames_end,
+    .on_input_end = on_input_end,
     .on_sent = session_on_sent,
     .on_close = on_close,
 };

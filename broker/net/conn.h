@@ -39,6 +39,9 @@ struct conn_owner {
     void (*on_close)(struct conn *conn);
     /* Reports the time spent sending responses, if conn_measure has enabled that. */
     void (*on_sent)(struct conn *conn, int64_t taken_us);
+    /* The peer will send nothing more, and the connection stays open until its slots are sent. The peer may
+     * be gone altogether. May be NULL. */
+    void (*on_input_end)(struct conn *conn);
 };
 
 #define CONN_IDLE_MS_NEVER (INT64_MAX / 2000) /* does not overflow in microseconds */

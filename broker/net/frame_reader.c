@@ -297,6 +297,8 @@ void conn_end_input(struct conn *conn)
     conn->at_end = true;
     conn_drop_pending(conn);
     conn_update_reading(conn);
+    if (conn->context->owner->on_input_end != NULL)
+        conn->context->owner->on_input_end(conn);
 }
 
 /* Returns 0 at the end of the stream or after a failure, and a negative number if nothing is available
