@@ -257,9 +257,15 @@ static int64_t end_of_view(const struct log_offsets *offsets, enum partition_vie
     case VIEW_END:
         return offsets->end;
     case VIEW_HIGH_WATERMARK:
+    case VIEW_WITH_EXPIRED:
         break;
     }
     return offsets->high_watermark;
+}
+
+static bool view_hides_expired(enum partition_view view)
+{
+    return view == VIEW_HIGH_WATERMARK || view == VIEW_LAST_STABLE;
 }
 
 enum pst_status partition_read(struct partition *partition, struct partition_read *read)
@@ -276,7 +282,7 @@ enum pst_status partition_read(struct partition *partition, struct partition_rea
         read->offsets = log_offsets(log);
         read->fetch.end_offset = end_of_view(&read->offsets, read->view);
         read->fetch.names_aborted = read->view == VIEW_LAST_STABLE;
-        status = read->view == VIEW_END ? PST_OK : log_skip_expired(log, &read->fetch);
+        status = view_hides_expired(read->view) ? log_skip_expired(log, &read->fetch) : PST_OK;
         if (status == PST_OK)
             status = log_fetch(log, &read->fetch);
     }
@@ -293,7 +299,7 @@ void partition_warm(struct partition *partition, int64_t offset, enum partition_
     if (log == NULL)
         return;
     offsets = log_offsets(log);
-    if (view != VIEW_END)
+    if (view_hides_expired(view))
         offset = log_warm_expiry(log, offset, end_of_view(&offsets, view));
     log_read_warm(log, offset, end_of_view(&offsets, view));
     partition_unpin_log(partition, pin);

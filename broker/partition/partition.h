@@ -234,6 +234,7 @@ enum partition_view {
     VIEW_HIGH_WATERMARK, /* records that the whole ISR has */
     VIEW_LAST_STABLE,    /* isolation.level=read_committed: no open transactions */
     VIEW_END,            /* the whole log, for followers */
+    VIEW_WITH_EXPIRED,   /* like VIEW_HIGH_WATERMARK, but penstock.ttl.ms hides nothing */
 };
 
 struct partition_read {

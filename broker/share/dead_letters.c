@@ -161,7 +161,7 @@ static void build_dead_letters(struct worker_job *job)
     struct letter_batch *letters = CONTAINER_OF(job, struct letter_batch, job);
     struct buf bytes;
     struct batch_scan scan = {.partition = share_partition_source(letters->share),
-                              .view = VIEW_HIGH_WATERMARK,
+                              .view = VIEW_WITH_EXPIRED,
                               .bytes = &bytes,
                               .may_block = true};
     enum pst_status status;

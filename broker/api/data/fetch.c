@@ -606,6 +606,7 @@ static void prepare_reader(struct fetch *fetch, const struct fetch_request *requ
     reader->wait_ms = request->max_wait_ms;
     reader->view = fetch->replica_id >= 0                       ? VIEW_END
                    : request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE
+                   : fetch->replica_id == REPAIR_REPLICA_ID     ? VIEW_WITH_EXPIRED
                                                                 : VIEW_HIGH_WATERMARK;
     reader->may_read = may_read;
     reader->changes = fetch->context.changes;

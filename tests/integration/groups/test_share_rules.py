@@ -88,6 +88,18 @@ def dead_letters_fit_a_small_target_and_outlive_their_records() -> None:
         (offset, None if offset < 3 else b"v") for offset in range(0, 20, 2)]
 
 
+def a_record_older_than_the_ttl_of_its_topic_still_becomes_a_dead_letter() -> None:
+    queue = with_dead_letters("aged", {COPY: "true"})
+    now_ms = int(time.time() * 1000)
+    for value, timestamp in ((b"old", now_ms - 7200000), (b"young", now_ms)):
+        assert queue.client.produce("aged", batch([value], timestamp=timestamp))[0] == 0
+    member = queue.member()
+    assert len(member.take()) == 2 and alter(queue.client, TOPIC, "aged", {"penstock.ttl.ms": "3600000"}) == 0
+    assert member.ack((0, 1, REJECT)) == 0
+    wait_for(lambda: queue.stored() == (2, []), "the records to be archived", 60)
+    assert [one.value for one in dead_letters(queue, 1)] == [b"old", b"young"]
+
+
 def redrive_sends_dead_letters_back_once() -> None:
     def redrive(*words: str, status: int = 0) -> str:
         done = subprocess.run([os.path.join(BUILD, "penstock"), "redrive", "-b", "127.0.0.1:%d" % broker.port, *words],
@@ -191,7 +203,8 @@ def higher_priority_comes_first() -> None:
 
 broker = HttpBroker(settings=[*SETTINGS, "offsets.topic.num.partitions=1"]).start()
 run(rejected_and_exhausted_records_become_dead_letters, records_wait_while_their_target_is_unusable,
-    dead_letters_fit_a_small_target_and_outlive_their_records, redrive_sends_dead_letters_back_once,
+    dead_letters_fit_a_small_target_and_outlive_their_records, a_record_older_than_the_ttl_of_its_topic_still_becomes_a_dead_letter,
+    redrive_sends_dead_letters_back_once,
     a_released_record_waits_for_its_back_off, the_filter_selects_by_header,
     expired_records_are_not_delivered, a_key_has_one_record_in_delivery, higher_priority_comes_first)
 broker.stop()

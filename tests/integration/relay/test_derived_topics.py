@@ -1,7 +1,7 @@
 """Derived topics (penstock.copy.of) and the TTL of a topic."""
 from messages import ask
 from penstock import run, wait_for
-from relaying import GZIP, HOUR, TOPIC, RelayBroker, Sent, alter, create, now_ms, read, read_until, send, values
+from relaying import GZIP, HOUR, TOPIC, RelayBroker, Sent, alter, create, now_ms, parse_records, read, read_until, send, values
 from transactions import Producer
 
 
@@ -94,8 +94,21 @@ def consumers_skip_expired_batches() -> None:
     assert len(read(client, "ttl")) == 5, "nothing was deleted"
 
 
+def a_replica_that_repairs_itself_gets_expired_batches() -> None:
+    """It would take their absence for the work of compaction."""
+    client, now = broker.client(120), now_ms() + broker.shift[0]
+    create(client, "repaired", {"penstock.ttl.ms": str(HOUR)})
+    send(client, "repaired", [tagged(b"expired")], timestamp=now - 2 * HOUR)
+    send(client, "repaired", [tagged(b"young")], timestamp=now)
+    assert values(read_until(client, "repaired", b"young")) == [b"young"]
+    response = ask(client, "Fetch", 12, {"replicaId": -2, "maxBytes": 1 << 20, "topics": [
+        {"topic": "repaired", "partitions": [{"partition": 0, "partitionMaxBytes": 1 << 20}]}]})
+    assert values(parse_records(response["responses"][0]["partitions"][0]["records"])[0]) == [b"expired", b"young"]
+
+
 if __name__ == "__main__":
     broker = RelayBroker("data", ["transaction.state.log.num.partitions=1"]).start()
     run(matching_records_are_copied_with_their_timestamps, aborted_records_are_not_copied, a_large_backlog_fits_the_batch_limit_of_a_compacted_target,
-        the_position_survives_the_deletion_of_all_copies, a_source_that_is_created_again_is_copied_from_its_start, consumers_skip_expired_batches)
+        the_position_survives_the_deletion_of_all_copies, a_source_that_is_created_again_is_copied_from_its_start, consumers_skip_expired_batches,
+        a_replica_that_repairs_itself_gets_expired_batches)
     broker.stop()
