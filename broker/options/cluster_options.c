@@ -12,7 +12,7 @@
 #define VOTERS  "controller.quorum.voters"
 #define ZOOKEEPER_CLUSTER                                                                                    \
     "with zookeeper.connect this suggests one of several brokers, but Penstock does not use ZooKeeper, so "  \
-    "each would start a separate cluster. For a cluster, set process.roles=broker and " SERVERS              \
+    "each would start a separate cluster. For a cluster, set process.roles=broker,controller and " VOTERS    \
     ". For a single node, delete zookeeper.connect"
 
 static bool has_role_of_broker(const struct broker_options *options)

@@ -28,7 +28,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} partitions on {{ $labels.instance }} have records that cannot be read"
-          action: log.damaged in the broker's log names the file. Restore it from a backup, or move the consumers past the damage.
+          action: log.damaged in the broker's log names the file. A cluster repairs it from another replica. On a single node, restore it from a backup, or move the consumers past the damage.
       - alert: PenstockDiskFullSoon
         expr: >-
           predict_linear(penstock_log_dir_free_bytes[6h], 86400) < 0
@@ -202,7 +202,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} brokers of the cluster are down"
-          action: Start them; `penstock cluster status` lists them. Unregister a broker that was removed permanently.
+          action: Start them; `penstock cluster status` lists them. Drain and remove a broker that is gone for good.
       - alert: PenstockReplicasComeAndGo
         expr: >-
           increase(penstock_isr_shrinks_total[10m]) > 0

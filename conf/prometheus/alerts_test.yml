@@ -156,7 +156,7 @@ tests:
           - exp_labels: {severity: ticket}
             exp_annotations:
               summary: 1 brokers of the cluster are down
-              action: Start them; `penstock cluster status` lists them. Unregister a broker that was removed permanently.
+              action: Start them; `penstock cluster status` lists them. Drain and remove a broker that is gone for good.
       - alertname: PenstockUnderReplicated
         eval_time: 5m
       - alertname: PenstockUnderReplicated

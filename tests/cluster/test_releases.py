@@ -116,7 +116,7 @@ REFUSED = {
     "3.8.1": ("3.8.1", [], "", "Apache Kafka 3.8", "3.9 to 4.4"),
     "later": ("4.4.0", ["--standalone", "--release-version", "4.5-IV0", *FEATURES], "unstable.feature.versions.enable=true\n",
               "metadata.version is at level 34", "--release-version 4.4"),
-    "features": ("4.4.0", ["--standalone"], "", "--feature share.version=0 --feature streams.version=0"),
+    "features": ("4.4.0", ["--standalone"], "", "--feature share.version=1 --feature streams.version=0"),
 }
 
 for name in sys.argv[1:] or [*SUPPORTED, *REFUSED]:
