@@ -45,6 +45,12 @@ void call_fail(struct call *call, const char *why)
     fail_msg("%s", why);
 }
 
+void call_refuse(struct call *call, int16_t error)
+{
+    (void)call;
+    fail_msg("refused with error %d", error);
+}
+
 void call_on_control(struct call *call, api_handler handler)
 {
     handler(call);
@@ -54,6 +60,14 @@ void call_on_control(struct call *call, api_handler handler)
 void forward_request(struct forwarding *forwarding)
 {
     (void)forwarding;
+    fail();
+}
+
+void forward_fill_topic_defaults(const struct broker_options *options,
+                                 const struct create_topics_request *request)
+{
+    (void)options;
+    (void)request;
     fail();
 }
 
