@@ -11,7 +11,7 @@
 
 static const char usage[] =
     "usage: penstock groups list\n"
-    "       penstock groups describe [GROUP]...      (committed offsets, lag and assignments)\n"
+    "       penstock groups describe [GROUP]...      (committed offsets, lag, assignments and dead letters)\n"
     "       penstock groups members [GROUP]...\n"
     "       penstock groups reset-offsets GROUP (-t TOPIC[:0,1,..])... WHERE [--execute]\n"
     "       penstock groups delete-offsets GROUP (-t TOPIC[:0,1,..])...\n"
@@ -23,6 +23,7 @@ static const char usage[] =
 
 static const char examples[] =
     "  penstock groups describe billing\n"
+    "  penstock groups describe billing --waiting\n"
     "  penstock groups reset-offsets billing -t orders --to-earliest\n"
     "  penstock groups reset-offsets workers --share -t orders --to-earliest --execute\n"
     "  penstock groups reset-offsets billing --all-topics --by-duration PT1H --execute\n";
@@ -127,6 +128,8 @@ static bool take_group_topic(void *arg, const char *value)
 }
 
 static const struct cli_flag flags[] = {
+    {0, "waiting", NULL, CLI_SWITCH(struct groups, shows_waiting), "describe",
+     "also name the waiting topics that deliver to the group's topics"},
     {'t', "topic", "TOPIC[:0,1]", CLI_CALL(take_group_topic), "reset-offsets,delete-offsets",
      "a topic, or some of its partitions; may be repeated"},
     {0, "all-topics", NULL, CLI_SWITCH(struct groups, all_topics), "reset-offsets",
@@ -308,7 +311,13 @@ static void print_group_row(const struct group_row *row)
         puts("  -");
 }
 
-static void print_group_row_json(const struct pst_group_info *group, const struct group_row *row)
+static bool is_total_lag_exact(const struct lag_total *total)
+{
+    return total->records >= 0 && total->unknown == 0 && total->uncommitted == 0;
+}
+
+static void print_group_row_json(const struct groups *groups, const struct pst_group_info *group,
+                                 const struct group_row *row, const struct lag_total *total)
 {
     struct buf *json = json_line_begin();
 
@@ -324,20 +333,18 @@ static void print_group_row_json(const struct pst_group_info *group, const struc
         json_put_text(json, "client", str_of(row->member->client_id));
         json_put_text(json, "host", str_of(row->member->host));
     }
+    json_put_known(json, "total_lag", total->records);
+    json_put_bool(json, "total_lag_exact", is_total_lag_exact(total));
+    waiting_topics_put(groups, row->topic, json);
     json_line_end(stdout);
 }
 
-static void print_total_lag(const struct group_rows *rows)
+static void print_total_lag(struct lag_total total)
 {
-    struct lag_total total = LAG_TOTAL_INIT;
-
-    for (size_t i = 0; i < rows->count; i++)
-        lag_total_add(&total, rows->rows[i].offsets);
     if (total.records < 0)
         printf("total lag unknown");
     else
-        printf("total lag %s%" PRId64, total.unknown > 0 || total.uncommitted > 0 ? "at least " : "",
-               total.records);
+        printf("total lag %s%" PRId64, is_total_lag_exact(&total) ? "" : "at least ", total.records);
     if (total.uncommitted > 0)
         printf("; records in partitions without a commit: %" PRId64, total.uncommitted);
     if (total.unknown > 0)
@@ -363,12 +370,15 @@ static bool add_members(struct group_rows *rows, const struct pst_group_info *gr
 static bool print_group(struct groups *groups, const struct pst_group_info *group)
 {
     const struct pst_group_offsets *offsets = NULL;
+    struct lag_total total = LAG_TOTAL_INIT;
     struct group_rows rows = {0};
     bool known = group_rows_add_committed(&rows, groups, group->group_id, &offsets);
 
     if (known && !add_members(&rows, group))
         known = report_out_of_memory(groups);
     known = known && group_rows_measure(&rows, groups);
+    for (size_t i = 0; known && i < rows.count; i++)
+        lag_total_add(&total, rows.rows[i].offsets);
     if (known && !groups->cli.json) {
         cli_printf(stdout, "%s  %s  %s  %zu member%s  coordinator %d\n", group->group_id, group->state,
                    group->assignor[0] != '\0' ? group->assignor : "-", group->member_count,
@@ -379,12 +389,14 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
     }
     for (size_t i = 0; known && i < rows.count; i++) {
         if (groups->cli.json)
-            print_group_row_json(group, &rows.rows[i]);
+            print_group_row_json(groups, group, &rows.rows[i], &total);
         else
             print_group_row(&rows.rows[i]);
     }
-    if (known && !groups->cli.json && rows.count > 0)
-        print_total_lag(&rows);
+    if (known && !groups->cli.json && rows.count > 0) {
+        waiting_topics_print(groups, &rows);
+        print_total_lag(total);
+    }
     free(rows.rows);
     pst_result_free(offsets);
     return known;
@@ -458,7 +470,8 @@ static int each_group(struct groups *groups,
     struct pst_error error;
     int code = CLI_OK;
 
-    if (!cli_connect(&groups->cli) || (groups->cli.argc == 1 && !list_names(groups, &names, &all)))
+    if (!cli_connect(&groups->cli) || (groups->shows_waiting && !waiting_topics_read(groups)) ||
+        (groups->cli.argc == 1 && !list_names(groups, &names, &all)))
         return CLI_FAILED;
     if (pst_describe_groups(
             groups->cli.client, all != NULL ? names : (const char *const *)groups->cli.argv + 1,
@@ -552,6 +565,7 @@ int cli_groups(int argc, char **argv)
 
     if (code == CLI_OK)
         code = cli_run_verb(&groups.cli, &groups);
+    waiting_topics_free(&groups.waiting);
     cli_end(&groups.cli);
     return code;
 }

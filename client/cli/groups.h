@@ -3,9 +3,24 @@
 #define PENSTOCK_CLIENT_CLI_GROUPS_H
 
 #include "client/cli/core/cli.h"
+#include "common/buf.h"
 #include "protocol/offset_reset.h"
 
-#define GROUP_TOPICS_MAX 256
+#define GROUP_TOPICS_MAX  256
+#define GROUP_TOPIC_BYTES 250 /* a topic's name and its NUL */
+
+struct waiting_link {
+    const char *topic;
+    char target[GROUP_TOPIC_BYTES];
+};
+
+/* The topics that have penstock.deliver.to. */
+struct waiting_topics {
+    const struct pst_topics *all; /* owns the links' topic names */
+    struct waiting_link *links;
+    size_t count;
+    size_t unread; /* topics whose settings the broker refused */
+};
 
 struct groups {
     struct cli cli;
@@ -19,6 +34,8 @@ struct groups {
     const char *reset_file; /* with RESET_OFFSET, the file that holds the offsets */
     bool execute;
     bool export_csv;
+    bool shows_waiting;
+    struct waiting_topics waiting; /* empty without shows_waiting */
 };
 
 /* A group's state for one partition. */
@@ -57,6 +74,23 @@ bool group_rows_add_share(struct group_rows *rows, const struct groups *groups, 
 bool groups_print_share(const struct groups *groups, const struct pst_group_info *group);
 /* Returns the exit status. */
 int groups_delete_share_offsets(const struct groups *groups, const char *group);
+
+/* The dead letter topic of a share group. */
+struct group_letters {
+    char topic[GROUP_TOPIC_BYTES]; /* empty if there is none, or if it is unknown */
+    int64_t count;                 /* the offsets that the topic retains; -1 if unknown */
+    pst_err_t code;                /* why the topic or the count is unknown */
+};
+
+void group_letters_read(const struct groups *groups, const char *group, struct group_letters *ret);
+void group_letters_print(const struct group_letters *letters);
+
+/* Fills groups->waiting from the settings of all topics. Returns false after printing an error. */
+bool waiting_topics_read(struct groups *groups);
+void waiting_topics_free(struct waiting_topics *waiting);
+/* These two show the waiting topics that deliver to `target`, or to the topics of `rows`. */
+void waiting_topics_put(const struct groups *groups, const char *target, struct buf *json);
+void waiting_topics_print(const struct groups *groups, const struct group_rows *rows);
 
 /* Verbs; `arg` is the struct groups. */
 int groups_reset(void *arg);

@@ -51,8 +51,28 @@ static int64_t count_sharing_members(const struct pst_group_info *group,
     return count;
 }
 
+/* What is said of the whole group. */
+struct share_totals {
+    int64_t lag; /* of the partitions whose lag is known; -1 if there is none */
+    bool is_exact;
+    struct group_letters letters;
+};
+
+static void sum_share_lag(const struct pst_share_offsets *found, struct share_totals *totals)
+{
+    totals->lag = -1;
+    totals->is_exact = true;
+    for (size_t i = 0; i < found->count; i++) {
+        if (found->offsets[i].lag >= 0)
+            totals->lag = (totals->lag < 0 ? 0 : totals->lag) + found->offsets[i].lag;
+        else
+            totals->is_exact = false;
+    }
+}
+
 static void print_share_row(const struct groups *groups, const struct pst_group_info *group,
-                            const struct pst_share_offset *offset, int64_t end)
+                            const struct pst_share_offset *offset, int64_t end,
+                            const struct share_totals *totals)
 {
     struct buf *json;
 
@@ -74,6 +94,12 @@ static void print_share_row(const struct groups *groups, const struct pst_group_
     json_put_known(json, "end", end);
     json_put_known(json, "lag", offset->lag);
     json_put_number(json, "members", count_sharing_members(group, offset));
+    json_put_known(json, "total_lag", totals->lag);
+    json_put_bool(json, "total_lag_exact", totals->is_exact);
+    json_put_text(json, "dead_letter_topic",
+                  totals->letters.topic[0] == '\0' ? str_null() : str_of(totals->letters.topic));
+    json_put_known(json, "dead_letters", totals->letters.count);
+    waiting_topics_put(groups, offset->topic, json);
     json_line_end(stdout);
 }
 
@@ -83,9 +109,12 @@ bool groups_print_share(const struct groups *groups, const struct pst_group_info
     struct group_rows rows = {0};
     bool known =
         group_rows_add_share(&rows, groups, group->group_id, &found) && group_rows_measure(&rows, groups);
-    int64_t total = 0;
-    size_t unknown = 0;
+    struct share_totals totals = {0};
 
+    if (known) {
+        sum_share_lag(found, &totals);
+        group_letters_read(groups, group->group_id, &totals.letters);
+    }
     if (known && !groups->cli.json) {
         cli_printf(stdout, "%s  %s  share group  %zu member%s  coordinator %d\n", group->group_id,
                    group->state, group->member_count, group->member_count == 1 ? "" : "s",
@@ -99,14 +128,16 @@ bool groups_print_share(const struct groups *groups, const struct pst_group_info
 
         /* the row exists, so this allocates nothing */
         print_share_row(groups, group, offset,
-                        group_rows_get(&rows, offset->topic, offset->partition)->offsets.end);
-        total += offset->lag < 0 ? 0 : offset->lag;
-        unknown += offset->lag < 0;
+                        group_rows_get(&rows, offset->topic, offset->partition)->offsets.end, &totals);
     }
-    if (known && !groups->cli.json && unknown < found->count)
-        printf("total lag %s%" PRId64 "\n", unknown > 0 ? "at least " : "", total);
-    else if (known && !groups->cli.json && unknown > 0)
-        puts("total lag unknown");
+    if (known && !groups->cli.json) {
+        waiting_topics_print(groups, &rows);
+        group_letters_print(&totals.letters);
+        if (totals.lag >= 0)
+            printf("total lag %s%" PRId64 "\n", totals.is_exact ? "" : "at least ", totals.lag);
+        else if (found->count > 0)
+            puts("total lag unknown");
+    }
     free(rows.rows);
     pst_result_free(found);
     return known;

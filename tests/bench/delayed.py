@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures delayed delivery: throughput beside Apache RocketMQ, lateness on an idle broker, and the memory for waiting records.
+"""Measures delayed delivery: throughput beside Apache RocketMQ, lateness, the effect on producers, and the memory for waiting records.
 
 README.md describes the loads. Needs librdkafka-dev, and for RocketMQ JDK 17 and Maven."""
 import argparse
@@ -11,16 +11,41 @@ import subprocess
 import sys
 import time
 import urllib.request
+from collections.abc import Callable
 
 from brokers import HERE, ROOT, Conditions, Penstock, Unavailable, build, install, kafka, level_ground
 from method import Failed, Series, add_arguments
 from tables import record, spread, table, verdict
 
-from penstock import Client, wait_for  # isort: skip
+from penstock import Client, batch, wait_for  # isort: skip
 from relaying import HOUR, at, create, now_ms, parse_records, send  # isort: skip
 
 PARTITIONS = 4  # as in delayed_load.c, and RocketMQ's default
 SPREAD_MS = 100
+
+
+def sleep_until(ms: int) -> None:
+    time.sleep(max(0, ms - now_ms()) / 1000)
+
+
+def count_delivered(client: Client) -> int:
+    return sum(client.list_offset("target", -1, index)[2] for index in range(PARTITIONS))
+
+
+def produce_p99_ms(client: Client, is_done: Callable[[int], bool]) -> float:
+    """Sends a record each millisecond until is_done(records sent). A slow response also counts against the records that it holds up."""
+    data, taken, free_at, began = batch([bytes(100)]), [], 0.0, time.monotonic()
+    while not taken or not is_done(len(taken)):
+        planned = began + len(taken) / 1000
+        if planned > began + 300:
+            raise Failed("the records were not delivered in five minutes")
+        time.sleep(max(0.0, planned - time.monotonic()))
+        sent = time.monotonic()
+        if client.produce("steady", data)[0] != 0:
+            raise Failed("the steady producer got an error")
+        free_at = max(free_at, planned) + time.monotonic() - sent  # leaves out this program's own delays
+        taken.append(free_at - planned)
+    return sorted(taken)[len(taken) * 99 // 100] * 1000
 
 
 class Ours(Penstock):
@@ -58,16 +83,34 @@ class Ours(Penstock):
         with open("/proc/%d/status" % self.process.pid) as file:
             return int(re.search(r"^RssAnon:\s+(\d+)", file.read(), re.M)[1]) * 1024 / 1e6
 
-    def throughput(self, count: int) -> dict:
+    def schedule(self, count: int) -> tuple[Client, int, float]:
+        """Sends records that fall due together. Returns a client, the first due time in ms, and the seconds that sending took."""
         client = self.begin()
         level_ground(count * 400)
         due_ms = now_ms() + 2000 + count // 250
         sending = self.fill(count, due_ms, SPREAD_MS)
         if now_ms() > due_ms:
             raise Failed("the records were due before the last one was sent")
-        time.sleep((due_ms - now_ms()) / 1000)
-        wait_for(lambda: sum(client.list_offset("target", -1, index)[2] for index in range(PARTITIONS)) == count, "the deliveries", 300)
+        return client, due_ms, sending
+
+    def throughput(self, count: int) -> dict:
+        client, due_ms, sending = self.schedule(count)
+        sleep_until(due_ms)
+        wait_for(lambda: count_delivered(client) == count, "the deliveries", 300)
         return {"throughput": {"delivered": count / (time.time() - due_ms / 1000), "accepted": count / sending}}
+
+    def producers(self, count: int, seconds: int) -> dict:
+        """The p99 of a steady producer while the records are delivered, and afterwards."""
+        client, due_ms, _ = self.schedule(count)
+        create(client, "steady")
+        produce_p99_ms(client, lambda sent: sent >= 100)  # opens the segment
+        sleep_until(due_ms)
+        if count_delivered(client) > count // 2:
+            raise Failed("the records were delivered before the producer began")
+        busy = produce_p99_ms(client, lambda sent: sent % 20 == 0 and count_delivered(client) == count)
+        level_ground(count * 400)
+        idle = produce_p99_ms(client, lambda sent: sent >= 1000 * seconds)
+        return {"producers": {"busy": busy, "idle": idle}}
 
     def lateness(self, seconds: int) -> dict:
         client, first_ms, late, offset = self.begin(), now_ms() + 1000, [], 0
@@ -157,7 +200,7 @@ class RocketMQ:
         raise Failed("the records were due before the last one was sent")
 
 
-def report(series: Series, waiting: int) -> str:
+def report(series: Series, due: int, waiting: int) -> str:
     def row(title: str, name: str, key: str, target: float | None = None) -> list[str]:
         ours, ratios = series.values(name, "penstock", key), series.ratios(name, "penstock", "rocketmq", key)
         judged = verdict(ratios, target, True) if name == "throughput" else verdict(ours, target)
@@ -165,7 +208,10 @@ def report(series: Series, waiting: int) -> str:
     return table([["", "Penstock", "RocketMQ", "ratio", "target"],
                   row("records accepted a second", "throughput", "accepted", 1), row("records delivered a second", "throughput", "delivered", 1),
                   row("lateness, median, ms", "lateness", "p50"), row("lateness, p99, ms", "lateness", "p99", 10),
-                  row("lateness, largest, ms", "lateness", "max"), row("memory for {:,} waiting records, MB".format(waiting), "memory", "MB", 50),
+                  row("lateness, largest, ms", "lateness", "max"),
+                  row("a producer's p99 while {:,} records fall due, ms".format(due), "producers", "busy"),
+                  row("the same producer's p99 afterwards, ms", "producers", "idle"),
+                  row("memory for {:,} waiting records, MB".format(waiting), "memory", "MB", 50),
                   row("from a restart until they are loaded, s", "memory", "load")])
 
 
@@ -193,6 +239,7 @@ def main() -> int:
                 theirs.kill()  # the other loads need an idle machine
             for repeat in range(series.passes):
                 series.measure("penstock", "lateness", lambda: ours.lateness(seconds), repeat)
+                series.measure("penstock", "producers", lambda: ours.producers(our_count, min(seconds, 3)), repeat)
             series.measure("penstock", "memory", lambda: ours.memory(waiting))
         except (install.Skip, Unavailable) as why:
             sys.exit("%s; --no-rocketmq leaves RocketMQ out" % why)
@@ -200,7 +247,7 @@ def main() -> int:
             ours.kill()
             if theirs:
                 theirs.kill()
-        text = report(series, waiting) + "\n\n" + series.describe(conditions)
+        text = report(series, our_count, waiting) + "\n\n" + series.describe(conditions)
     print(text)
     if options.record:
         record(os.path.join(HERE, "README.md"), "delayed figures", text, "tests/bench/delayed.py")

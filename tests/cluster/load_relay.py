@@ -1,4 +1,6 @@
-"""A load for the chaos run (--loads relay): scheduled records, which the brokers deliver to a topic and copy on to a derived one."""
+"""A load for the chaos run (--loads relay): scheduled records, which the brokers deliver to a topic and copy on to a derived one.
+
+The target also has an index, in which the tagged records are looked up."""
 import random
 from collections import Counter
 from collections.abc import Callable
@@ -61,6 +63,21 @@ def check_deliveries(routes: Routes, scheduler: Scheduler) -> list[str]:
     return [] if copies == tagged else ["%s: the derived topic differs %s" % (scheduler.name, first_difference(copies, tagged))]
 
 
+def check_lookup(routes: Routes, partition: int) -> list[str]:
+    """The leader's index names exactly the records that a scan finds."""
+    records, found, start = records_of(routes, TARGET, partition), [], 0
+    end = records[-1].offset + 1 if records else 0
+    while start < end:
+        result = routes.ask(routes.leader(TARGET, partition), "ListOffsets", 6, {
+            "replicaId": -1, "findField": "header:tag", "findValue": b"1", "findLimit": 500, "topics": [
+                {"name": TARGET, "partitions": [{"partitionIndex": partition, "timestamp": -1, "findFrom": start}]}]})["topics"][0]["partitions"][0]
+        assert result["errorCode"] == 0 and result["offset"] >= end, "the lookup in partition %d: %s" % (partition, result)
+        found += [offset for offset in result.get("foundOffsets") or [] if offset < end]
+        start = result.get("findNext", 0)
+    tagged = [one.offset for one in records if ("tag", b"1") in one.headers]
+    return [] if found == tagged else ["the lookup in partition %d differs from a scan %s" % (partition, first_difference(found, tagged))]
+
+
 class Load:
     def __init__(self, bed: Testbed) -> None:
         self.bed, self.schedulers = bed, []
@@ -69,7 +86,7 @@ class Load:
         bed = self.bed
         if bed.cluster.apache:  # it does not relay
             return []
-        for topic, settings in ((TARGET, {}), (WAITING, {"penstock.deliver.to": TARGET}),
+        for topic, settings in ((TARGET, {"penstock.index": "header:tag"}), (WAITING, {"penstock.deliver.to": TARGET}),
                                 (DERIVED, {"penstock.copy.of": TARGET, "penstock.copy.filter": "tag:1"})):
             bed.wait(lambda: bed.routes.create_topic(topic, PARTITIONS, 3, {"segment.ms": "60000", **settings}) or True, "the topic " + topic)
         early_ms = HOUR if any(daemon.wrapper for daemon in bed.daemons.values()) else 0  # --clocks: due on every clock
@@ -83,6 +100,7 @@ class Load:
             assert not found, found[0]
             return []
         return [*(lambda scheduler=scheduler: check_deliveries(self.bed.routes, scheduler) for scheduler in self.schedulers),
+                *(lambda scheduler=scheduler: check_lookup(self.bed.routes, scheduler.partition) for scheduler in self.schedulers),
                 *(lambda topic=topic: replicas_agree(topic) for topic in (WAITING, TARGET, DERIVED) if self.schedulers)]
 
     def summary(self) -> dict[str, int]:

@@ -91,6 +91,31 @@ static bool authorize_linked(const struct extra_changes *changes, struct extra_c
                                       operation == ACL_READ ? "read" : "write to", STR_FORMAT(topic)));
 }
 
+static bool note_read_right(void *arg, const struct metadata_topic *topic)
+{
+    struct extra_changes *changes = arg;
+    const struct call *call = changes->call;
+
+    changes->may_read_all &=
+        authorize(call->env->authorizer, call->principal, ACL_READ, ACL_TOPIC, str_of(topic->name));
+    return changes->may_read_all;
+}
+
+/* The name * stands for future topics. Each existing topic may still have an ACL that denies. */
+static bool may_read_all_topics(struct extra_changes *changes)
+{
+    const struct call *call = changes->call;
+
+    if (!changes->knows_read_rights) {
+        changes->knows_read_rights = true;
+        changes->may_read_all =
+            authorize(call->env->authorizer, call->principal, ACL_READ, ACL_TOPIC, STR_LITERAL("*"));
+        if (changes->may_read_all && call->env->authorizer != NULL)
+            metadata_topic_each(changes->image, note_read_right, changes);
+    }
+    return changes->may_read_all;
+}
+
 static void free_request_links(void *links)
 {
     relay_links_free(links);
@@ -168,6 +193,23 @@ static bool would_be_compacted(const struct extra_changes *changes,
     return compacts;
 }
 
+/* A wider filter shows more of the source, and this broker may not have seen the newest source. So the source
+ * that was authorized is written together with the filter. */
+static bool pin_filtered_source(struct extra_changes *changes, struct extra_change *change)
+{
+    struct metadata_altered_resource *resource = change->resource;
+
+    if (may_read_all_topics(changes))
+        return authorize_linked(changes, change, EXTRA_TOPIC_COPY_FILTER, ACL_WRITE, resource->name);
+    change->is_changed[EXTRA_TOPIC_COPY_OF] = true;
+    /* Otherwise the write would silently remove a source that has just been set. */
+    return change->values[EXTRA_TOPIC_COPY_OF].length > 0 ||
+           change->values[EXTRA_TOPIC_COPY_FILTER].length == 0 ||
+           refuse_extras(resource, KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                         "Setting penstock.copy.filter needs the permission to read the source, but this "
+                         "broker knows of none. Set penstock.copy.of in the same request.");
+}
+
 static bool check_extra_topic(struct extra_changes *changes, struct extra_change *change)
 {
     const bool *is_changed = change->is_changed;
@@ -181,12 +223,31 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
                              "would be lost. Set cleanup.policy=delete.");
     if (is_changed[EXTRA_TOPIC_DELIVER_TO] && !check_topic_link(changes, change, EXTRA_TOPIC_DELIVER_TO))
         return false;
-    /* A wider filter shows more of the source. */
+    if (is_changed[EXTRA_TOPIC_COPY_FILTER] && !is_changed[EXTRA_TOPIC_COPY_OF] &&
+        !pin_filtered_source(changes, change))
+        return false;
     return (!is_changed[EXTRA_TOPIC_COPY_OF] && !is_changed[EXTRA_TOPIC_COPY_FILTER]) ||
            check_topic_link(changes, change, EXTRA_TOPIC_COPY_OF);
 }
 
-static bool check_extra_group(const struct extra_changes *changes, struct extra_change *change)
+/* A copy shows a record of any topic that the group will ever read. */
+static bool authorize_letter_copies(struct extra_changes *changes, struct extra_change *change)
+{
+    struct str copies = change->values[EXTRA_GROUP_DEAD_LETTERS_COPY];
+    bool sets_topic = change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
+                      change->values[EXTRA_GROUP_DEAD_LETTERS_TOPIC].length > 0;
+
+    if ((!sets_topic && !change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY]) || may_read_all_topics(changes))
+        return true;
+    /* written with the topic, because this broker may not have seen that copies were just turned on */
+    change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY] = true;
+    return str_is_null(copies) || str_equal_text(copies, "false") ||
+           refuse_extras(change->resource, KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                         "Dead letters with errors.deadletterqueue.copy.record.enable=true need the "
+                         "permission to read every topic. Ask an administrator, or set it to false.");
+}
+
+static bool check_extra_group(struct extra_changes *changes, struct extra_change *change)
 {
     struct str topic = change->values[EXTRA_GROUP_DEAD_LETTERS_TOPIC];
     const char *prefix = changes->call->env->options->errors_deadletterqueue_topic_name_prefix;
@@ -194,6 +255,8 @@ static bool check_extra_group(const struct extra_changes *changes, struct extra_
     if (change->resource->name.length == 0 || change->resource->name.length > EXTRA_GROUP_BYTES_MAX)
         return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
                              "These settings need a group id of 1 to 255 bytes.");
+    if (!authorize_letter_copies(changes, change))
+        return false;
     if (topic.length == 0 || (!change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
                               !change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY]))
         return true;

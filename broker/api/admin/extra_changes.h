@@ -27,6 +27,8 @@ struct extra_changes { /* begins zeroed, except for `call` */
     /* private */
     const struct metadata_image *image;
     struct relay_links *links;
+    bool knows_read_rights;
+    bool may_read_all; /* the user may read every topic; valid if knows_read_rights */
     struct metadata_op op;
 };
 

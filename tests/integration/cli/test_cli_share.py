@@ -60,7 +60,8 @@ def groups_are_reset_and_deleted() -> None:
     assert "moved Empty share group" in " ".join(penstock("groups list").split())
     penstock("groups reset-offsets moved --all-topics --shift-by 7 --execute")
     assert described("moved") == {"group": "moved", "type": "share", "state": "Empty", "topic": "moved", "partition": 0,
-                                  "start": 7, "end": 10, "lag": 3, "members": 0}
+                                  "start": 7, "end": 10, "lag": 3, "members": 0, "total_lag": 3, "total_lag_exact": True,
+                                  "dead_letter_topic": None, "dead_letters": 0}
     assert "whole topics" in penstock("groups delete-offsets moved -t moved:0", status=2)
     penstock("groups delete-offsets moved -t moved")
     assert penstock("groups describe -J moved") == ""
@@ -69,6 +70,31 @@ def groups_are_reset_and_deleted() -> None:
     penstock("configs set -G moved share.auto.offset.reset=earliest")
     assert "share.auto.offset.reset=earliest" in penstock("configs describe -G moved")
     assert penstock("consume --share moved moved -c 1") == "0\n"
+
+
+def describe_shows_total_lag_dead_letters_and_waiting_topics() -> None:
+    def rows(line: str, *fields: str) -> list[tuple]:
+        return [tuple(row[field] for field in fields) for row in map(json.loads, penstock("groups describe -J " + line).splitlines())]
+
+    queue("mail", 5)
+    queue("post", 4)
+    penstock("topics create dlq.mail -p 2 -c errors.deadletterqueue.group.enable=true")
+    penstock("topics create mail.later -c penstock.deliver.to=mail")
+    penstock("topics create other.later -c penstock.deliver.to=dlq.mail")
+    penstock("configs set -G mail errors.deadletterqueue.topic.name=dlq.mail")
+    penstock("produce -t dlq.mail -p 1", "of another group\n")
+    penstock("consume --share mail mail -c 2 --ack reject")
+    wait_for(lambda: rows("mail", "lag", "dead_letter_topic", "dead_letters") == [(3, "dlq.mail", 3)], "the dead letters", 60)
+    penstock("groups reset-offsets mail -t post --to-earliest --execute")
+    penstock("groups reset-offsets readers -t mail -t post --to-offset 2 --execute")
+    for group, total, letters in (("mail", 7, ["dead letters in dlq.mail: 3"]), ("readers", 5, [])):
+        assert rows(group + " --waiting", "topic", "total_lag", "total_lag_exact", "waiting_topics") == [
+            ("mail", total, True, ["mail.later"]), ("post", total, True, [])]
+        assert penstock("groups describe --waiting " + group).splitlines()[4:] == [
+            "waiting topic mail.later delivers to mail", *letters, "total lag %d" % total]
+    penstock("topics delete dlq.mail")
+    assert "dead letters in dlq.mail: unknown (UNKNOWN_TOPIC_OR_PARTITION)" in penstock("groups describe mail")
+    assert rows("mail", "dead_letters") == [(None,), (None,)]
 
 
 def mistakes_are_explained() -> None:
@@ -85,5 +111,6 @@ def mistakes_are_explained() -> None:
         assert words in penstock(line, status=status), line
 
 
-run(consume_takes_only_what_it_prints, records_that_the_reader_did_not_take_come_again, groups_are_reset_and_deleted, mistakes_are_explained)
+run(consume_takes_only_what_it_prints, records_that_the_reader_did_not_take_come_again, groups_are_reset_and_deleted,
+    describe_shows_total_lag_dead_letters_and_waiting_topics, mistakes_are_explained)
 broker.stop()

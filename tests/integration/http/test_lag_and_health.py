@@ -58,6 +58,8 @@ def a_group_without_commits_is_not_keeping_up():
     group = broker.get("/groups/classic")
     assert (group["word"], group["lag_records"], group["uncommitted_records"]) == ("no commits", 0, 12), group
     assert "total lag at least 0; records in partitions without a commit: 12" in cli("groups", "describe", "classic").stdout
+    row = json.loads(cli("groups", "describe", "classic", "-J").stdout.splitlines()[0])
+    assert (row["total_lag"], row["total_lag_exact"]) == (0, False), row
     commit({("fresh", 1): 12})
     assert broker.get("/groups/classic")["word"] == "keeping up"
 

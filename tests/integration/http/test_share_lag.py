@@ -32,6 +32,15 @@ def lag_counts_unfinished_records() -> None:
         assert line in lines, line
 
 
+def looking_at_a_group_adds_no_errors() -> None:
+    """The API tries each kind of group in turn. A client that asks for the wrong kind is still listed."""
+    assert broker.get("/groups/workers")["protocol"] == "share"
+    assert ask(client, "DescribeGroups", 6, {"groups": ["workers"]})["groups"][0]["errorCode"] == 69
+    found = broker.get("/errors?find=GROUP_ID_NOT_FOUND")
+    assert [one for one in found["errors"] if one["client_id"] == "console"] == [] and found["errors"], found
+    assert sum(one["count"] for one in found["totals"] if one["error"] == "GROUP_ID_NOT_FOUND") == sum(one["count"] for one in found["errors"])
+
+
 def an_empty_group_is_reset_and_deleted() -> None:
     reset = {"to": "shift", "value": 1}
     assert broker.ask("POST", "/groups/workers/offsets", reset)[0] == 409
@@ -44,5 +53,5 @@ def an_empty_group_is_reset_and_deleted() -> None:
     assert broker.ask("DELETE", "/groups/workers")[0] == 204 and broker.ask("GET", "/groups/workers")[0] == 404
 
 
-run(lag_counts_unfinished_records, an_empty_group_is_reset_and_deleted)
+run(lag_counts_unfinished_records, looking_at_a_group_adds_no_errors, an_empty_group_is_reset_and_deleted)
 broker.stop()

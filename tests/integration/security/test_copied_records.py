@@ -1,0 +1,61 @@
+"""No setting lets a user have the broker copy records that this user may not read."""
+from messages import ask
+from penstock import Broker, Client, run, wait_for
+from permissions import ADMINISTRATOR, CALLER, SETTINGS, acl_filter, creation
+from relaying import GROUP, TOPIC, alter, create, own_settings, replace
+
+TARGET, COPY = "errors.deadletterqueue.topic.name", "errors.deadletterqueue.copy.record.enable"
+FILTER, SOURCE = "penstock.copy.filter", "penstock.copy.of"
+DENIED, DENY = 29, 2
+
+broker = Broker("copied", SETTINGS).start()
+admin, user = broker.client(120), Client(broker.port, 120, CALLER)
+
+
+def grant(*rights: str, denied: str = "") -> None:
+    acls = [creation(right, CALLER) for right in ("ALL Group *", "ALL Topic dlq.mine", "ALL Topic view", *rights)]
+    acls += [{**creation(denied, CALLER), "permissionType": DENY}] if denied else []
+    ask(admin, "DeleteAcls", 3, {"filters": [acl_filter(CALLER)]})
+    assert {one["errorCode"] for one in ask(admin, "CreateAcls", 3, {"creations": acls})["results"]} == {0}
+
+
+def await_write(name: str, operation: str, setting: str) -> None:
+    def is_logged() -> bool:
+        with open(broker.log) as log:
+            return 'name="%s" operation=%s setting="%s"' % (name, operation, setting) in log.read()
+    wait_for(is_logged, "the audit line of " + setting, 60)
+
+
+def copies_in_dead_letters_need_read_on_every_topic() -> None:
+    assert alter(admin, GROUP, "theirs", {TARGET: "dlq.theirs", COPY: "true"})[0] == 0
+    for rights, denied in ((["READ Topic secret"], ""), (["READ Topic *"], "READ Topic secret")):
+        grant(*rights, denied=denied)
+        for group, settings in (("new", {TARGET: "dlq.mine", COPY: "true"}), ("new", {COPY: "TRUE"}), ("theirs", {TARGET: "dlq.mine"})):
+            error, text = alter(user, GROUP, group, settings)
+            assert error == DENIED and "read every topic" in text, (rights, settings, error, text)
+    assert replace(user, GROUP, "theirs", {TARGET: "dlq.mine", COPY: "true"}) == DENIED
+    assert own_settings(admin, GROUP, "theirs") == {TARGET: "dlq.theirs", COPY: "true"} and own_settings(admin, GROUP, "new") == {}
+    assert alter(user, GROUP, "theirs", {"penstock.share.order": "key"})[0] == 0
+    assert alter(user, GROUP, "theirs", {TARGET: "dlq.mine", COPY: "false"})[0] == 0
+    assert alter(user, GROUP, "new", {TARGET: "dlq.mine"})[0] == 0
+    await_write("new", "delete", COPY)  # in a cluster, another broker may just have set it
+    grant("READ Topic *")
+    assert alter(user, GROUP, "new", {COPY: "true"})[0] == 0
+
+
+def a_filter_is_stored_with_the_source_that_was_authorized() -> None:
+    """A topic without a source is what a broker sees that is behind the others."""
+    grant("READ Topic secret")
+    error, text = alter(user, TOPIC, "view", {FILTER: "tag:a"})
+    assert error == DENIED and "in the same request" in text and own_settings(admin, TOPIC, "view") == {}, (error, text)
+    assert alter(admin, TOPIC, "view", {FILTER: "tag:a"})[0] == alter(user, TOPIC, "view", {FILTER: None})[0] == 0
+    await_write("view", "delete", SOURCE)
+    assert alter(user, TOPIC, "view", {FILTER: "tag:a", SOURCE: "secret"})[0] == alter(user, TOPIC, "view", {FILTER: "tag:b"})[0] == 0
+    assert own_settings(admin, TOPIC, "view") == {FILTER: "tag:b", SOURCE: "secret"}
+
+
+for topic in "dlq.mine", "dlq.theirs", "secret", "view":
+    create(admin, topic, {"errors.deadletterqueue.group.enable": "true"} if topic.startswith("dlq.") else None)
+ask(admin, "CreateAcls", 3, {"creations": [creation(right, ADMINISTRATOR) for right in ("ALL Cluster", "ALL Topic *", "ALL Group *")]})
+run(copies_in_dead_letters_need_read_on_every_topic, a_filter_is_stored_with_the_source_that_was_authorized)
+broker.stop()
