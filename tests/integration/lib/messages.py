@@ -2,11 +2,13 @@
 engine.
 
 Fields are named as in the schemas, with a lower-case first letter. A field that a request omits gets its default, and a
-field that the version does not have is ignored. Responses contain every field of their version."""
+field that the version does not have is ignored. Responses contain every field of their version; a
+field that Penstock has added appears only if it was sent."""
 import base64, glob, os, struct
 from penstock import ROOT
 
 SCHEMAS = os.path.join(ROOT, "protocol/schema")
+FIRST_OWN_TAG = 1000
 NUMBERS = {"bool": "?", "int8": "b", "int16": "h", "uint16": "H", "int32": "i", "uint32": "I", "int64": "q",
            "float64": "d"}
 
@@ -193,7 +195,7 @@ class Parser:
     def struct(self, type_name):
         fields = [field for field in self.message.types[type_name] if self.version in field.versions]
         values = {field.name: self.field(field) if field.tag is None else field.initial()
-                  for field in fields}
+                  for field in fields if (field.tag or 0) < FIRST_OWN_TAG}
         tagged = {field.tag: field for field in fields if field.tag is not None}
         for _ in range(self.uvarint() if self.flexible else 0):
             field, length = tagged[self.uvarint()], self.uvarint()
