@@ -12,8 +12,8 @@
 #include "common/uuid.h"
 #include "protocol/link/frame_ref.h"
 
-#define SHARE_LIST_BYTES_MAX ((size_t)1 << 30) /* for each list of records, partitions or acknowledgements   \
-                                                */
+/* for each list of records, partitions or acknowledgements */
+#define SHARE_LIST_BYTES_MAX ((size_t)1 << 30)
 #define SHARE_ACK_GAP        0 /* the offset has no record; the others are pst_acknowledgement */
 
 struct share_fetch_response_partition_data;

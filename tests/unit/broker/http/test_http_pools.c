@@ -68,7 +68,7 @@ static void blocked_api_requests_starve_nothing_else(void **state)
     static struct listener_addresses advertised;
     static struct http_route routes[ROUTES_MAX];
     struct broker_options options;
-    struct api_env api = {.options = &options, .advertised = &advertised};
+    struct api_env api = {.clock = &real_clock, .options = &options, .advertised = &advertised};
     const struct admin admin = {.api = &api};
     struct http_settings settings = {.options = &options, .routes = routes};
     const struct http_route *real = admin_routes(&settings.route_count);
