@@ -1,5 +1,6 @@
 #include "broker/api/dispatch.h"
 
+#include "broker/api/admin/derived_growth.h"
 #include "broker/api/admin/extra_creation.h"
 #include "broker/api/data/produce_round.h"
 #include "broker/api/kafka3_configs.h"
@@ -306,7 +307,7 @@ static void serve_call(struct call *call)
     if ((call->row->flags & API_FORWARDED) != 0)
         call->on_response = change_log_response;
     if (call->env->peers != NULL && (call->row->flags & API_FORWARDED) != 0 &&
-        !extra_creation_is_needed(call)) {
+        !extra_creation_is_needed(call) && !derived_growth_is_refused(call)) {
         forward_call(call);
         return;
     }

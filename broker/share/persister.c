@@ -13,20 +13,20 @@ static void call_share_coordinator(struct share_partition *share, enum share_sta
                                    void (*done)(struct share_state_call *call))
 {
     share->references++;
-    share->call =
-        (struct share_state_call){.operation = operation,
-                                  .group_id = share->group->id,
-                                  .items = &share->item,
-                                  .item_count = 1,
-                                  .timeout_ms = shares_of(share)->settings.options->share_write_timeout_ms,
-                                  .done = done};
+    share->call = (struct share_state_call){
+        .operation = operation,
+        .group_id = share->group->id,
+        .items = operation == SHARE_STATE_SUMMARIZE ? &share->summary : &share->item,
+        .item_count = 1,
+        .timeout_ms = shares_of(share)->settings.options->share_write_timeout_ms,
+        .done = done};
     share_state_begin(shares_of(share), &share->call);
 }
 
 /* Returns false if the share partition is discarded, now or earlier. */
 static bool check_state_result(struct share_partition *share)
 {
-    int16_t error = share->item.error;
+    int16_t error = share->call.items->error;
 
     if (share->phase == SHARE_DISCARDED || error == KAFKA_NONE)
         return share->phase != SHARE_DISCARDED;
@@ -65,6 +65,7 @@ static void share_state_was_reset(struct share_state_call *call)
     struct share_partition *share = CONTAINER_OF(call, struct share_partition, call);
 
     if (check_state_result(share)) {
+        share->stored_start = share->item.start_offset;
         in_flight_touch(&share->flight);
         finish_share_load(share);
     }
@@ -179,6 +180,7 @@ static void share_state_was_read(struct share_state_call *call)
         share_partition_unref(share);
         return;
     }
+    share->stored_start = share->item.start_offset;
     /* A new start offset is stored at once. Otherwise an idle group would choose a later one after each load.
      */
     share->needs_write = share->item.start_offset == -1;
@@ -204,9 +206,26 @@ static void share_state_was_written(struct share_state_call *call)
     free(share->item.batches);
     share->item.batches = NULL;
     if (check_state_result(share)) {
+        share->stored_start = share->item.start_offset;
         share->is_writing = false;
         share_partition_touch(share);
     }
+    share_partition_unref(share);
+}
+
+/* A group that was deleted and created again can have the old state epoch, so the start offset counts too. */
+static void share_state_was_checked(struct share_state_call *call)
+{
+    struct share_partition *share = CONTAINER_OF(call, struct share_partition, call);
+    struct share_state_item *summary = &share->summary;
+
+    if (summary->error == KAFKA_NONE &&
+        (summary->state_epoch != share->item.state_epoch || summary->start_offset != share->stored_start))
+        summary->error = KAFKA_FENCED_STATE_EPOCH;
+    if (check_state_result(share))
+        call_share_coordinator(share, SHARE_STATE_WRITE, share_state_was_written);
+    else
+        free(share->item.batches);
     share_partition_unref(share);
 }
 
@@ -223,12 +242,17 @@ void persister_write(struct share_partition *share)
     share->needs_write = false;
     share->is_writing = true;
     share->writes_begun++;
-    if (!flight->is_broken) {
+    if (flight->is_broken) {
+        free(share->item.batches);
+        share_partition_discard(share, KAFKA_COORDINATOR_NOT_AVAILABLE);
+    } else if (share->needs_check) {
+        share->needs_check = false;
+        share->summary =
+            (struct share_state_item){.topic_id = share->key.topic_id, .partition = share->key.index};
+        call_share_coordinator(share, SHARE_STATE_SUMMARIZE, share_state_was_checked);
+    } else {
         call_share_coordinator(share, SHARE_STATE_WRITE, share_state_was_written);
-        return;
     }
-    free(share->item.batches);
-    share_partition_discard(share, KAFKA_COORDINATOR_NOT_AVAILABLE);
 }
 
 bool persister_await(struct share_partition *share, struct share_wait *wait)

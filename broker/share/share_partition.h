@@ -44,12 +44,15 @@ struct share_partition {
     /* the stored state; one call at a time */
     struct share_state_call call;
     struct share_state_item item;
+    struct share_state_item summary;
+    int64_t stored_start; /* the start offset as last read or written */
     struct worker_job start_job;
     struct mail start_found;
     int64_t reset_ms; /* the time at which a new group starts, for start_job */
     int64_t log_end;  /* the result of start_job, besides item.start_offset */
     bool is_writing;
     bool needs_write; /* even if nothing has changed */
+    bool needs_check; /* the next write first makes sure that the stored state has not been replaced */
     uint64_t writes_begun;
     struct list write_waits; /* struct share_wait, by write */
 

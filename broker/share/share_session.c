@@ -12,8 +12,8 @@ struct share_session *share_session_find(struct shares *shares, struct str group
     return group == NULL ? NULL : hashmap_get(group->sessions, member_id);
 }
 
-/* A coordinator on another broker does not report that an operator has changed the group's offsets. The next
- * write finds that out, and after a change the first member always opens a session. */
+/* A coordinator on another broker does not report that an operator has changed the group's offsets or has
+ * deleted the group. A checked write finds that out, and after a change the first member opens a session. */
 static void check_stored_states(const struct served_group *group)
 {
     size_t cursor = 0;
@@ -22,7 +22,7 @@ static void check_stored_states(const struct served_group *group)
     while (group->shares->settings.peers != NULL && hashmap_next(group->partitions, &cursor, NULL, &value)) {
         struct share_partition *share = value;
 
-        share->needs_write = true;
+        share->needs_write = share->needs_check = true;
         share_partition_touch(share);
     }
 }

@@ -32,10 +32,12 @@ static int16_t initialize_state(struct shard *shard, struct stored_state *state,
         return KAFKA_FENCED_STATE_EPOCH;
     if (!shard_is_writable(shard))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (state == NULL)
+    if (state == NULL) {
         state = stored_state_add(state_table_of(shard), op->group_id, &item->topic_id, item->partition);
-    if (state == NULL)
-        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+        if (state == NULL)
+            return KAFKA_COORDINATOR_NOT_AVAILABLE;
+        state->is_unread = true;
+    }
     state->state_epoch = item->state_epoch;
     state->leader_epoch = state->fence_epoch; /* so that the fence survives pruning */
     state->start_offset = item->start_offset;
@@ -97,15 +99,16 @@ static int16_t read_state(struct shard *shard, struct stored_state *state, struc
     if (item->batches == NULL)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     STATE_BATCHES_COPY(item->batches, state->batches.at, state->batches.count)
+    state->is_unread &= item->leader_epoch == -1;
     item->batch_count = state->batches.count;
     item->state_epoch = state->state_epoch;
     item->start_offset = state->start_offset;
     return KAFKA_NONE;
 }
 
-/* Two rules are stricter than Kafka's. A higher state epoch is fenced too, because it belongs to a deleted
- * group of the same name. And the start offset never moves back, because a request that timed out can arrive
- * after its successor. */
+/* Three rules are stricter than Kafka's. A higher state epoch is fenced too, and so is a write before any
+ * leader's read, because both belong to a deleted group of the same name. And the start offset never moves
+ * back, because a request that timed out can arrive after its successor. */
 static int16_t write_state(struct shard *shard, struct stored_state *state,
                            const struct share_state_item *item)
 {
@@ -114,7 +117,7 @@ static int16_t write_state(struct shard *shard, struct stored_state *state,
 
     if (error != KAFKA_NONE)
         return error;
-    if (item->state_epoch != -1 && item->state_epoch != state->state_epoch)
+    if (item->state_epoch != -1 && (item->state_epoch != state->state_epoch || state->is_unread))
         return KAFKA_FENCED_STATE_EPOCH;
     if (!state_batches_are_valid(item->start_offset, item->batches, item->batch_count))
         return KAFKA_INVALID_REQUEST;

@@ -20,6 +20,7 @@ struct stored_state {
     int32_t complete_count; /* Kafka's deliveryCompleteCount */
     int64_t start_offset;
     uint32_t update_count; /* since the last snapshot */
+    bool is_unread;        /* it is new, and no leader has read it; not stored, so false after a load */
     struct state_batches batches;
     struct str group_id; /* the beginning of `key` */
     struct str key;

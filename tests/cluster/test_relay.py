@@ -14,6 +14,7 @@ from testbed import SETTINGS as BROKER_SETTINGS
 from testbed import BROKERS, Testbed, sanitizer_reports
 
 sys.path.append(os.path.join(os.path.dirname(HERE), "integration/relay"))
+from test_derived_topics import check_added_partitions  # noqa: E402
 from test_extra_configs import SCENARIOS  # noqa: E402
 
 
@@ -113,6 +114,10 @@ def a_derived_topic_skips_what_a_remote_source_has_deleted() -> None:
     assert arrived("rest", b"kept") == [b"kept"]
 
 
+def a_broker_does_not_forward_partitions_that_would_repeat_copies() -> None:
+    check_added_partitions(bed.daemons[2].client(120))
+
+
 def elections_under_load_lose_and_repeat_nothing() -> None:
     load = Load(bed)
     bed.workers += load.set_up()
@@ -152,7 +157,8 @@ if __name__ == "__main__":
         bed.build(1, False, False, False, None)
         run(a_new_leader_does_not_repeat_the_batch_that_the_old_one_has_sent, the_late_request_of_an_old_leader_is_a_duplicate,
             a_batch_whose_response_is_lost_is_not_repeated_to_the_next_leader_of_the_target, a_derived_topic_skips_what_a_remote_source_has_deleted,
-            elections_under_load_lose_and_repeat_nothing, our_settings_work_with_controllers)
+            a_broker_does_not_forward_partitions_that_would_repeat_copies, elections_under_load_lose_and_repeat_nothing,
+            our_settings_work_with_controllers)
         for node_id in BROKERS:
             bed.stop(node_id)
     finally:

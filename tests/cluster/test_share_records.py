@@ -63,6 +63,32 @@ def a_reset_reaches_a_leader_on_another_broker() -> None:
     assert offsets(Member(Client(bed.node(1).port, 120), "reset", [partition], "next").take()) == [2, 3]
 
 
+def create_again(group: str, partition: Partition) -> None:
+    """The new state has the epoch of the old one."""
+    ask_share_coordinator(bed.routes, "DeleteShareGroupState", group, partition)
+    ask_share_coordinator(bed.routes, "InitializeShareGroupState", group, partition, stateEpoch=1, startOffset=0)
+
+
+def a_late_write_of_a_deleted_group_does_not_reach_its_successor() -> None:
+    member, partition = lone_member("late")
+    assert len(member.take()) == 4 and member.ack((0, 2, ACCEPT)) == 0
+    create_again("late", partition)
+    assert member.ack((3, 3, ACCEPT)) == NOT_LEADER
+    assert offsets(Member(Client(bed.node(1).port, 120), "late", [partition], "next").take()) == [0, 1, 2, 3]
+
+
+def a_new_session_does_not_inherit_the_position_of_a_deleted_group() -> None:
+    """After the test's read the coordinator accepts the old group's writes, as Kafka's does, so only the leader can notice."""
+    member, partition = lone_member("again")
+    assert len(member.take(most=3, strict=True)) == 3 and member.ack((0, 2, ACCEPT)) == 0
+    create_again("again", partition)
+    ask_share_coordinator(bed.routes, "ReadShareGroupState", "again", partition, leaderEpoch=0)
+    successor = Member(Client(bed.node(1).port, 120), "again", [partition], "next")
+    assert offsets(successor.take()) == [0, 1, 2, 3]
+    assert Member(Client(bed.node(1).port, 120), "again", [partition], "third").fetch() == []
+    assert successor.ack((0, 3, ACCEPT)) == 0, "a session that finds the state unchanged takes no records from the others"
+
+
 def an_acknowledgement_waits_for_the_followers() -> None:
     """The coordinator has the record in its log, but its followers cannot fetch it."""
     member, _ = lone_member("replicated")
@@ -113,5 +139,6 @@ def in_cluster(name: str, *tests: Callable[[], None]) -> None:
 
 SETTINGS.append("share.coordinator.state.topic.num.partitions=4")
 in_cluster("penstock", leaders_and_coordinators_move, the_leader_and_the_coordinator_are_killed, a_replaced_leader_delivers_nothing,
-           a_reset_reaches_a_leader_on_another_broker, an_acknowledgement_waits_for_the_followers)
+           a_reset_reaches_a_leader_on_another_broker, a_late_write_of_a_deleted_group_does_not_reach_its_successor,
+           a_new_session_does_not_inherit_the_position_of_a_deleted_group, an_acknowledgement_waits_for_the_followers)
 in_cluster("apache", leaders_and_coordinators_move)

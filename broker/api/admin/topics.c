@@ -1,6 +1,7 @@
 /* CreateTopics, CreatePartitions: turn the request into metadata operations and report their results.
  * Thread: control. */
 #include "broker/api/admin/config_entries.h"
+#include "broker/api/admin/derived_growth.h"
 #include "broker/api/admin/extra_creation.h"
 #include "broker/options/options.h"
 #include "broker/partition/topic_config.h"
@@ -267,7 +268,8 @@ static bool describe_created(struct call *call, const struct create_topics_reque
 
 /* ---- CreatePartitions ---- */
 
-static bool prepare_more(struct call *call, const struct create_partitions_request_topic *want, bool repeated,
+static bool prepare_more(struct call *call, const struct metadata_image *image,
+                         const struct create_partitions_request_topic *want, bool repeated,
                          struct metadata_more_partitions *more)
 {
     struct metadata_assignment *assignments;
@@ -279,6 +281,10 @@ static bool prepare_more(struct call *call, const struct create_partitions_reque
         more->error_text = "Duplicate topic name.";
     } else {
         more->error = call_authorize(call, ACL_ALTER, ACL_TOPIC, want->name);
+    }
+    if (more->error == KAFKA_NONE) {
+        more->error_text = derived_growth_fault(image, want->name, want->count);
+        more->error = more->error_text == NULL ? KAFKA_NONE : KAFKA_INVALID_PARTITIONS;
     }
     if (want->assignments_count < 0)
         return true;
@@ -362,7 +368,7 @@ static const struct repeated *repeated_growth(struct call *call)
     return names == NULL ? NULL : repeated_find(call->arena, names, (uint32_t)request->topics_count);
 }
 
-void api_handle_create_partitions(struct call *call)
+static void create_partitions_here(struct call *call)
 {
     const struct create_partitions_request *request = call->request;
     uint32_t count = (uint32_t)request->topics_count;
@@ -384,7 +390,7 @@ void api_handle_create_partitions(struct call *call)
     for (uint32_t i = 0; i < count; i++) {
         bool repeated = growth->repeated[growth->repeated[i].first].count > 1;
 
-        if (!prepare_more(call, &request->topics[i], repeated, &growth->topics[i]))
+        if (!prepare_more(call, growth->image, &request->topics[i], repeated, &growth->topics[i]))
             goto fail;
     }
     sliced_begin(call, &growth->sliced);
@@ -392,4 +398,13 @@ void api_handle_create_partitions(struct call *call)
 
 fail:
     call_fail(call, "out of memory");
+}
+
+/* In a cluster, only a request that derived_growth.h refuses comes here. */
+void api_handle_create_partitions(struct call *call)
+{
+    if (call->env->peers != NULL)
+        derived_growth_forward(call);
+    else
+        create_partitions_here(call);
 }

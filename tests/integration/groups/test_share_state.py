@@ -44,6 +44,7 @@ def kafkas_records_load_and_ours_equal_them() -> None:
     update = next(row for row in rows if row["record"] == "ShareUpdate" and row["value"]["StateBatches"])
     partition = ids[update["key"]["TopicId"]], update["key"]["Partition"]
     initialize(client, update["key"]["GroupId"], partition)
+    assert state(client, "ReadShareGroupState", update["key"]["GroupId"], partition, leaderEpoch=0)["errorCode"] == 0
     assert state(client, "WriteShareGroupState", update["key"]["GroupId"], partition, stateEpoch=1, startOffset=update["value"]["StartOffset"],
                  deliveryCompleteCount=update["value"]["DeliveryCompleteCount"], stateBatches=[
                      {name[0].lower() + name[1:]: value for name, value in one.items()} for one in update["value"]["StateBatches"]])["errorCode"] == 0
@@ -86,6 +87,7 @@ def epochs_fence_and_pruning_keeps_the_state() -> None:
 
     assert find_share_coordinator(queue.client, "a:b", queue.partition)["port"] == broker.port
     assert find_share_coordinator(queue.client, "", queue.partition)["errorCode"] == INVALID_REQUEST
+    assert queue.stored() == (0, []) and write(9) == FENCED_STATE, "no leader has read this state, so the write is a deleted group's"
     assert state(queue.client, "ReadShareGroupState", queue.name, queue.partition, leaderEpoch=5)["errorCode"] == 0
     assert [write(start) for start in (1, 2, 3, 4, 9, 7)] == [0] * 6
     assert [write(10, group="other"), write(10, first=21), write(-2), write(10, epoch=0), write(10, epoch=2)] == [

@@ -3,6 +3,7 @@ import glob
 import os
 import random
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from messages import ask
 from metrics import scrape
@@ -249,6 +250,25 @@ def the_command_line_schedules_records() -> None:
     assert read(client, "cli") == []
 
 
+def a_change_of_settings_causes_no_false_warning() -> None:
+    """The log and the relay learn of a change one after the other. The delay widens that gap."""
+    slow = RelayBroker("slow")
+    slow.environment["PENSTOCK_DELAYS"] = "image=15"
+    writer = slow.start().client(120)
+    create(writer, "now")
+    create(writer, "later", {"penstock.deliver.to": "now"})
+    send(writer, "later", [at(b"first", 0)])
+    read_until(writer, "now", b"first")
+    with ThreadPoolExecutor() as pool:
+        change = pool.submit(alter, slow.client(120), TOPIC, "later", {"penstock.deliver.to": None})
+        while not change.done():
+            send(writer, "later", [at(b"due", 0)])
+    assert change.result()[0] == 0
+    slow.stop()
+    with open(slow.log) as log:
+        assert "too large" not in log.read()
+
+
 if __name__ == "__main__":
     broker = RelayBroker("data", ["log.retention.check.interval.ms=50", "transaction.state.log.num.partitions=1"])
     broker.settings.append("log.dirs=%s,%s2" % (broker.dir, broker.dir))
@@ -259,5 +279,6 @@ if __name__ == "__main__":
         bad_records_are_refused_at_produce, a_record_that_the_target_refuses_holds_up_no_other, records_wait_while_the_target_is_gone,
         a_client_cannot_stop_the_delivery_by_using_its_producer_id, chains_default_delays_and_fewer_partitions_work,
         a_chain_accepts_only_what_its_last_topic_accepts, waiting_records_follow_their_log_to_another_directory,
-        retention_keeps_undelivered_records, deleted_records_stop_waiting, the_command_line_schedules_records)
+        retention_keeps_undelivered_records, deleted_records_stop_waiting, the_command_line_schedules_records,
+        a_change_of_settings_causes_no_false_warning)
     broker.stop()

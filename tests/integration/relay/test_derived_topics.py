@@ -1,8 +1,10 @@
 """Derived topics (penstock.copy.of) and the TTL of a topic."""
 from messages import ask
-from penstock import run, wait_for
-from relaying import GZIP, HOUR, TOPIC, RelayBroker, Sent, alter, create, now_ms, parse_records, read, read_until, send, values
+from penstock import Client, run, wait_for
+from relaying import GZIP, HOUR, TOPIC, RelayBroker, Sent, alter, create, now_ms, own_settings, parse_records, read, read_until, send, values
 from transactions import Producer
+
+INVALID_PARTITIONS = 37
 
 
 def tagged(value: bytes, *tags: bytes | None, key: bytes | None = b"k") -> Sent:
@@ -77,6 +79,33 @@ def a_source_that_is_created_again_is_copied_from_its_start() -> None:
     assert client.delete_topic("both") == 0
 
 
+def check_added_partitions(client: Client) -> None:
+    """A cluster runs this too."""
+    def grow(counts: dict[str, int], validate: bool = False) -> dict[str, tuple[int, str | None]]:
+        results = ask(client, "CreatePartitions", 3, {"timeoutMs": 60000, "validateOnly": validate, "topics": [
+            {"name": name, "count": count, "assignments": None} for name, count in counts.items()]})["results"]
+        assert len(results) == len(counts), results
+        return {one["name"]: (one["errorCode"], one["errorMessage"]) for one in results}
+
+    def partition_counts() -> list[int]:
+        topics = ask(client, "Metadata", 12, {"topics": [{"name": "narrow"}, {"name": "equal"}]})["topics"]
+        return sorted(len(topic["partitions"]) for topic in topics)
+
+    create(client, "wide", partitions=2)
+    create(client, "narrow", {"penstock.copy.of": "wide"})
+    create(client, "equal", {"penstock.copy.of": "wide"}, 2)
+    wait_for(lambda: own_settings(client, TOPIC, "equal"), "the broker to know the settings", 60)
+    refusal = grow({"narrow": 2}, validate=True)["narrow"]
+    assert refusal[0] == INVALID_PARTITIONS and "penstock.copy.of" in refusal[1], refusal
+    assert grow({"narrow": 2, "equal": 3}) == {"narrow": refusal, "equal": (0, None)}
+    wait_for(lambda: partition_counts() == [1, 3], "only one topic to grow", 60)
+    assert "penstock.copy.of" not in grow({"narrow": 1})["narrow"][1]
+
+
+def partitions_are_not_added_if_records_would_be_copied_again() -> None:
+    check_added_partitions(broker.client(120))
+
+
 def consumers_skip_expired_batches() -> None:
     client, now = broker.client(120), now_ms()
     create(client, "ttl", {"penstock.ttl.ms": str(10 * HOUR)})
@@ -110,5 +139,5 @@ if __name__ == "__main__":
     broker = RelayBroker("data", ["transaction.state.log.num.partitions=1"]).start()
     run(matching_records_are_copied_with_their_timestamps, aborted_records_are_not_copied, a_large_backlog_fits_the_batch_limit_of_a_compacted_target,
         the_position_survives_the_deletion_of_all_copies, a_source_that_is_created_again_is_copied_from_its_start, consumers_skip_expired_batches,
-        a_replica_that_repairs_itself_gets_expired_batches)
+        a_replica_that_repairs_itself_gets_expired_batches, partitions_are_not_added_if_records_would_be_copied_again)
     broker.stop()
