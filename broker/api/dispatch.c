@@ -27,7 +27,7 @@
  * features are supported. Produce starts at 0 although versions 0 to 2 are rejected, because old
  * librdkafka otherwise turns compression off (KAFKA-18659). */
 static const struct api_row rows[] = {
-    {API_PRODUCE, 0, 12, API_ON_LOOP, API_IN_PLACE | API_OVERLAP, ACL_WRITE, ACL_TOPIC, api_handle_produce},
+    {API_PRODUCE, 0, 13, API_ON_LOOP, API_IN_PLACE | API_OVERLAP, ACL_WRITE, ACL_TOPIC, api_handle_produce},
     {API_FETCH, 4, 18, API_ON_LOOP, 0, ACL_READ, ACL_TOPIC, api_handle_fetch},
     {API_LIST_OFFSETS, 0, 11, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_TOPIC, api_handle_list_offsets},
     {API_METADATA, 0, 13, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_TOPIC, api_handle_metadata},

@@ -66,16 +66,20 @@ static void end_remote_produce(struct peer_request *request, link_err_t error, c
     if (error != LINK_ERR_NONE || response->responses_count != 1 ||
         response->responses[0].partition_responses_count != 1)
         produce->done(produce, KAFKA_NETWORK_EXCEPTION);
+    else if (response->responses[0].partition_responses[0].error_code == KAFKA_UNKNOWN_TOPIC_ID)
+        produce->done(produce, KAFKA_NOT_LEADER_OR_FOLLOWER); /* that broker's image may be behind */
     else
         produce->done(produce, response->responses[0].partition_responses[0].error_code);
 }
 
+/* Version 13 names the topic by its id, so the batch cannot end up in another topic of the same name. */
 static void produce_remotely(struct peers *peers, int32_t leader, struct internal_produce *produce)
 {
     produce->partition_data = (struct produce_request_partition_produce_data){
         .index = produce->partition, .records = {.at = produce->batch, .length = produce->batch_bytes}};
     produce->topic_data =
         (struct produce_request_topic_produce_data){.name = str_of(produce->topic),
+                                                    .topic_id = produce->topic_id,
                                                     .partition_data = &produce->partition_data,
                                                     .partition_data_count = 1};
     produce->body = (struct produce_request){.acks = ACKS_OF_ALL,
@@ -84,7 +88,7 @@ static void produce_remotely(struct peers *peers, int32_t leader, struct interna
                                              .topic_data_count = 1};
     produce->request = (struct peer_request){.api_key = API_PRODUCE,
                                              .version_min = 9,
-                                             .version_max = 11,
+                                             .version_max = 13,
                                              .body = &produce->body,
                                              .timeout_ms = 3 * INTERNAL_PRODUCE_TIMEOUT_MS,
                                              .on_response = end_remote_produce};

@@ -1,8 +1,9 @@
 /* The broker as a producer: appends one batch to a partition that this broker or another one leads.
  *
  * The batch is checked like a client's batch with acks=all. It goes to another broker as a Produce request of
- * this broker's principal. That request names the topic, not its id, so it can reach an earlier or a later
- * topic of the same name. The caller has authorized the user who asked for the write. */
+ * this broker's principal. That request has the topic's id. Only a broker that lacks Produce 13 gets the
+ * name, and may then append to an earlier or a later topic of the same name. The caller has authorized the
+ * user who asked for the write. */
 #ifndef PENSTOCK_BROKER_REPLICATION_INTERNAL_PRODUCER_H
 #define PENSTOCK_BROKER_REPLICATION_INTERNAL_PRODUCER_H
 

@@ -25,5 +25,7 @@ struct leader_hints {
  * FENCED_LEADER_EPOCH. Both results are -1 if the partition is unknown; the id is -1 if it has no leader. */
 void leader_hints_find(struct leader_hints *hints, struct str topic, int32_t partition, int32_t *ret_id,
                        int32_t *ret_epoch);
+void leader_hints_find_by_id(struct leader_hints *hints, const struct uuid *topic_id, int32_t partition,
+                             int32_t *ret_id, int32_t *ret_epoch);
 
 #endif

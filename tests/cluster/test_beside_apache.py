@@ -53,9 +53,11 @@ def responses_depend_only_on_the_role() -> None:
     compare("Metadata", names, (0, 1, 5, 12))
     compare("DescribeTopicPartitions", dict(names, responsePartitionLimit=100))
     compare("DescribeCluster", {"endpointType": 1})
-    for acks, versions in ((1, (3, 9, 11)), (-1, (9, 11))):
+    ids = {topic["name"]: topic["topicId"] for topic in apache.call("Metadata", 12, names)["topics"]}
+    for acks, versions in ((1, (3, 9, 11, 13)), (-1, (9, 11, 13)), (5, (11, 13))):
         compare("Produce", {"acks": acks, "timeoutMs": 30000, "topicData": [
-            {"name": topic, "partitionData": [{"index": i, "records": batch([b"v"])} for i in [*range(len(layout)), MISSING]]}
+            {"name": topic, "topicId": ids[topic],
+             "partitionData": [{"index": i, "records": batch([b"v"])} for i in [*range(len(layout)), MISSING]]}
             for topic, layout in LAYOUT.items()]}, versions)
     for epoch in (-1, 0, 7):
         for time in (-1, -2, -3):

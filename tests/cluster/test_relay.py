@@ -87,6 +87,35 @@ def the_late_request_of_an_old_leader_is_a_duplicate() -> None:
     assert deliver("late", b"last") == [b"first", b"held up", *more, b"last"]
 
 
+def a_late_request_does_not_reach_a_new_topic_with_the_name_of_its_target() -> None:
+    def create_target() -> bool:
+        return bed.routes.ask(2, "CreateTopics", 4, {"timeoutMs": 5000, "topics": [
+            {"name": "reborn", "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [2]}],
+             "configs": [{"name": "min.insync.replicas", "value": "1"}]}]})["topics"][0]["errorCode"] in (0, 36)
+
+    def target_ends_at(offset: int) -> bool:
+        error, _, end = bed.routes.to(2).list_offset("reborn", -1)[:3]
+        return (error, end) == (0, offset)
+    bed.wait(create_target, "the target")
+    bed.routes.create_topic("reborn-later", 1, 3, {"penstock.deliver.to": "reborn"})
+    bed.make_leader(1, "reborn-later")
+    send("reborn-later", [at(b"first", 0)])
+    bed.wait(lambda: has_announced(1, "reborn-later", 3), "the progress record after the first batch")
+    bed.links[1, 2].drop()
+    offset = send("reborn-later", [at(b"held up", 0)])
+    bed.wait(lambda: has_announced(1, "reborn-later", offset + 2), "the announcement")
+    bed.make_leader(3, "reborn-later")
+    bed.wait(lambda: has_announced(3, "reborn-later", offset + 3), "the new leader to confirm the batch")
+    assert bed.daemons[2].client(120).delete_topic("reborn") == 0
+    bed.wait(create_target, "the new target")
+    bed.wait(lambda: target_ends_at(0), "the new target's leader")
+    bed.links[1, 2].mend()
+    bed.wait_until_in_sync()
+    bed.make_leader(1, "reborn-later")  # its next request follows the late one on the same connection
+    send("reborn-later", [at(b"last", 0)])
+    assert arrived("reborn", b"last") == [b"last"]
+
+
 def a_batch_whose_response_is_lost_is_not_repeated_to_the_next_leader_of_the_target() -> None:
     """Broker 3 does not fetch, so the target's leader has the batch but cannot acknowledge it."""
     chain("lost", 1, 2, 2)
@@ -156,6 +185,7 @@ if __name__ == "__main__":
         bed.cluster.controllers[0].configure(SETTINGS[:2])
         bed.build(1, False, False, False, None)
         run(a_new_leader_does_not_repeat_the_batch_that_the_old_one_has_sent, the_late_request_of_an_old_leader_is_a_duplicate,
+            a_late_request_does_not_reach_a_new_topic_with_the_name_of_its_target,
             a_batch_whose_response_is_lost_is_not_repeated_to_the_next_leader_of_the_target, a_derived_topic_skips_what_a_remote_source_has_deleted,
             a_broker_does_not_forward_partitions_that_would_repeat_copies, elections_under_load_lose_and_repeat_nothing,
             our_settings_work_with_controllers)

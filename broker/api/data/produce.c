@@ -210,7 +210,21 @@ void produce_take_outcome(struct produce *produce, struct partition *partition,
         settle_produced(produce, partition, append, response);
 }
 
-static void append_partition(struct produce *produce, struct str topic,
+static int16_t find_produced_partition(const struct call *call,
+                                       const struct produce_request_topic_produce_data *topic, int32_t index,
+                                       struct partition **ret)
+{
+    int16_t error;
+
+    if (call->version < PRODUCE_BY_ID_FROM)
+        return call_partition(call, ACL_WRITE, topic->name, index, ret);
+    error = call_partition_by_id(call, ACL_WRITE, &topic->topic_id, index, ret);
+    if (error == KAFKA_NOT_LEADER_OR_FOLLOWER && produce_has_stale_log(call, &topic->topic_id, index))
+        return KAFKA_UNKNOWN_TOPIC_ID;
+    return error;
+}
+
+static void append_partition(struct produce *produce, const struct produce_request_topic_produce_data *topic,
                              const struct produce_request_partition_produce_data *data,
                              partition_produce_response *response)
 {
@@ -224,13 +238,19 @@ static void append_partition(struct produce *produce, struct str topic,
     };
     struct partition *partition = NULL;
     bool needs_verification = false;
-    int16_t error = call_partition(call, ACL_WRITE, topic, data->index, &partition);
+    int16_t lookup_error = find_produced_partition(call, topic, data->index, &partition);
+    int16_t error;
 
-    if (error != KAFKA_NONE) {
-        produce_set_error(response, error);
+    if (lookup_error != KAFKA_NONE && lookup_error != KAFKA_NOT_LEADER_OR_FOLLOWER) {
+        produce_set_error(response, lookup_error);
         return;
     }
+    /* Kafka's order: the topic and the permission, the records, acks, and only then the leadership. */
     error = check_produce_records(&data->records, call->version);
+    if (error == KAFKA_NONE && (produce->acks < ACKS_ALL || produce->acks > 1))
+        error = KAFKA_INVALID_REQUIRED_ACKS;
+    if (error == KAFKA_NONE)
+        error = lookup_error;
     if (error == KAFKA_NONE)
         error = check_partition(call, partition, produce->acks);
     if (error == KAFKA_NONE)
@@ -251,7 +271,8 @@ static bool append_topic(struct produce *produce, const struct produce_request_t
 {
     struct arena *arena = produce->call->arena;
 
-    response->name = data->name;
+    response->name = produce->call->version < PRODUCE_BY_ID_FROM ? data->name : str_null();
+    response->topic_id = data->topic_id;
     response->partition_responses =
         arena_array(arena, (size_t)data->partition_data_count, sizeof *response->partition_responses);
     if (response->partition_responses == NULL)
@@ -263,7 +284,7 @@ static bool append_topic(struct produce *produce, const struct produce_request_t
         message_init(&produce_response_partition_produce_response_schema, part);
         part->index = data->partition_data[i].index;
         if (refusal == KAFKA_NONE)
-            append_partition(produce, data->name, &data->partition_data[i], part);
+            append_partition(produce, data, &data->partition_data[i], part);
         else
             produce_set_error(part, refusal);
     }
@@ -380,8 +401,6 @@ void api_handle_produce(struct call *call)
     struct produce *produce = produce_begin(call, request);
     int16_t refusal = produce_check_txns(call, request);
 
-    if (refusal == KAFKA_NONE && (request->acks < ACKS_ALL || request->acks > 1))
-        refusal = KAFKA_INVALID_REQUIRED_ACKS;
     if (produce == NULL || !produce_round_join(call_api_loop(call), produce)) {
         call_fail(call, "out of memory");
         return;

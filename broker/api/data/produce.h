@@ -7,6 +7,8 @@
 
 #include "msg/produce.h"
 
+#define PRODUCE_BY_ID_FROM 13 /* from this version on, requests and responses have topic ids, not names */
+
 typedef struct produce_response_partition_produce_response partition_produce_response;
 
 /* A Produce request and its response, which may still be incomplete after the request has been processed. */

@@ -1,5 +1,6 @@
 #include "broker/api/data/produce_outcome.h"
 
+#include "broker/partition/registry.h"
 #include "broker/request/error_map.h"
 #include "broker/request/leader_hints.h"
 #include "protocol/error_codes.h"
@@ -114,6 +115,31 @@ void produce_set_outcome(struct arena *arena, const struct partition *partition,
         set_type_errors(arena, append, response);
 }
 
+/* ---- topics that were deleted and created again ---- */
+
+bool produce_has_other_log(const struct call *call, struct str topic, const struct uuid *topic_id,
+                           int32_t index)
+{
+    struct partition *partition;
+    bool is_other;
+
+    if (registry_find(call->env->registry, topic, index, &partition) != PST_OK)
+        return false;
+    is_other = !uuid_equal(&partition->topic_id, topic_id);
+    partition_unref(partition);
+    return is_other;
+}
+
+bool produce_has_stale_log(const struct call *call, const struct uuid *topic_id, int32_t index)
+{
+    const struct metadata_image *image = metadata_acquire(call->env->metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
+    bool is_stale = topic != NULL && produce_has_other_log(call, metadata_topic_name(topic), topic_id, index);
+
+    metadata_release(image);
+    return is_stale;
+}
+
 /* ---- leader hints ---- */
 
 #define LEADERS_NAMED_FROM 10
@@ -124,9 +150,14 @@ static void name_leaders_of_topic(struct leader_hints *hints,
     for (int32_t i = 0; i < topic->partition_responses_count; i++) {
         partition_produce_response *part = &topic->partition_responses[i];
 
-        if (part->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER)
+        if (part->error_code != KAFKA_NOT_LEADER_OR_FOLLOWER)
+            continue;
+        if (hints->call->version < PRODUCE_BY_ID_FROM)
             leader_hints_find(hints, topic->name, part->index, &part->current_leader.leader_id,
                               &part->current_leader.leader_epoch);
+        else
+            leader_hints_find_by_id(hints, &topic->topic_id, part->index, &part->current_leader.leader_id,
+                                    &part->current_leader.leader_epoch);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "broker/api/data/produce_txn.h"
 
+#include "broker/api/data/produce_outcome.h"
 #include "broker/options/options.h"
 #include "broker/partition/registry.h"
 #include "broker/txn/add_partitions.h"
@@ -150,7 +151,12 @@ static struct produce_delayed *take_verified(struct produce *produce,
         next = d->next;
         if (registry_find_by_id(produce->call->env->registry, &d->topic_id, d->index, &d->partition) !=
             PST_OK) { /* deleted, or moved away */
-            produce_set_error(d->response, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+            bool is_replaced =
+                produce->call->version >= PRODUCE_BY_ID_FROM &&
+                produce_has_other_log(produce->call, wanted->partitions[at].topic, &d->topic_id, d->index);
+
+            produce_set_error(d->response,
+                              is_replaced ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
             continue;
         }
         if (own == KAFKA_NONE) {

@@ -146,9 +146,9 @@ def responses(ports):
 
 # ---- records ----
 
-def produce(*topics, acks=-1, **more):
+def produce(k, *topics, acks=-1, **more):
     return dict({"acks": acks, "timeoutMs": 30000, "topicData": [
-        {"name": topic, "partitionData": [{"index": 0, "records": batch([b"v"])}]} for topic in topics]}, **more)
+        dict(k.named(topic), partitionData=[{"index": 0, "records": batch([b"v"])}]) for topic in topics]}, **more)
 
 
 def produce_in_transaction(k, version):
@@ -157,7 +157,7 @@ def produce_in_transaction(k, version):
     if not epochs:
         k.call("AddPartitionsToTxn", 3, producer.partitions("p"))
     data = batch([b"v"], producer=(producer.id, producer.epoch, 0), attributes=TRANSACTIONAL)
-    return dict(produce("p"), transactionalId="x", topicData=[{"name": "p", "partitionData": [{"index": 0, "records": data}]}])
+    return dict(produce(k), transactionalId="x", topicData=[dict(k.named("p"), partitionData=[{"index": 0, "records": data}])])
 
 
 def fetch(*topics):
@@ -169,9 +169,13 @@ def parts(*names, field="partitions", **part):
     return [{"name": name, field: [part]} for name in names]
 
 
-row("Produce", "WRITE Topic p, WRITE Topic none", produce("p", "none"), "", 3, 12)
-row("Produce", "WRITE TransactionalId x, WRITE Topic p", produce_in_transaction, "in a transaction", 3, 12)
-row("Produce", "WRITE Topic p", produce("p", acks=0), "acks 0", least=9, most=9)
+row("Produce", "WRITE Topic p, WRITE Topic none", lambda k, v: produce(k, "p", "none"), "", 3, 12)
+row("Produce", "WRITE Topic p", lambda k, v: produce(k, "p", "none"), least=13)
+row("Produce", "WRITE TransactionalId x, WRITE Topic p", produce_in_transaction, "in a transaction", 3)
+row("Produce", "WRITE Topic p", lambda k, v: produce(k, "p", acks=0), "acks 0", least=9, most=9)
+row("Produce", "WRITE Topic p", lambda k, v: produce(k, "p", acks=0), "acks 0", least=13)
+row("Produce", "WRITE Topic p", lambda k, v: produce(k, "none", acks=0), "acks 0 and an unknown id", least=13, exact=False)
+row("Produce", "WRITE Topic p", lambda k, v: produce(k, "p", acks=5), "acks 5", least=12)
 row("Fetch", "READ Topic t, READ Topic none", fetch({"topic": "t"}, {"topic": "none"}), most=12)
 row("Fetch", "READ Topic t", lambda k, v: fetch({"topicId": k.id_of_t}, {"topicId": UNKNOWN_ID}), least=13)
 row("ListOffsets", "DESCRIBE Topic t, DESCRIBE Topic none",

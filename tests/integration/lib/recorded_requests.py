@@ -106,6 +106,11 @@ class Requester:
             "partitions"]), "leaders of " + name)
         return result["topicId"]
 
+    def named(self, topic):
+        """Names a topic for every version of Produce. A topic that `topic` has not created gets an unknown id."""
+        ids = [id for id, name in self.names.items() if name == "<id of %s>" % topic]
+        return {"name": topic, "topicId": ids[-1] if ids else UNKNOWN_ID}
+
     def produce(self, topic, data, partition=0):
         response = self.call("Produce", 9, {"acks": -1, "timeoutMs": 30000, "topicData": [
             {"name": topic, "partitionData": [{"index": partition, "records": data}]}]})
@@ -644,6 +649,8 @@ def producing(k):
     cases = [
         ("good", "p", good), ("an unknown partition", "p", good, 7), ("partition -1", "p", good, -1),
         ("an unknown topic", "p-none", good), ("acks 5", "p", good, 0, 5), ("acks -2", "p", good, 0, -2),
+        ("acks 5 and an unknown topic", "p-none", good, 0, 5), ("acks 5 and an unknown partition", "p", good, 7, 5),
+        ("acks 5 and two batches", "p", good * 2, 0, 5),
         ("acks 1", "p", good, 0, 1), ("no records", "p", b""), ("two batches", "p", good * 2),
         ("magic 1", "p", batch([b"v"], magic=1)), ("magic 3", "p", batch([b"v"], magic=3)), ("a bad CRC", "p", flipped),
         ("half a batch", "p", good[:-3]), ("half a header", "p", good[:40]), ("base offset 5", "p", batch([b"v"], base_offset=5)),
@@ -668,14 +675,31 @@ def producing(k):
     ]
     for title, topic, data, *more in cases:
         partition, acks = (more + [0, -1][len(more):])[:2]
-        for v in k.versions("Produce", 3, 12):
+        for v in k.versions("Produce", 3):
             response = k.call("Produce", v, {"acks": acks, "timeoutMs": 30000, "topicData": [
-                {"name": topic, "partitionData": [{"index": partition, "records": data}]}]})
+                dict(k.named(topic), partitionData=[{"index": partition, "records": data}])]})
             for result in response["responses"][0]["partitionResponses"]:
                 if result["errorCode"] == 0:
                     result["baseOffset"] = "<offset>"  # depends on the versions that were sent before
             k.note("Produce %d: %s" % (v, title), k.plain(response))
-    k.all("nothing", "Produce", {"acks": -1, "timeoutMs": 1000}, 3, 12)
+    k.all("nothing", "Produce", {"acks": -1, "timeoutMs": 1000}, 3)
+
+
+def producing_by_id(k):
+    def to(*ids):
+        return {"acks": -1, "timeoutMs": 30000, "topicData": [
+            {"topicId": id, "partitionData": [{"index": i, "records": batch([b"v"])} for i in (0, 1)]} for id in ids]}
+
+    other, old = k.topic("pi-other", 2), k.topic("pi")
+    k.names[old] = "<old id of pi>"
+    k.all("no id", "Produce", to(NO_ID), 13)
+    k.all("several ids", "Produce", to(old, UNKNOWN_ID, other), 13)
+    assert k.call("DeleteTopics", 5, {"topicNames": ["pi"], "timeoutMs": 30000})["responses"][0]["errorCode"] == 0
+    k.settle()
+    k.all("the id of a deleted topic", "Produce", to(old), 13)
+    new = k.topic("pi")
+    k.all("the id of an earlier topic of that name", "Produce", to(old), 13)
+    k.all("the old and the new id", "Produce", to(old, new), 13)
 
 
 def converting(k):
@@ -1032,7 +1056,7 @@ GROUPS = [api_versions, metadata, describe_cluster, describe_topic_partitions, c
           create_partitions, topic_config_values, describe_configs, alter_configs, incremental_alter_configs, broker_configs,
           group_configs, client_metrics, replication_quotas, broker_loggers, elections, reassignments, quorum,
           config_resources, client_quotas, acls,
-          scram_credentials, producing,
+          scram_credentials, producing, producing_by_id,
           converting, sequences, fetching, fetch_sessions, list_offsets, offset_for_leader_epoch, delete_records, describe_log_dirs,
           find_coordinator, group_offsets, group_members, consumer_group, transactions]
 

@@ -31,7 +31,7 @@ class Producer:
         data = batch([b"v"] * count, producer=(self.id if producer is None else producer,
                                                self.epoch if epoch is None else epoch, sequence), attributes=attributes)
         return {"transactionalId": self.name if name == "" else name, "acks": -1, "timeoutMs": 30000,
-                "topicData": [{"name": "txn", "partitionData": [{"index": partition, "records": data}]}]}
+                "topicData": [dict(self.k.named("txn"), partitionData=[{"index": partition, "records": data}])]}
 
     def open(self, partition=0, count=1):
         if not self.epochs:
@@ -119,7 +119,7 @@ def writing(k):
             ("open, an older epoch", lambda p: p.open(), {"epoch": 0}),
             ("after a commit", lambda p: p.open().end(), {"sequence": 1}),
             ("after a commit, again", lambda p: p.open().end(), {})):
-        for v, name in each(k, title, "Produce", 7, 12):
+        for v, name in each(k, title, "Produce", 7):
             Producer(k, name)
             p = Producer(k, name)
             if prepare:

@@ -9,7 +9,7 @@ client = broker.client()
 
 def api_versions_lists_what_is_served():
     served = client.api_versions()
-    assert served[0] == (0, 12) and served[1] == (4, 18) and served[18] == (0, 4), served
+    assert served[0] == (0, 13) and served[1] == (4, 18) and served[18] == (0, 4), served
     for key in (2, 3, 10, 19, 20, 21, 22, 23, 32, 33, 35, 37, 44, 60, 61, 75):
         assert key in served, key
 

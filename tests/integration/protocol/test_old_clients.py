@@ -88,7 +88,7 @@ def retired_kafka_3_configs_leave_the_other_configs_intact():
 
 
 def a_refused_version_names_client_and_request_once():
-    for key, version, named in ((0, 2, 'api=Produce version=2 supported="3-12"'), (1, 3, 'api=Fetch version=3 supported="4-18"')):
+    for key, version, named in ((0, 2, 'api=Produce version=2 supported="3-13"'), (1, 3, 'api=Fetch version=3 supported="4-18"')):
         since = len(broker.text())
         for _ in range(5):
             old = broker.client()

@@ -14,6 +14,7 @@ broker = Broker(settings=[
     'user_alice="a" user_bob="b";']).start()
 admin = broker.client()
 assert admin.create_topic("t")[0] == 0
+TOPIC_ID = ask(admin, "Metadata", 12, {"topics": [{"name": "t"}]})["topics"][0]["topicId"]
 
 
 class Named(Client):
@@ -39,7 +40,7 @@ def produce(client, size, acks=1, version=9):
     """Returns the throttle time in ms."""
     data = batch([b"x" * size])
     response = ask(client, "Produce", version, {"acks": acks, "timeoutMs": 30000, "topicData": [
-        {"name": "t", "partitionData": [{"index": 0, "records": data}]}]})
+        {"name": "t", "topicId": TOPIC_ID, "partitionData": [{"index": 0, "records": data}]}]})
     assert response["responses"][0]["partitionResponses"][0]["errorCode"] == 0, response
     return response["throttleTimeMs"]
 
@@ -75,6 +76,7 @@ def users_are_slowed_on_all_their_connections():
     set_quota("producer_byte_rate", RATE, user="alice")
     assert produce(connect_as("alice", "a"), RATE * 9) == 0
     assert produce(connect_as("alice", "a"), RATE * 9) > 1000
+    assert produce(connect_as("alice", "a"), RATE * 9, version=13) > 1000
     assert produce(connect_as("bob", "b"), RATE * 9) == 0
 
 
