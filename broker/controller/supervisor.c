@@ -210,7 +210,7 @@ void supervisor_warn(const struct broker_options *options, struct buf *messages)
 
 static enum pst_status reserve_controller_port(struct supervisor *supervisor, struct buf *messages)
 {
-    struct controller_listeners listeners;
+    struct controller_listeners listeners = {0};
     const struct listener_address *first = &listeners.bound.at[0];
     enum pst_status status = options_controller_listeners(&supervisor->options, &listeners, messages);
 
