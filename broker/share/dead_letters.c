@@ -61,10 +61,10 @@ static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t off
 {
     const struct share_partition *share = letters->share;
     const struct letter_range *range = &letters->ranges[letters->next];
-    bool is_copied = record != NULL && letters->copies_records;
+    const struct record *copied = letters->copies_records ? record : NULL;
     struct record_header *headers =
-        malloc((OWN_HEADERS + (size_t)(is_copied ? record->header_count : 0)) * sizeof *headers);
-    struct str original = is_copied ? record->raw_headers : STR_LITERAL("");
+        malloc((OWN_HEADERS + (size_t)(copied != NULL ? copied->header_count : 0)) * sizeof *headers);
+    struct str original = copied != NULL ? copied->raw_headers : STR_LITERAL("");
     char partition[16], offset_text[24], count[8], message[160];
     int32_t used = 0;
     enum pst_status status;
@@ -84,8 +84,9 @@ static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t off
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "group"), share->group->id};
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "delivery.count"), str_of(count)};
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "message"), str_of(message)};
-    status = record_batch_builder_add(letters->builder, letters->now_ms, is_copied ? record->key : str_null(),
-                                      is_copied ? record->value : str_null(), headers, used);
+    status =
+        record_batch_builder_add(letters->builder, letters->now_ms, copied != NULL ? copied->key : str_null(),
+                                 copied != NULL ? copied->value : str_null(), headers, used);
     free(headers);
     if (status == PST_OK)
         letters->end = offset + 1;

@@ -265,7 +265,7 @@ pst_err_t pst_abort_hanging_transaction(struct pst_client *client, const char *t
         .name = str_of(topic), .partition_indexes = &partition, .partition_indexes_count = 1};
     struct write_txn_markers_request_writable_txn_marker marker = {.topics = &where, .topics_count = 1};
     struct write_txn_markers_request request = {.markers = &marker, .markers_count = 1};
-    struct pst_outcome outcome;
+    struct pst_outcome outcome = {0};
     struct leader_item item = {.topic = topic, .partition = partition, .outcome = &outcome};
     struct leader_work work = {.call = {.api_key = API_WRITE_TXN_MARKERS,
                                         .version_min = 1,

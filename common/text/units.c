@@ -175,7 +175,7 @@ const char *units_convert_setting(const char *key, const char *value, char text[
                                        [UNIT_HOURS] = 3600000,
                                        [UNIT_BYTES] = 1};
     enum setting_unit unit = units_of_setting(key);
-    int64_t number;
+    int64_t number = 0;
 
     /* The broker or the library checks words and plain numbers, such as -1 and 1.0E7. */
     if (unit == UNIT_NONE || !has_digit_at(str_of(value), 0) ||

@@ -154,7 +154,8 @@ static void put_json_part(struct buf *json, struct str bytes, const struct deser
     static const char *const names[][4] = {
         {"key", "key_error", "key_schema_id", "key_schema_guid"},
         {"payload", "payload_error", "value_schema_id", "value_schema_guid"}};
-    const struct deserialized *it = parts == NULL ? &(const struct deserialized){0} : &parts[part];
+    static const struct deserialized raw;
+    const struct deserialized *it = parts == NULL ? &raw : &parts[part];
     char id_text[SCHEMA_ID_TEXT_BYTES];
 
     if (it->decoded.has_schema && it->decoded.schema.bytes[0] == 0) {

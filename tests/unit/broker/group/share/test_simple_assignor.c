@@ -40,7 +40,7 @@ static size_t assign_to(struct trial *trial, uint32_t member_count)
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         struct partition_set result = i < member_count ? trial->members[i].result : (struct partition_set){0};
 
-        for (size_t k = 0; k < trial->current[i].count && i < member_count; k++)
+        for (size_t k = 0; i < member_count && k < trial->current[i].count; k++)
             lost += partition_set_find(&result, &trial->current[i].items[k].topic_id,
                                        trial->current[i].items[k].partition) == NULL;
         trial->current[i] = result;
