@@ -349,6 +349,16 @@ static int64_t check_slice(const struct log_slice *slice, int64_t expected)
     return expected;
 }
 
+enum pst_status log_fixture_read(struct log *log, int64_t offset, int64_t end_offset, uint32_t length_max,
+                                 struct log_slice *ret)
+{
+    enum pst_status status;
+
+    while ((status = log_read(log, offset, end_offset, length_max, true, ret)) == PST_AGAIN)
+        log_read_warm(log, offset, end_offset);
+    return status;
+}
+
 int64_t log_fixture_read_all(struct log_fixture *fixture)
 {
     struct log_offsets offsets = log_offsets(fixture->log);
@@ -356,13 +366,8 @@ int64_t log_fixture_read_all(struct log_fixture *fixture)
 
     while (at < offsets.end) {
         struct log_slice slice;
-        enum pst_status status = log_read(fixture->log, at, offsets.end, 65536, true, &slice);
 
-        if (status == PST_AGAIN) {
-            log_read_warm(fixture->log, at, offsets.end);
-            continue;
-        }
-        assert_int_equal(status, PST_OK);
+        assert_int_equal(log_fixture_read(fixture->log, at, offsets.end, 65536, &slice), PST_OK);
         assert_true(slice.length_bytes > 0);
         at = check_slice(&slice, at);
         segment_unref(slice.segment);

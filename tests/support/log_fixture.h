@@ -59,6 +59,10 @@ struct log_append log_fixture_end_txn(struct log_fixture *fixture, bool commit);
 
 /* Reads every batch with log_read and fails on any gap. Returns the number of records. */
 int64_t log_fixture_read_all(struct log_fixture *fixture);
+/* Like log_read with first_whole, but never returns PST_AGAIN. A worker may unload a sealed segment, and the
+ * kernel may evict its pages, at any time. */
+enum pst_status log_fixture_read(struct log *log, int64_t offset, int64_t end_offset, uint32_t length_max,
+                                 struct log_slice *ret);
 
 /* Asserts that two closed logs have identical log, index and time index files, and at least three
  * segments. */

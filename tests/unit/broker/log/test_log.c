@@ -201,7 +201,7 @@ static void a_topic_codec_recompresses_and_keeps_the_records(void **state)
     log_fixture_append(&fixture, &spec);
     assert_int_equal(log_fixture_append(&fixture, &spec), 50);
     assert_int_equal(log_fixture_read_all(&fixture), 100);
-    assert_int_equal(log_read(fixture.log, 50, 100, 1 << 20, true, &slice), PST_OK);
+    assert_int_equal(log_fixture_read(fixture.log, 50, 100, 1 << 20, &slice), PST_OK);
     assert_int_equal(pread(slice.fd, header, sizeof header, slice.position_bytes), sizeof header);
     assert_int_equal(record_batch_read_header(header, sizeof header, &info), PST_OK);
     assert_int_equal(info.attributes & RECORD_BATCH_CODEC_MASK, COMPRESS_LZ4);
@@ -436,7 +436,7 @@ static void a_file_removed_while_closed_loses_only_its_own_records(void **state)
     log_read_warm(fixture.log, 0, 60);
     assert_int_equal(log_read(fixture.log, 0, 60, 400, true, &slice), PST_CORRUPT);
     log_read_warm(fixture.log, 59, 60);
-    assert_int_equal(log_read(fixture.log, 59, 60, 400, true, &slice), PST_OK);
+    assert_int_equal(log_fixture_read(fixture.log, 59, 60, 400, &slice), PST_OK);
     segment_unref(slice.segment);
     log_fixture_free(&fixture);
 }

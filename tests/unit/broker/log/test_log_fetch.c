@@ -57,8 +57,11 @@ static void read_at(struct log_fixture *fixture, int64_t offset, uint32_t length
                               .length_max = length_max,
                               .first_whole = true,
                               .names_aborted = true};
+    enum pst_status status;
 
-    assert_int_equal(log_fetch(fixture->log, &fetch), PST_OK);
+    while ((status = log_fetch(fixture->log, &fetch)) == PST_AGAIN)
+        log_read_warm(fixture->log, offset, fetch.end_offset);
+    assert_int_equal(status, PST_OK);
     for (unsigned i = 0; i < fetch.aborted_count; i++)
         assert_int_equal(fetch.aborted[i].first_offset, offset + 2 * (int64_t)i);
     *ret_length = fetch.slice.length_bytes;

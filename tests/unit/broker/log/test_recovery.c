@@ -273,11 +273,11 @@ static void damage_in_synced_data_loses_nothing_after_it(void **state)
     log_fixture_open(&fixture, false, 12);
     assert_int_equal(log_offsets(fixture.log).end, 18);
     log_read_warm(fixture.log, 6, 18);
-    assert_int_equal(log_read(fixture.log, 6, 18, 1u << 20, true, &slice), PST_OK);
+    assert_int_equal(log_fixture_read(fixture.log, 6, 18, 1u << 20, &slice), PST_OK);
     assert_true(slice.length_bytes > 0);
     segment_unref(slice.segment);
     log_read_warm(fixture.log, 0, 18);
-    assert_int_equal(log_read(fixture.log, 0, 18, 1u << 20, true, &slice), PST_CORRUPT);
+    assert_int_equal(log_fixture_read(fixture.log, 0, 18, 1u << 20, &slice), PST_CORRUPT);
     assert_false(log_is_offline(fixture.log));
     log_fixture_free(&fixture);
 }

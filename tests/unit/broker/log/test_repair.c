@@ -168,7 +168,7 @@ static void a_failed_read_requests_a_check(void **state)
     (void)state;
     assert_false(log_take_damage_report(fixture.log, &damage_report));
     overwrite(5, 0, 0, 4096);
-    assert_int_equal(log_read(fixture.log, 6 * RECORDS, BATCHES * RECORDS, 1 << 20, true, &slice),
+    assert_int_equal(log_fixture_read(fixture.log, 6 * RECORDS, BATCHES * RECORDS, 1 << 20, &slice),
                      PST_CORRUPT);
     assert_true(log_take_damage_report(fixture.log, &damage_report));
     gap = repair_at(damage_report.offset);
@@ -256,7 +256,7 @@ static void a_compacted_copy_may_lack_the_batch(void **state)
     log_repair_free(repair);
     assert_int_equal(log_size_bytes(fixture.log), (BATCHES - 1) * batch_bytes);
     log_read_warm(fixture.log, 50 * RECORDS, BATCHES * RECORDS);
-    assert_int_equal(log_read(fixture.log, 50 * RECORDS, BATCHES * RECORDS, 1 << 20, true, &slice), PST_OK);
+    assert_int_equal(log_fixture_read(fixture.log, 50 * RECORDS, BATCHES * RECORDS, 1 << 20, &slice), PST_OK);
     assert_int_equal(slice.position_bytes, 49 * batch_bytes);
     segment_unref(slice.segment);
 }

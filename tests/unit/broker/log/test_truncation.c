@@ -49,7 +49,7 @@ static void what_a_consumer_holds_outlives_a_truncation(void **state)
     log_fixture_open(&fixture, true, 0);
     fill(&fixture, 10);
     log_set_high_watermark(fixture.log, 14);
-    assert_int_equal(log_read(fixture.log, 0, 14, 1u << 20, true, &slice), PST_OK);
+    assert_int_equal(log_fixture_read(fixture.log, 0, 14, 1u << 20, &slice), PST_OK);
     before = bytes_of_slice(&slice);
     /* on a full disk nothing changes */
     failing.pwritev_errno = ENOSPC;
@@ -184,7 +184,7 @@ static struct log_slice fill_for_faults(struct log_fixture *fixture, struct file
     assert_int_equal(log_flush(fixture->log), PST_OK);
     workers_drain(fixture->workers);
     log_read_warm(fixture->log, 0, 1);
-    assert_int_equal(log_read(fixture->log, 0, log_offsets(fixture->log).end, 1u << 20, true, &slice),
+    assert_int_equal(log_fixture_read(fixture->log, 0, log_offsets(fixture->log).end, 1u << 20, &slice),
                      PST_OK);
     return slice;
 }

@@ -433,7 +433,7 @@ static void a_slice_in_flight_keeps_the_old_segment(void **state)
     put(&fixture, "a=1 b=1");
     put(&fixture, "a=2 b=2");
     roll(&fixture);
-    assert_int_equal(log_read(fixture.log, 0, 4, sizeof before, true, &slice), PST_OK);
+    assert_int_equal(log_fixture_read(fixture.log, 0, 4, sizeof before, &slice), PST_OK);
     assert_int_equal(pread(slice.fd, before, slice.length_bytes, slice.position_bytes), slice.length_bytes);
     compact(&fixture);
     expect(&fixture, "2:a=2 3:b=2 ");
