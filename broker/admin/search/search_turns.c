@@ -3,19 +3,53 @@
 #include "common/os/clock.h"
 
 #include <pthread.h>
+#include <sched.h>
+#include <stdbool.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
-#define WAIT_US_MAX 999999
+#define WAIT_US_MAX   999999
+#define TIME_SLICE_NS 100000000 /* the longest that Linux allows */
+
+/* The first version of the kernel's struct sched_attr, which Debian 12's C library does not declare. */
+struct scheduling {
+    uint32_t size;
+    uint32_t policy;
+    uint64_t flags;
+    int32_t nice;
+    uint32_t priority;
+    uint64_t runtime_ns;
+    uint64_t deadline_ns;
+    uint64_t period_ns;
+};
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t turn_ended = PTHREAD_COND_INITIALIZER;
 static uint64_t requested; /* turns since startup; protected by `lock` */
 static uint64_t ended;
 
+/* From Linux 6.12 on, a thread that wakes up preempts one with a longer time slice. An event loop therefore
+ * need not wait for a search on its CPU. A lower priority would instead starve a search that holds a lock. */
+static void lengthen_time_slice(void)
+{
+    static _Thread_local bool is_done;
+    struct scheduling scheduling = {0};
+
+    if (is_done)
+        return;
+    is_done = true;
+    if (syscall(SYS_sched_getattr, 0, &scheduling, sizeof scheduling, 0) != 0 ||
+        scheduling.policy != SCHED_OTHER)
+        return;
+    scheduling.runtime_ns = TIME_SLICE_NS;
+    (void)syscall(SYS_sched_setattr, 0, &scheduling, 0);
+}
+
 int64_t search_turn_begin(void)
 {
     uint64_t ticket;
 
+    lengthen_time_slice();
     pthread_mutex_lock(&lock);
     ticket = requested++;
     while (ticket >= ended + SEARCH_TURNS)
