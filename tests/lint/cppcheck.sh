@@ -5,7 +5,7 @@ command -v cppcheck >/dev/null || { echo "cppcheck is not installed: run conf/de
 generated=$1
 check() {
     xargs cppcheck --quiet --std=c11 -j 2 -I. -I"$generated" -D_GNU_SOURCE -D__x86_64__ -DPENSTOCK_VERSION='"x"' \
-        -D'__typeof__(x)=auto' --enable=warning,portability --inline-suppr --error-exitcode=1 \
+        -D'__typeof__(x)=any_type' --enable=warning,portability --inline-suppr --error-exitcode=1 \
         --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective --suppress='*:*/gen/*' \
         --suppress=nullPointerArithmeticRedundantCheck "$@"
 }
