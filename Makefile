@@ -290,7 +290,7 @@ KILLS   ?= 200
 CRASHES ?= 1000000
 soak: all unit-bins ## run the randomized tests for an hour: KILLS=200 kills under load, CRASHES=1000000 simulated log crashes, other simulations in proportion
 	PENSTOCK_KILLS=$(KILLS) PENSTOCK_STOPS=$(KILLS) PENSTOCK_CRASHES=$(CRASHES) tests/run --jobs $(JOBS) --timeout 86400 --build $(BUILD) \
-	    test_kill test_stop sim/
+	    test_kill test_stop test_share_state sim/
 
 bench: all ## benchmark Penstock and Apache Kafka, and update tests/bench/README.md (15 minutes; needs an idle machine)
 	tests/bench/run --build $(BUILD) --record

@@ -12,7 +12,7 @@
 #include "broker/request/refusals.h"
 #include "broker/request/session.h"
 #include "broker/security/audit.h"
-#include "broker/share/share_request.h"
+#include "broker/share/share_connection.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -342,8 +342,10 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
         header.api_version >= oldest_served_version(row) && header.api_version <= row->version_max;
     if (!known_version && row->key != API_API_VERSIONS)
         return refuse_version(session, row, &header);
-    if (must_wait(session, row))
+    if (must_wait(session, row)) {
+        share_connection_hurry(session->share);
         return FRAME_WAIT;
+    }
     auth = sasl_session_check_request(session, header.api_key);
     if (auth == AUTH_CLOSE)
         return refuse_frame(conn, session->open ? "the SASL session has expired" : "not authenticated",

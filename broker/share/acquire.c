@@ -376,12 +376,17 @@ static int16_t error_of_acquisition(struct acquiring *acquiring, enum pst_status
     }
 }
 
+static void note_seen_end(struct share_partition *share, const struct log_offsets *offsets)
+{
+    share->seen_end = share->group->config.read_committed ? offsets->last_stable : offsets->high_watermark;
+}
+
 /* Catches up with the log's offsets and the group's rules. */
 static void prepare_acquisition(struct share_partition *share, const struct log_offsets *offsets)
 {
     struct record_notes *notes = &share->notes;
 
-    share->seen_end = share->group->config.read_committed ? offsets->last_stable : offsets->high_watermark;
+    note_seen_end(share, offsets);
     in_flight_skip(&share->flight, share->flight.start, offsets->start - 1);
     if (share->rules_version != share->group->rules_version) {
         share->rules_version = share->group->rules_version;
@@ -452,6 +457,16 @@ int16_t share_acquire(struct share_partition *share, const struct acquisition_li
     share->has_more_work = share->may_have_records;
     share_partition_touch(share);
     return ret->record_count > 0 ? KAFKA_NONE : error;
+}
+
+void share_pass_over(struct share_partition *share)
+{
+    struct partition *source = share_partition_source(share);
+    struct log_offsets offsets;
+
+    if (source != NULL && share_source_offsets(source, &offsets))
+        note_seen_end(share, &offsets);
+    partition_unref(source);
 }
 
 int64_t share_readable_bytes(struct share_partition *share)

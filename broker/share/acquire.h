@@ -27,6 +27,9 @@ struct acquired {
  * memory, a worker reads it and wakes the share partition. Returns KAFKA_NONE, or an error and no records. */
 MUST_CHECK int16_t share_acquire(struct share_partition *share, const struct acquisition_limits *limits,
                                  struct acquired *ret);
+/* Call it instead of share_acquire if the records are left to a later request. Otherwise the watch on the log
+ * would report them again and again. */
+void share_pass_over(struct share_partition *share);
 /* Returns an estimate of the bytes that could be acquired, for MinBytes. */
 int64_t share_readable_bytes(struct share_partition *share);
 

@@ -3,6 +3,7 @@
 #include "broker/options/options.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/batch_scan.h"
+#include "broker/share/letter_topic.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 
@@ -293,10 +294,10 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
     const struct metadata_topic *target = metadata_topic_find(image, name);
     const char *prefix = shares_of(share)->settings.options->errors_deadletterqueue_topic_name_prefix;
 
+    if (name.length < strlen(prefix) || memcmp(name.at, prefix, strlen(prefix)) != 0)
+        return KAFKA_POLICY_VIOLATION;
     if (target == NULL)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (strncmp(target->name, prefix, strlen(prefix)) != 0)
-        return KAFKA_POLICY_VIOLATION;
     if (target->internal || extra_config_number(image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, name) == 0)
         return KAFKA_INVALID_CONFIG;
     if (uuid_equal(&target->id, &share->key.topic_id))
@@ -305,6 +306,24 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
                                      .partition = share->key.index % target->partition_count,
                                      .done = dead_letters_produced};
     return KAFKA_NONE;
+}
+
+/* Creates a missing target if that is allowed. Returns false if the error is not that of a creation under
+ * way, in which the topic exists a moment before it accepts dead letters. */
+static bool await_letter_topic(struct share_partition *share, int16_t error)
+{
+    struct shares *shares = shares_of(share);
+    struct str name =
+        extra_config_text(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
+
+    if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+        letter_topic_is_creatable(shares->settings.options, name))
+        letter_topic_create(shares, name);
+    else if (error != KAFKA_INVALID_CONFIG || !atomic_load(&shares->is_creating_letter_topic))
+        return false;
+    share->letter_error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    share->letter_retry_ms = shares_time_ms(shares) + LETTER_RETRY_MS;
+    return true;
 }
 
 /* Takes only spans whose state is committed, so a leader that has been replaced writes no dead letters. */
@@ -360,7 +379,8 @@ void dead_letters_send(struct share_partition *share)
     share->letter_retry_ms = 0;
     error = find_letter_target(share, &produce);
     if (error != KAFKA_NONE) {
-        note_letter_error(share, error);
+        if (!await_letter_topic(share, error))
+            note_letter_error(share, error);
         return;
     }
     letters = letter_batch_new(share);

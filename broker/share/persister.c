@@ -47,6 +47,7 @@ static bool check_state_result(struct share_partition *share)
                       "check the "
                       "leaders, in-sync replicas and disks of " SHARE_STATE_TOPIC);
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        share->group->lacks_coordinator = true;
     }
     share_partition_discard(share, error);
     return false;
@@ -57,6 +58,7 @@ static bool check_state_result(struct share_partition *share)
 static void finish_share_load(struct share_partition *share)
 {
     share->phase = SHARE_READY;
+    share->group->lacks_coordinator = false;
     share_partition_wake(share);
 }
 

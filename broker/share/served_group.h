@@ -32,6 +32,7 @@ struct served_group {
     struct record_rules records;
     uint32_t rules_version; /* rises when `records` or the isolation level changes */
     int64_t configured_ms;  /* when the settings were read */
+    bool lacks_coordinator; /* a share coordinator has failed, and no share partition has loaded since */
     struct str id;          /* any thread, while it has a reference */
     char text[];
 };

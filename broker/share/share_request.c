@@ -7,16 +7,10 @@
 
 #include <stdlib.h>
 
-/* A fetch that has acknowledgements or errors to report waits at most this long for records. Without any
- * wait, a busy member would need two requests for each batch, and a client with a lasting error would spin.
- */
+/* A fetch that has acknowledgements or errors to report, or another request behind it, waits at most this
+ * long for records. Without any wait, a busy member would need two requests for each batch, and a client with
+ * a lasting error would spin. */
 #define SHORT_WAIT_MS 50
-
-struct share_connection {
-    struct shares *shares;
-    struct mail closed;
-    struct list sessions; /* struct share_session; share thread */
-};
 
 /* ---- the end of a request ---- */
 
@@ -139,6 +133,30 @@ static void confirm_acquisition(struct share_part *part)
         await_part_write(part);
 }
 
+/* Returns true if lower priorities must wait until the part is loaded, or its records are read from disk.
+ * They do not wait again for a coordinator that has failed. */
+static bool is_part_coming(const struct share_part *part)
+{
+    const struct share_partition *share = part->share;
+
+    if (part->error != KAFKA_NONE || share->phase == SHARE_DISCARDED)
+        return false;
+    return share->phase == SHARE_READY ? share->is_warming : !share->group->lacks_coordinator;
+}
+
+static void acquire_for_part(struct share_part *part, struct acquisition_limits *limits)
+{
+    part->error = share_acquire(part->share, limits, &part->acquired);
+    if (part->error != KAFKA_NONE)
+        list_remove(&part->record_wait.link);
+    if (part->acquired.record_count == 0)
+        return;
+    confirm_acquisition(part);
+    limits->records_max -= part->acquired.record_count;
+    limits->bytes_max -= part->acquired.slice.length_bytes;
+    limits->first_whole = false;
+}
+
 /* Returns true if it has acquired records. */
 static bool acquire_for_request(struct share_request *request)
 {
@@ -148,21 +166,19 @@ static bool acquire_for_request(struct share_request *request)
                                         .bytes_max = request->bytes_max,
                                         .first_whole = true,
                                         .arena = request->arena};
+    int32_t priority_min = INT32_MIN;
 
     for (uint32_t i = 0; i < request->order_count && limits.records_max > 0; i++) {
         struct share_part *part = request->order[i];
 
-        if (!is_part_ready(part))
+        if (part->share->priority < priority_min) {
+            share_pass_over(part->share);
             continue;
-        part->error = share_acquire(part->share, &limits, &part->acquired);
-        if (part->error != KAFKA_NONE)
-            list_remove(&part->record_wait.link);
-        if (part->acquired.record_count == 0)
-            continue;
-        confirm_acquisition(part);
-        limits.records_max -= part->acquired.record_count;
-        limits.bytes_max -= part->acquired.slice.length_bytes;
-        limits.first_whole = false;
+        }
+        if (is_part_ready(part))
+            acquire_for_part(part, &limits);
+        if (is_part_coming(part))
+            priority_min = part->share->priority;
     }
     return !limits.first_whole;
 }
@@ -261,7 +277,7 @@ static void begin_share_fetch(struct share_request *request, struct share_sessio
 
 /* ---- sessions ---- */
 
-static void end_parked_request(struct share_session *session)
+void share_request_unpark(struct share_session *session)
 {
     if (session->parked != NULL)
         stop_waiting_for_records(session->parked);
@@ -345,7 +361,7 @@ static int16_t enter_share_session(struct share_request *request, struct share_s
     if (epoch != SESSION_EPOCH_OPEN && epoch != SESSION_EPOCH_CLOSE && epoch != session->epoch)
         return KAFKA_INVALID_SHARE_SESSION_EPOCH;
     if (request->is_fetch || epoch == SESSION_EPOCH_CLOSE)
-        end_parked_request(session);
+        share_request_unpark(session);
     if (request->is_fetch && epoch != SESSION_EPOCH_CLOSE)
         error = update_session_partitions(request, session);
     if (error != KAFKA_NONE) {
@@ -354,7 +370,7 @@ static int16_t enter_share_session(struct share_request *request, struct share_s
     }
     if (epoch == SESSION_EPOCH_OPEN) {
         list_remove(&session->link);
-        list_push_back(&request->connection->sessions, &session->link);
+        list_push_back(request->sessions, &session->link);
     }
     session->epoch = epoch == INT32_MAX ? 1 : epoch + 1;
     *ret = session;
@@ -426,34 +442,8 @@ void share_request_submit(struct shares *shares, struct share_request *request)
     request->done(request);
 }
 
-/* ---- connections ---- */
-
-static void share_connection_closed(struct mail *mail)
+void share_request_hurry(struct share_session *session)
 {
-    struct share_connection *connection = CONTAINER_OF(mail, struct share_connection, closed);
-
-    while (!list_is_empty(&connection->sessions)) {
-        struct share_session *session = CONTAINER_OF(connection->sessions.next, struct share_session, link);
-
-        end_parked_request(session);
-        share_session_close(session);
-    }
-    free(connection);
-}
-
-struct share_connection *share_connection_new(struct shares *shares)
-{
-    struct share_connection *connection = malloc(sizeof *connection);
-
-    if (connection == NULL)
-        return NULL;
-    *connection = (struct share_connection){.shares = shares, .closed.deliver = share_connection_closed};
-    list_init(&connection->sessions);
-    return connection;
-}
-
-void share_connection_close(struct share_connection *connection)
-{
-    if (connection != NULL)
-        shares_post_result(connection->shares, &connection->closed);
+    if (session->parked != NULL)
+        limit_share_wait(session->parked, SHORT_WAIT_MS);
 }

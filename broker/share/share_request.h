@@ -11,15 +11,6 @@
 struct share_request;
 struct share_session;
 
-/* The sessions that one connection has opened. */
-struct share_connection;
-
-/* Returns NULL if out of memory. Any thread. */
-struct share_connection *share_connection_new(struct shares *shares);
-/* Closes the sessions after the requests submitted so far, and frees the connection. Call it on the thread
- * that has submitted them. Accepts NULL. */
-void share_connection_close(struct share_connection *connection);
-
 /* One partition of a request. */
 struct share_part {
     struct partition_key key;
@@ -43,7 +34,7 @@ struct share_part {
  * the share thread. */
 struct share_request {
     struct arena *arena;
-    struct share_connection *connection; /* needed to open a session */
+    struct list *sessions; /* those of its connection (share_connection.h); needed to open a session */
     bool is_fetch;
     struct str group_id;
     struct str member_id;
@@ -82,5 +73,9 @@ struct share_request {
 /* `done` runs on the share thread or, while the broker stops, on any thread and possibly at once. Any thread.
  */
 void share_request_submit(struct shares *shares, struct share_request *request);
+
+/* These end the wait of the session's parked request, if there is one: now, or soon. Share thread. */
+void share_request_unpark(struct share_session *session);
+void share_request_hurry(struct share_session *session);
 
 #endif

@@ -3,6 +3,7 @@
 #include "broker/options/options.h"
 #include "broker/request/change_log.h"
 #include "broker/request/lookup.h"
+#include "broker/share/letter_topic.h"
 #include "protocol/error_codes.h"
 
 #define REASON_BYTES_MAX 4096
@@ -269,6 +270,9 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
                          "Invalid value %.*s for configuration errors.deadletterqueue.topic.name: "
                          "The name must begin with %s (errors.deadletterqueue.topic.name.prefix)",
                          STR_FORMAT(topic), prefix));
+    if (letter_topic_is_creatable(changes->call->env->options, topic) &&
+        metadata_topic_find(changes->image, topic) == NULL)
+        return true;
     return extra_config_number(changes->image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, topic) != 0 ||
            refuse_extras(
                change->resource, KAFKA_INVALID_CONFIG,

@@ -4,6 +4,7 @@
 #include "broker/request/handlers.h"
 #include "broker/request/leader_hints.h"
 #include "broker/request/session.h"
+#include "broker/share/share_connection.h"
 #include "broker/share/share_request.h"
 #include "broker/share/state_table.h"
 #include "protocol/error_codes.h"
@@ -323,7 +324,7 @@ void api_handle_share_fetch(struct call *call)
         call_fail(call, "out of memory");
         return;
     }
-    share->request.connection = session->share;
+    share->request.sessions = &session->share->sessions;
     set_share_fetch_limits(call, body, &share->request);
     share_request_submit(call->env->shares, &share->request);
 }

@@ -3,7 +3,7 @@
 #include "broker/group/core/group_config.h"
 #include "broker/group/share/share.h"
 #include "broker/group/share/simple_assignor.h"
-#include "broker/metadata/image/image.h"
+#include "broker/metadata/extra_configs.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -69,11 +69,44 @@ static bool is_topic_initialized(const struct share_group *share, const struct m
     return true;
 }
 
+static int64_t priority_of_topic(const struct metadata_image *image, const struct metadata_topic *topic)
+{
+    return extra_config_number(image, EXTRA_TOPIC_SHARE_PRIORITY, metadata_topic_name(topic));
+}
+
+/* The topics above this priority are preferred. A leader can serve them first only to a member that has them,
+ * so every subscriber gets all their partitions. */
+static int64_t lowest_priority(const struct metadata_image *image, const struct metadata_topic **topics,
+                               uint32_t count)
+{
+    int64_t lowest = INT64_MAX;
+
+    for (uint32_t i = 0; i < count; i++) {
+        int64_t priority = priority_of_topic(image, topics[i]);
+
+        lowest = priority < lowest ? priority : lowest;
+    }
+    return lowest;
+}
+
+/* Without preferred topics it is Kafka's hash. */
+static uint64_t hash_share_topics(const struct metadata_image *image, const struct metadata_topic **topics,
+                                  uint32_t count)
+{
+    uint64_t hash = topic_hash_all(image, topics, count);
+    int64_t lowest = lowest_priority(image, topics, count);
+
+    for (uint32_t i = 0; i < count; i++)
+        if (priority_of_topic(image, topics[i]) > lowest)
+            hash = hash * 31 + i + 1;
+    return hash;
+}
+
 void share_update_epoch(struct shard *shard, struct share_group *share, bool changed)
 {
     uint32_t count;
     const struct metadata_topic **topics = share_subscribed_topics(shard, share, &count);
-    uint64_t hash = topic_hash_all(shard->image, topics, count);
+    uint64_t hash = hash_share_topics(shard->image, topics, count);
 
     /* Kafka initializes partitions without a new epoch, so a loaded assignment may lack some. */
     changed |= share->hashed_offset < 0;
@@ -99,10 +132,12 @@ static bool list_assignable(struct shard *shard, const struct share_group *share
     const struct metadata_topic **topics = share_subscribed_topics(shard, share, &count);
     const struct metadata_topic *topic = NULL;
     struct str *names = arena_array(shard->scratch, count, sizeof *names);
+    bool *is_preferred = arena_array(shard->scratch, count, sizeof *is_preferred);
+    int64_t lowest = lowest_priority(shard->image, topics, count);
 
     ret->partitions.items = arena_array(shard->scratch, all->count, sizeof *all->items);
     ret->topic_names = names;
-    if (topics == NULL || names == NULL || ret->partitions.items == NULL)
+    if (topics == NULL || names == NULL || is_preferred == NULL || ret->partitions.items == NULL)
         return false;
     for (size_t i = 0; i < all->count && count > 0; i++) {
         if (i == 0 || !uuid_equal(&all->items[i].topic_id, &all->items[i - 1].topic_id)) {
@@ -110,6 +145,10 @@ static bool list_assignable(struct shard *shard, const struct share_group *share
             if (topic != NULL && bsearch(&topic, topics, count, sizeof(const struct metadata_topic *),
                                          compare_share_topics) == NULL)
                 topic = NULL;
+            if (topic != NULL && priority_of_topic(shard->image, topic) > lowest) {
+                is_preferred[named] = true;
+                ret->is_preferred = is_preferred;
+            }
             if (topic != NULL)
                 names[named++] = metadata_topic_name(topic);
         }

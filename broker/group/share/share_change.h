@@ -6,7 +6,8 @@
  *
  * So after a crash the group knows every partition that may have state. A group has one change at a time.
  * Each change bumps the group epoch, which becomes the state epoch, so the share coordinators reject a late
- * initialization that an earlier change or an earlier group coordinator has sent.
+ * initialization that an earlier change or an earlier group coordinator has sent. A new group begins above
+ * the epochs of a deleted one, so they reject that group's late writes too.
  *
  * Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_GROUP_SHARE_SHARE_CHANGE_H

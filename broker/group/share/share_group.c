@@ -4,7 +4,14 @@
 
 #include <stdlib.h>
 
-#define EPOCH_OF_NEW_GROUP 1 /* as in Kafka, where a member with epoch 0 is one that joins */
+#define FIRST_EPOCH_MAX (1 << 30) /* which leaves as many epochs to every group */
+
+/* The group epoch becomes the state epoch, so a group must not repeat the epochs of a deleted one of the same
+ * name. Each epoch takes a record, so the end of the log is above all of them. 0 is a joining member's. */
+static int32_t first_share_epoch(const struct shard *shard)
+{
+    return 1 + (int32_t)(shard->end_offset % FIRST_EPOCH_MAX);
+}
 
 struct share_group *share_group_new(struct shard *shard, struct group *group)
 {
@@ -18,7 +25,7 @@ struct share_group *share_group_new(struct shard *shard, struct group *group)
         return NULL;
     }
     share->group = group;
-    share->epoch = share->assignment_epoch = EPOCH_OF_NEW_GROUP;
+    share->epoch = share->assignment_epoch = first_share_epoch(shard);
     share->hashed_offset = -1;
     list_init(&share->members);
     return share;

@@ -34,18 +34,23 @@ static bool wants_partition(const struct division *division, const struct sharer
                        : sharer->held < division->quota;
 }
 
+static void grant_partition(struct division *division, struct simple_member *member, size_t index)
+{
+    const struct grant grant = {member, &division->partitions.items[index]};
+
+    member->result.count++;
+    buf_append(division->grants, &grant, sizeof grant);
+}
+
 static void offer_partition(struct division *division, struct sharer *sharer, size_t index)
 {
-    const struct grant grant = {sharer->member, &division->partitions.items[index]};
-
     if (division->holders[index] == division->sharing || (sharer->held > 0 && sharer->last == index))
         return;
     if (sharer->held++ == division->quota)
         division->extra--;
     sharer->last = index;
-    sharer->member->result.count++;
     division->holders[index]++;
-    buf_append(division->grants, &grant, sizeof grant);
+    grant_partition(division, sharer->member, index);
 }
 
 /* Returns the index of the first partition that does not sort before `item`. */
@@ -111,6 +116,18 @@ static void divide_partitions(struct division *division)
     hand_out_rest(division, true);
 }
 
+/* Returns false, and grants nothing, if that takes more than *grants_left. */
+static bool grant_to_all_sharers(struct division *division, size_t *grants_left)
+{
+    if (division->sharer_count * division->partitions.count > *grants_left)
+        return false;
+    *grants_left -= division->sharer_count * division->partitions.count;
+    for (size_t i = 0; i < division->sharer_count; i++)
+        for (size_t k = 0; k < division->partitions.count; k++)
+            grant_partition(division, division->sharers[i].member, k);
+    return true;
+}
+
 static bool have_same_subscription(const struct simple_group *group)
 {
     for (uint32_t i = 1; i < group->member_count; i++)
@@ -123,7 +140,8 @@ static void divide_topics(const struct simple_group *group, struct division *div
 {
     const struct partition_set *all = &group->partitions;
     const struct str *name = group->topic_names;
-    bool together = have_same_subscription(group);
+    bool together = group->is_preferred == NULL && have_same_subscription(group);
+    size_t grants_left = PREFERRED_GRANTS_MAX;
 
     for (size_t from = 0, to = 0; from < all->count; from = to, name++) {
         while (to < all->count &&
@@ -134,7 +152,9 @@ static void divide_topics(const struct simple_group *group, struct division *div
         for (uint32_t i = 0; i < group->member_count; i++)
             if (name_set_has(group->members[i].topics, *name))
                 division->sharers[division->sharer_count++] = (struct sharer){.member = &group->members[i]};
-        divide_partitions(division);
+        if (group->is_preferred == NULL || !group->is_preferred[name - group->topic_names] ||
+            !grant_to_all_sharers(division, &grants_left))
+            divide_partitions(division);
         division->holders += to - from;
     }
 }

@@ -123,6 +123,19 @@ def a_member_that_disconnects_during_a_fetch_keeps_nothing() -> None:
     assert [(one.record.offset, one.count) for one in other.take()] == [(1, 1)]
 
 
+def a_member_that_disconnects_with_pipelined_requests_keeps_nothing() -> None:
+    queue = Queue(broker, "pipelined")
+    queue.add(2)
+    gone, other = queue.member("gone"), queue.member("other")
+    assert len(gone.take()) == 2
+    park(gone)
+    park(gone, topics=[{"topicId": queue.partition[0], "partitions": [{"acknowledgementBatches": [{"acknowledgeTypes": [ACCEPT]}]}]}])
+    park(gone)
+    park(gone)
+    gone.client.socket.shutdown(socket.SHUT_WR)
+    assert offsets(other.take()) == [1], "the acknowledgement in the pipeline counts"
+
+
 def partitions_take_turns_within_the_byte_limit() -> None:
     queue = Queue(broker, "turns", partitions=3)
     for partition in range(3):
@@ -316,7 +329,8 @@ def sessions_are_limited() -> None:
 broker = Broker(settings=SETTINGS + ["log.cleaner.backoff.ms=20", "transaction.state.log.num.partitions=1"]).start()
 run(the_thread_starts_with_the_first_use, each_record_goes_to_one_member, bad_requests_change_nothing,
     a_bad_partition_does_not_fail_the_others, a_waiting_fetch_ends_with_records,
-    a_member_that_disconnects_during_a_fetch_keeps_nothing, partitions_take_turns_within_the_byte_limit,
+    a_member_that_disconnects_during_a_fetch_keeps_nothing, a_member_that_disconnects_with_pipelined_requests_keeps_nothing,
+    partitions_take_turns_within_the_byte_limit,
     a_lock_runs_out_unless_it_is_renewed, a_failing_record_is_isolated_and_then_archived, one_held_record_stops_a_full_window,
     a_huge_batch_comes_in_parts, a_slow_reader_delays_no_other_member, transactions_follow_the_isolation_level,
     deleted_and_compacted_offsets_are_passed_over, the_first_start_offset_is_stored_at_once,

@@ -8,7 +8,7 @@ from typing import Any
 from faults import FaultyBroker
 from messages import ask
 from penstock import ROOT, Broker, Client, Closed, batch, run, wait_for
-from share_client import COORDINATOR_ERRORS, GROUP, Member, alter, offsets, state, topic_id
+from share_client import COORDINATOR_ERRORS, GROUP, TOPIC, Member, alter, offsets, state, topic_id
 
 SETTINGS = ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=2", "share.coordinator.write.timeout.ms=60000"]
 LEFT_OUT = "throttleTimeMs", "errorMessage", "acknowledgeErrorMessage", "leaderEpoch"
@@ -133,6 +133,35 @@ def a_reset_moves_a_session_that_is_still_open() -> None:
     assert offsets(member.take()) == [6, 7, 8, 9]
 
 
+def a_late_write_of_a_deleted_group_is_fenced() -> None:
+    """The coordinator has loaded the new state from its log, and the leader has read it."""
+    client = broker.client(120)
+    partition = topic_id(client, "kept"), 0
+    assert reset(client, "twice", "kept", 0) == 0
+    old = state(client, "ReadShareGroupState", "twice", partition, leaderEpoch=0)["stateEpoch"]
+    assert delete_group(client, "twice") == 0 and reset(client, "twice", "kept", 0) == 0
+    client = broker.restart().client(120)
+    assert state(client, "ReadShareGroupState", "twice", partition, leaderEpoch=0)["stateEpoch"] > old, "Kafka fences only lower epochs"
+    assert state(client, "WriteShareGroupState", "twice", partition, stateEpoch=old, startOffset=9)["errorCode"] == 124
+
+
+def every_member_gets_all_partitions_of_a_higher_priority() -> None:
+    def assigned(member: str) -> list[int]:
+        response = served(client, "ShareGroupHeartbeat", 1, {"groupId": "ranks", "memberId": member, "subscribedTopicNames": ["high", "low"]})
+        counts = {topic["topicId"]: len(topic["partitions"]) for topic in response["assignment"]["topicPartitions"]}
+        return [counts.get(id, 0) for id in ids]
+
+    client = broker.client(120)
+    assert client.create_topic("high", 4)[0] == client.create_topic("low", 2)[0] == 0
+    assert alter(client, GROUP, "ranks", {"share.assignment.interval.ms": 0}) == 0
+    ids = [topic_id(client, name) for name in ("high", "low")]
+    wait_for(lambda: [sum(assigned(member)) for member in "ab"] == [3, 3], "an even assignment", 60)
+    assert alter(client, TOPIC, "high", {"penstock.share.priority": 1}) == 0
+    assert assigned("a") == assigned("b") == [4, 1]
+    assert alter(client, TOPIC, "low", {"penstock.share.priority": 2}) == 0
+    assert assigned("a") == assigned("b") == [2, 2]
+
+
 def a_deletion_that_is_interrupted_at_any_step_can_be_repeated() -> None:
     faulty = FaultyBroker("faulty", [*SETTINGS, "penstock.log.map.landing.enable=false"]).start()
     client = faulty.client(120)
@@ -153,5 +182,6 @@ def a_deletion_that_is_interrupted_at_any_step_can_be_repeated() -> None:
 
 broker = Broker(settings=SETTINGS).start()
 run(responses_match_apache_kafka, members_and_resets_survive_a_kill, a_reset_moves_a_session_that_is_still_open,
+    a_late_write_of_a_deleted_group_is_fenced, every_member_gets_all_partitions_of_a_higher_priority,
     a_deletion_that_is_interrupted_at_any_step_can_be_repeated)
 broker.stop()

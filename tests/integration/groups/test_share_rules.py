@@ -5,14 +5,16 @@ import os
 import subprocess
 import time
 
-from http_api import HttpBroker
 from messages import ask
 from metrics import scrape
 from penstock import BUILD, batch, run, wait_for
-from share_client import (ACCEPT, ARCHIVING, REJECT, RELEASE, SETTINGS, TOPIC, Member, Queue, Record, acks_of, alter, initialize,
+from relaying import HOUR, RelayBroker
+from share_client import (ACCEPT, ARCHIVING, GROUP, REJECT, RELEASE, SETTINGS, TOPIC, Member, Queue, Record, acks_of, alter, initialize,
                           offsets, read_records, records_batch, topic_id)
 
 TARGET, COPY, CONSENT = ("errors.deadletterqueue." + name for name in ("topic.name", "copy.record.enable", "group.enable"))
+BROKER = 4
+UNKNOWN_TOPIC, INVALID_CONFIG = 3, 40
 
 
 def with_dead_letters(name: str, settings: dict[str, object], configs: tuple[tuple[str, str], ...] = ()) -> Queue:
@@ -74,6 +76,25 @@ def records_wait_while_their_target_is_unusable() -> None:
     assert queue.client.delete_topic("dlq.stuck") == 0 and member.ack((100, 198, REJECT)) == 0
     queue.configure({TARGET: None})
     wait_for(lambda: queue.stored() == (199, []), "the records to be archived without a target", 60)
+
+
+def a_missing_target_is_created_if_the_broker_allows_it() -> None:
+    client, option = broker.client(120), "errors.deadletterqueue.auto.create.topics.enable"
+    assert client.create_topic("dlq.closed")[0] == 0 and alter(client, GROUP, "made", {TARGET: "dlq.made"}) == INVALID_CONFIG
+    assert alter(client, BROKER, "", {option: "true"}) == 0
+    assert [alter(client, GROUP, "made", {TARGET: name}) for name in ("dlq.closed", "elsewhere")] == [INVALID_CONFIG] * 2
+    queue = Queue(broker, "made", {TARGET: "dlq.made"})
+    queue.add(3)
+    member = queue.member()
+    assert len(member.take()) == 3
+    for offset in (0, 1):
+        assert member.ack((offset, offset, REJECT)) == 0
+        wait_for(lambda offset=offset: queue.stored()[0] == offset + 1, "the record to be archived", 60)
+        assert [int(one.headers["__dlq.errors.offset"]) for one in dead_letters(queue, 1)] == [offset]
+        assert client.delete_topic("dlq.made") == 0
+    assert alter(client, BROKER, "", {option: None}) == 0 and member.ack((2, 2, REJECT)) == 0
+    wait_for(lambda: gauge(queue, "dead_letters_failing_partitions") == 1, "the dead letter to wait", 60)
+    assert client.fetch("dlq.made", 0)[0] == UNKNOWN_TOPIC
 
 
 def dead_letters_fit_a_small_target_and_outlive_their_records() -> None:
@@ -169,6 +190,22 @@ def expired_records_are_not_delivered() -> None:
     assert offsets(queue.member().take()) == [1]
 
 
+def a_clock_that_jumps_moves_only_the_expiry() -> None:
+    queue = Queue(broker, "jumps", {"penstock.share.expiry.enable": "true", "penstock.share.retry.backoff.ms": "600000"})
+    queue.add(2)
+    queue.add_records([(None, b"v", {"penstock-ttl-ms": b"%d" % ttl}) for ttl in (HOUR // 2, 2 * HOUR)])
+    holder, other = queue.member("holder"), queue.member("other")
+    assert offsets(holder.take(most=2, strict=True)) == [0, 1] and holder.ack((1, 1, RELEASE)) == 0
+    broker.shift_clock(HOUR)
+    assert offsets(other.take()) == [3], "the lock and the back-off go on"
+    queue.configure({"penstock.share.retry.backoff.ms": "20"})
+    assert other.ack((3, 3, RELEASE)) == 0
+    broker.shift_clock(-HOUR)
+    assert offsets(other.take()) == [3], "the back-off is not longer, and the expired record does not return"
+    broker.shift_clock(0)
+    assert holder.ack((0, 0, ACCEPT)) == 0
+
+
 def a_key_has_one_record_in_delivery() -> None:
     queue = Queue(broker, "ordered", {"penstock.share.order": "key"})
     queue.add_records([(key, b"v", {}) for key in (b"x", b"y", b"x", None, None)])
@@ -192,17 +229,17 @@ def higher_priority_comes_first() -> None:
         assert client.create_topic(name, 1, [("penstock.share.priority", str(priority))] if priority else [])[0] == 0
         partitions[topic_id(client, name), 0] = name
         initialize(client, "priority", (topic_id(client, name), 0))
-    member = Member(broker.client(120), "priority", list(partitions))
-    member.fetch()
-    wait_for(lambda: sum('acquired_records{group="priority"' in name for name in scrape(broker)) == 3, "the partitions to load", 60)
-    for name in partitions.values():
         assert client.produce(name, batch([b"v"] * 3))[0] == 0
-    order = [partitions[member.take(most=1, strict=True)[0].partition] for _ in range(9)]
-    assert order == ["high"] * 3 + ["normal"] * 3 + ["low"] * 3, order
+    low, *others = partitions
+    member = Member(broker.client(120), "priority", [low])
+    assert len(member.take(most=1, strict=True)) == 1
+    order = [partitions[member.take(acks=dict.fromkeys(others, []), most=1, strict=True)[0].partition] for _ in range(8)]
+    assert order == ["high"] * 3 + ["normal"] * 3 + ["low"] * 2, "the low topic waits until the others are loaded: %s" % order
 
 
-broker = HttpBroker(settings=[*SETTINGS, "offsets.topic.num.partitions=1"]).start()
+broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1"]).start()
 run(rejected_and_exhausted_records_become_dead_letters, records_wait_while_their_target_is_unusable,
+    a_missing_target_is_created_if_the_broker_allows_it, a_clock_that_jumps_moves_only_the_expiry,
     dead_letters_fit_a_small_target_and_outlive_their_records, a_record_older_than_the_ttl_of_its_topic_still_becomes_a_dead_letter,
     redrive_sends_dead_letters_back_once,
     a_released_record_waits_for_its_back_off, the_filter_selects_by_header,

@@ -224,5 +224,20 @@ def an_old_copy_of_the_topic_hides_no_new_record() -> None:
     broker.stop()
 
 
+def a_torn_state_falls_back_to_the_write_before() -> None:
+    broker = Broker("torn", ONE_SHARD).start()
+    queue = Queue(broker, "torn")
+    queue.add(4)
+    member = queue.member()
+    assert len(member.take()) == 4 and member.ack((0, 0, ACCEPT)) == 0 and member.ack((2, 2, ACCEPT)) == 0
+    size = len(queue.client.fetch(STATE_TOPIC, 0)[2])
+    broker.kill()
+    os.truncate(os.path.join(broker.dir, STATE_TOPIC + "-0", "%020d.log" % 0), size - 5)
+    broker.start()
+    assert offsets(queue.member().take()) == [1, 2, 3]
+    broker.stop()
+
+
 run(kafkas_records_load_and_ours_equal_them, epochs_fence_and_pruning_keeps_the_state, nothing_acknowledged_returns_after_kill_9,
-    a_dead_letter_survives_a_kill_at_each_step, an_acknowledgement_fails_if_it_cannot_be_stored, an_old_copy_of_the_topic_hides_no_new_record)
+    a_dead_letter_survives_a_kill_at_each_step, an_acknowledgement_fails_if_it_cannot_be_stored, an_old_copy_of_the_topic_hides_no_new_record,
+    a_torn_state_falls_back_to_the_write_before)

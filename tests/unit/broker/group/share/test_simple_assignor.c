@@ -22,7 +22,8 @@ struct trial {
 static void begin_trial(struct trial *trial, int32_t of_a, int32_t of_b)
 {
     *trial = (struct trial){.arena = arena_new(1 << 24)};
-    trial->group = (struct simple_group){{trial->partitions, 0}, names, trial->members, 0};
+    trial->group = (struct simple_group){
+        .partitions.items = trial->partitions, .topic_names = names, .members = trial->members};
     for (int32_t i = 0; i < of_a + of_b; i++)
         trial->partitions[trial->group.partitions.count++] =
             (struct owned_partition){{{i < of_a ? 1 : 2}}, i < of_a ? i : i - of_a, 0};
@@ -120,12 +121,47 @@ static void each_topic_goes_to_its_subscribers(void **state)
     }
 }
 
+static void a_preferred_topic_goes_to_all_its_subscribers(void **state)
+{
+    static const bool is_preferred[] = {true, false};
+    struct trial trial;
+
+    (void)state;
+    begin_trial(&trial, 5, 3);
+    trial.group.is_preferred = is_preferred;
+    trial.members[2].topics = &only_b;
+    assign_to(&trial, 3);
+    assert_balanced(&trial, 5, 3, 1);
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(trial.members[i].result.count, i < 2 ? 6 : 1);
+    arena_free(trial.arena);
+}
+
+static void a_huge_preferred_topic_is_divided(void **state)
+{
+    static const bool is_preferred[] = {true};
+    static struct owned_partition partitions[PREFERRED_GRANTS_MAX / 10];
+    struct trial trial;
+
+    (void)state;
+    begin_trial(&trial, 0, 0);
+    trial.group.is_preferred = is_preferred;
+    trial.group.partitions = (struct partition_set){partitions, PREFERRED_GRANTS_MAX / 10};
+    for (int32_t i = 0; i < PREFERRED_GRANTS_MAX / 10; i++)
+        partitions[i].partition = i;
+    assign_to(&trial, 20);
+    assert_int_equal(trial.members[0].result.count, PREFERRED_GRANTS_MAX / 10 / 20);
+    arena_free(trial.arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_group_size_is_balanced_and_stable),
         cmocka_unit_test(a_new_member_takes_only_its_share),
         cmocka_unit_test(each_topic_goes_to_its_subscribers),
+        cmocka_unit_test(a_preferred_topic_goes_to_all_its_subscribers),
+        cmocka_unit_test(a_huge_preferred_topic_is_divided),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
