@@ -167,6 +167,24 @@ enum setting_unit units_of_setting(const char *key)
     return UNIT_NONE;
 }
 
+/* A share group's back-off is a list, in which plain numbers and durations may be mixed. */
+static const char *convert_duration_list(struct str list, char text[UNITS_TEXT_BYTES])
+{
+    size_t length = 0;
+    struct str item;
+    int64_t ms;
+
+    while (str_next_item(&list, &item)) {
+        if (!str_parse_i64(item, &ms) && !units_parse_duration(item, &ms))
+            return NULL;
+        length += (size_t)snprintf(text + length, UNITS_TEXT_BYTES - length, "%s%" PRId64,
+                                   length > 0 ? "," : "", ms);
+        if (length >= UNITS_TEXT_BYTES)
+            return NULL;
+    }
+    return text;
+}
+
 const char *units_convert_setting(const char *key, const char *value, char text[UNITS_TEXT_BYTES])
 {
     static const int64_t divisors[] = {[UNIT_MS] = 1,
@@ -179,8 +197,10 @@ const char *units_convert_setting(const char *key, const char *value, char text[
 
     /* The broker or the library checks words and plain numbers, such as -1 and 1.0E7. */
     if (unit == UNIT_NONE || !has_digit_at(str_of(value), 0) ||
-        value[strspn(value, "0123456789+-.eE \t")] == '\0')
+        value[strspn(value, "0123456789+-.,eE \t")] == '\0')
         return value;
+    if (strcmp(key, "penstock.share.retry.backoff.ms") == 0)
+        return convert_duration_list(str_of(value), text);
     if (!(unit == UNIT_BYTES ? units_parse_size : units_parse_duration)(str_of(value), &number) ||
         number % divisors[unit] != 0)
         return NULL;

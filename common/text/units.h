@@ -8,7 +8,7 @@
 #define UNITS_DURATION_FORMS "a duration such as 500ms, 30s, 5m, 1h30m, 7d or 2w"
 #define UNITS_SIZE_FORMS     "a size such as 512, 64KiB, 10MB or 1.5GB"
 
-#define UNITS_TEXT_BYTES     40
+#define UNITS_TEXT_BYTES     200 /* also for a list of 25 durations */
 
 /* Parses numbers with the units w, d, h, m, s and ms, largest first: "7d", "1h30m", "1.5s".  Every number
  * needs its unit, except for "0".  Returns false and leaves *ret_ms unchanged for anything else, for a sign,

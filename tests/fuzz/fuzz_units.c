@@ -21,6 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (terminated != NULL) {
         BUG_ON(when_parse(terminated, &value) && value < 0);
         (void)units_convert_setting("log.retention.hours", terminated, text);
+        (void)units_convert_setting("penstock.share.retry.backoff.ms", terminated, text);
     }
     free(terminated);
     return 0;

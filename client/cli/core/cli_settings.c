@@ -233,7 +233,9 @@ bool cli_load_settings(struct cli *cli, const char *path)
 
     status = file_read_all(path, FILE_BYTES_MAX, &text, &length);
     if (status != PST_OK) {
-        cli_error(cli, "-F %s: %s", path, pst_status_text(status));
+        cli_error(cli, "-F %s: %s", path,
+                  status == PST_INVALID ? "expected a regular file, not a directory or a pipe"
+                                        : pst_status_text(status));
         return false;
     }
     if (length >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {

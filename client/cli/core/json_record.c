@@ -217,6 +217,8 @@ static bool read_record_field(struct record_parser *parser, struct str name)
         return read_timestamp(reader, &record->timestamp_ms);
     if (str_equal_text(name, "offset") || str_equal_text(name, "tstype") || str_equal_text(name, "broker"))
         return json_skip(reader); /* the broker assigns these */
+    if (str_equal_text(name, "fields"))
+        return check_json_value(reader, 0); /* the columns of an export, which repeat parts of the record */
     /* ignoring a misspelt "payload" would send a tombstone */
     return json_fail(reader, "unknown field; the fields are topic, partition, ts, headers, key and payload");
 }

@@ -44,6 +44,9 @@ def settings_take_units_and_describe_shows_them_with_offsets_and_sizes() -> None
     assert "retention.ms=604800000  7d\n" in text and "start 1  end 3" in text, text
     penstock("quotas", "set", "-u", "ann", "producer_byte_rate=1MB")
     assert "producer_byte_rate=1000000" in penstock("quotas", "list")[0]
+    for backoff in "1000,5000,30000", "1s,5000,0.5m":
+        penstock("configs", "set", "-G", "workers", "penstock.share.retry.backoff.ms=" + backoff)
+        assert [one["value"] for one in objects("configs", "describe", "-G", "workers")] == ["1000,5000,30000"]
     for words in ("configs", "set", "-t", "orders", "retention.ms=7GB"), ("topics", "create", "x", "-c", "retention.bytes=1G"), \
             ("cluster", "defaults", "log.retention.hours=90m"), ("partitions", "wait", "--throttle", "fast"):
         assert words[-1] in penstock(*words, status=2)[1]
@@ -52,7 +55,7 @@ def settings_take_units_and_describe_shows_them_with_offsets_and_sizes() -> None
 def times_may_be_relative() -> None:
     now_ms = int(time.time() * 1000)
     lines = [json.dumps({"ts": now_ms - hours * 3600000, "payload": "%dh" % hours}) for hours in (30, 20, 10)]
-    errors = penstock("produce", "-J", data="\n".join(line[:-1] + ', "topic": "times"}' for line in lines))[1]
+    errors = penstock("produce", "-J", data="\n".join(line[:-1] + ', "topic": "times", "fields": {}}' for line in lines))[1]
     assert errors.count("the topic times does not exist") == 1, errors
     assert penstock("consume", "times", "-o", "s@-1d", "-o", "e@-15h", "-e")[0] == "20h\n"
 
@@ -127,6 +130,7 @@ def a_profile_is_private_and_applies_unless_another_cluster_is_named() -> None:
 def no_security_setting_is_ignored_silently() -> None:
     harmless = "key.serializer=X\nmax.poll.records=5\nssl.protocol=TLSv1.3\nsasl.kerberos.service.name=kafka\nssl.provider=\nlinger.ms=1s\n"
     assert penstock("cluster", "ping", "-F", write("java.properties", harmless))[1] == ""
+    assert "expected a regular file" in penstock("cluster", "ping", "-F", HOME, status=2)[1]
     for line in "ssl.provider=FIPS", "schema.registry.ssl.truststore.certificates=x", "securty.protocol=SSL", "consumer.security.protocol=SSL":
         assert "less secure" in penstock("cluster", "ping", "-q", "-F", write("java.properties", line))[1], line
 
