@@ -13,6 +13,7 @@ import old_clients
 import penstock
 import queues
 import secured
+import sign_on
 import turns
 from install import (Failure, INSTALL, Skip, command, go, java, java_client, librdkafka, need, node, python, tail)
 from kafka import Kafka
@@ -518,6 +519,7 @@ SUITES = {
     "decoders": decoders.decoders,
     "secured": secured.secured,
     "secure-guide": secured.guide,
+    "sign-on": sign_on.sign_on,
     **KAFKA_SUITES,
     "streams": applications.streams,
     "connect": applications.connect,

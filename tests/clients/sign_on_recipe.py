@@ -1,13 +1,9 @@
-"""The manual's recipe for single sign-on, with a real oauth2-proxy (from the PATH) and a mock OpenID Connect provider."""
-import base64, http.client, http.server, json, os, pathlib, re, shutil, socket, subprocess, threading, time, urllib.parse
+"""The manual's recipe for single sign-on, with a real oauth2-proxy (the argument) and a mock OpenID Connect provider."""
+import base64, http.client, http.server, json, os, pathlib, re, socket, subprocess, sys, threading, time, urllib.parse
 from typing import Any
 from http_api import ROOT, TMP, HttpBroker, next_line, reserve_port, run, wait_for
 
-PROXY = shutil.which("oauth2-proxy")
-if not PROXY:
-    print("oauth2-proxy is not installed")
-    raise SystemExit(77)
-
+PROXY = sys.argv[1]
 SITE = "https://kafka.example.com"
 KEY = TMP + "/provider.key"
 subprocess.run(["openssl", "genrsa", "-out", KEY, "2048"], check=True, capture_output=True)
