@@ -453,4 +453,4 @@ image-files:
 	$(Q)conf/packages/image.py $(BUILD)/static $(VERSION) $(PACKAGES)/penstock-image.tar $(if $(HAS_JARS),$(CONTROLLER)/libs)
 	@echo $(PACKAGES)/penstock-image.tar
 
--include $(shell find $(BUILD) -name '*.d' -type f 2>/dev/null)
+-include $(shell find -H $(BUILD) -name '*.d' -type f 2>/dev/null)
