@@ -21,8 +21,17 @@ struct str avro_name(const struct avro_schema *schema);
 const char *avro_to_json(const struct avro_schema *schema, struct str bytes, const struct str *fields,
                          struct buf *to);
 
-/* Like avro_to_json, but appends only the numbers, times and bytes, each followed by a comma. */
-const char *avro_to_scalars(const struct avro_schema *schema, struct str bytes, struct buf *to);
+/* What a scalar needs to contain a text. */
+struct avro_needs {
+    uint8_t digits; /* in a row */
+    bool may_be_number;
+};
+struct avro_needs avro_needs_of(struct str text);
+
+/* Like avro_to_json, but fills the empty buffer only with the numbers, times and bytes, separated by commas.
+ * May leave out those that cannot contain the text. */
+const char *avro_to_scalars(const struct avro_schema *schema, struct str bytes, struct avro_needs needs,
+                            struct buf *to);
 
 /* Where a text can occur in the JSON of a schema's values. */
 enum avro_place {

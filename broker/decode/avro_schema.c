@@ -355,3 +355,18 @@ enum avro_place avro_place_of(const struct avro_schema *schema, struct str text)
         return AVRO_IN_SCALARS;
     return AVRO_IN_STRINGS;
 }
+
+struct avro_needs avro_needs_of(struct str text)
+{
+    struct avro_needs needs = {.may_be_number = consists_of(text, "0123456789+-.e")};
+    size_t run = 0;
+
+    for (size_t i = 0; i < text.length; i++) {
+        if (run > 0 && text.at[i] == '-')
+            needs.may_be_number = false;
+        run = text.at[i] >= '0' && text.at[i] <= '9' ? run + 1 : 0;
+        if (run > needs.digits && run <= UINT8_MAX)
+            needs.digits = (uint8_t)run;
+    }
+    return needs;
+}

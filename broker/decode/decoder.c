@@ -35,7 +35,7 @@ static const struct {
 
 /* A key or value that names a schema. */
 struct schema_frame {
-    struct schema_id id;
+    const uint8_t *id; /* in the record: 0 and 4 bytes, or 1 and a GUID */
     bool is_in_header;
     struct str indexes; /* in a header, what follows the id */
     struct str payload;
@@ -89,45 +89,61 @@ void decoder_free(struct decoder *decoder)
 /* ---- finding the schema ---- */
 
 /* Schema IDs start at 1 and are positive in Java. */
-static inline bool take_schema_id(struct str *bytes, struct schema_id *ret)
+static inline bool take_schema_id(struct str *bytes, const uint8_t **ret)
 {
     size_t length = bytes->length == 0 || (uint8_t)bytes->at[0] > 1 ? SIZE_MAX : bytes->at[0] == 0 ? 5 : 17;
 
     if (bytes->length < length || (length == 5 && (int32_t)load_be32(bytes->at + 1) <= 0))
         return false;
-    *ret = (struct schema_id){0};
-    memcpy(ret->bytes, bytes->at, 5);
-    if (length > 5)
-        memcpy(ret->bytes, bytes->at, sizeof ret->bytes);
+    *ret = (const uint8_t *)bytes->at;
     *bytes = str_of_bytes(bytes->at + length, bytes->length - length);
     return true;
 }
 
-/* As in Confluent's deserializers, the last header counts, and the prefix only if there is no header. */
-static bool find_schema_frame(const struct decoder *decoder, const struct record *record,
-                              enum record_part part, struct schema_frame *ret)
+static struct schema_id copy_schema_id(const uint8_t *id)
+{
+    struct schema_id copy = {0};
+
+    memcpy(copy.bytes, id, id[0] == 0 ? 5 : sizeof copy.bytes);
+    return copy;
+}
+
+static struct str last_schema_header(struct str raw_headers, enum record_part part)
 {
     struct str name = part == RECORD_KEY ? STR_LITERAL("__key_schema_id") : STR_LITERAL("__value_schema_id");
-    enum decode_format format = decoder->formats[part];
+    struct str value = str_null();
     struct record_header header;
+
+    while (record_header_next(&raw_headers, &header)) {
+        if (str_equal(header.key, name))
+            value = header.value;
+    }
+    return value;
+}
+
+/* As in Confluent's deserializers, the last header counts, and the prefix only if there is no header. */
+static ALWAYS_INLINE bool find_schema_frame(const struct decoder *decoder, const struct record *record,
+                                            enum record_part part, struct schema_frame *ret)
+{
+    enum decode_format format = decoder->formats[part];
 
     ret->payload = bytes_of_part(record, part);
     ret->indexes = str_null();
     if (str_is_null(ret->payload) || format == DECODE_RAW || format > DECODE_JSON ||
         (format == DECODE_AUTO && decoder->topic != INTERNAL_NONE))
         return false;
-    for (struct str rest = record->raw_headers; rest.length > 0 && record_header_next(&rest, &header);) {
-        if (str_equal(header.key, name))
-            ret->indexes = header.value;
-    }
+    if (record->raw_headers.length > 0)
+        ret->indexes = last_schema_header(record->raw_headers, part);
     ret->is_in_header = !str_is_null(ret->indexes);
-    return take_schema_id(ret->is_in_header ? &ret->indexes : &ret->payload, &ret->id);
+    return ret->is_in_header ? take_schema_id(&ret->indexes, &ret->id)
+                             : take_schema_id(&ret->payload, &ret->id);
 }
 
-static struct decoder_slot *find_decoder_slot(struct decoder *decoder, const struct schema_id *id)
+static struct decoder_slot *find_decoder_slot(struct decoder *decoder, const uint8_t *id)
 {
     for (struct decoder_slot *slot = decoder->slots; slot < decoder->slots + DECODER_SLOTS; slot++) {
-        if (slot->schema != NULL && memcmp(&slot->id, id, sizeof *id) == 0) {
+        if (slot->schema != NULL && memcmp(slot->id.bytes, id, 5) == 0 &&
+            (id[0] == 0 || memcmp(slot->id.bytes, id, sizeof slot->id.bytes) == 0)) {
             slot->used = ++decoder->uses;
             return slot;
         }
@@ -138,7 +154,7 @@ static struct decoder_slot *find_decoder_slot(struct decoder *decoder, const str
 /* Takes over the reference. */
 static void fill_decoder_slot(struct decoder *decoder, const struct schema_id *id, struct schema *schema)
 {
-    struct decoder_slot *slot = find_decoder_slot(decoder, id);
+    struct decoder_slot *slot = find_decoder_slot(decoder, id->bytes);
 
     if (slot == NULL) {
         slot = decoder->slots;
@@ -152,9 +168,9 @@ static void fill_decoder_slot(struct decoder *decoder, const struct schema_id *i
                                   .retry_us = schema_cache_now_us(decoder->cache) + SCHEMA_FAILURE_US};
 }
 
-static bool has_schema_at_hand(struct decoder *decoder, const struct decoder_lookup *lookup)
+static bool has_schema_at_hand(struct decoder *decoder, struct decoder_lookup *lookup, const uint8_t *id)
 {
-    const struct decoder_slot *slot = find_decoder_slot(decoder, &lookup->id);
+    const struct decoder_slot *slot = find_decoder_slot(decoder, id);
     struct schema *schema;
     int64_t now_us;
 
@@ -163,6 +179,7 @@ static bool has_schema_at_hand(struct decoder *decoder, const struct decoder_loo
     now_us = schema_cache_now_us(decoder->cache);
     if (slot != NULL && now_us < slot->retry_us)
         return true;
+    lookup->id = copy_schema_id(id);
     schema = schema_cache_find(decoder->cache, &lookup->id);
     if (schema != NULL)
         fill_decoder_slot(decoder, &lookup->id, schema);
@@ -176,11 +193,9 @@ bool decoder_is_ready(struct decoder *decoder, const struct record *record)
     for (enum record_part part = RECORD_KEY; decoder->cache != NULL && part <= RECORD_VALUE; part++) {
         struct decoder_lookup *lookup = &decoder->lookups[part];
 
-        lookup->is_due = false;
-        if (decoder->formats[part] != DECODE_JSON && find_schema_frame(decoder, record, part, &frame)) {
-            lookup->id = frame.id;
-            lookup->is_due = !has_schema_at_hand(decoder, lookup);
-        }
+        lookup->is_due = decoder->formats[part] != DECODE_JSON &&
+                         find_schema_frame(decoder, record, part, &frame) &&
+                         !has_schema_at_hand(decoder, lookup, frame.id);
     }
     return !decoder_is_waiting(decoder);
 }
@@ -270,11 +285,13 @@ static void decode_avro(const struct decoding *it, struct decoder_slot *slot, st
     const struct avro_schema *avro = slot->schema->avro;
 
     if (it->focus != NULL && !str_is_null(it->focus->text)) {
-        if (slot->focus_text != it->focus->text.at)
+        if (slot->focus_text != it->focus->text.at) {
+            slot->focus_text = it->focus->text.at;
             slot->place = avro_place_of(avro, it->focus->text);
-        slot->focus_text = it->focus->text.at;
+            slot->needs = avro_needs_of(it->focus->text);
+        }
         if (slot->place == AVRO_IN_SCALARS)
-            end_decoding(it, DECODE_AVRO, avro_to_scalars(avro, bytes, it->to));
+            end_decoding(it, DECODE_AVRO, avro_to_scalars(avro, bytes, slot->needs, it->to));
         if (slot->place != AVRO_ANYWHERE)
             return;
     }
@@ -304,11 +321,11 @@ static void decode_protobuf(const struct decoding *it, const struct proto_schema
 static bool decode_with_schema(const struct decoding *it, const struct schema_frame *frame)
 {
     enum decode_format wanted = it->decoder->formats[it->part];
-    struct decoder_slot *slot = find_decoder_slot(it->decoder, &frame->id);
+    struct decoder_slot *slot = find_decoder_slot(it->decoder, frame->id);
     const struct schema *schema = slot == NULL ? NULL : slot->schema;
 
     it->result->has_schema = true;
-    it->result->schema = frame->id;
+    it->result->schema = slot != NULL ? slot->id : copy_schema_id(frame->id);
     if (wanted == DECODE_JSON || (wanted == DECODE_AUTO && schema != NULL && schema->kind == SCHEMA_JSON)) {
         decode_json(it, frame->payload);
     } else if (schema == NULL || !schema_is_usable(schema)) {
@@ -380,8 +397,8 @@ static void guess_format(const struct decoding *it, struct str bytes)
 /* Numbers and UUIDs often begin with a zero byte too. */
 static bool may_be_no_frame(const struct schema_frame *frame, struct str bytes)
 {
-    return !frame->is_in_header && (bytes.length == 8 || frame->id.bytes[0] != 0 ||
-                                    load_be32(frame->id.bytes + 1) >= USUAL_SCHEMA_ID_MAX);
+    return !frame->is_in_header &&
+           (bytes.length == 8 || frame->id[0] != 0 || load_be32(frame->id + 1) >= USUAL_SCHEMA_ID_MAX);
 }
 
 void decoder_run(struct decoder *decoder, const struct record *record, enum record_part part,

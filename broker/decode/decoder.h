@@ -81,6 +81,7 @@ struct decoder {
         int64_t retry_us;       /* of a failure */
         const char *focus_text; /* the last text whose place was looked up */
         enum avro_place place;
+        struct avro_needs needs;
     } slots[DECODER_SLOTS];
     uint64_t uses;
     struct decoder_lookup {
@@ -105,7 +106,7 @@ static inline bool decoder_is_waiting(const struct decoder *decoder)
 {
     return decoder->lookups[RECORD_KEY].is_due || decoder->lookups[RECORD_VALUE].is_due;
 }
-/* Fetches what decoder_is_ready found missing, which blocks for up to SCHEMA_FETCH_MS for each part.
+/* Fetches what decoder_is_ready found missing, which blocks for up to the registry's timeout for each part.
  * Afterwards the decoder is ready for that record, whatever the registry said. */
 void decoder_fetch(struct decoder *decoder);
 

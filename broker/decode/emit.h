@@ -14,6 +14,8 @@
 #define DECIMAL_BYTES_MAX 128u
 #define DECIMAL_SCALE_MAX 1000
 
+#define ALWAYS_INLINE     inline __attribute__((always_inline))
+
 /* Returns how many values an input may expand to. Some values take no bytes, such as Avro's null. */
 static inline int64_t decode_values_max(size_t input_bytes)
 {
@@ -75,6 +77,8 @@ void emit_uuid(struct buf *to, const uint8_t bytes[16]);
 void emit_date(struct buf *to, int64_t days);
 void emit_time_of_day(struct buf *to, int64_t ticks, unsigned decimals);
 void emit_timestamp(struct buf *to, int64_t ticks, unsigned decimals, bool is_utc);
+/* Returns whether emit_timestamp writes a time, and not a number. */
+bool emit_is_timestamp(int64_t ticks, unsigned decimals);
 /* Uses as few decimals as possible. Writes nothing and returns false if the time is out of range. */
 bool emit_instant(struct buf *to, int64_t seconds, int64_t nanoseconds);
 

@@ -5,6 +5,7 @@ static struct registry_settings registry_settings_of(const struct broker_options
     return (struct registry_settings){.urls = options->schema_registry_url,
                                       .user_info = options->schema_registry_user_info,
                                       .token = options->schema_registry_token,
+                                      .timeout_ms = options->schema_registry_timeout_ms,
                                       .trust = {.location = options->schema_registry_truststore,
                                                 .password = options->schema_registry_truststore_password},
                                       .keys = {.location = options->schema_registry_keystore,

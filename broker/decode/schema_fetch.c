@@ -162,7 +162,7 @@ void schema_fetch(const struct registry_settings *settings, struct schema *schem
     struct registry_session session = {.settings = settings,
                                        .urls = str_of(settings->urls),
                                        .until_us =
-                                           clock_monotonic_us(&real_clock) + SCHEMA_FETCH_MS * INT64_C(1000)};
+                                           clock_monotonic_us(&real_clock) + settings->timeout_ms * 1000};
 
     schema_load(get_from_registry, &session, schema);
     tls_context_unref(session.tls);
@@ -182,6 +182,8 @@ static const char *problem_with_registry(const struct registry_settings *setting
             return "schema.registry.url: expected http://HOST:PORT or https://HOST:PORT, and optionally a "
                    "path";
     }
+    if (settings->timeout_ms < 1 || settings->timeout_ms > SCHEMA_TIMEOUT_MS_MAX)
+        return "schema.registry.timeout.ms: expected a time from 1ms to 1h";
     if (has_setting(settings->user_info) && strchr(settings->user_info, ':') == NULL)
         return "schema.registry.basic.auth.user.info: expected USER:PASSWORD";
     if (has_setting(settings->token) && strpbrk(settings->token, " \r\n") != NULL)

@@ -9,7 +9,8 @@
 #include "common/auth/tls_store.h"
 #include "common/list.h"
 
-#define SCHEMA_FETCH_MS       5000 /* for a schema with all its references */
+#define SCHEMA_TIMEOUT_MS     5000 /* the default and the maximum of schema.registry.timeout.ms */
+#define SCHEMA_TIMEOUT_MS_MAX 3600000
 #define SCHEMA_REFERENCES_MAX 100u
 #define SCHEMA_BYTES_MAX      (8u << 20) /* of a parsed schema, and of the texts that it is parsed from */
 #define SCHEMA_PROBLEM_BYTES  320u
@@ -20,6 +21,7 @@ struct registry_settings {
     const char *urls;      /* separated by commas; USER:PASSWORD@ may come before the host */
     const char *user_info; /* USER:PASSWORD */
     const char *token;
+    int64_t timeout_ms; /* for a schema with all its references */
     struct tls_store trust;
     struct tls_store keys;
 };
@@ -62,8 +64,8 @@ static inline bool schema_is_usable(const struct schema *schema)
 /* Writes the number or the GUID. */
 void schema_id_format(const struct schema_id *id, char text[SCHEMA_ID_TEXT_BYTES]);
 
-/* Checks the URLs and the login, and with `reads_stores` also the TLS files. Returns PST_INVALID with a
- * `reason` that quotes neither. */
+/* Checks the URLs, the timeout and the login, and with `reads_stores` also the TLS files. Returns PST_INVALID
+ * with a `reason` that quotes neither. */
 MUST_CHECK enum pst_status registry_settings_check(const struct registry_settings *settings,
                                                    bool reads_stores, struct buf *reason);
 /* Fills `schema`, which is zero but for its id, whatever happens. The caller frees its arena. */

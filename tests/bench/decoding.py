@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """Measures the broker's CPU time for searches of Avro and of JSON, and the latency of producers during a search of Avro.
 
-  tests/bench/decoding.py              3 minutes; the table goes to standard output
+  tests/bench/decoding.py              4 minutes; the tables go to standard output
   tests/bench/decoding.py --record     and into tests/bench/README.md
+  tests/bench/decoding.py --latency    1 minute; only the producers, in shorter passes
   tests/bench/decoding.py --quick      a smoke test; the figures are meaningless"""
-import argparse, datetime, json, os, random, struct, sys, urllib.request
+import argparse, contextlib, datetime, json, os, random, struct, subprocess, sys, time, urllib.request
+from collections.abc import Iterator
 from urllib.parse import urlencode
 
 from brokers import HERE, ROOT, Clock, Conditions, Unavailable
@@ -17,7 +19,7 @@ TARGET = 3
 BATCH_RECORDS, BATCHES = 500, 20
 STATES = ["NEW", "PAID", "SHIPPED"]
 CITIES = ["Oslo", "Zürich", "San Francisco", "Kyoto", "Buenos Aires"]
-SEARCHES = {"a word": {"value": "Reykjavik"}, "digits": {"value": "98765432109"},
+SEARCHES = {"a word": {"value": "Reykjavik"}, "digits": {"value": "98765432109"}, "a date": {"value": "2031-05-01"},
             "a filter on two fields": {"where": "total > 100 and customer.city = 'Reykjavik'"}}
 
 
@@ -71,9 +73,44 @@ def search_seconds(broker: WatchedPenstock, topic: str, query: dict[str, object]
     return clock.seconds()
 
 
+@contextlib.contextmanager
+def busy_process(conditions: Conditions) -> Iterator[None]:
+    """The control: it keeps the broker's CPU from idling, gives way at once, and shares nothing with the broker."""
+    def at_idle_priority() -> None:
+        conditions.on_broker_cpu()
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+
+    with subprocess.Popen(["sh", "-c", "while :; do :; done"], preexec_fn=at_idle_priority) as process:
+        try:
+            yield
+        finally:
+            process.kill()
+
+
+def latency_table(options: argparse.Namespace, conditions: Conditions, broker: WatchedPenstock) -> str:
+    alone, beside, control, rates = [], [], [], []
+    for _ in range(2 * options.passes):
+        alone.append(produce_p99(options, conditions, broker))
+        began = time.monotonic()
+        with Searches(broker, "avro", urlencode(SEARCHES["digits"])) as searches:
+            beside.append(produce_p99(options, conditions, broker))
+        rates.append(searches.read_bytes / 1e6 / (time.monotonic() - began))
+        with busy_process(conditions):
+            control.append(produce_p99(options, conditions, broker))
+    rows = [["producers at 1,000/s", "p99, ms", "ratio"], ["alone", spread(alone), ""]]
+    for name, values in (("beside a search for digits in Avro, which reads %s MB/s" % median(rates), beside),
+                         ("control: beside an unrelated busy process at idle priority", control)):
+        rows.append([name, spread(values), estimate([b / a for a, b in zip(alone, values)])[0]])
+    return table(rows)
+
+
 def measure(options: argparse.Namespace, conditions: Conditions, broker: WatchedPenstock) -> str:
     broker.start()
     penstock(options, conditions, broker, "topics", "create", "avro", "json", "steady", "-p", "1", "-q")
+    if options.latency:
+        fill(broker, "avro", options.gigabytes * 1e9)
+        os.sync()
+        return "%s\n\n%s." % (latency_table(options, conditions, broker), conditions.describe())
     sizes = [fill(broker, topic, options.gigabytes * 1e9) for topic in ("avro", "json")]
     first = [search(broker, topic, {"limit": 1})[0]["record"]["value"] for topic in ("avro", "json")]
     if first[0]["decoded"]["json"] != first[1]["text"]:
@@ -86,24 +123,20 @@ def measure(options: argparse.Namespace, conditions: Conditions, broker: Watched
         for unit in (0, 1):
             ratios = [avro / sizes[0][unit] / (plain / sizes[1][unit]) for avro, plain in passes]
             rows[-1] += [spread(ratios), verdict(ratios, TARGET)]
-    alone, beside = [], []
-    for _ in range(2 * options.passes):
-        alone.append(produce_p99(options, conditions, broker))
-        with Searches(broker, "avro", urlencode(SEARCHES["digits"])):
-            beside.append(produce_p99(options, conditions, broker))
-    latency = [["producers' p99 at 1,000/s, ms", "beside a search for digits in Avro, ms", "ratio"],
-               [spread(alone), spread(beside), estimate([b / a for a, b in zip(alone, beside)])[0]]]
     return "%s\n\n%s\n\n%s. A record takes %d bytes in Avro and %d in JSON. %d passes of each search, and %d of the producers." % (
-        table(rows), table(latency), conditions.describe(), *[size / records for records, size in sizes], options.passes, len(alone))
+        table(rows), latency_table(options, conditions, broker), conditions.describe(), *[size / records for records, size in sizes],
+        options.passes, 2 * options.passes)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default=os.path.join(ROOT, "build/release"))
     parser.add_argument("--quick", action="store_true")
-    parser.add_argument("--record", action="store_true")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--record", action="store_true")
+    choice.add_argument("--latency", action="store_true")
     options = parser.parse_args()
-    options.passes, options.records, options.gigabytes = (1, 300, 0.005) if options.quick else (3, 5000, 1)
+    options.passes, options.records, options.gigabytes = (1, 300, 0.005) if options.quick else (3, 2000 if options.latency else 5000, 1)
     registry = MockRegistry()
     registry.add(json.dumps(SCHEMA))
     with Conditions(tune=not options.quick) as conditions:
@@ -120,4 +153,5 @@ def main() -> None:
         record(os.path.join(HERE, "README.md"), "decoding figures", text, "tests/bench/decoding.py")
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -15,7 +15,7 @@ const found = (page, text) => page.getByRole('status').filter({ hasText: text })
 
 before(async () => {
   registry = await startRegistry();
-  daemon = await startDaemon(`schema.registry.url=${registry.url}`);
+  daemon = await startDaemon(`schema.registry.url=${registry.url}`, 'schema.registry.timeout.ms=3600000');
   fillShop(daemon);
   browser = await startBrowser(daemon.console);
 });

@@ -2,6 +2,7 @@
  *
  * Input: a part with the value, a part with a text to search for, and the schema. */
 #include "broker/decode/decoder.h"
+#include "broker/decode/emit.h"
 #include "broker/decode/json_scan.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -13,11 +14,13 @@ static bool holds_text(struct str bytes, struct str text)
 
 static void decode_avro_value(const struct avro_schema *schema, struct str value, struct str text)
 {
+    const char *problem;
     struct buf json;
     bool is_valid;
 
     buf_init(&json, 1u << 20);
-    is_valid = avro_to_json(schema, value, NULL, &json) == NULL;
+    problem = avro_to_json(schema, value, NULL, &json);
+    is_valid = problem == NULL;
     if (is_valid) {
         BUG_ON(json_checked(buf_view(&json)).length != json.length || !decode_is_text(buf_view(&json)));
         /* an escape such as \n is not meant to be found by its letter */
@@ -25,7 +28,8 @@ static void decode_avro_value(const struct avro_schema *schema, struct str value
             !holds_text(buf_view(&json), STR_LITERAL("\\")) && avro_place_of(schema, text) != AVRO_ANYWHERE) {
             buf_reset(&json);
             BUG_ON(avro_place_of(schema, text) == AVRO_IN_STRINGS ||
-                   avro_to_scalars(schema, value, &json) != NULL || !holds_text(buf_view(&json), text));
+                   avro_to_scalars(schema, value, avro_needs_of(text), &json) != NULL ||
+                   !holds_text(buf_view(&json), text));
         }
     }
     buf_reset(&json);
@@ -33,6 +37,10 @@ static void decode_avro_value(const struct avro_schema *schema, struct str value
         BUG_ON(str_is_null(json_checked(buf_view(&json))));
     else
         BUG_ON(is_valid);
+    buf_reset(&json);
+    /* the two readers accept the same values, unless the JSON is too large */
+    if (problem == NULL || strcmp(problem, DECODE_TOO_LARGE) != 0)
+        BUG_ON((avro_to_scalars(schema, value, avro_needs_of(text), &json) == NULL) != is_valid);
     buf_free(&json);
 }
 

@@ -7,6 +7,7 @@
 
 #define JSON_BYTES_MAX     (16u << 20) /* the largest value that is parsed as JSON */
 #define SCRATCH_BYTES_KEPT (1u << 20)
+#define SHORT_BYTES_MAX    48u
 
 static enum pst_status make_regex(struct str pattern, struct regex **ret, char reason[FILTER_REASON_BYTES])
 {
@@ -82,6 +83,18 @@ bool record_filter_is_empty(const struct record_filter *filter)
            str_is_null(filter->path) && filter->where == NULL;
 }
 
+/* memmem first builds a table, which takes longer than searching a key or the numbers of a record. */
+static bool contains_bytes(struct str bytes, struct str wanted)
+{
+    if (bytes.length > SHORT_BYTES_MAX || wanted.length < 2)
+        return memmem(bytes.at, bytes.length, wanted.at, wanted.length) != NULL;
+    for (size_t i = 0; i + wanted.length <= bytes.length; i++) {
+        if (memcmp(bytes.at + i, wanted.at, 2) == 0 && memcmp(bytes.at + i, wanted.at, wanted.length) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* The tests below return PST_OK for a match, PST_NOT_FOUND for none, and anything else if they cannot tell.
  */
 
@@ -93,7 +106,7 @@ static enum pst_status find_in_bytes(struct str bytes, struct str wanted, struct
         return PST_NOT_FOUND;
     if (regex != NULL)
         return regex_search(regex, bytes);
-    return memmem(bytes.at, bytes.length, wanted.at, wanted.length) != NULL ? PST_OK : PST_NOT_FOUND;
+    return contains_bytes(bytes, wanted) ? PST_OK : PST_NOT_FOUND;
 }
 
 /* Strips a schema registry's prefix (0 and an id, or 1 and a GUID) and a byte order mark. */
@@ -135,13 +148,24 @@ static struct str decode_json_strings(char *document, size_t length)
     return str_of_bytes(document, (size_t)(to - document));
 }
 
+/* Binary data often has a backslash, but an escape also needs a quote before it. */
+static bool may_have_escapes(struct str bytes)
+{
+    const char *quote;
+
+    if (bytes.length == 0 || memchr(bytes.at, '\\', bytes.length) == NULL)
+        return false;
+    quote = memchr(bytes.at, '"', bytes.length);
+    return quote != NULL && memchr(quote, '\\', bytes.length - (size_t)(quote - bytes.at)) != NULL;
+}
+
 static enum pst_status find_in_part(struct record_filter *filter, struct str bytes, struct str wanted,
                                     struct regex *regex)
 {
     enum pst_status status = find_in_bytes(bytes, wanted, regex);
     char *copy;
 
-    if (status != PST_NOT_FOUND || bytes.length == 0 || memchr(bytes.at, '\\', bytes.length) == NULL)
+    if (status != PST_NOT_FOUND || !may_have_escapes(bytes))
         return status;
     bytes = json_document_of(bytes);
     copy = copy_for_reader(filter, bytes);

@@ -9,7 +9,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../integration/lib"))
 os.environ.setdefault("PENSTOCK_TMP", os.getcwd())
 import confluent_kafka
-from mock_registry import MockRegistry, framed
+from mock_registry import PATIENT, MockRegistry, framed
 from penstock import varint
 from random_avro import TEXTS, Real, any_integer, any_real, avro_cases
 
@@ -131,8 +131,8 @@ def main(program: str, bootstrap: str, topic: str, seed: str = "1", vectors: str
     for value, headers, _ in cases:
         producer.produce(name, value, partition=0, headers=headers)
     assert producer.flush(120) == 0
-    done = subprocess.run([program, "consume", name, "-b", bootstrap, "-o", "beginning", "-e", "-r", registry.url, "-s", "value=auto"],
-        stdout=subprocess.PIPE, check=True)
+    done = subprocess.run([program, "consume", name, "-b", bootstrap, "-o", "beginning", "-e", "-r", registry.url, "-s", "value=auto",
+        "-X", PATIENT], stdout=subprocess.PIPE, check=True)
     texts = done.stdout.decode().split("\n")[:-1]
     assert len(texts) == len(cases), (len(texts), len(cases))
     for offset, ((value, _, expected), text) in enumerate(zip(cases, texts)):

@@ -3,7 +3,7 @@ import csv, io, ssl, threading, uuid
 from urllib.parse import urlencode
 
 from http_api import *
-from mock_registry import MockRegistry, avro_text, batch_of, framed
+from mock_registry import PATIENT, MockRegistry, avro_text, batch_of, framed
 from openapi import Description
 
 PASSWORD = "pa:ss/w@rd"
@@ -39,8 +39,8 @@ def shown(part: dict) -> str | None:
 
 
 def consume(topic: str, *flags: str) -> subprocess.CompletedProcess:
-    return subprocess.run([os.path.join(BUILD, "penstock"), "consume", topic, "-b", "127.0.0.1:%d" % broker.port, "-o", "beginning", "-e", *flags],
-                          capture_output=True, timeout=120, encoding="utf-8", errors="replace")
+    return subprocess.run([os.path.join(BUILD, "penstock"), "consume", topic, "-b", "127.0.0.1:%d" % broker.port, "-o", "beginning", "-e",
+                           "-X", PATIENT, *flags], capture_output=True, timeout=120, encoding="utf-8", errors="replace")
 
 
 def export(topic: str, **query: object) -> str:
@@ -152,7 +152,8 @@ def the_command_line_has_the_flags_of_kcat() -> None:
     assert base64.b64decode(lines[7]["payload_base64"]) == RECORDS[7][1] and "offset 7: the value is printed as it is" in done.stderr
     done = consume("orders", "-r", registry.url.replace("//", "//reader:wrong-password@"), "-c", "1")
     assert "HTTP status 401" in done.stderr and "wrong-password" not in done.stderr
-    for flags, message in ((["-s", "avro"], "add -r URL"), (["-s", "value=xml"], "expected auto"), (["-r", "u:hunter2@host"], "expected http://")):
+    for flags, message in ((["-s", "avro"], "add -r URL"), (["-s", "value=xml"], "expected auto"), (["-r", "u:hunter2@host"], "expected http://"),
+                           (["-r", registry.url, "-X", "schema.registry.timeout.ms=0"], "expected a time from 1ms to 1h")):
         done = consume("orders", *flags)
         assert done.returncode == 2 and message in done.stderr and "hunter2" not in done.stderr, done
 
@@ -169,18 +170,32 @@ def a_saved_login_goes_only_to_its_own_registry() -> None:
 
 
 def searches_and_deletions_go_on_during_a_lookup() -> None:
+    """The lookups last until the registry opens, so whatever waits for them fails by its own timeout."""
     fill(broker, "slow", [(None, framed(registry.add('"string"')["id"], avro_text("late")))])
     registry.is_open.clear()
     before, results = len(registry.requests), []
-    waiters = [threading.Thread(target=lambda: results.append(search("slow"))) for _ in range(3)]  # more than there are turns
+    waiters = [threading.Thread(target=lambda: results.append(search("slow")), daemon=True) for _ in range(3)]  # more than there are turns
     for waiter in waiters:
         waiter.start()
-    wait_for(lambda: len(registry.requests) >= before + 3 or results, "the lookups", 60)
+    wait_for(lambda: len(registry.requests) >= before + 3, "the lookups", 60)
     assert offsets("texts", limit=1) == [0] and broker.client().delete_topic("slow") == 0
+    assert results == []
     registry.is_open.set()
     for waiter in waiters:
         waiter.join()
-    assert len(results) == 3
+    assert [(records, end["reason"]) for records, end in results] == [([], "deleted")] * 3, results
+
+
+def a_silent_registry_times_out() -> None:
+    silent = MockRegistry()
+    silent.is_open.clear()
+    settings = ["schema.registry.url=" + silent.url, "schema.registry.timeout.ms=20"]
+    hasty = HttpBroker("hasty", settings).start()
+    fill(hasty, "t", RECORDS[:1])
+    assert "cannot be reached" in shown(search("t", hasty)[0][0]["value"])
+    assert "cannot be reached" in consume("orders", "-s", "value=avro", "-c", "1", "-X", settings[0], "-X", settings[1]).stderr
+    hasty.stop()
+    silent.stop()
 
 
 def a_registry_that_is_down_does_not_end_the_listing() -> None:
@@ -213,7 +228,7 @@ def tls_verifies_both_sides() -> None:
     gone.stop()
     settings = ["schema.registry.url=%s,%s" % (gone.url, secure.url), "schema.registry.bearer.auth.token=t0ken",
                 "schema.registry.ssl.keystore.location=" + files["both"], "schema.registry.ssl.truststore.location=" + files["certificate"]]
-    other = HttpBroker("tls", settings).start()
+    other = HttpBroker("tls", [*settings, PATIENT]).start()
     records = [(None, framed(secure.add('"string"')["id"], avro_text("secret")))]
     fill(other, "t", records)
     wait_for(lambda: shown(search("t", other)[0][0]["value"]) == '"secret"', "the schema", 60)
@@ -245,12 +260,12 @@ RECORDS = [(struct.pack(">q", 41), framed(2, order(1, 0, 1050, "Zürich"))),
            (b"k", framed(99, b"\2a")), (b"k", framed(2, b"\x80\x80")), (b"k", b"plain")]
 VALUES = ['{"id":1,"state":"NEW","total":10.50,"to":{"city":"Zürich"}}', '{"id":9007199254740993,"state":"PAID","total":999.00,"to":null}',
           '{"id":3,"state":"PAID","total":-0.05,"to":{"city":"Oslo"}}', '{"sku":"A","tags":["a","b"]}', '{"n": 1}', '{"n":[1,null]}']
-broker = HttpBroker("decoding", ["schema.registry.url=%s/" % registry.url, "schema.registry.basic.auth.user.info=reader:" + PASSWORD,
+broker = HttpBroker("decoding", ["schema.registry.url=%s/" % registry.url, "schema.registry.basic.auth.user.info=reader:" + PASSWORD, PATIENT,
                                  "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0"]).start()
 fill(broker, "orders", RECORDS)
 run(the_registry_is_asked_once_for_each_schema, what_cannot_be_decoded_keeps_its_bytes_and_gets_a_reason, responses_match_the_description,
     filters_see_the_decoded_record, exports_keep_text_as_text, an_incomplete_export_says_so, large_results_and_lookalike_ids_lose_no_record,
     internal_topics_are_decoded, the_command_line_has_the_flags_of_kcat, searches_and_deletions_go_on_during_a_lookup,
-    a_saved_login_goes_only_to_its_own_registry, a_registry_that_is_down_does_not_end_the_listing,
+    a_silent_registry_times_out, a_saved_login_goes_only_to_its_own_registry, a_registry_that_is_down_does_not_end_the_listing,
     the_password_is_never_shown, tls_verifies_both_sides, hidden_records_are_not_decoded_or_exported)
 broker.stop()

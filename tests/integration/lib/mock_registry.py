@@ -4,6 +4,8 @@ from urllib.parse import parse_qs, unquote, urlsplit
 
 from penstock import batch, reserve_port, varint
 
+PATIENT = "schema.registry.timeout.ms=3600000"  # no lookup fails because the machine stalls
+
 
 def framed(schema_id: int, payload: bytes) -> bytes:
     return struct.pack(">bi", 0, schema_id) + payload

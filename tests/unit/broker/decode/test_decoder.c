@@ -230,6 +230,7 @@ static void only_binary_data_is_guessed_at(void **state)
 static void a_focus_leaves_out_what_cannot_matter(void **state)
 {
     const struct record record = {.value = STR_LITERAL(ID_1 "\2x\4")};
+    struct record mixed = {.value = STR_LITERAL(ID_1 "\6\0\x17\2\0\0\xc0\xbf\4\2\0")};
 
     (void)state;
     open_registry("AVRO", "{\"type\":\"record\",\"name\":\"R\",\"fields\":[{\"name\":\"Name\",\"type\":"
@@ -242,7 +243,66 @@ static void a_focus_leaves_out_what_cannot_matter(void **state)
                         "{\"Name\":\"x\",\"n\":2}");
     assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("2}")}),
                         "{\"Name\":\"x\",\"n\":2}");
-    assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("12")}), "2,");
+    assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("3")}), "2,");
+    assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("12")}), "");
+    open_registry(
+        "AVRO",
+        "{\"type\":\"array\",\"items\":[\"int\",\"float\",{\"type\":\"int\",\"logicalType\":\"date\"}]}");
+    assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("-1")}),
+                        "-12,-1.5,\"1970-01-02\",");
+    assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("1-0")}),
+                        ",\"1970-01-02\",");
+    mixed.value.length--;
+    assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("1-0")}),
+                        "the data does not match schema 1: " DECODE_ENDS_EARLY);
+}
+
+/* Searches for each run of digits in the JSON of the number. */
+static void check_digits_are_found(int64_t number)
+{
+    char json[64];
+    struct record record = {0};
+    struct buf value;
+
+    buf_init(&value, 64);
+    buf_append_str(&value, STR_LITERAL(ID_1));
+    buf_put_varint(&value, number);
+    record.value = buf_view(&value);
+    snprintf(json, sizeof json, "%.60s", show_record(&record, NULL));
+    for (char *run = strtok(json, "\"-:.TZ"); run != NULL && run[0] <= '9'; run = strtok(NULL, "\"-:.TZ")) {
+        it.decoder.slots[0].focus_text = NULL; /* the decoder recognizes a text by its address */
+        assert_non_null(strstr(show_record(&record, &(struct decode_focus){.text = str_of(run)}), run));
+    }
+    buf_free(&value);
+}
+
+static void a_search_for_digits_skips_no_match(void **state)
+{
+    static const char *const types[] = {"long", "none",
+                                        "int",  "date",
+                                        "int",  "time-millis",
+                                        "long", "time-micros",
+                                        "long", "timestamp-millis",
+                                        "long", "local-timestamp-micros",
+                                        "long", "timestamp-nanos"};
+    /* the first milliseconds of the years 0 and 10000 */
+    static const int64_t edges[] = {INT64_C(-62167219200000), INT64_C(253402300800000)};
+    char schema[96];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i += 2) {
+        snprintf(schema, sizeof schema, "{\"type\":\"%s\",\"logicalType\":\"%s\"}", types[i], types[i + 1]);
+        open_registry("AVRO", schema);
+        check_digits_are_found(INT64_MIN);
+        for (int64_t near = -1; near <= 0; near++) {
+            for (int64_t power = 1; power <= INT64_MAX / 100; power *= 10) {
+                check_digits_are_found(10 * power + near);
+                check_digits_are_found(-10 * power - near);
+            }
+            for (size_t edge = 0; edge < 4; edge++)
+                check_digits_are_found(edges[edge % 2] * (edge < 2 ? 1 : 1000) + near);
+        }
+    }
 }
 
 static void failures_are_kept_briefly(void **state)
@@ -316,6 +376,7 @@ int main(void)
         cmocka_unit_test(small_inputs_cannot_cost_much),
         cmocka_unit_test(only_binary_data_is_guessed_at),
         cmocka_unit_test(a_focus_leaves_out_what_cannot_matter),
+        cmocka_unit_test(a_search_for_digits_skips_no_match),
         cmocka_unit_test(failures_are_kept_briefly),
         cmocka_unit_test(two_slow_failures_still_make_a_record_ready),
         cmocka_unit_test(failed_lookups_are_limited),
