@@ -15,9 +15,9 @@
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/support/talk.h"
 #include "tests/support/temp_dir.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -55,12 +55,9 @@ static void set_option(struct target *target, const char *key, const char *value
 static int connect_to_http(const struct target *target)
 {
     const char *port = strrchr(http_server_address(target->broker->http), ':') + 1;
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)atoi(port))};
     const struct linger reset = {.l_onoff = 1}; /* leaves no port in TIME_WAIT */
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = talk_open((uint16_t)atoi(port)).fd;
 
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    BUG_ON(fd < 0 || TEMP_FAILURE_RETRY(connect(fd, (struct sockaddr *)&address, sizeof address)) != 0);
     setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
     return fd;
 }

@@ -233,14 +233,11 @@ static void every_offset_and_limit_reads_whole_batches_from_the_right_one(void *
             struct record_batch_info info;
             uint8_t header[RECORD_BATCH_HEADER_BYTES];
             int64_t end = offset + 1 + (limit % 90) / 3 * 3;
-            enum pst_status status;
 
             end = (end + 2) / 3 * 3; /* a batch boundary, like a high watermark or last stable offset */
             if (end > 600)
                 end = 600;
-            while ((status = log_read(fixture.log, offset, end, limit, true, &slice)) == PST_AGAIN)
-                log_read_warm(fixture.log, offset, end);
-            assert_int_equal(status, PST_OK);
+            assert_int_equal(log_fixture_read(fixture.log, offset, end, limit, &slice), PST_OK);
             assert_true(slice.length_bytes >= RECORD_BATCH_HEADER_BYTES);
             assert_int_equal(pread(slice.fd, header, sizeof header, slice.position_bytes), sizeof header);
             assert_int_equal(record_batch_read_header(header, sizeof header, &info), PST_OK);
@@ -321,7 +318,6 @@ static void a_slice_stays_readable_after_its_segment_was_deleted(void **state)
     uint8_t before[400];
     uint8_t after[400];
     int64_t start;
-    enum pst_status status;
 
     (void)state;
     log_fixture_init(&fixture);
@@ -329,9 +325,7 @@ static void a_slice_stays_readable_after_its_segment_was_deleted(void **state)
     log_fixture_open(&fixture, true, 0);
     for (int i = 0; i < 10; i++)
         log_fixture_append(&fixture, &plain);
-    while ((status = log_read(fixture.log, 0, 30, 400, true, &slice)) == PST_AGAIN)
-        log_read_warm(fixture.log, 0, 30);
-    assert_int_equal(status, PST_OK);
+    assert_int_equal(log_fixture_read(fixture.log, 0, 30, 400, &slice), PST_OK);
     assert_true(slice.length_bytes <= sizeof before);
     assert_int_equal(pread(slice.fd, before, slice.length_bytes, slice.position_bytes), slice.length_bytes);
     assert_int_equal(log_raise_start(fixture.log, 21, &start), PST_OK);
@@ -403,8 +397,7 @@ static void an_unused_file_is_closed_once_it_is_on_disk(void **state)
         log_fixture_append(&fixture, &plain);
     assert_int_equal(log_fixture_read_all(&fixture), 60);
     workers_drain(fixture.workers); /* the seal jobs need the files */
-    while (log_read(fixture.log, 0, 60, 400, true, &slice) == PST_AGAIN)
-        log_read_warm(fixture.log, 0, 60);
+    assert_int_equal(log_fixture_read(fixture.log, 0, 60, 400, &slice), PST_OK);
     log_close_files(fixture.log, UINT64_MAX, UINT_MAX);
     assert_int_equal(open_files_count(), before + 1); /* the slice's file */
     assert_int_equal(log_offsets(fixture.log).recovery_point, 60);

@@ -210,11 +210,9 @@ static void an_empty_log_begins_where_the_first_batch_does(void **state)
 static size_t read_response(struct log *log, int64_t offset, uint8_t *to, size_t size_max)
 {
     struct log_slice slice;
-    int64_t end = log_offsets(log).end;
     size_t size;
 
-    while (log_read(log, offset, end, (uint32_t)size_max, true, &slice) == PST_AGAIN)
-        log_read_warm(log, offset, end);
+    assert_int_equal(log_fixture_read(log, offset, log_offsets(log).end, (uint32_t)size_max, &slice), PST_OK);
     size = slice.length_bytes;
     if (size == 0)
         return 0;
@@ -334,14 +332,10 @@ static void a_short_message_of_an_old_format_is_named(void **state)
 /* The base offset of the first batch that a reader at `offset` gets. */
 static int64_t batch_read_from(struct log *log, int64_t offset)
 {
-    int64_t end = log_offsets(log).end;
     struct log_slice slice;
-    enum pst_status status;
     uint8_t base_offset[8];
 
-    while ((status = log_read(log, offset, end, 65536, true, &slice)) == PST_AGAIN)
-        log_read_warm(log, offset, end);
-    assert_int_equal(status, PST_OK);
+    assert_int_equal(log_fixture_read(log, offset, log_offsets(log).end, 65536, &slice), PST_OK);
     assert_int_equal(pread(slice.fd, base_offset, sizeof base_offset, slice.position_bytes),
                      sizeof base_offset);
     segment_unref(slice.segment);
