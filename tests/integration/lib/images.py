@@ -2,7 +2,8 @@
 import json, os, socket, subprocess, tarfile, tempfile
 
 import chroot
-from penstock import ROOT, BUILD, TMP, python_with
+from makefile import run_make
+from penstock import ROOT, TMP, python_with
 
 ARCHIVE = os.path.join(TMP, "penstock-image.tar")
 YAML_PYTHON = python_with("yaml")
@@ -49,9 +50,7 @@ run="env -i %s $(command -v chroot) --userspec=%s $ROOT"
 
 def make(controller: str = TMP) -> None:
     """`controller` is the folder with the controller's jars in libs/; the default has none."""
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
-    subprocess.run(["make", "-s", "image-files", "BUILD=" + os.path.relpath(BUILD, ROOT), "PACKAGES=" + TMP, "CONTROLLER=" + controller],
-                   check=True, cwd=ROOT, env=environment)
+    run_make("image-files", "PACKAGES=" + TMP, "CONTROLLER=" + controller)
 
 
 def read_yaml(path):

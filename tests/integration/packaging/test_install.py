@@ -1,6 +1,7 @@
 """`make install` installs working programs, library, manuals and completion, and the manual's C example works."""
 import glob, os, re, shutil, subprocess
 
+from makefile import run_make
 from penstock import ROOT, BUILD, TMP, Broker, left_out, run
 
 SANITIZED = os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz")
@@ -47,9 +48,7 @@ def output(*command, **options):
 
 
 def make(target, tree=TREE, *variables):
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
-    subprocess.run(["make", "-s", target, "BUILD=" + os.path.relpath(BUILD, ROOT), "DESTDIR=" + tree, "PREFIX=/usr", *variables],
-                   check=True, cwd=ROOT, env=environment)
+    run_make(target, "DESTDIR=" + tree, "PREFIX=/usr", *variables)
 
 
 def install():

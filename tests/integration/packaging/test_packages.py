@@ -4,7 +4,8 @@ PENSTOCK_ROOT names another root to install into, such as one from mmdebstrap wi
 import functools, glob, os, shutil, subprocess, sys, zipfile
 
 import chroot
-from penstock import ROOT, BUILD, TMP, left_out, run
+from makefile import run_make
+from penstock import BUILD, TMP, left_out, run
 
 SYSTEM = os.environ.get("PENSTOCK_ROOT", "/")
 VERSION = subprocess.check_output([os.path.join(BUILD, "penstock"), "--version"], text=True).split()[1]
@@ -15,9 +16,9 @@ CONFIGURATION = "/etc/penstock/penstock.properties"
 def make(version, target="deb-files", controller=TMP):
     """Returns the packages' paths. `controller` is the folder with the controller's jars in libs/; the default has none."""
     folder = os.path.join(controller, target + version)
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
-    subprocess.run(["make", "-s", target, "BUILD=" + os.path.relpath(BUILD, ROOT), "VERSION=" + version, "PACKAGES=" + folder,
-                    "CONTROLLER=" + controller], check=True, cwd=ROOT, env=environment)
+    # Compression takes most of the time, so only the packages that lintian checks get the usual level.
+    quick = [] if (version, controller) == (VERSION, TMP) else ["DPKG_DEB_COMPRESSOR_LEVEL=0"]
+    run_make(target, "VERSION=" + version, "PACKAGES=" + folder, "CONTROLLER=" + controller, *quick)
     return sorted(glob.glob(folder + "/*.deb") + glob.glob(folder + "/*/*.rpm"))
 
 
