@@ -180,6 +180,16 @@ void workers_drain(struct workers *workers)
     pthread_mutex_unlock(&workers->lock);
 }
 
+unsigned workers_thread_count(struct workers *workers)
+{
+    unsigned count;
+
+    pthread_mutex_lock(&workers->lock);
+    count = workers->thread_count;
+    pthread_mutex_unlock(&workers->lock);
+    return count;
+}
+
 unsigned workers_backlog(const struct workers *workers)
 {
     return workers->backlog;

@@ -27,6 +27,8 @@ MUST_CHECK enum pst_status workers_new(const char *name, unsigned thread_count, 
 /* Sets the number of active threads (1 to WORKERS_MAX); surplus threads sleep. Returns PST_IO or PST_NOMEM
  * if fewer could be started. Any thread. */
 MUST_CHECK enum pst_status workers_resize(struct workers *workers, unsigned thread_count);
+/* Returns the number of active threads. Any thread. */
+unsigned workers_thread_count(struct workers *workers);
 /* Runs all queued jobs, then joins the threads. No job may be submitted after the call starts. Accepts
  * NULL. */
 void workers_free(struct workers *workers);

@@ -3,7 +3,7 @@
  * The caller renames them first ("….deleted", "….<32 hex>-delete"), so that a restart finds and removes
  * what a crash left. Published files are only unlinked, never truncated.
  *
- * Threads: any thread may add; one worker at a time calls trash_step. */
+ * Threads: any thread may add, and several workers may call trash_step at once. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_TRASH_H
 #define PENSTOCK_BROKER_LOG_FILES_TRASH_H
 

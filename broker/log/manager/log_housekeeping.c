@@ -27,7 +27,6 @@ void log_manager_plan_work(struct log_manager *manager)
         [PERIODIC_HIGH_WATERMARK] = manager->settings.high_watermark_interval_ms,
         [PERIODIC_RETENTION] = manager->settings.retention_check_interval_ms,
         [PERIODIC_TICK] = TICK_MS_MAX,
-        [PERIODIC_TRASH] = TICK_MS_MAX,
         [PERIODIC_SYNC_TIMES] = SYNC_TIMES_MS,
     };
 
@@ -187,6 +186,45 @@ static void for_each_log(struct log_manager *manager, enum periodic kind)
     free(entries);
 }
 
+struct removal_job {
+    struct worker_job job;
+    struct log_manager *manager;
+};
+
+static void run_removal_job(struct worker_job *job)
+{
+    struct removal_job *removal = CONTAINER_OF(job, struct removal_job, job);
+    struct log_manager *manager = removal->manager;
+
+    if (trash_step(manager->env.trash, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
+        workers_submit(manager->env.syncers, job); /* let other jobs run first */
+        return;
+    }
+    free(removal);
+    pthread_mutex_lock(&manager->mutex);
+    manager->removal_jobs--;
+    pthread_cond_broadcast(&manager->idle);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+/* An unlink can wait behind all writes of a saturated disk, and then one job removes fewer segments than
+ * producers fill. So each tick adds a job while the earlier ones are busy. One thread is left for syncs. */
+static void add_removal_job(struct log_manager *manager)
+{
+    unsigned thread_count = workers_thread_count(manager->env.syncers);
+    struct removal_job *removal = NULL;
+
+    pthread_mutex_lock(&manager->mutex);
+    if (manager->removal_jobs == 0 || manager->removal_jobs + 1 < thread_count)
+        removal = malloc(sizeof *removal);
+    manager->removal_jobs += removal != NULL;
+    pthread_mutex_unlock(&manager->mutex);
+    if (removal == NULL)
+        return;
+    *removal = (struct removal_job){.job = {.run = run_removal_job}, .manager = manager};
+    workers_submit(manager->env.syncers, &removal->job);
+}
+
 static void run_periodic(struct worker_job *job)
 {
     struct periodic_work *work = CONTAINER_OF(job, struct periodic_work, job);
@@ -194,6 +232,7 @@ static void run_periodic(struct worker_job *job)
 
     switch (work->kind) {
     case PERIODIC_TICK:
+        add_removal_job(manager);
         for (unsigned i = 0; i < manager->dir_count; i++)
             log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
         for_each_log(manager, work->kind);
@@ -202,12 +241,6 @@ static void run_periodic(struct worker_job *job)
         break;
     case PERIODIC_RETENTION:
         for_each_log(manager, work->kind);
-        break;
-    case PERIODIC_TRASH:
-        if (trash_step(manager->env.trash, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
-            workers_submit(manager->env.syncers, job); /* let other jobs run first */
-            return;
-        }
         break;
     case PERIODIC_SYNC_TIMES:
         for (unsigned i = 0; i < manager->dir_count; i++)
@@ -273,5 +306,7 @@ void log_manager_settle(struct log_manager *manager)
         while (manager->work[i].running)
             pthread_cond_wait(&manager->idle, &manager->mutex);
     }
+    while (manager->removal_jobs > 0)
+        pthread_cond_wait(&manager->idle, &manager->mutex);
     pthread_mutex_unlock(&manager->mutex);
 }

@@ -69,8 +69,7 @@ enum periodic {
     PERIODIC_START_OFFSET = CHECKPOINT_START_OFFSET,
     PERIODIC_HIGH_WATERMARK = CHECKPOINT_HIGH_WATERMARK,
     PERIODIC_RETENTION,
-    PERIODIC_TICK, /* flush.ms, and the windows of quiet logs */
-    PERIODIC_TRASH,
+    PERIODIC_TICK, /* flush.ms, the windows of quiet logs, and the trash */
     PERIODIC_SYNC_TIMES,
     PERIODIC_COUNT,
 };
@@ -105,6 +104,7 @@ struct log_manager {
     pthread_cond_t idle;
     struct hashmap *logs; /* "topic-N" -> struct manager_log */
     struct periodic_work work[PERIODIC_COUNT];
+    unsigned removal_jobs; /* that empty the trash, queued or running; mutex */
     struct files_bound files;
     _Atomic bool stopping;
     bool has_begun;          /* logs have been opened */

@@ -1,18 +1,21 @@
 /* The placement of new partitions, and the removal of deleted ones. */
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/manager/log_manager.h"
+#include "common/os/workers.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/quiet_manager.h"
 #include "tests/support/temp_dir.h"
 
 #include <glob.h>
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -121,6 +124,64 @@ static void the_files_of_many_deleted_partitions_go_at_once(void **state)
     log_manager_settle(manager);
     assert_int_equal(glob(pattern, 0, NULL, &found), GLOB_NOMATCH);
     assert_int_equal(log_manager_close(manager), PST_OK);
+    log_fixture_free(&fixture);
+}
+
+static sem_t began, may_unlink;
+
+static int held_unlink(const char *path)
+{
+    sem_post(&began);
+    sem_wait(&may_unlink);
+    sem_post(&may_unlink);
+    return posix_files.unlink(path);
+}
+
+static void note_beginning(struct worker_job *job)
+{
+    (void)job;
+    sem_post(&began);
+}
+
+static bool something_begins(void)
+{
+    return sem_timedwait(&began, &(struct timespec){.tv_sec = time(NULL) + 60}) == 0;
+}
+
+static void slow_removals_get_all_threads_but_one(void **state)
+{
+    struct worker_job sync = {.run = note_beginning};
+    struct file_ops files = posix_files;
+    struct log_fixture fixture;
+    struct log_manager *manager;
+    int begun = 0;
+
+    (void)state;
+    sem_init(&began, 0, 0);
+    sem_init(&may_unlink, 0, 0);
+    log_fixture_init(&fixture);
+    fixture.env.files = &files;
+    assert_int_equal(workers_new("syncer", 4, &fixture.env.syncers), PST_OK);
+    manager = quiet_manager_new(&fixture, (const char *const[]){fixture.root}, 1, NULL);
+    open_some(&fixture, manager, "gone", PST_OK);
+    for (int32_t i = 0; i < PARTITIONS; i++)
+        assert_int_equal(log_manager_delete(manager, log_manager_find(manager, str_of("gone"), i)), PST_OK);
+    workers_drain(fixture.workers);
+    workers_drain(fixture.env.syncers);
+    files.unlink = held_unlink;
+    for (int tick = 0; tick < 5; tick++) {
+        manual_clock_advance_ms(&fixture.clock, 1000);
+        log_manager_tick(manager);
+        workers_drain(fixture.workers);
+    }
+    workers_submit(fixture.env.syncers, &sync);
+    while (begun < 4 && something_begins())
+        begun++;
+    assert_int_equal(begun, 4);
+    assert_true(workers_backlog(fixture.env.syncers) <= 4); /* three removals, and perhaps still the sync */
+    sem_post(&may_unlink);
+    assert_int_equal(log_manager_close(manager), PST_OK);
+    workers_free(fixture.env.syncers);
     log_fixture_free(&fixture);
 }
 
@@ -315,6 +376,7 @@ int main(void)
         cmocka_unit_test(a_new_directory_joins_the_cluster_that_is_there),
         cmocka_unit_test(a_high_watermark_above_the_log_is_corrected_before_anything_is_served),
         cmocka_unit_test(the_files_of_many_deleted_partitions_go_at_once),
+        cmocka_unit_test(slow_removals_get_all_threads_but_one),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
