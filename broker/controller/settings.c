@@ -158,6 +158,9 @@ static void put_quorum_properties(struct settings_writer *writer,
     /* The longest that Kafka allows. A controller drops a heartbeat that has been queued for half of it. */
     buf_printf(writer->out, "broker.heartbeat.interval.ms=%" PRId64 "\n",
                controller_session_timeout_ms(writer->options) / 2);
+    /* Kafka writes and syncs an empty record twice a second, for its metrics. The thread that syncs also
+     * serves the voters' fetches, so a disk that is saturated with records would cause elections. */
+    buf_append_text(writer->out, "metadata.max.idle.interval.ms=0\n");
 }
 
 /* ---- the options of the node ---- */

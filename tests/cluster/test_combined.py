@@ -3,8 +3,8 @@
 import os
 import shutil
 
-from combined import (START_SECONDS, CombinedCluster, controller_pid, directory_id, wait_for_replicas, wait_for_values, wait_for_whole_quorum,
-                      write)
+from combined import (START_SECONDS, CombinedCluster, controller_pid, describe_quorum, directory_id, wait_for_replicas, wait_for_values,
+                      wait_for_whole_quorum, write)
 from nodes import eventually
 from penstock import run
 from routes import Routes
@@ -21,6 +21,17 @@ def the_nodes_form_one_cluster_with_the_files_defaults() -> None:
         {"resourceType": TOPIC_RESOURCE, "resourceName": TOPIC, "configurationKeys": ["min.insync.replicas"]}]})["results"][0]["configs"]
     assert [config["value"] for config in configs] == ["2"], configs
     write(routes, TOPIC, b"first")
+
+
+def a_cluster_without_changes_writes_no_metadata() -> None:
+    """Such writes are synced, which can outlast the fetch timeout on a saturated disk."""
+    first_seen: dict[int, int] = {}
+
+    def is_unchanged_for_two_seconds() -> bool:
+        quorum = describe_quorum(routes)
+        now_ms = max(voter["lastFetchTimestamp"] for voter in quorum["currentVoters"])
+        return now_ms - first_seen.setdefault(quorum["highWatermark"], now_ms) >= 2000
+    eventually(is_unchanged_for_two_seconds, 120, "a pause in the metadata log")
 
 
 def writes_go_on_without_a_node() -> None:
@@ -50,5 +61,5 @@ def the_new_voter_stands_in_for_a_stopped_node() -> None:
 with CombinedCluster(["default.replication.factor=3", "min.insync.replicas=2", "broker.session.timeout.ms=6000",
                       "controller.quorum.fetch.timeout.ms=4000", "controller.quorum.request.timeout.ms=4000"]) as cluster:
     routes, founder = Routes(cluster), cluster.brokers[1]
-    run(the_nodes_form_one_cluster_with_the_files_defaults, writes_go_on_without_a_node, an_emptied_founder_joins_as_a_new_voter,
-        the_new_voter_stands_in_for_a_stopped_node)
+    run(the_nodes_form_one_cluster_with_the_files_defaults, a_cluster_without_changes_writes_no_metadata, writes_go_on_without_a_node,
+        an_emptied_founder_joins_as_a_new_voter, the_new_voter_stands_in_for_a_stopped_node)
