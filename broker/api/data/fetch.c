@@ -42,6 +42,9 @@ struct fetch_part {
     bool diverging;
     int32_t diverging_epoch;
     int64_t diverging_end_offset;
+    /* the result of recording the follower's position */
+    int16_t noted_error;
+    bool noted_diverging;
 };
 
 struct fetch {
@@ -88,7 +91,8 @@ static int16_t check_divergence(struct fetch_part *part)
 }
 
 /* Handles a partition of a follower, which may read up to the log end offset. The follower's position is
- * recorded once per fetch, however often the partition is read. */
+ * recorded once per fetch, and the result holds however often the partition is read: a follower that got
+ * records instead of its divergence would append them to the wrong log. */
 static int16_t note_replica(struct fetch_part *part)
 {
     const struct fetch_want *want = part->want;
@@ -99,21 +103,22 @@ static int16_t note_replica(struct fetch_part *part)
                                    .offset = want->offset,
                                    .log_start_offset = want->log_start_offset};
     struct epoch_end diverging = {.epoch = NO_EPOCH};
-    int16_t error = KAFKA_NONE;
 
-    if (!part->noted)
-        error = partition_handle_follower_fetch(part->reader_part.partition, &fetch, &diverging);
-    if (error == KAFKA_UNKNOWN_LEADER_EPOCH &&
+    if (!part->noted) {
+        part->noted = true;
+        part->noted_error = partition_handle_follower_fetch(part->reader_part.partition, &fetch, &diverging);
+        part->noted_diverging = diverging.epoch != NO_EPOCH;
+        part->diverging_epoch = diverging.epoch;
+        part->diverging_end_offset = diverging.end_offset;
+    }
+    if (part->noted_error == KAFKA_UNKNOWN_LEADER_EPOCH &&
         want->leader_epoch < 0) /* it sent no epoch, so it is not a replica */
-        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    part->noted = true;
+        part->noted_error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     part->reader_part.held = copy_limits_wait_us(part->fetch->call->env->copy_limits, THROTTLED_AS_LEADER,
                                                  part->reader_part.partition) > 0 &&
                              !partition_has_in_sync(part->reader_part.partition, part->fetch->replica_id);
-    part->diverging = diverging.epoch != NO_EPOCH;
-    part->diverging_epoch = diverging.epoch;
-    part->diverging_end_offset = diverging.end_offset;
-    return error;
+    part->diverging = part->noted_diverging;
+    return part->noted_error;
 }
 
 /* Consumers whose version supports preferred read replicas may fetch from followers. */
