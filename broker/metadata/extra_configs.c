@@ -246,8 +246,12 @@ bool extra_config_next(const struct metadata_image *image, unsigned *cursor, str
     const struct metadata_configs *all = cluster_wide_configs(image);
 
     while (all != NULL && *cursor < all->count) {
-        if (parse_extra_key(all->configs[(*cursor)++].name, ret))
+        const struct metadata_config *config = &all->configs[(*cursor)++];
+
+        if (parse_extra_key(config->name, ret)) {
+            ret->value = config->value;
             return true;
+        }
     }
     return false;
 }
@@ -263,7 +267,7 @@ struct str extra_config_stored(const struct metadata_image *image, enum extra_co
         return str_null();
     if (extra_config_rows[which].resource == METADATA_RESOURCE_TOPIC) {
         topic = metadata_topic_find(image, owner);
-        if (topic == NULL)
+        if (topic == NULL || topic->internal)
             return str_null();
     }
     key = extra_config_key(which, topic == NULL ? NULL : &topic->id, owner, room);
@@ -278,6 +282,13 @@ struct str extra_config_text(const struct metadata_image *image, enum extra_conf
     if (!extra_config_is_valid(which, value, NULL))
         return str_of(row->initial);
     return is_extra_list(row) ? without_brackets(value) : value;
+}
+
+bool extra_config_is_unusable(const struct metadata_image *image, enum extra_config which, struct str owner)
+{
+    struct str value = extra_config_stored(image, which, owner);
+
+    return !str_is_null(value) && !extra_config_is_valid(which, value, NULL);
 }
 
 int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner)

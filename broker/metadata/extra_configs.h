@@ -51,12 +51,15 @@ extern const struct extra_config_row extra_config_rows[EXTRA_CONFIG_COUNT];
 
 /* `owner` is a group id for a group setting, and a topic's name for a topic setting.
  *
- * Returns the value as it was set, or a null string if it is not set or the topic does not exist. */
+ * Returns the value as it was set, or a null string if it is not set, or the topic is internal or does not
+ * exist. */
 struct str extra_config_stored(const struct metadata_image *image, enum extra_config which, struct str owner);
 /* Returns the value in effect, which is always valid and never null: the default replaces a value that is
  * missing, or invalid because it was written directly to the controllers. A list comes without brackets:
  * iterate with str_next_item over str_items(value). */
 struct str extra_config_text(const struct metadata_image *image, enum extra_config which, struct str owner);
+/* Returns true if a value is stored but invalid. Ask this where the default would lose or reveal records. */
+bool extra_config_is_unusable(const struct metadata_image *image, enum extra_config which, struct str owner);
 /* Like extra_config_text, for EXTRA_LONG and EXTRA_BOOL (0 or 1). */
 int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner);
 
@@ -80,6 +83,7 @@ bool extra_key_is_reserved(struct str key);
 
 struct extra_entry {
     struct str key;
+    struct str value; /* as stored */
     enum extra_config which;
     struct uuid topic_id; /* of a topic setting; the topic may have been deleted */
     struct str group;     /* of a group setting */

@@ -1,11 +1,74 @@
 #include "broker/reconfig/extra_sweep.h"
 
 #include "broker/metadata/extra_configs.h"
+#include "common/crc32c.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #define SWEPT_AT_ONCE 1000
 #define ARENA_BYTES   (1u << 20)
+
+/* ---- settings that are ignored ---- */
+
+/* *ret_topic is NULL for a setting of a group. */
+static bool next_ignored_extra(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret,
+                               const struct metadata_topic **ret_topic)
+{
+    while (extra_config_next(image, cursor, ret)) {
+        const struct metadata_topic *topic =
+            str_is_null(ret->group) ? metadata_topic_find_by_id(image, &ret->topic_id) : NULL;
+
+        *ret_topic = topic;
+        if ((topic != NULL && topic->internal) || ((topic != NULL || !str_is_null(ret->group)) &&
+                                                   !extra_config_is_valid(ret->which, ret->value, NULL)))
+            return true;
+    }
+    return false;
+}
+
+static void log_ignored_extra(const struct extra_entry *entry, const struct metadata_topic *topic)
+{
+    static const char invalid[] = "the value is invalid, and was written directly to a controller; set it "
+                                  "again or delete it through a Penstock broker";
+    const char *name = extra_config_rows[entry->which].name;
+
+    if (topic == NULL)
+        LOG_WARN("configs.ignored", "group=%.*s name=%s reason=\"%s\"", STR_FORMAT(entry->group), name,
+                 invalid);
+    else if (!topic->internal)
+        LOG_WARN("configs.ignored", "topic=%s name=%s reason=\"%s\"", topic->name, name, invalid);
+    else
+        LOG_WARN("configs.ignored",
+                 "topic=%s name=%s reason=\"an internal topic has only Kafka's settings; delete the "
+                 "cluster-wide broker setting %.*s through a controller\"",
+                 topic->name, name, STR_FORMAT(entry->key));
+}
+
+/* Logs them again only if they have changed. */
+static void report_ignored_extras(struct extra_sweep *sweep, const struct metadata_image *image)
+{
+    const struct metadata_topic *topic;
+    struct extra_entry entry;
+    uint32_t crc = 0;
+
+    for (unsigned cursor = 0; next_ignored_extra(image, &cursor, &entry, &topic);)
+        crc = crc32c(crc32c(crc, entry.key.at, entry.key.length), entry.value.at, entry.value.length);
+    for (unsigned cursor = 0;
+         crc != sweep->ignored_crc && next_ignored_extra(image, &cursor, &entry, &topic);)
+        log_ignored_extra(&entry, topic);
+    sweep->ignored_crc = crc;
+}
+
+static bool changes_broker_configs(const struct metadata_delta *delta)
+{
+    for (unsigned i = 0; i < delta->config_count; i++) {
+        if (delta->configs[i].type == METADATA_RESOURCE_BROKER)
+            return true;
+    }
+    return false;
+}
+
+/* ---- settings of deleted topics ---- */
 
 /* A key is written after its topic, in the same log. So an image with the key and without the topic has seen
  * the deletion. */
@@ -78,6 +141,8 @@ void extra_sweep_follow(void *arg, const struct metadata_image *image, const str
     unsigned cursor = 0;
     struct str key;
 
+    if (delta == NULL || changes_broker_configs(delta))
+        report_ignored_extras(sweep, image);
     if (delta != NULL && !delta->brokers_changed &&
         (delta->topic_count == 0 || delta->topics[0].after != NULL))
         return;

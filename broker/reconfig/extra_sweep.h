@@ -1,5 +1,8 @@
-/* Removes the extra configs of deleted topics. They are keyed by topic id, so until then they only take up
- * room. In a cluster the unfenced broker with the lowest id does it. Thread: control. */
+/* Looks after the stored extra configs that have no effect. Thread: control.
+ *
+ * Those of deleted topics are keyed by topic id, so they only take up room until they are removed. In a
+ * cluster the unfenced broker with the lowest id removes them. Every broker logs those that Penstock would
+ * have refused, but that were written directly to the controllers. */
 #ifndef PENSTOCK_BROKER_RECONFIG_EXTRA_SWEEP_H
 #define PENSTOCK_BROKER_RECONFIG_EXTRA_SWEEP_H
 
@@ -17,6 +20,7 @@ struct extra_sweep { /* begins zeroed, except for the first three fields */
     struct arena *arena;
     bool is_busy;
     bool is_wanted_again;
+    uint32_t ignored_crc; /* of the settings that were logged last */
 };
 
 /* A metadata subscriber; `arg` is the struct. */

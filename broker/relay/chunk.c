@@ -133,7 +133,7 @@ static enum pst_status walk_chunk_batch(struct chunk_walk *walk, const uint8_t *
 {
     bool is_plain = (info->attributes & RECORD_BATCH_CODEC_MASK) == COMPRESS_NONE;
     const char *from = (const char *)batch + RECORD_BATCH_HEADER_BYTES;
-    struct relay_record found = {0};
+    struct relay_record found = {.leader_epoch = info->leader_epoch};
     struct record_walker *walker;
     enum pst_status status = record_walker_open(batch, info->size_bytes, BATCH_INFLATED_BYTES_MAX, &walker);
 

@@ -34,6 +34,7 @@ MUST_CHECK enum pst_status relay_next_batch(struct str *rest, const uint8_t **re
 
 struct relay_record {
     struct record record;
+    int32_t leader_epoch; /* of its batch */
     /* the encoded record, and its position in the batch; null and 0 if the batch is compressed */
     struct str bytes;
     uint32_t position;

@@ -1,28 +1,31 @@
-/* Each batch of copies has the source offset of its last record in its producer epoch and sequence number.
- * The target's producer state is therefore the progress, and cannot differ from the target's records
- * (README.md). */
+/* Each batch of copies has the source position of its last record in its producer fields. The target's
+ * producer state is therefore the progress, and cannot differ from the target's records (README.md). */
 #include "broker/relay/copy.h"
 
 #include "broker/log/files/log_dir.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
+#include "broker/relay/copy_position.h"
 #include "broker/relay/outgoing.h"
 #include "broker/relay/problems.h"
 #include "broker/relay/remote_read.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
+#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
-#define SEQUENCE_BITS 31
-#define POLL_MS_MAX   100 /* between requests to another broker that has no new records */
+#define POLL_MS_MAX 100 /* between requests to another broker that has no new records */
 
 struct topic_copy {
     struct relay_task task;
     bool is_open;
-    int64_t offset;    /* the next one of the source */
-    int64_t oldest_ms; /* older records are not copied */
+    int32_t source_epoch; /* the leader epoch in which the source is read */
+    int32_t epoch_max;    /* the source has none of the records that were copied from later epochs */
+    int32_t last_epoch;   /* of the record before `offset`; source_epoch once a read has found it there */
+    int64_t offset;       /* the next one of the source */
+    int64_t oldest_ms;    /* older records are not copied */
     char source[250];
     bool is_reading; /* `remote` has been started, and its result is not used yet */
     int64_t poll_ms;
@@ -34,7 +37,7 @@ struct copied_batch {
     struct topic_copy *copy;
     struct str filter;
     bool needs_keys;
-    int64_t last_offset; /* of its last record, in the source */
+    struct copy_position last;
 };
 
 static void free_topic_copy(struct relay_task *task)
@@ -42,35 +45,70 @@ static void free_topic_copy(struct relay_task *task)
     relay_chunk_free(&CONTAINER_OF(task, struct topic_copy, task)->remote.chunk);
 }
 
-static int64_t copy_producer_id(const struct relay_route *route)
+static struct copy_source source_of_copy(const struct topic_copy *copy)
 {
-    uint64_t number = load_be64(route->other_id.bytes + 8) + (uint64_t)route->other_partition;
-
-    return PRODUCER_IDS_PERMANENT | (int64_t)(number & PRODUCER_ID_OWN_MASK);
+    return (struct copy_source){copy->task.route.other_id, copy->task.route.other_partition};
 }
 
-static bool open_topic_copy(struct topic_copy *copy, struct log *log)
-{
-    struct log_config config = log_config_of(log);
-    struct log_producer *producers;
-    unsigned count;
+/* ---- the position ---- */
 
-    if (log_producers(log, &producers, &count) != PST_OK)
-        return false;
-    relay_chunk_init(&copy->remote.chunk);
-    for (unsigned i = 0; i < count; i++) {
-        if (producers[i].producer_id == copy_producer_id(&copy->task.route) &&
-            producers[i].producer_epoch >= 0)
-            copy->offset =
-                ((int64_t)producers[i].producer_epoch << SEQUENCE_BITS) + producers[i].last_sequence + 1;
-    }
-    free(producers);
+/* Continues after the last copy from a leader epoch up to epoch_max. Returns NULL, or the problem. */
+static const char *load_copy_position(struct topic_copy *copy, struct log *log)
+{
+    struct copy_source source = source_of_copy(copy);
+    struct log_config config = log_config_of(log);
+    struct copy_position last;
+
+    if (copy_position_read(log, &source, copy->epoch_max, &last) != PST_OK)
+        return relay_read_problem(PST_NOMEM);
+    /* This broker's metadata is behind, and the leader that it names would seem to have lost the record. */
+    if (last.leader_epoch > copy->source_epoch)
+        return relay_epoch_problem;
+    copy->offset = last.offset + 1;
+    copy->last_epoch = last.leader_epoch < 0 ? copy->source_epoch : last.leader_epoch;
     copy->oldest_ms = INT64_MIN;
     /* A replica that was added after all copies had expired does not know the producer. */
-    if (copy->offset == 0 && log_offsets(log).start > 0 && config.delete_expired && config.retention_ms >= 0)
+    if (copy->offset == 0 && copy->epoch_max == INT32_MAX && log_offsets(log).start > 0 &&
+        config.delete_expired && config.retention_ms >= 0)
         copy->oldest_ms = clock_wall_ms(copy->task.context->env.clock) - config.retention_ms;
-    copy->is_open = true;
-    return true;
+    return NULL;
+}
+
+/* A new leader of the source may have other records at the offsets that were read. Returns NULL, or the
+ * problem. */
+static const char *open_topic_copy(struct topic_copy *copy, struct log *log, int32_t source_epoch)
+{
+    const char *problem;
+
+    if (copy->is_open && copy->source_epoch == source_epoch)
+        return NULL;
+    copy->source_epoch = source_epoch;
+    copy->epoch_max = INT32_MAX;
+    problem = load_copy_position(copy, log);
+    copy->is_open = problem == NULL;
+    return problem;
+}
+
+/* The source does not have the last record that was copied: its latest epoch up to that record's ends at
+ * `end_offset`. The next read checks the new position. */
+static int64_t rewind_topic_copy(struct topic_copy *copy, struct log *log, int32_t epoch, int64_t end_offset)
+{
+    const struct partition *own = copy->task.own.partition;
+    int64_t before = copy->offset;
+    const char *problem;
+
+    copy->epoch_max = epoch < copy->epoch_max ? epoch : copy->epoch_max;
+    problem = load_copy_position(copy, log);
+    copy->is_open = problem == NULL;
+    if (problem != NULL)
+        return relay_task_retry(&copy->task, problem);
+    copy->offset = end_offset < copy->offset ? end_offset : copy->offset;
+    LOG_WARN("relay.rewound",
+             "topic=%s partition=%d source=%s source_partition=%d from=%" PRId64 " to=%" PRId64
+             " reason=\"the source has lost records that were copied\" effect=\"their copies stay, and the "
+             "new records at these offsets are copied too\"",
+             own->topic, own->index, copy->source, copy->task.route.other_partition, before, copy->offset);
+    return TASK_NOW;
 }
 
 /* ---- writing ---- */
@@ -81,16 +119,17 @@ static enum pst_status copy_if_matching(void *arg, const struct relay_record *fo
     const struct relay_task *task = &batch->copy->task;
     const struct record *record = &found->record;
     struct relay_origin origin = {str_of(batch->copy->source), task->route.other_partition};
+    struct copy_position position = {found->leader_epoch, record->offset};
     enum pst_status status;
 
     if (!extra_filter_matches(batch->filter, record->raw_headers) ||
         record->timestamp_ms < batch->copy->oldest_ms || (batch->needs_keys && str_is_null(record->key)))
         return PST_OK;
-    if (batch->last_offset >= 0 && batch->last_offset >> SEQUENCE_BITS != record->offset >> SEQUENCE_BITS)
+    if (batch->last.offset >= 0 && !copy_positions_share_batch(batch->last, position))
         return PST_FULL;
     status = relay_add_record(task->context->builder, &origin, record, false);
     if (status == PST_OK)
-        batch->last_offset = record->offset;
+        batch->last = position;
     return status;
 }
 
@@ -101,13 +140,12 @@ static const char *append_copied_batch(const struct copied_batch *batch, struct 
     struct relay_task *task = &batch->copy->task;
     struct record_batch_builder *builder = task->context->builder;
     int32_t count = record_batch_builder_count(builder);
+    struct copy_source source = source_of_copy(batch->copy);
     int64_t base_offset;
     struct str bytes;
     int16_t error;
 
-    record_batch_builder_set_producer(builder, copy_producer_id(&task->route),
-                                      (int16_t)(batch->last_offset >> SEQUENCE_BITS),
-                                      (int32_t)(batch->last_offset & INT32_MAX) - (count - 1));
+    copy_position_write(builder, &source, batch->last);
     if (record_batch_builder_finish(builder, &bytes) != PST_OK)
         return relay_read_problem(PST_NOMEM);
     if (has_append_time)
@@ -130,8 +168,8 @@ static int64_t copy_chunk(struct topic_copy *copy, struct log *log, struct relay
     const struct metadata_image *image = metadata_acquire(task->context->env.metadata);
     struct str target = partition_topic(task->own.partition);
     struct log_config config = log_config_of(log);
-    struct copied_batch batch = {copy, extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, target),
-                                 config.compact, -1};
+    struct copied_batch batch = {
+        copy, extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, target), config.compact, {-1, -1}};
     struct record_batch_settings settings = {.codec = config.compression_codec == LOG_COMPRESSION_PRODUCER
                                                           ? COMPRESS_NONE
                                                           : (enum compress_codec)config.compression_codec,
@@ -144,14 +182,17 @@ static int64_t copy_chunk(struct topic_copy *copy, struct log *log, struct relay
     enum pst_status status = PST_OK;
     bool has_moved;
 
+    copy->last_epoch = copy->source_epoch;
     record_batch_builder_reset(task->context->builder, &settings);
-    /* The filter may have been removed together with the source, and the task is then about to end. */
-    if (str_equal_text(extra_config_text(image, EXTRA_TOPIC_COPY_OF, target), copy->source))
+    /* The route may be older than the image, in which the filter is invalid or was removed with the source.
+     */
+    if (str_equal_text(extra_config_text(image, EXTRA_TOPIC_COPY_OF, target), copy->source) &&
+        !extra_config_is_unusable(image, EXTRA_TOPIC_COPY_FILTER, target))
         status = relay_chunk_walk(chunk, &offset, copy_if_matching, &batch);
     metadata_release(image);
     if (status != PST_OK && status != PST_FULL && offset == copy->offset)
         problem = relay_read_problem(status);
-    else if (batch.last_offset >= 0)
+    else if (batch.last.offset >= 0)
         problem = append_copied_batch(&batch, log, config.log_append_time);
     has_moved = problem == NULL && offset > copy->offset;
     if (has_moved)
@@ -170,27 +211,62 @@ static int64_t skip_deleted_source(struct topic_copy *copy, int64_t log_start)
     if (log_start <= copy->offset)
         return relay_task_retry(&copy->task, relay_source_problem(KAFKA_OFFSET_OUT_OF_RANGE));
     copy->offset = log_start;
+    copy->last_epoch = copy->source_epoch;
     return TASK_NOW;
+}
+
+/* Makes the check of a Fetch request with a last fetched epoch. */
+static bool has_local_source_diverged(const struct topic_copy *copy, int32_t *ret_epoch,
+                                      int64_t *ret_end_offset)
+{
+    unsigned pin;
+    struct log *source = partition_pin_log(copy->task.source.partition, &pin);
+
+    if (source == NULL)
+        return false; /* the read fails */
+    log_epoch_end(source, copy->last_epoch, copy->source_epoch, ret_epoch, ret_end_offset);
+    partition_unpin_log(copy->task.source.partition, pin);
+    return *ret_epoch != copy->last_epoch || *ret_end_offset < copy->offset;
+}
+
+static enum pst_status read_local_source(struct topic_copy *copy, struct partition_read *read)
+{
+    struct partition *source = copy->task.source.partition;
+    enum pst_status status;
+
+    *read = (struct partition_read){
+        .view = VIEW_LAST_STABLE,
+        .fetch = {.offset = copy->offset, .length_max = CHUNK_BYTES, .first_whole = true}};
+    status = partition_read(source, read);
+    if (status == PST_AGAIN) {
+        partition_warm(source, copy->offset, VIEW_LAST_STABLE);
+        status = partition_read(source, read);
+    }
+    return status == PST_OK ? relay_chunk_take(&copy->task.context->chunk, &read->fetch) : status;
 }
 
 static int64_t copy_local_source(struct topic_copy *copy, struct log *log)
 {
     struct relay_task *task = &copy->task;
-    struct partition_read read = {
-        .view = VIEW_LAST_STABLE,
-        .fetch = {.offset = copy->offset, .length_max = CHUNK_BYTES, .first_whole = true}};
-    enum pst_status status = partition_read(task->source.partition, &read);
+    const char *problem = open_topic_copy(copy, log, partition_leader_epoch(task->source.partition));
+    struct partition_read read;
+    enum pst_status status;
+    int64_t end_offset = -1;
+    int32_t epoch = -1;
+    bool has_diverged;
 
-    if (status == PST_AGAIN) {
-        partition_warm(task->source.partition, copy->offset, VIEW_LAST_STABLE);
-        status = partition_read(task->source.partition, &read);
-    }
-    if (status == PST_AGAIN)
+    if (problem != NULL)
+        return relay_task_retry(task, problem);
+    has_diverged = has_local_source_diverged(copy, &epoch, &end_offset);
+    status = read_local_source(copy, &read);
+    /* The log of a follower may have been truncated meanwhile. */
+    if (status == PST_AGAIN ||
+        partition_check_leader(task->source.partition, copy->source_epoch) != KAFKA_NONE)
         return 1;
+    if (has_diverged)
+        return rewind_topic_copy(copy, log, epoch, end_offset);
     if (status == PST_OUT_OF_RANGE)
         return skip_deleted_source(copy, read.offsets.start);
-    if (status == PST_OK)
-        status = relay_chunk_take(&task->context->chunk, &read.fetch);
     if (status != PST_OK)
         return relay_task_retry(task, relay_read_problem(status));
     return copy_chunk(copy, log, &task->context->chunk, read.offsets.last_stable);
@@ -211,6 +287,8 @@ static int64_t copy_remote_records(struct topic_copy *copy, struct log *log)
         return skip_deleted_source(copy, copy->remote.log_start);
     if (error != KAFKA_NONE)
         return relay_task_retry(&copy->task, relay_source_problem(error));
+    if (copy->remote.diverging_epoch >= 0)
+        return rewind_topic_copy(copy, log, copy->remote.diverging_epoch, copy->remote.diverging_end_offset);
     wait_ms = copy_chunk(copy, log, &copy->remote.chunk, copy->remote.last_stable);
     relay_chunk_free(&copy->remote.chunk);
     copy->poll_ms = wait_ms != TASK_NEVER             ? 0
@@ -220,7 +298,7 @@ static int64_t copy_remote_records(struct topic_copy *copy, struct log *log)
 }
 
 /* Returns the source partition's leader, and notes the topic's name. */
-static int32_t find_copy_source(struct topic_copy *copy)
+static int32_t find_copy_source(struct topic_copy *copy, int32_t *ret_epoch)
 {
     const struct internal_producer *env = &copy->task.context->env;
     const struct metadata_image *image = metadata_acquire(env->metadata);
@@ -228,9 +306,11 @@ static int32_t find_copy_source(struct topic_copy *copy)
     int32_t leader = METADATA_NO_LEADER;
 
     if (topic != NULL) {
+        const struct metadata_partition *partition = topic->partitions[copy->task.route.other_partition];
+
         snprintf(copy->source, sizeof copy->source, "%s", topic->name);
-        leader =
-            env->peers == NULL ? env->node_id : topic->partitions[copy->task.route.other_partition]->leader;
+        leader = env->peers == NULL ? env->node_id : partition->leader;
+        *ret_epoch = partition->leader_epoch;
     }
     metadata_release(image);
     return leader;
@@ -240,22 +320,22 @@ static int64_t step_topic_copy(struct relay_task *task, struct log *log)
 {
     struct topic_copy *copy = CONTAINER_OF(task, struct topic_copy, task);
     const struct internal_producer *env = &task->context->env;
+    const char *problem = task->route.problem;
     struct partition *source;
+    int32_t leader_epoch = -1;
     int32_t leader;
 
     if (copy->is_reading)
         return copy_remote_records(copy, log);
-    if (task->route.is_cyclic || uuid_is_zero(&task->route.other_id)) {
-        relay_task_report(task, task->route.is_cyclic ? relay_cycle_problem
-                                                      : relay_source_problem(KAFKA_UNKNOWN_TOPIC_ID));
+    if (problem != NULL) {
+        atomic_store(&task->waiting, -1);
+        relay_task_report(task, problem);
         return TASK_NEVER;
     }
-    if (!copy->is_open && !open_topic_copy(copy, log))
-        return relay_task_retry(task, relay_read_problem(PST_NOMEM));
     if (task->source.partition != NULL && partition_is_led(task->source.partition))
         return copy_local_source(copy, log);
     relay_watch_set(&task->source, NULL);
-    leader = find_copy_source(copy);
+    leader = find_copy_source(copy, &leader_epoch);
     if (leader == env->node_id && registry_find_by_id(env->registry, &task->route.other_id,
                                                       task->route.other_partition, &source) == PST_OK) {
         relay_watch_set(&task->source, source);
@@ -264,12 +344,18 @@ static int64_t step_topic_copy(struct relay_task *task, struct log *log)
     }
     if (leader == env->node_id || leader == METADATA_NO_LEADER)
         return relay_task_retry(task, relay_source_problem(KAFKA_LEADER_NOT_AVAILABLE));
+    problem = open_topic_copy(copy, log, leader_epoch);
+    if (problem != NULL)
+        return relay_task_retry(task, problem);
+    relay_chunk_free(&copy->remote.chunk);
     copy->remote = (struct remote_read){.peers = env->peers,
                                         .leader = leader,
                                         .topic_id = task->route.other_id,
                                         .topic = str_of(copy->source),
                                         .partition = task->route.other_partition,
                                         .offset = copy->offset,
+                                        .leader_epoch = leader_epoch,
+                                        .last_epoch = copy->last_epoch,
                                         .done = end_copy_read,
                                         .chunk = copy->remote.chunk};
     copy->is_reading = true;

@@ -245,16 +245,9 @@ static int64_t time_to_save(struct delivery *delivery)
                                             : (delivery->save_at_us - now_us + 999) / 1000;
 }
 
-static const char *route_problem(const struct relay_route *route)
-{
-    return route->is_cyclic                 ? relay_cycle_problem
-           : uuid_is_zero(&route->other_id) ? relay_target_problem(KAFKA_UNKNOWN_TOPIC_ID)
-                                            : NULL;
-}
-
 static int64_t look_for_due_records(struct delivery *delivery, struct log *log)
 {
-    const char *problem = route_problem(&delivery->task.route);
+    const char *problem = delivery->task.route.problem;
     bool has_postponed = delivery_clock_us(delivery) < delivery->postponed_until_us;
     int64_t now_ms = delivery_wall_ms(delivery);
     const struct due_entry *first = NULL;
@@ -307,7 +300,7 @@ static void address_batch(struct delivery *delivery)
 static int64_t announce_batch(struct delivery *delivery)
 {
     struct timetable *table = &delivery->table;
-    const char *problem = table->last.count > 0 ? route_problem(&delivery->task.route) : NULL;
+    const char *problem = table->last.count > 0 ? delivery->task.route.problem : NULL;
     struct str record;
     int16_t error;
 

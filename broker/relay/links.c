@@ -39,6 +39,7 @@ bool relay_links_read(struct relay_links *ret, const struct metadata_image *imag
     for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
         const struct metadata_topic *topic;
         struct str name;
+        struct str value;
 
         if (entry.which != EXTRA_TOPIC_DELIVER_TO && entry.which != EXTRA_TOPIC_COPY_OF)
             continue;
@@ -46,7 +47,12 @@ bool relay_links_read(struct relay_links *ret, const struct metadata_image *imag
         if (topic == NULL || topic->internal)
             continue;
         name = metadata_topic_name(topic);
-        if (!add_relay_link(ret, entry.which, name, extra_config_text(image, entry.which, name)))
+        /* No topic has such a name, and the two differ so that they close no cycle. */
+        value = !extra_config_is_unusable(image, entry.which, name)
+                    ? extra_config_text(image, entry.which, name)
+                : entry.which == EXTRA_TOPIC_DELIVER_TO ? STR_LITERAL("invalid target")
+                                                        : STR_LITERAL("invalid source");
+        if (!add_relay_link(ret, entry.which, name, value))
             return false;
     }
     return sort_relay_links(ret);

@@ -4,6 +4,10 @@
 
 const char relay_cycle_problem[] =
     "the topics form a cycle; remove one penstock.deliver.to or penstock.copy.of";
+const char relay_setting_problem[] =
+    "a setting of the topic is invalid; set it again (the log event configs.ignored names it)";
+const char relay_epoch_problem[] = "the copies are from a later leader epoch of the source than this broker "
+                                   "knows; if that lasts, create the derived topic again";
 
 const char *relay_target_problem(int16_t error)
 {
@@ -38,9 +42,6 @@ const char *relay_source_problem(int16_t error)
         return "the source topic does not exist; create it, or change penstock.copy.of";
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
         return "the brokers' own user may not read the source; allow it Read on that topic";
-    case KAFKA_OFFSET_OUT_OF_RANGE:
-        return "the source has lost records that were copied; copying continues when it reaches that offset "
-               "again";
     case KAFKA_CORRUPT_MESSAGE:
     case KAFKA_KAFKA_STORAGE_ERROR:
         return "the source's log cannot be read";

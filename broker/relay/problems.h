@@ -7,6 +7,8 @@
 #include <stdint.h>
 
 extern const char relay_cycle_problem[];
+extern const char relay_setting_problem[];
+extern const char relay_epoch_problem[];
 
 /* `error` is a Kafka error code. */
 const char *relay_target_problem(int16_t error);

@@ -5,9 +5,11 @@
 #include "broker/relay/copy.h"
 #include "broker/relay/delivery.h"
 #include "broker/relay/links.h"
+#include "broker/relay/problems.h"
 #include "common/hashmap.h"
 #include "common/os/logger.h"
 #include "common/os/thread.h"
+#include "protocol/error_codes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,14 +39,14 @@ struct relay {
     struct mail replan;
     _Atomic bool is_replan_posted;
     _Atomic bool is_stopping;
-    pthread_mutex_t lock; /* guards the next two fields and each `task`; only the thread changes the list */
+    pthread_mutex_t lock; /* guards the next three fields and each `task`; only the thread changes tasks */
     bool is_started;
     struct list planned;
+    struct hashmap *by_key;
     pthread_t thread;
     struct mail stop;
 
     /* the thread's own */
-    struct hashmap *by_key;
     unsigned plan;
     int64_t replan_at_us;
     int64_t clock_gap_ms; /* the wall clock minus the monotonic one */
@@ -77,15 +79,19 @@ static struct planned_task *find_planned_task(struct relay *relay, const struct 
     if (planned != NULL)
         return planned;
     planned = calloc(1, sizeof *planned + strlen(topic) + 1);
-    if (planned == NULL || heap_reserve(&relay->context.timers, hashmap_count(relay->by_key) + 1) != PST_OK ||
-        hashmap_put(relay->by_key, str_of_bytes(key, sizeof *key), planned) != PST_OK) {
+    if (planned == NULL || heap_reserve(&relay->context.timers, hashmap_count(relay->by_key) + 1) != PST_OK) {
         free(planned);
         return NULL;
     }
     planned->key = *key;
     memcpy(planned->topic, topic, strlen(topic));
     pthread_mutex_lock(&relay->lock);
-    list_push_back(&relay->planned, &planned->link);
+    if (hashmap_put(relay->by_key, str_of_bytes(key, sizeof *key), planned) == PST_OK) {
+        list_push_back(&relay->planned, &planned->link);
+    } else {
+        free(planned);
+        planned = NULL;
+    }
     pthread_mutex_unlock(&relay->lock);
     return planned;
 }
@@ -136,19 +142,36 @@ static void plan_relay_task(struct relay *relay, const struct metadata_topic *ow
         replan_soon(relay);
 }
 
+/* Requests refuse a cycle, but two brokers can each accept one half of it at the same time. A request to a
+ * controller can store anything. The default of an invalid delay or filter would move the wrong records. */
+static const char *find_link_problem(const struct metadata_image *image, struct relay_links *links,
+                                     const struct relay_link *link)
+{
+    bool delivers = link->setting == EXTRA_TOPIC_DELIVER_TO;
+    struct str owner = relay_link_owner(link);
+
+    if (extra_config_is_unusable(image, link->setting, owner) ||
+        extra_config_is_unusable(image, delivers ? EXTRA_TOPIC_DELIVER_DELAY_MS : EXTRA_TOPIC_COPY_FILTER,
+                                 owner))
+        return relay_setting_problem;
+    return relay_links_reach(links, link->to, link->from) ? relay_cycle_problem : NULL;
+}
+
 /* Partition n of the source goes to partition n of the target, modulo the target's count. */
 static void plan_relay_link(struct relay *relay, const struct metadata_image *image,
-                            const struct relay_link *link, bool is_cyclic)
+                            const struct relay_link *link, const char *problem)
 {
     const struct metadata_topic *from = metadata_topic_find(image, link->from);
     const struct metadata_topic *to = metadata_topic_find(image, link->to);
     bool has_target = to != NULL && to->partition_count > 0;
-    struct relay_route route = {.is_cyclic = is_cyclic};
+    struct relay_route route = {.problem = problem};
 
     if (link->setting == EXTRA_TOPIC_DELIVER_TO) {
         route.default_delay_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_DELAY_MS, link->from);
         if (has_target)
             route.other_id = to->id;
+        else if (problem == NULL)
+            route.problem = relay_target_problem(KAFKA_UNKNOWN_TOPIC_ID);
         for (int32_t i = 0; from != NULL && i < from->partition_count; i++) {
             route.other_partition = has_target ? i % to->partition_count : 0;
             plan_relay_task(relay, from, i, -1, &route);
@@ -156,6 +179,8 @@ static void plan_relay_link(struct relay *relay, const struct metadata_image *im
     } else if (has_target) {
         if (from != NULL)
             route.other_id = from->id;
+        else if (problem == NULL)
+            route.problem = relay_source_problem(KAFKA_UNKNOWN_TOPIC_ID);
         /* Without a source, one task reports that. */
         for (; route.other_partition < (from == NULL ? 1 : from->partition_count); route.other_partition++)
             plan_relay_task(relay, to, route.other_partition % to->partition_count, route.other_partition,
@@ -171,15 +196,14 @@ static void drop_unplanned_tasks(struct relay *relay)
         if (planned->plan == relay->plan)
             continue;
         replace_planned_task(relay, planned, NULL);
-        hashmap_remove(relay->by_key, str_of_bytes(&planned->key, sizeof planned->key));
         pthread_mutex_lock(&relay->lock);
+        hashmap_remove(relay->by_key, str_of_bytes(&planned->key, sizeof planned->key));
         list_remove(link);
         pthread_mutex_unlock(&relay->lock);
         free(planned);
     }
 }
 
-/* Requests refuse a cycle, but two brokers can each accept one half of it at the same time. */
 static void plan_relay_tasks(struct relay *relay)
 {
     const struct metadata_image *image = metadata_acquire(relay->context.env.metadata);
@@ -189,8 +213,7 @@ static void plan_relay_tasks(struct relay *relay)
     if (relay_links_read(&links, image)) {
         relay->plan++;
         for (unsigned i = 0; i < links.count; i++)
-            plan_relay_link(relay, image, &links.at[i],
-                            relay_links_reach(&links, links.at[i].to, links.at[i].from));
+            plan_relay_link(relay, image, &links.at[i], find_link_problem(image, &links, &links.at[i]));
         drop_unplanned_tasks(relay);
     } else {
         replan_soon(relay);
@@ -422,6 +445,20 @@ struct relay_status *relay_statuses(struct relay *relay, const struct uuid *topi
             all[(*ret_count)++] = all[i];
     }
     return all;
+}
+
+bool relay_delivery_status(struct relay *relay, const struct uuid *topic_id, int32_t partition,
+                           struct relay_status *ret)
+{
+    struct task_key key = {*topic_id, partition, -1};
+    const struct planned_task *planned;
+
+    pthread_mutex_lock(&relay->lock);
+    planned = relay->by_key == NULL ? NULL : hashmap_get(relay->by_key, str_of_bytes(&key, sizeof key));
+    if (planned != NULL)
+        read_planned_status(planned, ret);
+    pthread_mutex_unlock(&relay->lock);
+    return planned != NULL;
 }
 
 const struct durations *relay_lateness(const struct relay *relay)

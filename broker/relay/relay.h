@@ -34,6 +34,10 @@ struct relay_status {
 /* Returns a malloc'ed array, sorted by topic, or NULL with a count of 0 if there is none or memory runs out.
  * `topic_id` selects one topic; NULL selects all. Any thread. */
 struct relay_status *relay_statuses(struct relay *relay, const struct uuid *topic_id, unsigned *ret_count);
+/* Gets the state of one waiting partition. Returns false if this broker does not deliver its records. Any
+ * thread that may block. */
+bool relay_delivery_status(struct relay *relay, const struct uuid *topic_id, int32_t partition,
+                           struct relay_status *ret);
 /* Returns the time from when records were due until their target had them. Any thread. */
 const struct durations *relay_lateness(const struct relay *relay);
 

@@ -76,6 +76,8 @@ static void take_remote_records(struct peer_request *request, link_err_t error, 
     }
     data = response->responses[0].partitions;
     read->last_stable = data->last_stable_offset;
+    read->diverging_epoch = data->diverging_epoch.epoch;
+    read->diverging_end_offset = data->diverging_epoch.end_offset;
     if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE)
         ask_remote_start(read);
     else if (data->error_code == KAFKA_UNKNOWN_TOPIC_ID) /* that broker's image is behind */
@@ -91,6 +93,8 @@ void remote_read_start(struct remote_read *read)
     message_init(&fetch_request_partition_schema, &read->fetch_partition);
     read->fetch_partition.partition = read->partition;
     read->fetch_partition.fetch_offset = read->offset;
+    read->fetch_partition.current_leader_epoch = read->leader_epoch;
+    read->fetch_partition.last_fetched_epoch = read->last_epoch;
     read->fetch_partition.partition_max_bytes = CHUNK_BYTES;
     message_init(&fetch_request_topic_schema, &read->fetch_topic);
     read->fetch_topic.topic_id = read->topic_id;

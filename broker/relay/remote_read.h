@@ -18,13 +18,19 @@ struct remote_read {
     struct str topic;
     int32_t partition;
     int64_t offset;
+    int32_t leader_epoch; /* the read fails unless the leader is in this epoch */
+    int32_t last_epoch;   /* of the record before `offset` */
     /* Called once, on any thread, with a Kafka error code. The leader does not wait for records. */
     void (*done)(struct remote_read *read, int16_t error);
 
     /* out */
     struct relay_chunk chunk; /* the caller initializes and frees it */
     int64_t last_stable;      /* with KAFKA_NONE */
-    int64_t log_start;        /* with OFFSET_OUT_OF_RANGE */
+    /* With KAFKA_NONE: -1, unless the leader lacks the record before `offset`. The chunk is then empty, and
+     * these are the leader's latest epoch up to last_epoch, and its end. */
+    int32_t diverging_epoch;
+    int64_t diverging_end_offset;
+    int64_t log_start; /* with OFFSET_OUT_OF_RANGE */
 
     /* private */
     struct peer_request request;

@@ -24,12 +24,12 @@ struct relay_context {
     bool has_ended_task; /* a task has ended by itself, and must be replaced */
 };
 
-/* The settings of a task. Only `is_cyclic` and `other_*` change while it runs. */
+/* The settings of a task. Only `problem` and `other_*` change while it runs. */
 struct relay_route {
     struct uuid other_id; /* the target of a delivery, or the source of a copy; zero: it does not exist */
     int32_t other_partition;
     int64_t default_delay_ms;
-    bool is_cyclic;
+    const char *problem; /* static; why no record may move; NULL: none */
 };
 
 struct relay_task;

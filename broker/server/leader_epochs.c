@@ -1,7 +1,9 @@
 #include "broker/server/leader_epochs.h"
 
+#include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
+#include "broker/relay/copy_position.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -36,11 +38,61 @@ static void find_newer_log_epoch(struct partition *partition, void *arg)
                                                                  latest < INT32_MAX ? latest + 1 : latest};
 }
 
+/* Returns the latest epoch of the source from which the derived topic may have records, or -1. */
+static int32_t find_copied_epoch(struct registry *registry, const struct metadata_topic *derived,
+                                 const struct partition *source)
+{
+    struct copy_source place = {source->topic_id, source->index};
+    struct partition *partition = NULL;
+    struct copy_position last;
+
+    if (registry_find_by_id(registry, &derived->id, source->index % derived->partition_count, &partition) !=
+            PST_OK ||
+        partition_log(partition) == NULL ||
+        copy_position_read(partition_log(partition), &place, INT32_MAX, &last) != PST_OK)
+        last.leader_epoch = partition_log(source) == NULL ? -1 : log_latest_epoch(partition_log(source));
+    partition_unref(partition);
+    return last.leader_epoch;
+}
+
+static void find_copied_partitions(struct epoch_repair *repair, const struct metadata_topic *derived,
+                                   const struct metadata_topic *source)
+{
+    for (int32_t i = 0; i < source->partition_count && repair->count < SETTLED_AT_ONCE; i++) {
+        struct partition *partition;
+        int32_t copied;
+
+        if (registry_find_by_id(repair->registry, &source->id, i, &partition) != PST_OK)
+            continue;
+        copied = find_copied_epoch(repair->registry, derived, partition);
+        if (copied >= source->partitions[i]->leader_epoch && copied < INT32_MAX)
+            repair->at[repair->count++] = (struct metadata_leader_epoch){source->id, i, copied + 1};
+        partition_unref(partition);
+    }
+}
+
+static void find_copied_sources(struct epoch_repair *repair)
+{
+    const struct metadata_image *image = metadata_acquire(repair->metadata);
+    struct extra_entry entry;
+
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
+        const struct metadata_topic *derived =
+            entry.which == EXTRA_TOPIC_COPY_OF ? metadata_topic_find_by_id(image, &entry.topic_id) : NULL;
+        const struct metadata_topic *source =
+            derived == NULL ? NULL : metadata_topic_find(image, entry.value);
+
+        if (source != NULL && derived->partition_count > 0)
+            find_copied_partitions(repair, derived, source);
+    }
+    metadata_release(image);
+}
+
 static void report_epoch_failure(const char *reason)
 {
     LOG_ERROR("partition.epoch",
-              "reason=\"%s\" effect=\"the partitions named above reject writes until a restart can record "
-              "their leader epochs\"",
+              "reason=\"%s\" effect=\"until a restart can record new leader epochs, any partitions named "
+              "above reject writes, and a derived topic may not notice that its source has lost records\"",
               reason);
 }
 
@@ -54,6 +106,8 @@ static void settle_next(struct epoch_repair *repair)
 {
     repair->count = 0;
     registry_each(repair->registry, find_newer_log_epoch, repair);
+    if (repair->count == 0)
+        find_copied_sources(repair);
     if (repair->count > 0)
         metadata_raise_leader_epochs(repair->metadata, repair->at, repair->count, &repair->op);
     else
@@ -64,12 +118,12 @@ static void epochs_raised(struct metadata_op *op)
 {
     struct epoch_repair *repair = CONTAINER_OF(op, struct epoch_repair, op);
 
-    if (op->error != KAFKA_NONE)
-        report_epoch_failure(op->error_text);
-    if (op->error == KAFKA_NONE && repair->count == SETTLED_AT_ONCE)
+    if (op->error == KAFKA_NONE) {
         settle_next(repair);
-    else
-        end_settling(repair);
+        return;
+    }
+    report_epoch_failure(op->error_text);
+    end_settling(repair);
 }
 
 void leader_epochs_settle(struct registry *registry, struct metadata *metadata, void (*settled)(void *arg),

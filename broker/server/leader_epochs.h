@@ -1,13 +1,16 @@
-/* Repairs metadata that is older than the logs because it was restored from a backup. */
+/* Begins the leader epochs that a standalone broker needs at its start. */
 #ifndef PENSTOCK_BROKER_SERVER_LEADER_EPOCHS_H
 #define PENSTOCK_BROKER_SERVER_LEADER_EPOCHS_H
 
 struct registry;
 struct metadata;
 
-/* A log whose records have a later leader epoch than the metadata would reject every write. For each such
- * log, begins a new leader epoch and logs a warning. Then calls settled(arg), even after a failure, which
- * is logged.
+/* Begins a new leader epoch in two kinds of partitions:
+ * - The records have a later epoch than the metadata, which was restored from a backup. The log would reject
+ *   every write. This logs a warning.
+ * - A derived topic has copied records of the current epoch. The log may have lost them, and only the epoch
+ *   tells new records at the same offsets from those.
+ * Then calls settled(arg), even after a failure, which is logged.
  *
  * Thread: control. */
 void leader_epochs_settle(struct registry *registry, struct metadata *metadata, void (*settled)(void *arg),

@@ -34,6 +34,11 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
                              struct str topic, struct log_config *config)
 {
     config->scheduled_bytes_max = INT32_MAX;
+    if (extra_config_is_unusable(image, EXTRA_TOPIC_DELIVER_TO,
+                                 topic)) { /* the records wait for a valid one */
+        config->schedules = true;
+        config->compact = false;
+    }
     for (int64_t hop = 0; hop < DELIVERY_HOPS_MAX; hop++) {
         struct log_config target;
         int32_t min_in_sync;

@@ -24,7 +24,8 @@ static void configure_delivery(struct served_group *group, const struct metadata
         .lock_duration_ms = group->config.lock_duration_ms,
         .delivery_count_limit = group->config.delivery_count_limit,
         .max_record_locks = group->config.max_record_locks,
-        .has_dead_letters = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id).length > 0};
+        .has_dead_letters = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id).length > 0 ||
+                            extra_config_is_unusable(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, group->id)};
     while (rules->backoff_count < BACKOFF_STEPS_MAX && str_next_item(&steps, &step) &&
            str_parse_i64(step, &step_ms))
         rules->backoff_ms[rules->backoff_count++] = (int32_t)step_ms;

@@ -10,13 +10,18 @@
 #define GROUP_TOPIC_BYTES 250 /* a topic's name and its NUL */
 
 struct waiting_link {
-    const char *topic;
+    const struct pst_topic_info *topic;
     char target[GROUP_TOPIC_BYTES];
+    bool is_measured; /* the leaders have been asked for the rest, which covers all partitions */
+    int64_t waiting;  /* these three are -1 if unknown */
+    int64_t overdue_ms;
+    int64_t lateness_ms;
+    char problem[256]; /* why records are not delivered, or why a figure is unknown; may be empty */
 };
 
 /* The topics that have penstock.deliver.to. */
 struct waiting_topics {
-    const struct pst_topics *all; /* owns the links' topic names */
+    const struct pst_topics *all; /* owns the links' topics */
     struct waiting_link *links;
     size_t count;
     size_t unread; /* topics whose settings the broker refused */
@@ -88,7 +93,8 @@ void group_letters_print(const struct group_letters *letters);
 /* Fills groups->waiting from the settings of all topics. Returns false after printing an error. */
 bool waiting_topics_read(struct groups *groups);
 void waiting_topics_free(struct waiting_topics *waiting);
-/* These two show the waiting topics that deliver to `target`, or to the topics of `rows`. */
+/* These two show the waiting topics that deliver to `target`, or to the topics of `rows`. They ask the
+ * leaders of a waiting topic for its figures when they first show it. */
 void waiting_topics_put(const struct groups *groups, const char *target, struct buf *json);
 void waiting_topics_print(const struct groups *groups, const struct group_rows *rows);
 

@@ -1,13 +1,19 @@
-/* What `penstock groups describe` shows of dead letters and waiting topics. Kafka's protocol has their
- * settings and offsets, but neither the number of waiting records nor their lateness. */
+/* What `penstock groups describe` shows of dead letters and waiting topics. */
 #include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/print.h"
 #include "client/cli/groups.h"
+#include "client/core/leaders.h"
 #include "common/text/json_writer.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/list_offsets.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define DELIVERY_VERSION 7 /* of ListOffsets */
 
 /* ---- dead letters ---- */
 
@@ -89,7 +95,7 @@ static void note_waiting_topic(void *arg, size_t topic_index, const struct pst_r
 {
     struct waiting_topics *waiting = arg;
     const struct pst_config_value *target = topic_settings_find(settings, "penstock.deliver.to");
-    struct waiting_link link = {.topic = waiting->all->topics[topic_index].name};
+    struct waiting_link link = {.topic = &waiting->all->topics[topic_index], .lateness_ms = -1};
 
     if (target != NULL && target->value != NULL && target->value[0] != '\0') {
         snprintf(link.target, sizeof link.target, "%s", target->value);
@@ -128,15 +134,153 @@ void waiting_topics_free(struct waiting_topics *waiting)
     pst_result_free(waiting->all);
 }
 
+/* ---- their figures, in tagged fields of ListOffsets ---- */
+
+static void *build_delivery_query(struct arena *arena, const struct leader_item *items, const size_t *chosen,
+                                  size_t count, void *arg)
+{
+    struct list_offsets_request *request = arena_alloc(arena, sizeof *request);
+    struct list_offsets_request_topic *topic = arena_alloc(arena, sizeof *topic);
+    struct list_offsets_request_partition *partitions = arena_array(arena, count, sizeof *partitions);
+
+    (void)arg;
+    if (request == NULL || topic == NULL || partitions == NULL)
+        return NULL;
+    for (size_t i = 0; i < count; i++)
+        partitions[i] =
+            (struct list_offsets_request_partition){.partition_index = items[chosen[i]].partition,
+                                                    .current_leader_epoch = items[chosen[i]].leader_epoch,
+                                                    .timestamp = PST_TIME_EARLIEST,
+                                                    .max_num_offsets = 1};
+    *topic = (struct list_offsets_request_topic){
+        .name = str_of(items->topic), .partitions = partitions, .partitions_count = (int32_t)count};
+    message_init(&list_offsets_request_schema, request);
+    request->replica_id = -1;
+    request->topics = topic;
+    request->topics_count = 1;
+    request->wants_delivery = true;
+    return request;
+}
+
+static void add_delivery_state(struct waiting_link *link,
+                               const struct list_offsets_response_partition_response *found)
+{
+    if (found->waiting < 0 || link->waiting < 0 ||
+        __builtin_add_overflow(link->waiting, found->waiting, &link->waiting))
+        link->waiting = -1;
+    if (found->overdue_ms > link->overdue_ms)
+        link->overdue_ms = found->overdue_ms;
+    if (found->lateness_ms > link->lateness_ms)
+        link->lateness_ms = found->lateness_ms;
+    if (found->delivery_problem.length > 0)
+        snprintf(link->problem, sizeof link->problem, "%.*s", STR_FORMAT(found->delivery_problem));
+}
+
+static void take_delivery_states(const void *message, int16_t version, struct leader_item *items,
+                                 const size_t *chosen, size_t count, void *arg)
+{
+    const struct list_offsets_response *response = message;
+
+    (void)version;
+    for (int32_t i = 0; response->topics_count == 1 && i < response->topics->partitions_count; i++) {
+        const struct list_offsets_response_partition_response *found = &response->topics->partitions[i];
+        size_t index = leader_find(items, chosen, count, response->topics->name, found->partition_index);
+
+        if (index == SIZE_MAX)
+            continue;
+        outcome_set(items[index].outcome, found->error_code, str_null());
+        if (found->error_code == KAFKA_NONE)
+            add_delivery_state(arg, found);
+    }
+}
+
+static pst_err_t ask_delivery_states(struct pst_client *client, struct waiting_link *link)
+{
+    size_t count = link->topic->partition_count;
+    struct leader_item *items = calloc(count + 1, sizeof *items);
+    struct pst_outcome *outcomes = calloc(count + 1, sizeof *outcomes);
+    struct leader_work work = {.call = {.api_key = API_LIST_OFFSETS,
+                                        .version_min = DELIVERY_VERSION,
+                                        .version_max = DELIVERY_VERSION,
+                                        .request_schema = &list_offsets_request_schema,
+                                        .response_schema = &list_offsets_response_schema},
+                               .build = build_delivery_query,
+                               .take = take_delivery_states,
+                               .arg = link};
+    pst_err_t code = items == NULL || outcomes == NULL ? PST_ERR_NO_MEMORY : link->topic->code;
+
+    for (size_t i = 0; code == 0 && i < count; i++)
+        items[i] = (struct leader_item){link->topic->name, link->topic->partitions[i].partition, &outcomes[i],
+                                        true, -1};
+    if (code == 0)
+        code = leaders_do(client, &work, items, count, CLI_TIMEOUT_MS, NULL);
+    for (size_t i = 0; code == 0 && i < count; i++)
+        code = outcomes[i].code;
+    free(items);
+    free(outcomes);
+    return code;
+}
+
+static void measure_waiting_link(const struct groups *groups, struct waiting_link *link)
+{
+    pst_err_t code;
+
+    if (link->is_measured)
+        return;
+    link->is_measured = true;
+    code = ask_delivery_states(groups->cli.client, link);
+    if (code != 0 && link->problem[0] == '\0')
+        snprintf(link->problem, sizeof link->problem, "a partition cannot be read (%s)", pst_err_name(code));
+    if (code != 0 || link->waiting < 0)
+        link->waiting = link->overdue_ms = link->lateness_ms = -1;
+}
+
+/* ---- showing them ---- */
+
+static void put_waiting_link(const struct waiting_link *link, struct buf *json)
+{
+    json_open(json, NULL, '{');
+    json_put_text(json, "topic", str_of(link->topic->name));
+    json_put_known(json, "waiting", link->waiting);
+    json_put_known(json, "lateness_ms", link->lateness_ms);
+    json_put_known(json, "overdue_ms", link->overdue_ms);
+    json_put_text(json, "problem", link->problem[0] == '\0' ? str_null() : str_of(link->problem));
+    json_close(json, '}');
+}
+
 void waiting_topics_put(const struct groups *groups, const char *target, struct buf *json)
 {
+    struct waiting_link *links = groups->waiting.links;
+
     if (!groups->shows_waiting)
         return;
     json_open(json, "waiting_topics", '[');
     for (size_t i = 0; i < groups->waiting.count; i++)
-        if (strcmp(groups->waiting.links[i].target, target) == 0)
-            json_put_text(json, NULL, str_of(groups->waiting.links[i].topic));
+        if (strcmp(links[i].target, target) == 0)
+            json_put_text(json, NULL, str_of(links[i].topic->name));
     json_close(json, ']');
+    json_open(json, "deliveries", '[');
+    for (size_t i = 0; i < groups->waiting.count; i++) {
+        if (strcmp(links[i].target, target) == 0) {
+            measure_waiting_link(groups, &links[i]);
+            put_waiting_link(&links[i], json);
+        }
+    }
+    json_close(json, ']');
+}
+
+static void print_waiting_link(const struct waiting_link *link)
+{
+    cli_printf(stdout, "waiting topic %s delivers to %s: ", link->topic->name, link->target);
+    if (link->waiting < 0)
+        printf("waiting unknown");
+    else
+        printf("%" PRId64 " waiting", link->waiting);
+    if (link->lateness_ms >= 0)
+        printf(", lateness %" PRId64 " ms", link->lateness_ms);
+    if (link->overdue_ms > 0)
+        printf(", overdue by %" PRId64 " ms", link->overdue_ms);
+    cli_printf(stdout, "%s%s\n", link->problem[0] == '\0' ? "" : "; ", link->problem);
 }
 
 static int compare_row_topic(const void *topic, const void *row)
@@ -147,9 +291,11 @@ static int compare_row_topic(const void *topic, const void *row)
 void waiting_topics_print(const struct groups *groups, const struct group_rows *rows)
 {
     for (size_t i = 0; rows->count > 0 && i < groups->waiting.count; i++) {
-        const struct waiting_link *link = &groups->waiting.links[i];
+        struct waiting_link *link = &groups->waiting.links[i];
 
-        if (bsearch(link->target, rows->rows, rows->count, sizeof *rows->rows, compare_row_topic) != NULL)
-            cli_printf(stdout, "waiting topic %s delivers to %s\n", link->topic, link->target);
+        if (bsearch(link->target, rows->rows, rows->count, sizeof *rows->rows, compare_row_topic) != NULL) {
+            measure_waiting_link(groups, link);
+            print_waiting_link(link);
+        }
     }
 }

@@ -12,10 +12,11 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
         }
     }
     TimeoutMs int32 10+ ignorable
-    # Tags from 1000 on are a Penstock extension, for lookup by key or header. Other brokers ignore them.
+    # Tags from 1000 on are a Penstock extension, for lookups and waiting topics. Other brokers ignore them.
     FindField string 6+ tag 1000 ignorable # "key" or "header:NAME"
     FindValue bytes 6+ tag 1001 ignorable
     FindLimit int32 6+ tag 1002 ignorable
+    WantsDelivery bool 6+ tag 1003 ignorable # asks for the state of partitions with penstock.deliver.to
 }
 
 message ListOffsetsResponse response 2 0-11 flexible 6+ {
@@ -32,6 +33,10 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
             IsFind bool 6+ tag 1000 ignorable # the broker has understood FindField; Offset is the end of the log
             FoundOffsets []int64 6+ tag 1001 ignorable
             FindNext int64 6+ tag 1002 ignorable # the FindFrom that continues the lookup
+            Waiting int64 6+ tag 1003 default -1 ignorable # the records that are not delivered yet; -1: unknown
+            LatenessMs int64 6+ tag 1004 default -1 ignorable # the largest in this leader's last batch; -1: there was none
+            OverdueMs int64 6+ tag 1005 ignorable # since the first waiting record was due; 0: none is due
+            DeliveryProblem string 6+ tag 1006 ignorable # why records are not delivered
         }
     }
 }

@@ -3,6 +3,7 @@
 
 README.md describes the loads. Needs librdkafka-dev, and for RocketMQ JDK 17 and Maven."""
 import argparse
+import glob
 import json
 import os
 import random
@@ -18,7 +19,7 @@ from method import Failed, Series, add_arguments
 from tables import record, spread, table, verdict
 
 from penstock import Client, batch, wait_for  # isort: skip
-from relaying import HOUR, at, create, now_ms, parse_records, send  # isort: skip
+from relaying import HOUR, TOPIC, alter, at, create, now_ms, parse_records, send  # isort: skip
 
 PARTITIONS = 4  # as in delayed_load.c, and RocketMQ's default
 SPREAD_MS = 100
@@ -111,6 +112,25 @@ class Ours(Penstock):
         level_ground(count * 400)
         idle = produce_p99_ms(client, lambda sent: sent >= 1000 * seconds)
         return {"producers": {"busy": busy, "idle": idle}}
+
+    def outage(self, count: int, seconds: int) -> dict:
+        """The same after a restart, with records that fell due during the last day and are not in the page cache."""
+        client = self.begin()
+        create(client, "steady")
+        assert alter(client, TOPIC, "later", {"penstock.deliver.to": None})[0] == 0
+        self.fill(count, now_ms() - 24 * HOUR, 24 * HOUR)
+        self.stop()
+        level_ground(count * 400)
+        for path in glob.glob(self.folder + "/later-*/*"):
+            with open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        self.start()
+        client, began = Client(self.port, 120), time.monotonic()
+        assert alter(client, TOPIC, "later", {"penstock.deliver.to": "target"})[0] == 0
+        busy = produce_p99_ms(client, lambda sent: sent % 20 == 0 and count_delivered(client) == count)
+        taken = time.monotonic() - began
+        level_ground(count * 400)
+        return {"outage": {"busy": busy, "idle": produce_p99_ms(client, lambda sent: sent >= 1000 * seconds), "seconds": taken}}
 
     def lateness(self, seconds: int) -> dict:
         client, first_ms, late, offset = self.begin(), now_ms() + 1000, [], 0
@@ -215,11 +235,35 @@ def report(series: Series, due: int, waiting: int) -> str:
                   row("from a restart until they are loaded, s", "memory", "load")])
 
 
+def measure_outage(options: argparse.Namespace) -> int:
+    count, seconds = (20000, 1) if options.quick else (1000000, 3)
+    series = Series(options.quick, options.passes, min(options.minutes, 1.75))
+    with Conditions(tune=not options.quick) as conditions:
+        ours = Ours(os.path.join(os.path.abspath(options.build), "penstockd"), conditions)
+        try:
+            conditions.on_client_cpu()
+            for _ in series.turns():
+                series.measure("penstock", "outage", lambda: ours.outage(count, seconds))
+        finally:
+            ours.kill()
+        rows = (("a producer's p99 while {:,} overdue records are loaded and delivered, ms".format(count), "busy"),
+                ("the same producer's p99 afterwards, ms", "idle"), ("until the last record is delivered, s", "seconds"))
+        text = table([["", "Penstock"], *([title, spread(series.values("outage", "penstock", key))] for title, key in rows)])
+        text += "\n\n" + series.describe(conditions)
+    print(text)
+    if options.record:
+        record(os.path.join(HERE, "README.md"), "outage figures", text, "tests/bench/delayed.py --outage")
+    return 1 if series.failures else 0
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=3, kafka=False)
     parser.add_argument("--no-rocketmq", action="store_true")
+    parser.add_argument("--outage", action="store_true", help="measure only a broker that was off for a day, in under two minutes")
     options = parser.parse_args()
+    if options.outage:
+        return measure_outage(options)
     our_count, their_count, seconds, waiting = (20000, 500, 1, 100000) if options.quick else (1000000, 50000, 8, 10000000)
     series, theirs = Series(options.quick, options.passes, options.minutes), None
     with Conditions(tune=not options.quick) as conditions:

@@ -274,9 +274,9 @@ static void read_from(rd_kafka_t *client, rd_kafka_topic_partition_list_t *from,
 
 static void consume(const struct plan *plan, const char *topic, const char *run)
 {
-    const char *const settings[] = {"group.id",   "none", "enable.auto.commit", "false",
-                                    "check.crcs", "true", "fetch.wait.max.ms",  "10",
-                                    NULL};
+    const char *const settings[] = {
+        "group.id",          "none", "enable.auto.commit", "false", "check.crcs", "true",
+        "fetch.wait.max.ms", "10",   "auto.offset.reset",  "error", NULL};
     rd_kafka_t *client = start(RD_KAFKA_CONSUMER, plan->bootstrap, settings);
     rd_kafka_topic_partition_list_t *from = rd_kafka_topic_partition_list_new(1);
 

@@ -1,5 +1,6 @@
 """Clients that use request versions which Apache Kafka 4 has dropped.  The programs are in old/."""
 import os
+import own_settings
 from install import CACHE, HERE, INSTALL, Failure
 
 
@@ -15,12 +16,19 @@ def suite_of(name, program):
     def run(suite):
         INSTALL[name]()
         broker = suite.broker("broker", ["group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false"]).start()
+        queue = own_settings.Queue(broker, name)
+
+        def read_queue() -> None:
+            queue.complete()
+            printed = suite.output([*program("127.0.0.1:%d" % broker.port), queue.topic])
+            assert printed.split() == own_settings.VALUES, printed
 
         def no_version_is_refused():
             if "api.version.unsupported" in broker.text():
                 raise Failure("the daemon has refused a request version")
 
         suite.test("manages a topic, produces, and resumes from its commits", suite.run, program("127.0.0.1:%d" % broker.port))
+        suite.test("reads a waiting topic from behind its TTL", read_queue)
         suite.test("no version is refused", no_version_is_refused)
         suite.test("the daemon stops cleanly", broker.stop)
     return run

@@ -10,6 +10,7 @@ from typing import Any
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration/lib"))
 import manual
+import own_settings
 import penstock
 from install import INSTALL, Failure, go, java, java_client, need, python, tail
 from kafka import Kafka
@@ -132,24 +133,21 @@ def share_the_jobs(queues: Queues, commands: dict[str, list[str]]) -> None:
     assert printed == list(range(sent)), "%d sent, %d printed, %d of them distinct" % (sent, len(printed), len(set(printed)))
 
 
-def consumers_pass_expired_batches(queues: Queues) -> None:
+def consumers_pass_expired_batches(queues: Queues, queue: own_settings.Queue) -> None:
     """They ask for offset 0, and may not reset it."""
-    client = Client(queues.broker.port)
-    queues.cli("topics create aged -c penstock.ttl.ms=3600000")
-    for value, hours in (b"old", 3), (b"older", 2), (b"young", 0):
-        assert client.produce("aged", batch([value], int((time.time() - hours * 3600) * 1000)))[0] == 0
-    wait_for(lambda: b"old" not in client.fetch("aged", 0)[2], "two batches to expire", SECONDS)
-    INSTALL["python"]()
-    for command in (java("org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", queues.address, "--topic", "aged", "--partition", "0",
-                         "--offset", "0", "--max-messages", "1", "--command-property", "auto.offset.reset=none"),
-                    python("first_record.py", queues.address, "aged")):
+    queue.complete()
+    for command in (java("org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", queues.address, "--topic", queue.topic,
+                         "--partition", "0", "--offset", "0", "--max-messages", "2", "--command-property", "auto.offset.reset=none"),
+                    [os.path.join(penstock.BUILD, "penstock"), "consume", queue.topic, "-b", queues.address, "-o", "0", "-e",
+                     "-X", "auto.offset.reset=none"]):
         printed = queues.suite.output(command)
-        assert printed.split() == [b"young"], (command[-1], printed)
+        assert printed.split() == own_settings.VALUES, (command[0], printed)
 
 
 def java_and_guide(suite: Any) -> None:
     INSTALL["java"]()
     queues = Queues(suite, suite.broker("broker", SETTINGS).start())
+    queue = own_settings.Queue(queues.broker, "aged")
 
     def three_clients() -> None:
         INSTALL["python"]()
@@ -158,7 +156,7 @@ def java_and_guide(suite: Any) -> None:
     suite.test("Java's share consumer in each of its modes", java_modes, queues)
     suite.test("kafka-console-share-consumer and kafka-share-groups", kafkas_tools, queues)
     suite.test("the guide's Java, Python and C workers share one group", three_clients)
-    suite.test("Java's consumer and librdkafka pass the batches that a TTL hides", consumers_pass_expired_batches, queues)
+    suite.test("Java's consumer and libpenstock read a waiting topic from behind its TTL", consumers_pass_expired_batches, queues, queue)
     suite.test("the daemon stops cleanly", queues.broker.stop)
 
 

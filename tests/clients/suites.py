@@ -1,5 +1,6 @@
 """The test messages, the checks of what clients read back, and the table of suites. See README.md."""
 import os, random, re, shutil, struct, subprocess, sys, tempfile, time
+from collections.abc import Callable
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration/lib"))
@@ -10,6 +11,7 @@ import decoders
 import exactly_once
 import members
 import old_clients
+import own_settings
 import penstock
 import queues
 import secured
@@ -186,6 +188,7 @@ class RoundTrip:
     def __init__(self, suite, has_all_nulls=True, has_idempotence=True):
         self.suite, self.has_idempotence = suite, has_idempotence
         self.broker = suite.broker("broker", ["group.initial.rebalance.delay.ms=0"]).start()
+        self.queue = own_settings.Queue(self.broker, suite.name)
         self.sent, self.from_time_ms = messages(has_all_nulls)
         self.path = os.path.join(suite.scratch, "messages")
         with open(self.path, "w") as f:
@@ -209,6 +212,21 @@ class RoundTrip:
         self.check_stored(run)
         self.check_read(out, run)
 
+    def read_queue(self, program: Callable[..., list[str]]) -> None:
+        """Both reads begin at offset 0. The program takes the end offset from the length of the message file."""
+        records, path = self.queue.complete(), os.path.join(self.suite.scratch, "queue-messages")
+        with open(path, "w") as f:
+            f.write((message(0, b"k", b"v") + "\n") * (records[-1].offset + 1))
+        self.suite.run(program("consume", address(self.broker), path, self.suite.scratch, "0", str(self.queue.expired_ms), self.suite.name,
+                               own_settings.RUN))
+        for start in ("offset", "time"):
+            with open(os.path.join(self.suite.scratch, "%s.%s" % (own_settings.RUN, start))) as f:
+                got = f.read().splitlines()
+            assert got == ["%d\t%s" % (one.offset, message(one.timestamp, one.key, one.value, one.headers)) for one in records], got
+
+
+READS_QUEUE = "reads a waiting topic from behind its TTL"
+
 
 def round_trip(program, install, has_all_nulls=True, has_idempotence=True, runs=RUNS):
     def run_suite(suite):
@@ -217,6 +235,8 @@ def round_trip(program, install, has_all_nulls=True, has_idempotence=True, runs=
         if suite.test("the program succeeds", trip.program, program, "both", "out", runs):
             for run in runs:
                 suite.test(run, trip.check, "out", run)
+        if install != "java":  # the suite "queues" has a JVM for that
+            suite.test(READS_QUEUE, trip.read_queue, program)
         suite.test("the daemon stops cleanly", trip.broker.stop)
     return run_suite
 
@@ -245,6 +265,7 @@ def kafkajs(suite):
             if suite.test("read by %s" % reader, function):
                 for run in KAFKAJS_RUNS:
                     suite.test("%s, read by %s" % (run, reader), trip.check_read, reader, run)
+    suite.test(READS_QUEUE, trip.read_queue, main)
     suite.test("the daemon stops cleanly", trip.broker.stop)
 
 
@@ -307,8 +328,16 @@ def kcat_run(suite, broker, run):
 def kcat(suite):
     need("kcat")
     broker = suite.broker().start()
+    queue = own_settings.Queue(broker, "kcat")
+
+    def read_queue() -> None:
+        queue.complete()
+        printed = suite.output(["kcat", "-b", address(broker), "-t", queue.topic, "-C", "-q", "-e", "-o", "0", "-X", "auto.offset.reset=error"])
+        assert printed.split() == own_settings.VALUES, printed
+
     for run in RUNS:
         suite.test(run, kcat_run, suite, broker, run)
+    suite.test(READS_QUEUE, read_queue)
     suite.test("the daemon stops cleanly", broker.stop)
 
 

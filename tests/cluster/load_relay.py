@@ -1,22 +1,77 @@
 """A load for the chaos run (--loads relay): scheduled records, which the brokers deliver to a topic and copy on to a derived one.
 
-The target also has an index, in which the tagged records are looked up."""
+The target also has an index, in which the tagged records are looked up. Another topic has a TTL, and a consumer that is behind it."""
 import random
 from collections import Counter
 from collections.abc import Callable
 
-from history import check_replicas, first_difference, read_replica
-from load import Fault, Writer
-from relaying import HOUR, Record, Sent, batch_of, now_ms, parse_records, values
+from history import check_replicas, check_writer, first_difference, read_replica
+from load import TRANSIENT, Fault, Writer
+from relaying import HOUR, TOPIC, Record, Sent, batch_of, now_ms, parse_records, values
 from routes import DUPLICATE, RETRIABLE, Routes
 from testbed import BROKERS, Testbed
 
 PARTITIONS = 2
-WAITING, TARGET, DERIVED = "relay-later", "relay-target", "relay-tagged"
+WAITING, TARGET, DERIVED, EXPIRING = "relay-later", "relay-target", "relay-tagged", "relay-ttl"
+TTL_MS = 2000
+OUT_OF_RANGE = 1
 
 
 def records_of(routes: Routes, topic: str, partition: int) -> list[Record]:
     return parse_records(read_replica(routes, routes.leader(topic, partition), topic, partition))[0]
+
+
+def alter_topic(routes: Routes, topic: str, settings: dict[str, str]) -> bool:
+    result = routes.ask_any("IncrementalAlterConfigs", 1, {"resources": [{"resourceType": TOPIC, "resourceName": topic, "configs": [
+        {"name": name, "value": value} for name, value in settings.items()]}]})["responses"][0]
+    assert result["errorCode"] == 0, result
+    return True
+
+
+def first_offset(routes: Routes, node_id: int, topic: str) -> int | None:
+    """Returns where a consumer of partition 0 begins if it asks this replica for offset 0, or None if it gets no record."""
+    part = routes.ask(node_id, "Fetch", 12, {"replicaId": -1, "maxWaitMs": 0, "minBytes": 0, "maxBytes": 1, "topics": [
+        {"topic": topic, "partitions": [{"partition": 0, "fetchOffset": 0, "partitionMaxBytes": 1}]}]})["responses"][0]["partitions"][0]
+    if part["errorCode"] == OUT_OF_RANGE:
+        raise Fault("broker %d makes a consumer of %s reset its offset" % (node_id, topic))
+    assert part["errorCode"] == 0, "%s at %d: error %d" % (topic, node_id, part["errorCode"])
+    return parse_records(part["records"])[0][0].offset if part["records"] else None
+
+
+class Expiring(Writer):
+    """Writes to the topic with a TTL, and reads from offset 0 after each batch. The leader must hide no record that is young enough."""
+
+    def __init__(self, bed: Testbed, skew_ms: int) -> None:
+        super().__init__(bed.cluster, EXPIRING, 0)
+        self.name, self.pause, self.skew_ms = "expiring", 0.1, skew_ms
+        self.times: list[int] = []  # by offset; not above the record's timestamp
+        self.skips = 0
+
+    def turn(self) -> None:
+        began_ms = now_ms()
+        super().turn()
+        self.times += [began_ms] * (len(self.acknowledged) - len(self.times))
+        try:
+            first = first_offset(self.routes, self.leader, EXPIRING)
+        except TRANSIENT:
+            return
+        if first and self.times[first - 1] + TTL_MS > now_ms() + self.skew_ms:
+            raise Fault("broker %d hides offset %d, which is %d ms old" % (self.leader, first - 1, now_ms() - self.times[first - 1]))
+        self.skips += bool(first)
+
+
+def check_expired(routes: Routes) -> list[str]:
+    """Once nothing more is written, every replica hides every record."""
+    shown = {node_id: first_offset(routes, node_id, EXPIRING) for node_id in BROKERS}
+    assert set(shown.values()) == {None}, "the brokers show expired records from these offsets on: %s" % shown
+    return []
+
+
+def check_unexpired(routes: Routes, writer: Expiring) -> list[str]:
+    """The TTL has deleted nothing, and has hidden nothing from the followers."""
+    alter_topic(routes, EXPIRING, {"penstock.ttl.ms": "-1"})
+    assert all(first_offset(routes, node_id, EXPIRING) == 0 for node_id in BROKERS), "a broker lacks offset 0 of " + EXPIRING
+    return check_writer(routes, writer) or check_replicas(routes, EXPIRING, 1, list(BROKERS))
 
 
 class Scheduler(Writer):
@@ -80,18 +135,21 @@ def check_lookup(routes: Routes, partition: int) -> list[str]:
 
 class Load:
     def __init__(self, bed: Testbed) -> None:
-        self.bed, self.schedulers = bed, []
+        self.bed, self.schedulers, self.expiring = bed, [], None
 
-    def set_up(self) -> list[Scheduler]:
+    def set_up(self) -> list[Writer]:
         bed = self.bed
         if bed.cluster.apache:  # it does not relay
             return []
         for topic, settings in ((TARGET, {"penstock.index": "header:tag"}), (WAITING, {"penstock.deliver.to": TARGET}),
-                                (DERIVED, {"penstock.copy.of": TARGET, "penstock.copy.filter": "tag:1"})):
-            bed.wait(lambda: bed.routes.create_topic(topic, PARTITIONS, 3, {"segment.ms": "60000", **settings}) or True, "the topic " + topic)
+                                (DERIVED, {"penstock.copy.of": TARGET, "penstock.copy.filter": "tag:1"}), (EXPIRING, {"penstock.ttl.ms": str(TTL_MS)})):
+            bed.wait(lambda: bed.routes.create_topic(topic, 1 if topic == EXPIRING else PARTITIONS, 3, {"segment.ms": "60000"}) or True,
+                     "the topic " + topic)
+            bed.wait(lambda: alter_topic(bed.routes, topic, settings), "the settings of " + topic)  # a repeated creation would not store them
         early_ms = HOUR if any(daemon.wrapper for daemon in bed.daemons.values()) else 0  # --clocks: due on every clock
         self.schedulers = [Scheduler(bed, partition, early_ms) for partition in range(PARTITIONS)]
-        return self.schedulers
+        self.expiring = Expiring(bed, early_ms + 500)
+        return [*self.schedulers, self.expiring]
 
     def checks(self) -> list[Callable[[], list[str]]]:
         def replicas_agree(topic: str) -> list[str]:
@@ -99,9 +157,14 @@ class Load:
             found = check_replicas(self.bed.routes, topic, PARTITIONS, list(BROKERS))
             assert not found, found[0]
             return []
+        if not self.schedulers:
+            return []
+        has_one_clock = self.schedulers[0].early_ms == 0
         return [*(lambda scheduler=scheduler: check_deliveries(self.bed.routes, scheduler) for scheduler in self.schedulers),
                 *(lambda scheduler=scheduler: check_lookup(self.bed.routes, scheduler.partition) for scheduler in self.schedulers),
-                *(lambda topic=topic: replicas_agree(topic) for topic in (WAITING, TARGET, DERIVED) if self.schedulers)]
+                *(lambda topic=topic: replicas_agree(topic) for topic in (WAITING, TARGET, DERIVED)),
+                lambda: check_expired(self.bed.routes) if has_one_clock else [], lambda: check_unexpired(self.bed.routes, self.expiring)]
 
     def summary(self) -> dict[str, int]:
-        return {"records scheduled": sum(len(scheduler.dues) for scheduler in self.schedulers)}
+        return {"records scheduled": sum(len(scheduler.dues) for scheduler in self.schedulers),
+                "reads past expired records": self.expiring.skips if self.expiring else 0}

@@ -1,21 +1,25 @@
 #!/usr/bin/env python3
-"""Delayed delivery and derived topics through changes of leader at the dangerous points, and Penstock's own settings with controllers."""
+"""Delayed delivery, derived topics and TTL through changes of leader at the dangerous points, and Penstock's own settings with controllers.
+
+Arguments select the scenarios whose names contain them."""
 import glob
 import os
+import subprocess
 import sys
 
 from nodes import HERE
-from load_relay import DERIVED, TARGET, WAITING, Load, records_of
+from load_relay import DERIVED, EXPIRING, TARGET, WAITING, Load, alter_topic, first_offset, records_of
 from messages import ask
-from penstock import run
+from penstock import BUILD, Client, run
 from permissions import SETTINGS
-from relaying import HOUR, TOPIC, Sent, at, batch_of, cancel, now_ms, own_settings, values
+from relaying import BROKER, GROUP, HOUR, TOPIC, Sent, alter, at, batch_of, cancel, now_ms, own_settings, values
 from testbed import SETTINGS as BROKER_SETTINGS
 from testbed import BROKERS, Testbed, sanitizer_reports
 
 sys.path.append(os.path.join(os.path.dirname(HERE), "integration/relay"))
 from test_derived_topics import check_added_partitions  # noqa: E402
 from test_extra_configs import SCENARIOS  # noqa: E402
+from test_groups_command import check_figures, groups  # noqa: E402
 
 
 def chain(name: str, waiting_on: int, target_on: int, copy_on: int) -> None:
@@ -27,10 +31,19 @@ def chain(name: str, waiting_on: int, target_on: int, copy_on: int) -> None:
     deliver(name, b"first")
 
 
-def send(topic: str, records: list[Sent]) -> int:
+def place(topic: str, replicas: list[list[int]], settings: dict[str, str]) -> None:
+    """Creates a topic with these replicas for each partition."""
+    bed.wait(lambda: bed.routes.ask_any("CreateTopics", 4, {"timeoutMs": 5000, "topics": [
+        {"name": topic, "numPartitions": -1, "replicationFactor": -1,
+         "assignments": [{"partitionIndex": index, "brokerIds": ids} for index, ids in enumerate(replicas)],
+         "configs": [{"name": name, "value": value} for name, value in {"min.insync.replicas": "1", **settings}.items()]}]}
+    )["topics"][0]["errorCode"] in (0, 36), "the topic " + topic)
+
+
+def send(topic: str, records: list[Sent], partition: int = 0, **more: object) -> int:
     """There is one attempt, so call it only while the leader is settled."""
-    bed.wait(lambda: bed.routes.to(bed.routes.leader(topic, 0)).list_offset(topic, -1)[0] == 0, "the leader of " + topic)
-    error, offset = bed.routes.to(bed.routes.leader(topic, 0)).produce(topic, batch_of(records))
+    bed.wait(lambda: bed.routes.to(bed.routes.leader(topic, partition)).list_offset(topic, -1, partition)[0] == 0, "the leader of " + topic)
+    error, offset = bed.routes.to(bed.routes.leader(topic, partition)).produce(topic, batch_of(records, **more), partition)
     assert error == 0, error
     return offset
 
@@ -88,15 +101,10 @@ def the_late_request_of_an_old_leader_is_a_duplicate() -> None:
 
 
 def a_late_request_does_not_reach_a_new_topic_with_the_name_of_its_target() -> None:
-    def create_target() -> bool:
-        return bed.routes.ask(2, "CreateTopics", 4, {"timeoutMs": 5000, "topics": [
-            {"name": "reborn", "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [2]}],
-             "configs": [{"name": "min.insync.replicas", "value": "1"}]}]})["topics"][0]["errorCode"] in (0, 36)
-
     def target_ends_at(offset: int) -> bool:
         error, _, end = bed.routes.to(2).list_offset("reborn", -1)[:3]
         return (error, end) == (0, offset)
-    bed.wait(create_target, "the target")
+    place("reborn", [[2]], {})
     bed.routes.create_topic("reborn-later", 1, 3, {"penstock.deliver.to": "reborn"})
     bed.make_leader(1, "reborn-later")
     send("reborn-later", [at(b"first", 0)])
@@ -107,7 +115,7 @@ def a_late_request_does_not_reach_a_new_topic_with_the_name_of_its_target() -> N
     bed.make_leader(3, "reborn-later")
     bed.wait(lambda: has_announced(3, "reborn-later", offset + 3), "the new leader to confirm the batch")
     assert bed.daemons[2].client(120).delete_topic("reborn") == 0
-    bed.wait(create_target, "the new target")
+    place("reborn", [[2]], {})
     bed.wait(lambda: target_ends_at(0), "the new target's leader")
     bed.links[1, 2].mend()
     bed.wait_until_in_sync()
@@ -137,10 +145,154 @@ def a_derived_topic_skips_what_a_remote_source_has_deleted() -> None:
     bed.make_leader(1, "trimmed")
     send("trimmed", [Sent(b"deleted", []), Sent(b"kept", [])])
     bed.routes.ask(1, "DeleteRecords", 2, {"timeoutMs": 5000, "topics": [{"name": "trimmed", "partitions": [{"partitionIndex": 0, "offset": 1}]}]})
-    assert bed.routes.ask(2, "CreateTopics", 4, {"timeoutMs": 5000, "topics": [
-        {"name": "rest", "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [2]}],
-         "configs": [{"name": "penstock.copy.of", "value": "trimmed"}, {"name": "min.insync.replicas", "value": "1"}]}]})["topics"][0]["errorCode"] == 0
+    place("rest", [[2]], {"penstock.copy.of": "trimmed"})
     assert arrived("rest", b"kept") == [b"kept"]
+
+
+def stop(node_id: int) -> None:
+    bed.stop(node_id)
+    bed.routes.forget()
+
+
+def records_after_an_unclean_election_are_copied() -> None:
+    """The new leader lacks the end of one leader epoch and all of another. It has passed the lost offsets when the copy next asks."""
+    def elect_uncleanly() -> bool:
+        bed.routes.ask(2, "ElectLeaders", 1, {"electionType": 1, "timeoutMs": 5000, "topicPartitions": [{"topic": "forked", "partitions": [0]}]})
+        return bed.routes.leader("forked", 0) == 2
+    place("forked", [[1, 2]], {})
+    place("forked-copy", [[3]], {"penstock.copy.of": "forked"})
+    old, new = [b"kept", b"lost", b"lost too"], [b"%d" % number for number in range(4)]
+    send("forked", [Sent(old[0], [])])
+    stop(2)
+    send("forked", [Sent(old[1], [])])
+    stop(1)
+    bed.start(1)
+    send("forked", [Sent(old[2], [])])
+    assert arrived("forked-copy", old[2]) == old
+    stop(3)
+    stop(1)
+    bed.start(2)
+    bed.wait(elect_uncleanly, "the unclean election")
+    assert send("forked", [Sent(value, []) for value in new]) == 1
+    bed.start(1, 3)
+    assert arrived("forked-copy", new[-1]) == old + new
+    bed.wait_until_in_sync()
+
+
+def records_wait_while_the_target_has_no_leader() -> None:
+    place("offline", [[3]], {})
+    place("offline-later", [[1]], {"penstock.deliver.to": "offline"})
+    send("offline-later", [at(b"first", 0)])
+    arrived("offline", b"first")
+    stop(3)
+    send("offline-later", [at(b"waits", 0)])
+    bed.wait(lambda: "relay.blocked topic=offline-later" in bed.daemons[1].text(), "the warning")
+    bed.start(3)
+    assert arrived("offline", b"waits") == [b"first", b"waits"]
+    bed.wait_until_in_sync()
+
+
+def each_leader_hides_expired_records_and_each_follower_has_them() -> None:
+    """Broker 3 is down while they are written, so it has to fetch records that have expired."""
+    place("aged", [[1, 2, 3]], {"penstock.ttl.ms": str(2 * HOUR)})
+    stop(3)
+    for hours in (4, 3, 1, 0):
+        send("aged", [Sent(b"%d" % hours, [])], timestamp=now_ms() - hours * HOUR)
+    bed.start(3)
+    bed.wait_until_in_sync()
+    for node_id in (3, 2, 1):
+        bed.make_leader(node_id, "aged")
+        bed.wait(lambda: first_offset(bed.routes, node_id, "aged") == 2, "broker %d to hide two batches" % node_id)
+    bed.make_leader(3, "aged")
+    bed.wait(lambda: alter_topic(bed.routes, "aged", {"penstock.ttl.ms": "-1"}), "the end of the TTL")
+    assert arrived("aged", b"4") == [b"4", b"3", b"1", b"0"]
+
+
+def any_broker_leads_the_groups_command_to_all_waiting_partitions() -> None:
+    place("shown", [[2], [3], [1]], {})
+    place("shown.later", [[1], [2], [3]], {"penstock.deliver.to": "shown"})
+    bed.wait_until_in_sync()
+    check_figures((daemon.port for daemon in bed.daemons.values()), lambda partition, records: send("shown.later", records, partition))
+
+
+def alter_at_controller(settings: dict[str, str | None]) -> None:
+    controller = Client(bed.cluster.ports[0], 60)
+    assert alter(controller, BROKER, "", settings)[0] == 0
+    controller.close()
+
+
+def store_unchecked(settings: dict[tuple[str, str], str | None]) -> None:
+    """Sends the settings, by topic and name, straight to the controller."""
+    def key(topic: str, name: str) -> str:
+        found = bed.routes.ask_any("Metadata", 12, {"topics": [{"name": topic}]})["topics"][0]
+        assert found["errorCode"] == 0, found
+        return "penstock.config.topic.%s.%s" % (found["topicId"], name)
+    alter_at_controller(bed.wait(lambda: {key(*setting): value for setting, value in settings.items()}, "the topics' ids"))
+
+
+def await_line(*words: str) -> None:
+    bed.wait(lambda: any(all(word in line for word in words) for line in bed.daemons[1].text().splitlines()), "a line with %s" % (words,))
+
+
+def invalid_settings_from_a_controller_hold_the_records() -> None:
+    """Their defaults would let retention delete waiting records, deliver them early, and copy what the filter keeps out."""
+    brief = {"retention.ms": "1", "segment.ms": "1"}
+    for topic, settings in (("held", {}), ("held-to", {"penstock.deliver.to": "held", **brief}),
+                            ("held-delay", {"penstock.deliver.to": "held", "penstock.deliver.delay.ms": str(1000 * HOUR)}),
+                            ("held-filter", {"penstock.copy.of": "held", "penstock.copy.filter": "tag:public"}), ("held-of", {}), ("witness", brief)):
+        place(topic, [[1]], settings)
+    invalid = {("held-to", "penstock.deliver.to"): "__consumer_offsets", ("held-delay", "penstock.deliver.delay.ms"): "soon",
+               ("held-filter", "penstock.copy.filter"): "public", ("held-of", "penstock.copy.of"): "__consumer_offsets",
+               ("held", "penstock.ttl.ms"): "1s", ("__consumer_offsets", "penstock.deliver.to"): "held"}
+    bed.wait(lambda: bed.routes.coordinator("any", 0), "the topic __consumer_offsets")
+    before = bed.daemons[1].text().count("configs.ignored topic=")
+    store_unchecked(invalid)
+    for topic, name in invalid:
+        await_line("configs.ignored topic=%s name=%s " % (topic, name))
+    for topic in ("held-to", "held-delay", "held-filter", "held-of"):
+        await_line("relay.blocked topic=%s " % topic, "invalid")
+    send("held-to", [at(b"kept", 0)], timestamp=1000)
+    send("held-delay", [Sent(b"early", [])])
+    send("held", [Sent(b"private", [])], timestamp=now_ms() - HOUR)
+    for offset in (1, 2):  # two passes of retention
+        send("witness", [Sent(b"v", [])], timestamp=1000)
+        bed.wait(lambda: bed.routes.to(1).list_offset("witness", -2)[2] == offset, "retention")
+    store_unchecked({("witness", "penstock.ttl.ms"): "5"})
+    bed.wait(lambda: own_settings(bed.routes.to(1), TOPIC, "witness").get("penstock.ttl.ms"), "a valid setting")
+    assert bed.daemons[1].text().count("configs.ignored topic=") == before + len(invalid)
+    store_unchecked({**dict.fromkeys(invalid), ("held-to", "penstock.deliver.to"): "held", ("held-filter", "penstock.copy.filter"): "tag:public",
+                     ("held-delay", "penstock.deliver.delay.ms"): str(1000 * HOUR)})
+    assert arrived("held", b"kept") == [b"private", b"kept"]
+    send("held", [Sent(b"public", [("tag", b"public")])])
+    assert arrived("held-filter", b"public") == [b"public"] and records_of(bed.routes, "held-of", 0) == []
+
+
+def dead_letters_wait_while_the_name_of_their_topic_is_invalid() -> None:
+    port, name = bed.daemons[1].port, "errors.deadletterqueue.topic.name"
+    place("jobs", [[1]], {})
+    place("dlq.jobs", [[1]], {"errors.deadletterqueue.group.enable": "true"})
+    alter_at_controller({"penstock.config.group.rejecters." + name: "__consumer_offsets"})
+    await_line("configs.ignored group=rejecters name=" + name)
+    send("jobs", [Sent(b"rejected", [])])
+    groups(port, "reset-offsets", "rejecters", "--share", "-t", "jobs", "--to-earliest", "--execute")
+    subprocess.run([os.path.join(BUILD, "penstock"), "consume", "--share", "rejecters", "jobs", "-c", "1", "--ack", "reject",
+                    "-b", "127.0.0.1:%d" % port], check=True, timeout=120)
+    await_line("coordinator.share.dead_letters", "rejecters")
+    assert alter(bed.routes.to(1), GROUP, "rejecters", {name: "dlq.jobs"})[0] == 0
+    bed.wait(lambda: records_of(bed.routes, "dlq.jobs", 0), "the dead letter")
+    assert alter(bed.routes.to(1), GROUP, "rejecters", {name: None})[0] == 0
+
+
+def a_cycle_from_a_controller_holds_the_records() -> None:
+    for topic in ("ring-a", "ring-b", "ring-self"):
+        place(topic, [[1]], {})
+    store_unchecked({("ring-a", "penstock.deliver.to"): "ring-b", ("ring-a", "penstock.copy.of"): "ring-b",
+                     ("ring-self", "penstock.copy.of"): "ring-self"})
+    for topic in ("ring-a", "ring-self"):
+        await_line("relay.blocked topic=%s " % topic, "cycle")
+        send(topic, [at(b"once", 0)])
+    bed.wait(lambda: alter_topic(bed.routes, "ring-a", {"penstock.copy.of": ""}), "the end of the cycle")
+    assert arrived("ring-b", b"once") == arrived("ring-a", b"once") == arrived("ring-self", b"once") == [b"once"]
 
 
 def a_broker_does_not_forward_partitions_that_would_repeat_copies() -> None:
@@ -152,8 +304,8 @@ def elections_under_load_lose_and_repeat_nothing() -> None:
     bed.workers += load.set_up()
     for worker in bed.workers:
         worker.start()
-    for turn in range(12):
-        bed.make_leader(BROKERS[(turn + turn // 3) % 3], (WAITING, TARGET, DERIVED)[turn % 3])
+    for turn in range(16):
+        bed.make_leader(BROKERS[turn % 3], (WAITING, TARGET, DERIVED, EXPIRING)[turn % 4])
         bed.wait_for_progress(bed.workers, "after an election")
     for worker in bed.workers:
         worker.ending.set()
@@ -179,16 +331,21 @@ def our_settings_work_with_controllers() -> None:
 
 
 if __name__ == "__main__":
-    BROKER_SETTINGS.extend(SETTINGS[:2])
+    BROKER_SETTINGS.extend([*SETTINGS[:2], "log.retention.check.interval.ms=200"])
+    scenarios = (a_new_leader_does_not_repeat_the_batch_that_the_old_one_has_sent, the_late_request_of_an_old_leader_is_a_duplicate,
+                 a_late_request_does_not_reach_a_new_topic_with_the_name_of_its_target,
+                 a_batch_whose_response_is_lost_is_not_repeated_to_the_next_leader_of_the_target, a_derived_topic_skips_what_a_remote_source_has_deleted,
+                 a_broker_does_not_forward_partitions_that_would_repeat_copies, elections_under_load_lose_and_repeat_nothing,
+                 records_after_an_unclean_election_are_copied, records_wait_while_the_target_has_no_leader,
+                 each_leader_hides_expired_records_and_each_follower_has_them, any_broker_leads_the_groups_command_to_all_waiting_partitions,
+                 invalid_settings_from_a_controller_hold_the_records, dead_letters_wait_while_the_name_of_their_topic_is_invalid,
+                 a_cycle_from_a_controller_holds_the_records, our_settings_work_with_controllers)
     bed = Testbed(1, 120)
+    bed.cluster.features[bed.cluster.features.index("share.version=0")] = "share.version=1"
     try:
         bed.cluster.controllers[0].configure(SETTINGS[:2])
         bed.build(1, False, False, False, None)
-        run(a_new_leader_does_not_repeat_the_batch_that_the_old_one_has_sent, the_late_request_of_an_old_leader_is_a_duplicate,
-            a_late_request_does_not_reach_a_new_topic_with_the_name_of_its_target,
-            a_batch_whose_response_is_lost_is_not_repeated_to_the_next_leader_of_the_target, a_derived_topic_skips_what_a_remote_source_has_deleted,
-            a_broker_does_not_forward_partitions_that_would_repeat_copies, elections_under_load_lose_and_repeat_nothing,
-            our_settings_work_with_controllers)
+        run(*(one for one in scenarios if not sys.argv[1:] or any(word in one.__name__ for word in sys.argv[1:])))
         for node_id in BROKERS:
             bed.stop(node_id)
     finally:

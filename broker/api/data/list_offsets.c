@@ -1,6 +1,7 @@
 /* ListOffsets. The earliest and latest offsets are served on the loop; searches by timestamp run on a
  * worker. */
 #include "broker/api/data/find_offsets.h"
+#include "broker/relay/relay.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/handlers.h"
@@ -162,6 +163,22 @@ static int16_t list_old_style(struct call *call, struct partition *partition,
     return KAFKA_NONE;
 }
 
+/* Describe is enough for these figures, as it is for the offsets. */
+static void fill_delivery_state(const struct call *call, const struct partition *partition,
+                                struct list_offsets_response_partition_response *ret)
+{
+    int64_t now_ms = clock_wall_ms(call->env->clock);
+    struct relay_status status;
+
+    if (!relay_delivery_status(call->env->relay, &partition->topic_id, partition->index, &status))
+        return;
+    ret->waiting = status.waiting;
+    ret->lateness_ms = status.lateness_ms;
+    ret->overdue_ms = status.next_due_ms < now_ms ? now_ms - status.next_due_ms : 0;
+    if (status.problem != NULL)
+        ret->delivery_problem = str_of(status.problem);
+}
+
 static void fill_partition_offset(struct call *call, const struct list_offsets_request *request,
                                   const struct list_offsets_request_topic *topic, int32_t index,
                                   bool repeated, struct list_offsets_response_partition_response *ret)
@@ -187,6 +204,8 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
         ret->error_code = KAFKA_NONE;
     if (ret->error_code == KAFKA_NONE)
         ret->error_code = find_partition_offset(partition, want->timestamp, request, ret);
+    if (ret->error_code == KAFKA_NONE && request->wants_delivery)
+        fill_delivery_state(call, partition, ret);
     if (ret->error_code == KAFKA_NONE && call->version == 0)
         ret->error_code = list_old_style(call, partition, want, ret);
     if (ret->error_code == KAFKA_OFFSET_NOT_AVAILABLE && call->version < 5) /* older clients do not know it */
@@ -251,7 +270,7 @@ void api_handle_list_offsets(struct call *call)
 
     if (request->find_field.length > 0)
         call_on_worker(call, find_offsets_respond);
-    else if (needs_disk(request))
+    else if (needs_disk(request) || request->wants_delivery)
         call_on_worker(call, respond_offsets);
     else
         respond_offsets(call);

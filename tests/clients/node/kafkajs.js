@@ -46,6 +46,7 @@ async function read(kafka, groupId, first, end) {
   await consumer.connect()
   await consumer.subscribe({ topics: Object.keys(first), fromBeginning: true })
   const read = Object.fromEntries(Object.keys(first).map(topic => [topic, []]))
+  let unfinished = Object.keys(first).length
   let timer
   await new Promise((resolve, reject) => {
     timer = setTimeout(() => reject(new Error('read only ' + JSON.stringify(
@@ -56,7 +57,7 @@ async function read(kafka, groupId, first, end) {
       eachMessage: async ({ topic, message }) => {
         if (Number(message.offset) < first[topic]) return // fetched before the seek
         read[topic].push(format(message, headersOf(message)))
-        if (Object.entries(read).every(([name, lines]) => first[name] + lines.length >= end)) resolve()
+        if (Number(message.offset) + 1 === end && --unfinished === 0) resolve()
       },
     }).catch(reject)
     for (const topic of Object.keys(first)) consumer.seek({ topic, partition: 0, offset: String(first[topic]) })

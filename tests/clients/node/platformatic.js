@@ -29,10 +29,10 @@ async function consume(bootstrap, topics, from, end) {
   }
   const stream = await consumer.consume({ topics, mode: 'manual', offsets, autocommit: false })
   const read = Object.fromEntries(topics.map(topic => [topic, []]))
-  let missing = offsets.reduce((sum, { offset }) => sum + end - Number(offset), 0)
+  let unfinished = topics.length
   for await (const message of stream) {
     read[message.topic].push(format(message, [...message.headers]))
-    if (--missing === 0) break
+    if (Number(message.offset) + 1 === end && --unfinished === 0) break
   }
   await consumer.close(true)
   return read

@@ -1,4 +1,5 @@
-# ruby-kafka, which manages topics with version 0 of each request: ruby_kafka.rb BOOTSTRAP
+# ruby-kafka, which manages topics with version 0 of each request: ruby_kafka.rb BOOTSTRAP [TOPIC]
+# With TOPIC it only prints the values from offset 0, and fails instead of resetting the offset.
 require "kafka"
 
 def expect(what, got, wanted)
@@ -17,6 +18,10 @@ def consume(kafka, count)
 end
 
 kafka = Kafka.new([ARGV[0]], client_id: "ruby-kafka")
+if ARGV[1]
+  puts kafka.fetch_messages(topic: ARGV[1], partition: 0, offset: 0).map(&:value)
+  exit
+end
 kafka.create_topic("ruby", num_partitions: 1, config: { "retention.ms" => "7200000" })
 expect "settings", kafka.describe_topic("ruby", ["retention.ms"]), { "retention.ms" => "7200000" }
 kafka.alter_topic("ruby", "retention.ms" => "9000000")

@@ -33,7 +33,7 @@ async def read(consumer, partition, offset, end):
 
 
 async def consume(plan, run, topic):
-    consumer = AIOKafkaConsumer(bootstrap_servers=plan.bootstrap, enable_auto_commit=False)
+    consumer = AIOKafkaConsumer(bootstrap_servers=plan.bootstrap, enable_auto_commit=False, auto_offset_reset="none")
     await consumer.start()
     partition = TopicPartition(topic, 0)
     consumer.assign([partition])

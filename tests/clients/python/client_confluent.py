@@ -32,7 +32,7 @@ def read(consumer, start, end):
 
 def consume(plan, run, topic):
     consumer = Consumer({"bootstrap.servers": plan.bootstrap, "group.id": "none", "enable.auto.commit": False,
-                         "check.crcs": True, "fetch.wait.max.ms": 10})
+                         "check.crcs": True, "fetch.wait.max.ms": 10, "auto.offset.reset": "error"})
     end = len(plan.messages)
     plan.write(run, "offset", read(consumer, TopicPartition(topic, 0, plan.from_offset), end))
     found, = consumer.offsets_for_times([TopicPartition(topic, 0, plan.from_time_ms)], TIMEOUT)

@@ -31,7 +31,7 @@ def read(consumer, partition, offset, end):
 
 
 def consume(plan, run, topic):
-    consumer = KafkaConsumer(bootstrap_servers=plan.bootstrap, enable_auto_commit=False)
+    consumer = KafkaConsumer(bootstrap_servers=plan.bootstrap, enable_auto_commit=False, auto_offset_reset="none")
     partition = TopicPartition(topic, 0)
     consumer.assign([partition])
     end = consumer.end_offsets([partition])[partition]

@@ -87,11 +87,13 @@ def describe_shows_total_lag_dead_letters_and_waiting_topics() -> None:
     wait_for(lambda: rows("mail", "lag", "dead_letter_topic", "dead_letters") == [(3, "dlq.mail", 3)], "the dead letters", 60)
     penstock("groups reset-offsets mail -t post --to-earliest --execute")
     penstock("groups reset-offsets readers -t mail -t post --to-offset 2 --execute")
+    penstock("produce -t mail.later --delay 1000h", "a\nb\n")
+    wait_for(lambda: rows("mail --waiting", "deliveries")[0][0][0]["waiting"] == 2, "the waiting records", 60)
     for group, total, letters in (("mail", 7, ["dead letters in dlq.mail: 3"]), ("readers", 5, [])):
         assert rows(group + " --waiting", "topic", "total_lag", "total_lag_exact", "waiting_topics") == [
             ("mail", total, True, ["mail.later"]), ("post", total, True, [])]
         assert penstock("groups describe --waiting " + group).splitlines()[4:] == [
-            "waiting topic mail.later delivers to mail", *letters, "total lag %d" % total]
+            "waiting topic mail.later delivers to mail: 2 waiting", *letters, "total lag %d" % total]
     penstock("topics delete dlq.mail")
     assert "dead letters in dlq.mail: unknown (UNKNOWN_TOPIC_OR_PARTITION)" in penstock("groups describe mail")
     assert rows("mail", "dead_letters") == [(None,), (None,)]

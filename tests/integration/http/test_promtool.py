@@ -27,7 +27,7 @@ def rules_and_alerts_do_what_they_say():
 
 def the_dashboard_is_valid():
     board = dashboard()
-    assert len(board["panels"]) == 24
+    assert len(board["panels"]) == 32
     rules = [{"record": "panel:%d:%s" % (panel["id"], target["refId"]), "expr": target["expr"].replace("$__rate_interval", "1m")}
              for panel in board["panels"] for target in panel["targets"]]
     path = os.path.join(os.environ["PENSTOCK_TMP"], "panels.yml")
@@ -48,6 +48,7 @@ def families_are_there_and_well_named():
     for path in ("/metrics", "/metrics/partitions"):
         names = {name.split("{")[0] for name in scrape(broker, path)}
         names |= set(re.findall("^# TYPE ([a-z_]+) ", read_metrics(broker, path), re.M))  # some have samples only in a cluster
+        names |= {name + "_bucket" for name in re.findall("^# TYPE ([a-z_]+) histogram", read_metrics(broker, path), re.M)}
         known |= {name for name in names if path == "/metrics" or re.fullmatch(kept_by_the_second_job, name)}
         connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
         connection.request("GET", path)

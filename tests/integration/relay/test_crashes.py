@@ -1,13 +1,16 @@
 """Scheduled and copied records arrive exactly once through kill -9, a full disk, an I/O error and lost data.
 
 `test_crashes.py 100` kills the broker that many times under load, instead of 5."""
+import base64
 import glob
 import os
 import random
+import shutil
 import sys
 
-from penstock import Client, run
-from relaying import HOUR, RelayBroker, Sent, at, cancel, create, now_ms, read, read_until, send, values
+from messages import ask
+from penstock import Client, run, wait_for
+from relaying import HOUR, TOPIC, RelayBroker, Sent, alter, at, cancel, create, now_ms, read, read_until, send, values
 
 KILLS = int(sys.argv[1]) if len(sys.argv) > 1 else 5
 DAY = 24 * HOUR
@@ -129,6 +132,64 @@ def an_old_copy_of_the_waiting_topic_repeats_records_but_loses_none() -> None:
     everything_arrives(broker.start(), [b"old", b"lost", b"old"])
 
 
+def plain(*texts: bytes) -> list[Sent]:
+    return [Sent(text, []) for text in texts]
+
+
+def outgrow_the_position(broker: RelayBroker, texts: list[bytes]) -> Client:
+    """Starts the broker, and lets "target" grow while nothing can be copied. After one more kill, its end tells nothing of a loss."""
+    broker.fail("pwritev", "/copy-0/*.log", "ENOSPC")
+    send(broker.start().client(120), "target", plain(*texts))
+    broker.kill()
+    broker.work()
+    return broker.start().client(120)
+
+
+def new_records_at_the_offsets_of_lost_ones_are_copied() -> None:
+    """The source loses its end, and then goes back to a copy that, like the metadata, lacks its last two leader epochs."""
+    broker, client = started("reused")
+    send(client, "target", plain(b"kept"))
+    folders = [os.path.join(broker.dir, name) for name in ("target-0", "__cluster_metadata-0")]
+    for folder in folders:
+        shutil.copytree(folder, os.path.join(broker.dir + ".old", os.path.basename(folder)))
+    (segment,) = glob.glob(folders[0] + "/*.log")
+    kept_bytes = os.path.getsize(segment)
+    send(client, "target", plain(b"lost", b"lost too"))
+    expected = values(read_until(client, "copy", b"lost too"))
+    broker.kill()
+    os.truncate(segment, kept_bytes + 70)
+    client = outgrow_the_position(broker, [b"a", b"b", b"c"])
+    expected += [b"a", b"b", b"c"]
+    assert values(read_until(client, "copy", b"c")) == expected
+    client = broker.restart().client(120)
+    send(client, "target", plain(b"d"))
+    read_until(client, "copy", b"d")
+    broker.kill()
+    for folder in folders:
+        shutil.rmtree(folder)
+        os.rename(os.path.join(broker.dir + ".old", os.path.basename(folder)), folder)
+    last = [b"%d" % number for number in range(6)]
+    assert values(read_until(outgrow_the_position(broker, last), "copy", last[-1])) == [*expected, b"d", *last]
+    broker.stop()
+
+
+def a_position_without_a_leader_epoch_still_counts() -> None:
+    """Earlier builds wrote such positions. That of "ahead" is beyond the end of the source."""
+    broker, client = started("earlier")
+    send(client, "target", plain(b"0", b"1", b"2"))
+    topic_id = base64.urlsafe_b64decode(ask(client, "Metadata", 12, {"topics": [{"name": "target"}]})["topics"][0]["topicId"] + "==")
+    for topic, offset in (("behind", 1), ("ahead", 9)):
+        create(client, topic)
+        send(client, topic, plain(b"old"), producer=(3 << 61 | int.from_bytes(topic_id[8:], "big") % (1 << 61), 0, offset))
+        assert alter(client, TOPIC, topic, {"penstock.copy.of": "target"})[0] == 0
+    wait_for(lambda: "relay.rewound topic=ahead" in broker.text(), "the warning", 120)
+    send(client, "target", plain(b"3"))
+    assert values(read_until(client, "behind", b"3")) == [b"old", b"2", b"3"]
+    assert values(read_until(client, "ahead", b"3")) == [b"old", b"3"]
+    broker.stop()
+
+
 if __name__ == "__main__":
     run(a_kill_before_each_write_loses_and_repeats_nothing, an_unconfirmed_batch_is_recognized_after_days, kills_under_load_lose_and_repeat_nothing,
-        records_wait_while_a_disk_is_full, an_io_error_in_the_target_loses_nothing, an_old_copy_of_the_waiting_topic_repeats_records_but_loses_none)
+        records_wait_while_a_disk_is_full, an_io_error_in_the_target_loses_nothing, an_old_copy_of_the_waiting_topic_repeats_records_but_loses_none,
+        new_records_at_the_offsets_of_lost_ones_are_copied, a_position_without_a_leader_epoch_still_counts)

@@ -81,6 +81,28 @@ def a_clock_that_goes_back_delays_and_never_repeats() -> None:
     broker.await_status(later, waiting=1, next_due_ms=base + 876000 * HOUR)
 
 
+def a_leap_second_repeats_nothing_and_delivers_nothing_early() -> None:
+    """Linux inserts one by repeating the last second of the day, and deletes one by skipping it."""
+    later, midnight = pair("leap"), now_ms() + HOUR
+    dues = {b"23:59:59.999": midnight - 1, b"23:59:60.100": midnight - 900, b"00:00:00.000": midnight}
+    first, repeated, last = (at(value, due) for value, due in dues.items())
+    send(client, later, [first])
+    broker.shift_clock(midnight - now_ms())
+    read_until(client, "leap", first.value)
+    broker.shift_clock(midnight - 1000 - now_ms())
+    send(client, later, [last, repeated])
+    read_until(client, "leap", repeated.value)
+    broker.shift_clock(broker.shift[0] + 1000)
+    found = read_until(client, "leap", last.value)
+    assert values(found) == list(dues) and all(one.timestamp >= dues[one.value] for one in found), found
+
+
+def a_cancellation_that_arrives_with_its_due_record_counts() -> None:
+    later = pair("tie")
+    send(client, later, [at(b"cancelled", 0), cancel(0), at(b"kept", 0)])
+    assert values(read_until(client, "tie", b"kept")) == [b"kept"]
+
+
 def a_cancelled_record_is_not_delivered() -> None:
     later, due = pair("cancel"), now_ms() + HOUR
     done = send(client, later, [at(b"done", 0)])
@@ -275,6 +297,7 @@ if __name__ == "__main__":
     broker.start()
     client = broker.client(120)
     run(there_is_no_thread_before_the_first_waiting_topic, a_record_arrives_whole_and_not_early, records_arrive_by_due_time_and_then_by_offset,
+        a_leap_second_repeats_nothing_and_delivers_nothing_early, a_cancellation_that_arrives_with_its_due_record_counts,
         a_clock_that_goes_back_delays_and_never_repeats, a_cancelled_record_is_not_delivered, only_committed_records_and_cancellations_count,
         bad_records_are_refused_at_produce, a_record_that_the_target_refuses_holds_up_no_other, records_wait_while_the_target_is_gone,
         a_client_cannot_stop_the_delivery_by_using_its_producer_id, chains_default_delays_and_fewer_partitions_work,

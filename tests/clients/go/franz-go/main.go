@@ -49,7 +49,7 @@ func read(ctx context.Context, bootstrap, topic string, start trip.Start, next f
 		from = kgo.NewOffset().AfterMilli(start.Time.UnixMilli())
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: from}}))
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: from}}), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	trip.Check(err)
 	defer client.Close()
 	for goesOn := true; goesOn; {

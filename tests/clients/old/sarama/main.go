@@ -1,10 +1,12 @@
-// The last sarama under Shopify's name, at its default protocol version (1.0.0): sarama BOOTSTRAP
+// The last sarama under Shopify's name, at its default protocol version (1.0.0): sarama BOOTSTRAP [TOPIC]
 //
+// With TOPIC it only prints two values from offset 0.
 // It commits with OffsetCommit 1 and lists topics with DescribeConfigs 0.
 package main
 
 import (
 	"context"
+	"fmt"
 	"log"
 	"os"
 	"strconv"
@@ -57,7 +59,22 @@ func consume(brokers []string, config *sarama.Config, from, end int64) {
 	}
 }
 
+// printTwo fails instead of resetting the offset.
+func printTwo(brokers []string, name string) {
+	consumer, err := sarama.NewConsumer(brokers, sarama.NewConfig())
+	check(err)
+	partition, err := consumer.ConsumePartition(name, 0, 0)
+	check(err)
+	for i := 0; i < 2; i++ {
+		fmt.Printf("%s\n", (<-partition.Messages()).Value)
+	}
+}
+
 func main() {
+	if len(os.Args) > 2 {
+		printTwo(os.Args[1:2], os.Args[2])
+		return
+	}
 	brokers, retention := os.Args[1:2], "7200000"
 	config := sarama.NewConfig()
 	config.Producer.Return.Successes = true
