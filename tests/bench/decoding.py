@@ -3,14 +3,13 @@
 
   tests/bench/decoding.py              4 minutes; the tables go to standard output
   tests/bench/decoding.py --record     and into tests/bench/README.md
-  tests/bench/decoding.py --latency    1 minute; only the producers, in shorter passes
+  tests/bench/decoding.py --latency    1 minute; only the producers, in fewer passes
   tests/bench/decoding.py --quick      a smoke test; the figures are meaningless"""
-import argparse, contextlib, datetime, json, os, random, struct, subprocess, sys, time, urllib.request
-from collections.abc import Iterator
+import argparse, datetime, glob, json, os, random, struct, sys, time, urllib.request
 from urllib.parse import urlencode
 
 from brokers import HERE, ROOT, Clock, Conditions, Unavailable
-from console import Failed, Searches, WatchedPenstock, penstock, produce_p99
+from console import Failed, Searches, WatchedPenstock, evict, penstock, produce_p99
 from mock_registry import MockRegistry, avro_text, batch_of, framed
 from penstock import Client, varint
 from tables import estimate, median, record, spread, table, verdict
@@ -66,6 +65,7 @@ def search(broker: WatchedPenstock, topic: str, query: dict[str, object]) -> lis
 
 
 def search_seconds(broker: WatchedPenstock, topic: str, query: dict[str, object]) -> float:
+    broker.cache(topic)
     clock = Clock(broker.process.pid)
     end = search(broker, topic, query)[-1]["end"]
     if (end["reason"], end["found"], end["records_not_searched"]) != ("end", 0, 0):
@@ -73,35 +73,20 @@ def search_seconds(broker: WatchedPenstock, topic: str, query: dict[str, object]
     return clock.seconds()
 
 
-@contextlib.contextmanager
-def busy_process(conditions: Conditions) -> Iterator[None]:
-    """The control: it keeps the broker's CPU from idling, gives way at once, and shares nothing with the broker."""
-    def at_idle_priority() -> None:
-        conditions.on_broker_cpu()
-        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
-
-    with subprocess.Popen(["sh", "-c", "while :; do :; done"], preexec_fn=at_idle_priority) as process:
-        try:
-            yield
-        finally:
-            process.kill()
-
-
 def latency_table(options: argparse.Namespace, conditions: Conditions, broker: WatchedPenstock) -> str:
-    alone, beside, control, rates = [], [], [], []
-    for _ in range(2 * options.passes):
+    places = {"the page cache": lambda: broker.cache("avro"), "the disk": lambda: evict(glob.glob(os.path.join(broker.folder, "avro-0", "*.log")))}
+    alone, beside, rates = [], {place: [] for place in places}, {place: [] for place in places}
+    for _ in range(options.latency_passes):
         alone.append(produce_p99(options, conditions, broker))
-        began = time.monotonic()
-        with Searches(broker, "avro", urlencode(SEARCHES["digits"])) as searches:
-            beside.append(produce_p99(options, conditions, broker))
-        rates.append(searches.read_bytes / 1e6 / (time.monotonic() - began))
-        with busy_process(conditions):
-            control.append(produce_p99(options, conditions, broker))
-    rows = [["producers at 1,000/s", "p99, ms", "ratio"], ["alone", spread(alone), ""]]
-    for name, values in (("beside a search for digits in Avro, which reads %s MB/s" % median(rates), beside),
-                         ("control: beside an unrelated busy process at idle priority", control)):
-        rows.append([name, spread(values), estimate([b / a for a, b in zip(alone, values)])[0]])
-    return table(rows)
+        for place, prepare in places.items():
+            prepare()
+            began = time.monotonic()
+            with Searches(broker, "avro", urlencode(SEARCHES["digits"])) as searches:
+                beside[place].append(produce_p99(options, conditions, broker))
+            rates[place].append(searches.read_bytes / 1e6 / (time.monotonic() - began))
+    return table([["producers at 1,000/s", "p99, ms", "ratio", "searched, MB/s"], ["alone", spread(alone), "", ""],
+                  *[["beside a search for digits in Avro from " + place, spread(values), estimate([b / a for a, b in zip(alone, values)])[0],
+                     median(rates[place])] for place, values in beside.items()]])
 
 
 def measure(options: argparse.Namespace, conditions: Conditions, broker: WatchedPenstock) -> str:
@@ -125,7 +110,7 @@ def measure(options: argparse.Namespace, conditions: Conditions, broker: Watched
             rows[-1] += [spread(ratios), verdict(ratios, TARGET)]
     return "%s\n\n%s\n\n%s. A record takes %d bytes in Avro and %d in JSON. %d passes of each search, and %d of the producers." % (
         table(rows), latency_table(options, conditions, broker), conditions.describe(), *[size / records for records, size in sizes],
-        options.passes, 2 * options.passes)
+        options.passes, options.latency_passes)
 
 
 def main() -> None:
@@ -136,7 +121,8 @@ def main() -> None:
     choice.add_argument("--record", action="store_true")
     choice.add_argument("--latency", action="store_true")
     options = parser.parse_args()
-    options.passes, options.records, options.gigabytes = (1, 300, 0.005) if options.quick else (3, 2000 if options.latency else 5000, 1)
+    options.passes, options.records, options.gigabytes = (1, 300, 0.005) if options.quick else (3, 4000 if options.latency else 5000, 1)
+    options.latency_passes = options.passes * (1 if options.latency else 2)
     registry = MockRegistry()
     registry.add(json.dumps(SCHEMA))
     with Conditions(tune=not options.quick) as conditions:

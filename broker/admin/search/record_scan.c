@@ -7,21 +7,10 @@
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
-#include "common/os/page_cache.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <sys/uio.h>
-#include <unistd.h>
 
-#define READ_BYTES       (1u << 20)
-#define LARGE_PAGE_BYTES (INT64_C(2) << 20)
-#define WARMS_MAX        16 /* attempts in a row; the pages may be evicted again in between */
-
-#ifndef RWF_DONTCACHE
-#define RWF_DONTCACHE 0x80 /* Linux 6.14 */
-#endif
+#define WARMS_MAX 16 /* attempts in a row; the pages may be evicted again in between */
 
 bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncommitted)
 {
@@ -87,62 +76,10 @@ void record_scan_end(struct record_scan *scan)
     scan->aborted = NULL;
 }
 
-static ssize_t read_past_cache(int fd, uint8_t *to, size_t length, int64_t position)
-{
-    const struct iovec part = {.iov_base = to, .iov_len = length};
-    ssize_t done = preadv2(fd, &part, 1, position, RWF_DONTCACHE);
-
-    return done >= 0 || (errno != EOPNOTSUPP && errno != EINVAL) ? done : pread(fd, to, length, position);
-}
-
-static enum pst_status read_slice(struct record_scan *scan, const struct log_slice *slice)
-{
-    uint8_t *to = buf_reserve(&scan->bytes, slice->length_bytes);
-    size_t done = 0;
-
-    if (to == NULL)
-        return scan->bytes.status;
-    while (done < slice->length_bytes) {
-        ssize_t got = read_past_cache(slice->fd, to + done, slice->length_bytes - done,
-                                      slice->position_bytes + (int64_t)done);
-
-        if (got == 0 || (got < 0 && errno != EINTR))
-            return PST_IO;
-        done += got < 0 ? 0 : (size_t)got;
-    }
-    scan->bytes.length = done;
-    scan->read_bytes += done;
-    return PST_OK;
-}
-
-/* Drops pages that were not cached before the scan; looking up the batches has loaded them. The kernel
- * drops only whole pages, which may be large, so the range includes the end of the previous read.
- * `was_cold` means that the log found the start of the slice uncached. */
-static void leave_cache(struct scan_trail *trail, const struct log_slice *slice, bool was_cold)
-{
-    int64_t from = slice->position_bytes;
-    int64_t end = from + slice->length_bytes;
-    bool goes_on = trail->next_position > 0 && trail->next_position == from &&
-                   trail->segment_base_offset == slice->segment_base_offset;
-
-    if (slice->hot || (goes_on ? trail->next_cached : !was_cold)) {
-        trail->drop_from = end;
-    } else {
-        if (!goes_on)
-            trail->drop_from = from;
-        if (trail->drop_from < from - LARGE_PAGE_BYTES)
-            trail->drop_from = from - LARGE_PAGE_BYTES;
-        (void)posix_fadvise(slice->fd, trail->drop_from, end - trail->drop_from, POSIX_FADV_DONTNEED);
-    }
-    trail->segment_base_offset = slice->segment_base_offset;
-    trail->next_position = end;
-    trail->next_cached = page_cache_holds(slice->fd, end, READ_BYTES);
-}
-
 /* A scan of one offset needs only the first batch, which is read whole. */
 static uint32_t scan_length_max(const struct record_scan *scan)
 {
-    return scan->end_offset - scan->offset == 1 ? 1 : READ_BYTES;
+    return scan->end_offset - scan->offset == 1 ? 1 : SLICE_BYTES;
 }
 
 static enum pst_status read_from_leader(struct record_scan *scan)
@@ -193,7 +130,7 @@ static enum pst_status read_more(struct record_scan *scan)
     enum pst_status status;
     int warms = 0;
 
-    buf_reset_to(&scan->bytes, READ_BYTES);
+    buf_reset_to(&scan->bytes, SLICE_BYTES);
     scan->at = 0;
     free(scan->aborted);
     scan->aborted = NULL;
@@ -215,8 +152,8 @@ static enum pst_status read_more(struct record_scan *scan)
     scan->aborted_count = read.fetch.aborted_count;
     if (read.fetch.slice.length_bytes == 0)
         return PST_EOF;
-    status = read_slice(scan, &read.fetch.slice);
-    leave_cache(&scan->trail, &read.fetch.slice, warms > 0);
+    status = slice_read(&read.fetch.slice, warms > 0, &scan->trail, &scan->bytes);
+    scan->read_bytes += scan->bytes.length;
     segment_unref(read.fetch.slice.segment);
     return status;
 }

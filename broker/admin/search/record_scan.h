@@ -5,19 +5,11 @@
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_SCAN_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_SCAN_H
 
+#include "broker/admin/search/slice_read.h"
 #include "broker/partition/partition.h"
 #include "protocol/record_batch.h"
 
 #define SCAN_BATCH_BYTES_MAX (256u << 20) /* larger batches cannot be read */
-
-/* Where a scan last read, and what was in the page cache there. A scan that continues an earlier one takes
- * over its trail. */
-struct scan_trail {
-    int64_t segment_base_offset;
-    int64_t next_position; /* in that segment's file; 0 before the first read */
-    int64_t drop_from;     /* nothing from here to next_position was cached */
-    bool next_cached;      /* the following data was already cached, so other readers need it */
-};
 
 enum batch_state {
     BATCH_COMMITTED, /* also batches outside transactions */

@@ -1,0 +1,39 @@
+#include "broker/admin/search/search_turns.h"
+
+#include <sched.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+/* Returns 0 if the kernel has no time slices for single threads, as before Linux 6.12. */
+static uint64_t own_time_slice_ns(void)
+{
+    uint64_t attributes[6] = {0}; /* the kernel's struct sched_attr */
+
+    (void)syscall(SYS_sched_getattr, 0, attributes, sizeof attributes, 0);
+    return attributes[3];
+}
+
+static void a_search_gets_a_long_time_slice_and_keeps_its_priority(void **state)
+{
+    int policy = sched_getscheduler(0), niceness = getpriority(PRIO_PROCESS, 0);
+    uint64_t before_ns = own_time_slice_ns();
+
+    (void)state;
+    search_turn_end(search_turn_begin(), 0);
+    assert_int_equal(own_time_slice_ns(), before_ns != 0 && policy == SCHED_OTHER ? 100000000 : before_ns);
+    assert_int_equal(sched_getscheduler(0), policy);
+    assert_int_equal(getpriority(PRIO_PROCESS, 0), niceness);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_search_gets_a_long_time_slice_and_keeps_its_priority)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
