@@ -1,24 +1,29 @@
 #!/usr/bin/env python3
-"""The steps that penstock cluster promote prints turn a plain and a secured node into three combined nodes.
+"""The steps that penstock cluster promote prints turn a plain and a secured node into three combined nodes, or join a node to external controllers.
 
-A new cluster from the files of penstock certs --nodes works too, and takes a fourth node."""
+A new cluster from the files of penstock certs --nodes works too, and takes a fourth node. Arguments choose among the cases."""
 import json
 import os
 import re
 import shlex
+import shutil
+import signal
 import socket
 import ssl
 import subprocess
 import sys
 
 import combined
-from nodes import RESERVED, eventually, free_ports
+from nodes import RESERVED, eventually, free_ports, kafka_responds
+from manual import write
 from penstock import BUILD, TMP, Broker, run
+from releases import java_of
 
 SECONDS = 300
 PROGRAM = os.path.join(BUILD, "penstock")
 LINES = ["record %d" % number for number in range(100)]
-SMALL = ["penstock.http.listener=", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0"]
+SMALL = ["penstock.http.listener=", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
+         "share.coordinator.state.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0"]
 
 
 def free_port_range() -> int:
@@ -48,10 +53,12 @@ class FileNode(combined.CombinedNode):
 
 
 class Site:
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, has_queue: bool = True) -> None:
+        self.has_queue = has_queue
         self.name, self.folder = name, os.path.join(os.path.realpath(TMP), name + " files")
         self.ports = [free_port_range() for _ in range(4)]
         self.nodes: list[FileNode] = []
+        self.controllers: list[subprocess.Popen] = []  # external ones; each leads a process group
         self.login = ["-b", "127.0.0.1:%d" % self.ports[0]]
         os.mkdir(self.folder)
 
@@ -60,6 +67,10 @@ class Site:
 
     def path(self, name: str) -> str:
         return os.path.join(self.folder, name)
+
+    def write_settings(self, node_id: int, lines: list[str]) -> str:
+        write(self.path("%d.properties" % node_id), "\n".join(lines) + "\n")
+        return self.path("%d.properties" % node_id)
 
     def start(self, files: dict[int, str]) -> list[FileNode]:
         started = [FileNode(self.name, node_id, file).launch() for node_id, file in files.items()]
@@ -74,7 +85,7 @@ class Site:
 
     def wait_for_nodes(self, brokers: int) -> None:
         eventually(lambda: len(self.objects("cluster", "describe")) == brokers and
-                   sum(row["role"] != "observer" for row in self.objects("cluster", "quorum")) == 3, SECONDS, "all nodes")
+                   sum(row["role"] != "observer" for row in self.objects("cluster", "quorum")) == (len(self.controllers) or 3), SECONDS, "all nodes")
 
     def __enter__(self) -> "Site":
         return self
@@ -82,6 +93,10 @@ class Site:
     def __exit__(self, *_: object) -> None:
         for node in self.nodes:
             node.kill()
+        for controller in self.controllers:
+            if controller.poll() is None:
+                os.killpg(controller.pid, signal.SIGKILL)
+            controller.wait()
 
 
 def offline(*words: str, text: str = "") -> str:
@@ -101,12 +116,17 @@ def fill_and_promote(site: Site, file: str, *flags: str) -> str:
     site.ask("topics", "create", "orders", "-p", "3")
     site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="\n".join(LINES))
     site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e")
+    if site.has_queue:
+        site.ask("configs", "set", "-G", "workers", "share.auto.offset.reset=earliest")
+        site.ask("produce", "-t", "jobs", text="done")
+        site.ask("consume", "--share", "workers", "jobs", "-c", "1")
     node.stop()
     return offline("cluster", "promote", node.dir, "--nodes", site.hosts(), *flags)
 
 
 def finish_and_lose_the_first_node(site: Site, steps: str) -> None:
     site.wait_for_nodes(3)
+    eventually(lambda: site.ask("cluster", "status"), SECONDS)
     for line in printed_lines(steps, 3)[0]:
         site.ask(*shlex.split(line)[1:])
 
@@ -115,25 +135,25 @@ def finish_and_lose_the_first_node(site: Site, steps: str) -> None:
         assert {"orders", "__consumer_offsets", "__transaction_state"} <= {topic["topic"] for topic in topics}
         return all(topic["settings"]["min.insync.replicas"] == "2" and all(len(part["isr"]) == 3 for part in topic["partitions"]) for topic in topics)
     eventually(is_replicated, SECONDS)
+    site.ask("topics", "create", "new")
+    eventually(lambda: len(site.objects("topics", "describe", "new")[0]["partitions"][0]["isr"]) == 3, 60, "three replicas of a new topic")
     site.nodes[-3].kill()
     site.login += ["-b", "127.0.0.1:%d" % site.ports[1]]
     eventually(lambda: len(site.objects("cluster", "describe")) == 2, SECONDS, "the failover")
     site.ask("produce", "-t", "orders", "-X", "transactional.id=import", text="later")
     eventually(lambda: sorted(site.ask("consume", "orders", "-o", "beginning", "-e").splitlines()) == sorted([*LINES, "later"]), SECONDS)
     assert site.ask("consume", "-G", "billing", "orders", "-o", "beginning", "-e") == "later\n"
+    if site.has_queue:
+        site.ask("produce", "-t", "jobs", text="next")
+        assert site.ask("consume", "--share", "workers", "jobs", "-c", "1") == "next\n"
 
 
 def a_plain_node_becomes_a_cluster() -> None:
     with Site("plain") as site:
         old = ["listeners=PLAINTEXT://127.0.0.1:%d" % site.ports[0], "offsets.topic.replication.factor=1"]
-
-        def write_settings(node_id: int, lines: list[str]) -> str:
-            with open(site.path("%d.properties" % node_id), "w") as f:
-                f.write("\n".join(old + lines) + "\n")
-            return f.name
-        steps = fill_and_promote(site, write_settings(1, []))
+        steps = fill_and_promote(site, site.write_settings(1, old))
         shared, *own = printed_lines(steps, 1)
-        site.start({node_id: write_settings(node_id, shared + lines) for node_id, lines in enumerate(own, 1)})
+        site.start({node_id: site.write_settings(node_id, old + shared + lines) for node_id, lines in enumerate(own, 1)})
         finish_and_lose_the_first_node(site, steps)
 
 
@@ -147,6 +167,48 @@ def a_secured_node_becomes_a_cluster() -> None:
         offline(*shlex.split(printed_lines(steps, 1)[0][0])[1:])
         site.start({node_id: shlex.split(line)[2] for node_id, line in enumerate(printed_lines(steps, 2)[0], 1)})
         finish_and_lose_the_first_node(site, steps)
+
+
+def start_external_controllers(site: Site, steps: str, release: str, ports: list[int]) -> None:
+    """Each runs the commands of step 1 in a folder of its own, where Kafka's two scripts are shell functions."""
+    java = shlex.join(java_of(release))
+    script = 'kafka-storage.sh() { %s kafka.tools.StorageTool "$@"; }\nkafka-server-start.sh() { %s kafka.Kafka "$@"; }\n' % (java, java)
+    voters = ",".join("%d@127.0.0.1:%d" % pair for pair in enumerate(ports, 3001))
+    for node_id, port in enumerate(ports, 3001):
+        folder = site.path("controller%d" % node_id)
+        write(folder + "/controller.properties", f"process.roles=controller\nnode.id={node_id}\nlisteners=CONTROLLER://127.0.0.1:{port}\n"
+              f"controller.listener.names=CONTROLLER\ncontroller.quorum.voters={voters}\nlog.dirs=LOG_DIR\n")
+        shutil.copy(re.match("wrote (.*?): ", steps)[1], folder)
+        site.controllers.append(subprocess.Popen(["bash", "-e", "-c", script + "\n".join(printed_lines(steps, 1)[0])], cwd=folder, process_group=0))
+    eventually(lambda: any(controller.poll() is not None for controller in site.controllers) or all(map(kafka_responds, ports)), SECONDS)
+    assert all(controller.poll() is None for controller in site.controllers), "a command of step 1 has failed"
+
+
+def join_external_controllers(release: str, count: int) -> None:
+    """The single node has Kafka's usual settings for one machine."""
+    with Site("external-%s-" % release, has_queue=release >= "4.2") as site:
+        ports = free_ports(count)
+        old = ["node.id=1", "process.roles=broker,controller", "controller.quorum.voters=1@127.0.0.1:%d" % (site.ports[0] + 1),
+               "listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d" % (site.ports[0], site.ports[0] + 1),
+               "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
+        steps = fill_and_promote(site, site.write_settings(1, old), "--controllers", ",".join("127.0.0.1:%d" % port for port in ports))
+        start_external_controllers(site, steps, release, ports)
+        (shared,) = printed_lines(steps, 2)
+        own = [[], *(["node.id=%d" % n, "listeners=PLAINTEXT://127.0.0.1:%d" % site.ports[n - 1]] for n in (2, 3))]
+        site.start({node_id: site.write_settings(node_id, old + shared + lines) for node_id, lines in enumerate(own, 1)})
+        finish_and_lose_the_first_node(site, steps)
+
+
+def a_node_joins_external_controllers_of_kafka_4_0() -> None:
+    join_external_controllers("4.0.0", 1)
+
+
+def a_node_joins_external_controllers_of_kafka_4_3() -> None:
+    join_external_controllers("4.3.1", 3)
+
+
+def a_node_joins_external_controllers_of_kafka_4_4() -> None:
+    join_external_controllers("4.4.0", 1)
 
 
 def responds_without_a_certificate(site: Site, port: int) -> bool:
@@ -178,5 +240,6 @@ def a_new_secured_cluster_admits_only_its_own() -> None:
         eventually(lambda: "CLUSTER_AUTHORIZATION_FAILED" in subprocess.run(ann, text=True, capture_output=True, timeout=SECONDS).stderr, SECONDS)
 
 
-TESTS = a_plain_node_becomes_a_cluster, a_secured_node_becomes_a_cluster, a_new_secured_cluster_admits_only_its_own
+TESTS = (a_plain_node_becomes_a_cluster, a_secured_node_becomes_a_cluster, a_node_joins_external_controllers_of_kafka_4_0,
+         a_node_joins_external_controllers_of_kafka_4_3, a_node_joins_external_controllers_of_kafka_4_4, a_new_secured_cluster_admits_only_its_own)
 run(*(test for test in TESTS if all(word in test.__name__ for word in sys.argv[1:])))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Brokers join a controller of each supported Kafka release, formatted as clusters.md says, and refuse unsupported ones at once.
 
-Arguments choose among the cases, such as 4.4.0 or 3.8.1. Maven fetches each release on first use."""
+Arguments choose among the cases, such as 4.4.0 or 3.8.1."""
 import contextlib
 import os
 import re
@@ -9,13 +9,12 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-from nodes import CLUSTER_ID, HERE, Broker, eventually, kafka_responds
-from install import CACHE, QUICK_JVM, installed, need
+from nodes import CLUSTER_ID, Broker, eventually, kafka_responds
 from kafka import START_SECONDS, free_ports
 from messages import ask
 from penstock import TMP, batch, wait_for
+from releases import format_flags, java_of
 
-FEATURES = ["--feature", "share.version=0", "--feature", "streams.version=0"]
 # release: the metadata.version that it formats with
 SUPPORTED = {"3.9.1": 21, "4.0.0": 25, "4.1.0": 27, "4.2.0": 29, "4.3.1": 30, "4.4.0": 33}
 
@@ -24,17 +23,13 @@ class Controller:
     """One controller of this release, in the role of a nodes.Cluster."""
 
     def __init__(self, release: str, port: int) -> None:
-        self.libs, self.port = os.path.join(CACHE, "kafka-" + release, "libs"), port
-        need("java", "mvn")
-        pom = os.path.join(HERE, "release", "pom.xml")
-        installed("kafka-" + release, [pom], [(["mvn", "-B", "-q", "-f", pom, "-Dkafka.version=" + release,
-                                                "dependency:copy-dependencies", "-DoutputDirectory=" + self.libs], None)])
+        self.command, self.port = java_of(release), port
 
     def servers(self) -> str:
         return "127.0.0.1:%d" % self.port
 
     def java(self, *arguments: str) -> list[str]:
-        return ["java", *QUICK_JVM, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", self.libs + "/*", *arguments]
+        return [*self.command, *arguments]
 
 
 @contextlib.contextmanager
@@ -78,7 +73,7 @@ def partition(broker: Broker) -> dict:
 
 def is_joined(release: str) -> None:
     """Registration, heartbeats, forwarding, producer ids, replication, a change of leader and AlterPartition."""
-    with running(release, release, ["--standalone", *(FEATURES if release >= "4.1" else [])]) as controller:
+    with running(release, release, ["--standalone", *format_flags(release)]) as controller:
         brokers = {node_id: new_broker(release, controller, node_id) for node_id in (1, 2)}
         try:
             for broker in brokers.values():
@@ -114,9 +109,9 @@ def is_refused(case: str, release: str, flags: list[str], settings: str, *texts:
 
 REFUSED = {
     "3.8.1": ("3.8.1", [], "", "Apache Kafka 3.8", "3.9 to 4.4"),
-    "later": ("4.4.0", ["--standalone", "--release-version", "4.5-IV0", *FEATURES], "unstable.feature.versions.enable=true\n",
+    "later": ("4.4.0", ["--standalone", "--release-version", "4.5-IV0", *format_flags("4.4")], "unstable.feature.versions.enable=true\n",
               "metadata.version is at level 34", "--release-version 4.4"),
-    "features": ("4.4.0", ["--standalone"], "", "--feature share.version=1 --feature streams.version=0"),
+    "features": ("4.4.0", ["--standalone"], "", " ".join(format_flags("4.4"))),
 }
 
 for name in sys.argv[1:] or [*SUPPORTED, *REFUSED]:

@@ -121,9 +121,5 @@ void node_list_put_shared_settings(const struct node_list *list, const char *clu
         buf_printf(to, "%s%d@", i == 0 ? "" : ",", list->at[i].id);
         node_list_put_address(&list->at[i], CONTROLLER_PORT, to);
     }
-    buf_append_text(
-        to, "\ndefault.replication.factor=3\nmin.insync.replicas=2\n"
-            "offsets.topic.replication.factor=3\n"
-            "transaction.state.log.replication.factor=3\ntransaction.state.log.min.isr=2\n"
-            "share.coordinator.state.topic.replication.factor=3\nshare.coordinator.state.topic.min.isr=2\n");
+    buf_append_text(to, "\n" NODE_LIST_REPLICATION);
 }

@@ -11,6 +11,11 @@
 #define NODE_LIST_CONTROLLERS 3u
 #define NODE_LIST_MAX         64u
 #define NODE_LIST_FORM        "[ID@]HOST[:PORT],..."
+/* The lines that give new topics three replicas, the internal ones included. */
+#define NODE_LIST_REPLICATION                                                                                \
+    "default.replication.factor=3\nmin.insync.replicas=2\noffsets.topic.replication.factor=3\n"              \
+    "transaction.state.log.replication.factor=3\ntransaction.state.log.min.isr=2\n"                          \
+    "share.coordinator.state.topic.replication.factor=3\nshare.coordinator.state.topic.min.isr=2\n"
 
 struct listed_node {
     int32_t id;

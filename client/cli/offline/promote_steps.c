@@ -74,19 +74,28 @@ static void print_secured_steps(const struct promote_steps *steps, struct buf *l
     }
 }
 
-static void print_external_steps(const struct promote_steps *steps)
+/* Since Kafka 4.4, formatting writes a snapshot at offset 0, which a controller prefers to BOOTSTRAP_FILE. */
+static void print_external_steps(const struct promote_steps *steps, struct buf *lines)
 {
-    printf("1. Give each controller a node.id other than %d, an empty log.dirs, and controller.quorum.voters "
-           "with all of them:\n"
-           "     kafka-storage.sh format --cluster-id",
-           steps->nodes.at[0].id);
+    printf("1. Give each controller (Kafka 4.0 or later) a node.id that no broker has, an empty LOG_DIR as "
+           "log.dirs, and\n"
+           "   controller.quorum.voters with all of them.  Copy " BOOTSTRAP_FILE
+           " to each controller's machine, and run there:\n"
+           "     kafka-storage.sh format --cluster-id");
     promote_steps_print_word(steps->cluster_id);
     puts(" --config controller.properties\n"
-         "     cp " BOOTSTRAP_FILE " LOG_DIR/    # the same file on all; it replaces the existing one\n"
+         "     rm -f LOG_DIR/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint    # Kafka 4.4 "
+         "would start from it\n"
+         "     cp " BOOTSTRAP_FILE " LOG_DIR/\n"
          "     kafka-server-start.sh controller.properties\n"
-         "2. Start this broker with the same node.id and log.dirs, and two more brokers, all with:\n"
-         "     process.roles=broker");
-    cli_printf(stdout, "     controller.quorum.bootstrap.servers=%s\n", steps->controllers);
+         "2. Copy this broker's settings file to two more machines, and add these lines to the end of every "
+         "copy and the original:");
+    buf_printf(lines, "process.roles=broker\ncontroller.quorum.bootstrap.servers=%s\n" NODE_LIST_REPLICATION,
+               steps->controllers);
+    print_step_lines(lines);
+    puts("   Give the new brokers their own node.id and an empty data directory, and give every broker "
+         "listeners that the\n"
+         "   others can reach.  Then start all three.");
     if (steps->is_secured)
         puts("   The nodes must also authenticate to each other; see \"Secure a cluster\" in clusters.md.");
 }
@@ -98,7 +107,7 @@ void promote_steps_print(const struct promote_steps *steps)
     buf_init(&lines, LINES_BYTES_MAX);
     puts("\nThen:");
     if (steps->controllers != NULL)
-        print_external_steps(steps);
+        print_external_steps(steps, &lines);
     else if (steps->is_secured)
         print_secured_steps(steps, &lines);
     else
