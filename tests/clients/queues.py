@@ -1,4 +1,5 @@
 """Share groups with other projects' clients, Kafka's tools and Apache Kafka. See README.md."""
+import glob
 import json
 import os
 import re
@@ -15,6 +16,7 @@ import penstock
 from install import INSTALL, Failure, go, java, java_client, need, python, tail
 from kafka import Kafka
 from penstock import ROOT, Client, batch, wait_for
+from share_client import ACCEPT, ACKNOWLEDGED, ARCHIVED, ARCHIVING, AVAILABLE, REJECT, RELEASE, Member, stored, topic_id
 
 SECONDS = 180
 SETTINGS = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=2",
@@ -144,6 +146,29 @@ def consumers_pass_expired_batches(queues: Queues, queue: own_settings.Queue) ->
         assert printed.split() == own_settings.VALUES, (command[0], printed)
 
 
+def kafka_decodes_the_state(queues: Queues) -> None:
+    """Stops the broker. Kafka's dump tool then has to decode every record that the earlier tests have left."""
+    client = Client(queues.broker.port)
+    queues.cli("topics create dlq.dumped -c errors.deadletterqueue.group.enable=true")
+    queues.create("dumped")
+    queues.cli("configs set -G dumped errors.deadletterqueue.topic.name=dlq.dumped")
+    partition = topic_id(client, "dumped"), 0
+    member = Member(client, "dumped", [partition])
+    assert len(member.take()) == 10 and member.ack((0, 3, ACCEPT, RELEASE, ACCEPT, REJECT)) == 0
+    wait_for(lambda: (3, 3, ARCHIVED, 1) in stored(client, "dumped", partition)[1], "the dead letter", SECONDS)
+    queues.broker.stop()
+    files = [path for path in glob.glob(os.path.join(queues.broker.dir, "__share_group_state-*", "*.log")) if os.path.getsize(path) > 0]
+    printed = queues.suite.output(java("org.apache.kafka.tools.DumpLogSegments", "--share-group-state-decoder", "--files", ",".join(files))).decode()
+    records = [(json.loads(key), None if value == "<DELETE>" else json.loads(value))
+               for key, value in re.findall(r"^\| offset: .* key: (\{.*\}) payload: (.*)$", printed, re.M)]
+    assert len(records) == sum(map(int, re.findall(r"^baseOffset: .* count: (\d+)", printed, re.M))), printed[-2000:]
+    assert any(key["data"]["groupId"] == "tools" and value is None for key, value in records), "the tombstone of a deleted group"
+    ours = [(key["type"], value["data"]["startOffset"], [tuple(one.values()) for one in value["data"]["stateBatches"]])
+            for key, value in records if key["data"] == {"groupId": "dumped", "topicId": partition[0], "partition": 0}]
+    assert ours[:3] == [("0", 0, []), ("1", 1, [(1, 1, AVAILABLE, 1), (2, 2, ACKNOWLEDGED, 1), (3, 3, ARCHIVING, 1)]),
+                        ("1", 1, [(3, 3, ARCHIVED, 1)])], ours
+
+
 def java_and_guide(suite: Any) -> None:
     INSTALL["java"]()
     queues = Queues(suite, suite.broker("broker", SETTINGS).start())
@@ -157,7 +182,7 @@ def java_and_guide(suite: Any) -> None:
     suite.test("kafka-console-share-consumer and kafka-share-groups", kafkas_tools, queues)
     suite.test("the guide's Java, Python and C workers share one group", three_clients)
     suite.test("Java's consumer and libpenstock read a waiting topic from behind its TTL", consumers_pass_expired_batches, queues, queue)
-    suite.test("the daemon stops cleanly", queues.broker.stop)
+    suite.test("the daemon stops cleanly, and DumpLogSegments decodes its share state", kafka_decodes_the_state, queues)
 
 
 def franz_go(suite: Any) -> None:

@@ -80,10 +80,13 @@ class Writer(Worker):
             return response["producerId"], response["producerEpoch"]
         self.producer = self.persist(initialize)
 
+    def batch_of(self, values: list[bytes]) -> bytes:
+        return batch(values, producer=(*self.producer, len(self.acknowledged)))
+
     def turn(self) -> None:
         sequence = len(self.acknowledged)
         values = [b"%d-%d" % (self.partition, sequence + i) for i in range(1 + self.successes % 3)]
-        data = batch(values, producer=(*self.producer, sequence))
+        data = self.batch_of(values)
 
         def produce() -> None:
             leader, self.leader = self.leader or self.routes.leader(self.topic, self.partition), None

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Takes the fixes for lost records and stalled partitions out of the daemon, one at a time: the chaos run has to fail for each.
+"""Takes a fix or a rule of share groups out of the daemon, one at a time: the chaos run has to fail for each.
 
 Run it after `make build/release/penstockd-faults build/release/penstock`, whenever the chaos run changes. It compiles one source
 file for each mutant and injects only the fault that finds it. --control runs the same faults with the unchanged daemon."""
@@ -26,8 +26,14 @@ class Mutant(NamedTuple):
     new: str
     symptom: str  # a regular expression: any other violation does not count
     also: tuple[str, str] | None = None  # a second change in the same file, as old and new
+    loads: str = ""
 
 
+def of_share_rules(source: str, old: str, new: str, symptom: str) -> Mutant:
+    return Mutant("kill_several", source, old, new, symptom, loads="rules")
+
+
+NOTES, FILTER = "broker/share/record_notes.c", "!extra_filter_matches(filter, record.raw_headers)"
 LOSS = r"error 45|were acknowledged|was acknowledged|are lost|was committed|log differs"
 MUTANTS = {
     "Produce reads the role after the append": Mutant(
@@ -60,6 +66,18 @@ MUTANTS = {
         "full_disk", "broker/partition/leader_eligibility.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
     "a damaged batch is not repaired": Mutant(
         "damaged_batch", "broker/api/data/fetch.c", "log_report_damage(log, part->want->offset, false);", "", "the repair of"),
+    "share: the filter passes everything": of_share_rules(NOTES, FILTER, "false", "fails the filter"),
+    "share: the filter drops matching records": of_share_rules(NOTES, FILTER, "record.offset % 10 == 9 || " + FILTER, "is no dead letter"),
+    "share: records do not expire": of_share_rules(NOTES, "note->expires_ms <= wall_ms", "false", "had expired"),
+    "share: records expire early": of_share_rules(NOTES, "note->expires_ms <= wall_ms", "note->expires_ms < INT64_MAX", "without a cause"),
+    "share: keys are not ordered": of_share_rules(NOTES, "has_seen_key(seen, size - 1, note->key_hash)", "false", "of its key was finished"),
+    "share: a release has no back-off": of_share_rules("broker/share/in_flight.c", "return step == 0 ||", "return true ||", "in its back-off"),
+    "share: dead letters are dropped": of_share_rules(
+        "broker/share/dead_letters.c", "internal_produce(&producer, &letters->produce);", "end_dead_letters(mail);", "is no dead letter"),
+    "share: a new leader starts again": of_share_rules(
+        "broker/share/persister.c", "item->start_offset, sorted.at, sorted.count, share->log_end);", "0, NULL, 0, share->log_end);", "delivered again"),
+    "share: a lookup misses records": of_share_rules(
+        "broker/log/lookup.c", "if (record.offset >= lookup->offset &&", "if (record.offset % 5 && record.offset >= lookup->offset &&", "the lookup of"),
 }
 
 
@@ -83,10 +101,10 @@ def build(text: str, folder: pathlib.Path, objects: pathlib.Path) -> None:
                    cwd=ROOT, check=True)
 
 
-def inject(fault: str, daemon: pathlib.Path, folder: pathlib.Path, options: argparse.Namespace) -> tuple[int, str]:
+def inject(mutant: Mutant, daemon: pathlib.Path, folder: pathlib.Path, options: argparse.Namespace) -> tuple[int, str]:
     """Returns the exit status of the run and its violations, or the end of its output."""
-    run = subprocess.run([ROOT / "tests/cluster/run", "--build", daemon, "--controllers", "1", "--seed", str(options.seed), "--faults", fault,
-                          "--patience", str(options.patience)], env=dict(os.environ, PENSTOCK_TMP=str(folder)),
+    run = subprocess.run([ROOT / "tests/cluster/run", "--build", daemon, "--controllers", "1", "--seed", str(options.seed), "--faults", mutant.fault,
+                          "--loads", mutant.loads, "--patience", str(options.patience)], env=dict(os.environ, PENSTOCK_TMP=str(folder)),
                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     return run.returncode, "; ".join(re.findall(r"^VIOLATION: (.*)", run.stdout, re.M)) or run.stdout.strip().splitlines()[-1]
 
@@ -107,7 +125,7 @@ def main() -> int:
             folder = pathlib.Path(path)
             if not options.control:
                 build(text, folder, options.build.resolve())
-            status, outcome = inject(mutant.fault, options.build if options.control else folder, folder, options)
+            status, outcome = inject(mutant, options.build if options.control else folder, folder, options)
         good = status == 0 if options.control else status == 1 and re.search(mutant.symptom, outcome) is not None
         wrong += not good
         verdict = ("passed" if good else "FAILED") if options.control else "found" if good else "NOT FOUND"

@@ -7,12 +7,12 @@ from collections.abc import Callable
 
 import penstock
 from load import Writer
-from load_share import PARTITIONS, TOPIC, Load, ask_share_coordinator
+from load_share import Load, ask_share_coordinator
 from penstock import TMP, Client, batch, run
 from share_client import ACCEPT, Member, Partition, offsets, topic_id
 from testbed import SETTINGS, Testbed, sanitizer_reports
 
-STATE_TOPIC = "__share_group_state"
+STATE_TOPIC, TOPIC, PARTITIONS = "__share_group_state", Load.topic, Load.partition_count
 NOT_LEADER, NOT_AVAILABLE = 6, 15
 
 
