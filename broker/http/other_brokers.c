@@ -71,7 +71,7 @@ int32_t other_coordinator_of(const struct http_call *call, struct str group)
     return leader == api->node_id ? -1 : leader;
 }
 
-/* ---- requests about one group ---- */
+/* ---- requests to one coordinator ---- */
 
 /* Returns the request's group, or a null string if the request is of another kind or the user lacks a
  * permission that it needs. */
@@ -97,6 +97,14 @@ static struct str permitted_group(const struct http_call *call, int16_t api_key,
         const struct describe_share_group_offsets_request *describe = request;
 
         group = describe->groups_count == 1 ? describe->groups[0].group_id : group;
+    } else if (api_key == API_OFFSET_FETCH) {
+        const struct offset_fetch_request *fetch = request;
+
+        for (int32_t i = 0; i < fetch->groups_count; i++) {
+            group = fetch->groups[i].group_id;
+            if (!api_may(call, ACL_DESCRIBE, ACL_GROUP, group))
+                return str_null();
+        }
     } else if (api_key == API_ALTER_SHARE_GROUP_OFFSETS) {
         const struct alter_share_group_offsets_request *reset = request;
 
@@ -190,13 +198,25 @@ static void drop_unseen_share_offsets(const struct http_call *call,
     }
 }
 
+static void drop_unseen_offsets(const struct http_call *call, struct offset_fetch_response_group *group)
+{
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < group->topics_count; i++) {
+        if (api_may(call, ACL_DESCRIBE, ACL_TOPIC, group->topics[i].name))
+            group->topics[kept++] = group->topics[i];
+    }
+    group->topics_count = kept;
+}
+
 bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                             void *ret_response)
 {
     struct str group = call->admin->api->peers == NULL ? str_null() : permitted_group(call, api_key, request);
     int32_t coordinator = str_is_null(group) ? -1 : other_coordinator_of(call, group);
     bool changes = api_key != API_DESCRIBE_GROUPS && api_key != API_CONSUMER_GROUP_DESCRIBE &&
-                   api_key != API_SHARE_GROUP_DESCRIBE && api_key != API_DESCRIBE_SHARE_GROUP_OFFSETS;
+                   api_key != API_SHARE_GROUP_DESCRIBE && api_key != API_DESCRIBE_SHARE_GROUP_OFFSETS &&
+                   api_key != API_OFFSET_FETCH;
     struct audit_text name;
 
     if (coordinator < 0)
@@ -216,6 +236,11 @@ bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t ver
         hide_unseen_share_members(call, ret_response);
     } else if (api_key == API_DESCRIBE_SHARE_GROUP_OFFSETS) {
         drop_unseen_share_offsets(call, ret_response);
+    } else if (api_key == API_OFFSET_FETCH) {
+        const struct offset_fetch_response *response = ret_response;
+
+        for (int32_t i = 0; i < response->groups_count; i++)
+            drop_unseen_offsets(call, &response->groups[i]);
     }
     return true;
 }
@@ -307,79 +332,9 @@ static void complete_group_list(struct http_call *call, int16_t version, const v
     drop_repeated_groups(all);
 }
 
-/* ---- OffsetFetch ---- */
-
-static void drop_unseen_offsets(const struct http_call *call, struct offset_fetch_response_group *group)
-{
-    int32_t kept = 0;
-
-    for (int32_t i = 0; i < group->topics_count; i++) {
-        if (api_may(call, ACL_DESCRIBE, ACL_TOPIC, group->topics[i].name))
-            group->topics[kept++] = group->topics[i];
-    }
-    group->topics_count = kept;
-}
-
-/* Asks the coordinator of the group at `first` for all its groups, and marks them with -1 in `coordinators`.
- */
-static void fetch_offsets_of(struct http_call *call, int16_t version, const struct offset_fetch_request *all,
-                             int32_t *coordinators, int32_t first, struct offset_fetch_response *to)
-{
-    int32_t *places = arena_array(call->arena, (size_t)all->groups_count, sizeof *places);
-    struct offset_fetch_request request = *all;
-    int32_t broker_id = coordinators[first];
-    struct offset_fetch_response response;
-
-    request.groups = arena_array(call->arena, (size_t)all->groups_count, sizeof *request.groups);
-    request.groups_count = 0;
-    if (places == NULL || request.groups == NULL)
-        return;
-    for (int32_t i = first; i < all->groups_count; i++) {
-        if (coordinators[i] != broker_id)
-            continue;
-        coordinators[i] = -1;
-        places[request.groups_count] = i;
-        request.groups[request.groups_count++] = all->groups[i];
-    }
-    if (other_broker_send(call, broker_id, PEER_CALL_MS, API_OFFSET_FETCH, version, &request, &response) !=
-        PST_OK)
-        return;
-    for (int32_t i = 0; i < response.groups_count; i++) { /* Kafka's brokers may reorder the groups */
-        drop_unseen_offsets(call, &response.groups[i]);
-        for (int32_t k = 0; k < request.groups_count; k++) {
-            if (str_equal(request.groups[k].group_id, response.groups[i].group_id))
-                to->groups[places[k]] = response.groups[i];
-        }
-    }
-}
-
-static void complete_group_offsets(struct http_call *call, int16_t version,
-                                   const struct offset_fetch_request *request,
-                                   struct offset_fetch_response *response)
-{
-    int32_t *coordinators = arena_array(call->arena, (size_t)request->groups_count, sizeof *coordinators);
-
-    if (coordinators == NULL || response->groups_count != request->groups_count)
-        return;
-    for (int32_t i = 0; i < request->groups_count; i++) {
-        struct str group = request->groups[i].group_id;
-
-        coordinators[i] =
-            api_may(call, ACL_DESCRIBE, ACL_GROUP, group) ? other_coordinator_of(call, group) : -1;
-    }
-    for (int32_t i = 0; i < request->groups_count; i++) {
-        if (coordinators[i] >= 0)
-            fetch_offsets_of(call, version, request, coordinators, i, response);
-    }
-}
-
 void other_brokers_complete(struct http_call *call, int16_t api_key, int16_t version, const void *request,
                             void *response)
 {
-    if (call->admin->api->peers == NULL)
-        return;
-    if (api_key == API_LIST_GROUPS)
+    if (call->admin->api->peers != NULL && api_key == API_LIST_GROUPS)
         complete_group_list(call, version, request, response);
-    else if (api_key == API_OFFSET_FETCH)
-        complete_group_offsets(call, version, request, response);
 }

@@ -251,38 +251,8 @@ static void note_failed_call(const void *arg, int16_t error)
     failed_requests_note(call->row->key, error, call->principal, client_id, clock_wall_ms(call->env->clock));
 }
 
-/* The client ids are those of HTTP requests and of other brokers. */
-static bool is_console_group_lookup(const struct call *call)
-{
-    const struct str prefix = STR_LITERAL("penstock-"), id = call->client_id;
-    int16_t key = call->row->key;
-    int64_t node_id;
-
-    if ((call->row->flags & API_IN_PLACE) != 0 ||
-        (key != API_DESCRIBE_GROUPS && key != API_CONSUMER_GROUP_DESCRIBE &&
-         key != API_SHARE_GROUP_DESCRIBE && key != API_OFFSET_FETCH))
-        return false;
-    return str_equal_text(id, "console") ||
-           (id.length > prefix.length && memcmp(id.at, prefix.at, prefix.length) == 0 &&
-            str_parse_i64(str_of_bytes(id.at + prefix.length, id.length - prefix.length), &node_id));
-}
-
-static void see_lookup_error(void *has_failed, int16_t error)
-{
-    *(bool *)has_failed |= error != KAFKA_GROUP_ID_NOT_FOUND && error != KAFKA_NOT_COORDINATOR;
-}
-
 void call_note_errors(const struct call *call, const void *response)
 {
-    /* The console finds a group by trying each kind of group, and this broker before the coordinator. */
-    if (is_console_group_lookup(call)) {
-        bool has_failed = false;
-
-        message_each_error(api_find(call->row->key)->response, call->version, response, see_lookup_error,
-                           &has_failed);
-        if (!has_failed)
-            return;
-    }
     request_errors_note(call->row->key, api_find(call->row->key)->response, call->version, response,
                         note_failed_call, call);
 }

@@ -357,7 +357,7 @@ static bool make_plan(struct http_call *call, struct reset *reset)
 {
     struct group_lag lags;
 
-    if (!group_lag_list(call, &call->values[0], 1, &lags))
+    if (!group_lag_list(call, call->values[0], &lags))
         return false;
     if (lags.error != KAFKA_NONE) {
         http_kafka_problem(call, lags.error, str_null(), NULL);
@@ -425,7 +425,7 @@ void handle_delete_group_offsets(struct http_call *call)
 
     message_init(&offset_delete_request_topic_schema, &topic);
     if (!api_body_text(call, "topic", "\"topic\" must name the topic whose offsets to delete", &topic.name) ||
-        !group_lag_list(call, &call->values[0], 1, &lags))
+        !group_lag_list(call, call->values[0], &lags))
         return;
     topic.partitions = arena_array(call->arena, (size_t)lags.count, sizeof topic.partitions[0]);
     for (int32_t i = 0; i < lags.count && topic.partitions != NULL; i++) {

@@ -74,7 +74,7 @@ struct group_row {
 
 static bool measure_rows(struct http_call *call, struct group_row **rows, size_t count)
 {
-    struct str *names = arena_array(call->arena, count, sizeof *names);
+    struct group_name *names = arena_array(call->arena, count, sizeof *names);
     struct group_lag *lags = arena_array(call->arena, count, sizeof *lags);
 
     if (names == NULL || lags == NULL) {
@@ -82,7 +82,7 @@ static bool measure_rows(struct http_call *call, struct group_row **rows, size_t
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        names[i] = rows[i]->group->group_id;
+        names[i] = (struct group_name){rows[i]->group->group_id, rows[i]->group->group_type};
         rows[i]->lags = &lags[i];
     }
     return group_lag_read(call, names, (int32_t)count, lags);
@@ -205,7 +205,7 @@ static bool read_group(struct http_call *call, struct group_view *view, struct g
         http_kafka_problem(call, view->error, view->error_text, NULL);
         return false;
     }
-    if (!group_lag_read(call, &view->name, 1, lags))
+    if (!group_lag_read(call, &(struct group_name){view->name, view->protocol}, 1, lags))
         return false;
     if (lags->error == KAFKA_NONE)
         return true;

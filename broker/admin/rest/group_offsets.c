@@ -15,7 +15,8 @@
 
 #include "msg/offset_fetch.h"
 
-#define GROUPS_AT_A_TIME 200 /* per request, because other requests wait for the coordinator */
+#define GROUPS_AT_A_TIME 200       /* per request, because other requests wait for the coordinator */
+#define ASKED            INT32_MIN /* in place of a coordinator's id */
 
 static bool keep_group(struct http_call *call, const struct offset_fetch_response_group *group,
                        struct group_lag *ret)
@@ -38,35 +39,72 @@ static bool keep_group(struct http_call *call, const struct offset_fetch_respons
     return ret->at != NULL;
 }
 
-bool group_lag_list(struct http_call *call, const struct str *groups, int32_t count, struct group_lag *ret)
+/* Reads the offsets of the groups from `first` on that have its coordinator, and marks them as ASKED. */
+static bool fetch_coordinator_offsets(struct http_call *call, const struct group_name *groups,
+                                      int32_t *coordinators, int32_t first, int32_t count,
+                                      struct group_lag *ret)
 {
     struct offset_fetch_request request;
     struct offset_fetch_response response;
+    int32_t coordinator = coordinators[first];
     bool kept = true;
 
     message_init(&offset_fetch_request_schema, &request);
-    request.groups = arena_array(call->arena, (size_t)count, sizeof *request.groups);
+    request.groups = arena_array(call->arena, (size_t)(count - first), sizeof *request.groups);
     if (request.groups == NULL) {
         api_no_memory(call);
         return false;
     }
-    request.groups_count = count;
-    for (int32_t i = 0; i < count; i++) {
-        message_init(&offset_fetch_request_group_schema, &request.groups[i]);
-        request.groups[i].group_id = groups[i];
-        request.groups[i].topics_count = -1; /* all topics */
+    for (int32_t i = first; i < count; i++) {
+        struct offset_fetch_request_group *wanted = &request.groups[request.groups_count];
+
+        if (coordinators[i] != coordinator)
+            continue;
+        coordinators[i] = ASKED;
+        message_init(&offset_fetch_request_group_schema, wanted);
+        wanted->group_id = groups[i].id;
+        wanted->topics_count = -1; /* all topics */
+        request.groups_count++;
     }
     if (!local_client_send_or_fail(call, API_OFFSET_FETCH, 9, &request, &response))
         return false;
-    for (int32_t i = 0; i < count; i++) /* the response has the order of the request */
-        ret[i] = (struct group_lag){.error = KAFKA_UNKNOWN_SERVER_ERROR, .total = LAG_TOTAL_INIT};
-    for (int32_t i = 0; i < response.groups_count && i < count && kept; i++)
-        kept = keep_group(call, &response.groups[i], &ret[i]);
+    for (int32_t i = 0; i < response.groups_count; i++) { /* Kafka's brokers may reorder the groups */
+        for (int32_t k = first; k < count && kept; k++) {
+            if (str_equal(groups[k].id, response.groups[i].group_id))
+                kept = keep_group(call, &response.groups[i], &ret[k]);
+        }
+    }
     if (!kept)
         api_no_memory(call);
-    for (int32_t i = 0; i < count && kept; i++)
-        kept = ret[i].error != KAFKA_NONE || ret[i].count > 0 || share_offsets_read(call, groups[i], &ret[i]);
     return kept;
+}
+
+/* Takes up to GROUPS_AT_A_TIME groups. */
+static bool list_group_offsets(struct http_call *call, const struct group_name *groups, int32_t count,
+                               struct group_lag *ret)
+{
+    int32_t coordinators[GROUPS_AT_A_TIME];
+
+    for (int32_t i = 0; i < count; i++) {
+        /* this broker refuses the groups that the user may not see */
+        coordinators[i] = api_may(call, ACL_DESCRIBE, ACL_GROUP, groups[i].id)
+                              ? other_coordinator_of(call, groups[i].id)
+                              : -1;
+        ret[i] = (struct group_lag){.error = KAFKA_UNKNOWN_SERVER_ERROR, .total = LAG_TOTAL_INIT};
+    }
+    for (int32_t i = 0; i < count; i++) {
+        if (coordinators[i] != ASKED && !fetch_coordinator_offsets(call, groups, coordinators, i, count, ret))
+            return false;
+        if (ret[i].error == KAFKA_NONE && ret[i].count == 0 &&
+            !share_offsets_read(call, groups[i].id, &ret[i]))
+            return false;
+    }
+    return true;
+}
+
+bool group_lag_list(struct http_call *call, struct str group, struct group_lag *ret)
+{
+    return list_group_offsets(call, &(struct group_name){.id = group}, 1, ret);
 }
 
 /* Collects the assignments of up to GROUPS_AT_A_TIME groups, which only the coordinator knows. */
@@ -126,13 +164,13 @@ static bool reads_topic(const struct partition_set *assigned, const struct metad
 /* Does for a group of another coordinator what snapshot_group_members does. The members of a stable group
  * are assigned every topic that they subscribe to. Returns false after ending the call. */
 static bool describe_remote_members(struct http_call *call, const struct metadata_image *image,
-                                    struct str group, const struct group_lag *lags,
+                                    struct group_name group, const struct group_lag *lags,
                                     struct partition_set *assigned)
 {
     struct group_view view;
     size_t kept = 0;
 
-    if (!group_view_read(call, group, str_null(), &view) || !group_view_find_readers(call, &view))
+    if (!group_view_read(call, group.id, group.protocol, &view) || !group_view_find_readers(call, &view))
         return false;
     assigned->items = arena_array(call->arena, view.owner_count, sizeof *assigned->items);
     if (assigned->items == NULL) {
@@ -159,13 +197,16 @@ static bool describe_remote_members(struct http_call *call, const struct metadat
 }
 
 static bool add_member_partitions(struct http_call *call, const struct metadata_image *image,
-                                  const struct str *groups, int32_t count, struct group_lag *lags)
+                                  const struct group_name *groups, int32_t count, struct group_lag *lags)
 {
     struct member_snapshot snapshot = {.image = image, .arena = call->arena, .lags = lags};
+    struct str ids[GROUPS_AT_A_TIME];
 
-    group_snapshot_named(call->admin->api->groups, groups, count, snapshot_group_members, &snapshot);
+    for (int32_t i = 0; i < count; i++)
+        ids[i] = groups[i].id;
+    group_snapshot_named(call->admin->api->groups, ids, count, snapshot_group_members, &snapshot);
     for (int32_t i = 0; i < count && !snapshot.failed; i++) {
-        if (lags[i].error == KAFKA_NONE && !lags[i].is_share && other_coordinator_of(call, groups[i]) >= 0 &&
+        if (lags[i].error == KAFKA_NONE && !lags[i].is_share && other_coordinator_of(call, ids[i]) >= 0 &&
             !describe_remote_members(call, image, groups[i], &lags[i], &snapshot.assigned[i]))
             return false;
         drop_hidden_topics(call, image, &snapshot.assigned[i]);
@@ -176,7 +217,8 @@ static bool add_member_partitions(struct http_call *call, const struct metadata_
     return !snapshot.failed;
 }
 
-bool group_lag_read(struct http_call *call, const struct str *groups, int32_t count, struct group_lag *ret)
+bool group_lag_read(struct http_call *call, const struct group_name *groups, int32_t count,
+                    struct group_lag *ret)
 {
     const struct metadata_image *image = api_image(call);
     struct leader_offsets offsets;
@@ -187,7 +229,7 @@ bool group_lag_read(struct http_call *call, const struct str *groups, int32_t co
     for (int32_t from = 0; from < count; from += GROUPS_AT_A_TIME) {
         int32_t some = count - from < GROUPS_AT_A_TIME ? count - from : GROUPS_AT_A_TIME;
 
-        if (!group_lag_list(call, groups + from, some, ret + from) ||
+        if (!list_group_offsets(call, groups + from, some, ret + from) ||
             !add_member_partitions(call, image, groups + from, some, ret + from))
             return false;
     }

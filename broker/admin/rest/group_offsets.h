@@ -5,11 +5,17 @@
 #include "broker/admin/stats/group_lag.h"
 #include "broker/http/http_call.h"
 
-/* Reads the committed offsets of several groups into the call's arena. Returns false, and ends the call,
- * if the request fails. */
-bool group_lag_list(struct http_call *call, const struct str *groups, int32_t count, struct group_lag *ret);
+struct group_name {
+    struct str id;
+    struct str protocol; /* as in ListGroups: "classic", "consumer" or "share" */
+};
+
+/* Reads the committed offsets of a group into the call's arena. Returns false, and ends the call, if the
+ * request fails. */
+bool group_lag_list(struct http_call *call, struct str group, struct group_lag *ret);
 /* Like group_lag_list for any number of groups. Also adds the assigned partitions without a commit, and
  * measures the lag. The lookups at other brokers are batched for all groups. */
-bool group_lag_read(struct http_call *call, const struct str *groups, int32_t count, struct group_lag *ret);
+bool group_lag_read(struct http_call *call, const struct group_name *groups, int32_t count,
+                    struct group_lag *ret);
 
 #endif

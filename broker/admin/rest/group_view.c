@@ -1,174 +1,176 @@
 #include "broker/admin/rest/group_view.h"
 
+#include "broker/group/core/group.h"
+#include "broker/group/group_snapshot.h"
 #include "broker/http/api_read.h"
+#include "broker/http/context.h"
 #include "broker/http/local_client.h"
+#include "broker/http/other_brokers.h"
+#include "broker/peers/peer_calls.h"
+#include "broker/request/env.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
 #include "msg/consumer_group_describe.h"
 #include "msg/consumer_protocol_assignment.h"
 #include "msg/describe_groups.h"
+#include "msg/list_groups.h"
 #include "msg/share_group_describe.h"
 
 #include <stdlib.h>
 
-static struct str without_slash(struct str host) /* Java writes addresses as "/10.0.0.1" */
+struct assigned_topic {
+    struct str name;
+    const int32_t *partitions;
+    int32_t count;
+    struct assigned_topic *next;
+};
+
+/* ---- filling a view: after a lack of memory, `members` is NULL and these functions do nothing ---- */
+
+static void begin_member_views(struct arena *arena, struct group_view *view, struct str state, int32_t count)
 {
-    return host.length > 0 && host.at[0] == '/' ? str_of_bytes(host.at + 1, host.length - 1) : host;
+    view->state = state;
+    view->members = arena_array(arena, (size_t)count, sizeof *view->members);
 }
 
-static bool add_parts(struct http_call *call, struct member_view *member, struct str topic,
-                      const int32_t *partitions, int32_t count, size_t room)
+static void add_member_view(struct group_view *view, struct str id, struct str client_id, struct str host)
 {
-    if (member->parts == NULL)
-        member->parts = arena_array(call->arena, room, sizeof *member->parts);
-    for (int32_t i = 0; i < count && member->parts != NULL; i++)
-        member->parts[member->part_count++] = (struct member_part){topic, partitions[i]};
-    return member->parts != NULL;
+    if (host.length > 0 && host.at[0] == '/') /* Java writes addresses as "/10.0.0.1" */
+        host = str_of_bytes(host.at + 1, host.length - 1);
+    if (view->members != NULL)
+        view->members[view->member_count++] =
+            (struct member_view){.id = id, .client_id = client_id, .host = host};
 }
 
-/* ---- the consumer protocol (KIP-848) ---- */
-
-static bool view_consumer_member(struct http_call *call,
-                                 const struct consumer_group_describe_response_member *from,
-                                 struct member_view *ret)
+static void assign_to_last_member(struct arena *arena, struct group_view *view, struct str name,
+                                  const int32_t *partitions, int32_t count)
 {
-    size_t room = 0;
-    bool fits = true;
+    struct assigned_topic *topic = arena_alloc(arena, sizeof *topic);
+    struct member_view *member;
 
-    *ret = (struct member_view){
-        .id = from->member_id, .client_id = from->client_id, .host = without_slash(from->client_host)};
-    for (int32_t i = 0; i < from->assignment.topic_partitions_count; i++)
-        room += (size_t)from->assignment.topic_partitions[i].partitions_count;
-    for (int32_t i = 0; i < from->assignment.topic_partitions_count && fits; i++)
-        fits = add_parts(call, ret, from->assignment.topic_partitions[i].topic_name,
-                         from->assignment.topic_partitions[i].partitions,
-                         from->assignment.topic_partitions[i].partitions_count, room);
-    return fits;
+    if (topic == NULL || view->members == NULL) {
+        view->members = NULL;
+        return;
+    }
+    member = &view->members[view->member_count - 1];
+    *topic = (struct assigned_topic){name, partitions, count, member->topics};
+    member->topics = topic;
+    member->part_count += count;
 }
+
+/* ---- consumer groups (KIP-848) and share groups (KIP-932) ---- */
+
+/* A macro, because the two responses have the same fields in different types. */
+#define VIEW_DESCRIBED_GROUP(arena, view, response)                                                          \
+    do {                                                                                                     \
+        __typeof__((response).groups) group = (response).groups;                                             \
+                                                                                                             \
+        (view)->error = (response).groups_count == 1 ? group->error_code : KAFKA_GROUP_ID_NOT_FOUND;         \
+        if ((view)->error != KAFKA_NONE)                                                                     \
+            break;                                                                                           \
+        begin_member_views(arena, view, group->group_state, group->members_count);                           \
+        for (int32_t i = 0; i < group->members_count; i++) {                                                 \
+            __typeof__(group->members) from = &group->members[i];                                            \
+                                                                                                             \
+            add_member_view(view, from->member_id, from->client_id, from->client_host);                      \
+            for (int32_t k = 0; k < from->assignment.topic_partitions_count; k++)                            \
+                assign_to_last_member(arena, view, from->assignment.topic_partitions[k].topic_name,          \
+                                      from->assignment.topic_partitions[k].partitions,                       \
+                                      from->assignment.topic_partitions[k].partitions_count);                \
+        }                                                                                                    \
+    } while (0)
 
 static bool read_consumer_group(struct http_call *call, struct group_view *view)
 {
-    struct consumer_group_describe_request request;
+    const struct consumer_group_describe_request request = {.group_ids = &view->name, .group_ids_count = 1};
     struct consumer_group_describe_response response;
-    const struct consumer_group_describe_response_described_group *group;
 
-    message_init(&consumer_group_describe_request_schema, &request);
-    request.group_ids = &view->name;
-    request.group_ids_count = 1;
     if (!local_client_send_or_fail(call, API_CONSUMER_GROUP_DESCRIBE, 1, &request, &response))
         return false;
-    group = response.groups;
-    view->error = response.groups_count == 1 ? group->error_code : KAFKA_GROUP_ID_NOT_FOUND;
-    if (view->error != KAFKA_NONE)
-        return true;
-    view->protocol = STR_LITERAL("consumer");
-    view->state = group->group_state;
-    view->members = arena_array(call->arena, (size_t)group->members_count, sizeof *view->members);
-    for (int32_t i = 0; i < group->members_count && view->members != NULL; i++) {
-        if (!view_consumer_member(call, &group->members[i], &view->members[view->member_count++]))
-            view->members = NULL;
-    }
-    if (view->members == NULL)
-        api_no_memory(call);
-    return view->members != NULL;
-}
-
-/* ---- share groups (KIP-932) ---- */
-
-static bool view_share_member(struct http_call *call, const struct share_group_describe_response_member *from,
-                              struct member_view *ret)
-{
-    const struct share_group_describe_response_topic_partitions *topics = from->assignment.topic_partitions;
-    size_t room = 0;
-    bool fits = true;
-
-    *ret = (struct member_view){
-        .id = from->member_id, .client_id = from->client_id, .host = without_slash(from->client_host)};
-    for (int32_t i = 0; i < from->assignment.topic_partitions_count; i++)
-        room += (size_t)topics[i].partitions_count;
-    for (int32_t i = 0; i < from->assignment.topic_partitions_count && fits; i++)
-        fits = add_parts(call, ret, topics[i].topic_name, topics[i].partitions, topics[i].partitions_count,
-                         room);
-    return fits;
+    VIEW_DESCRIBED_GROUP(call->arena, view, response);
+    return true;
 }
 
 static bool read_share_group(struct http_call *call, struct group_view *view)
 {
     const struct share_group_describe_request request = {.group_ids = &view->name, .group_ids_count = 1};
     struct share_group_describe_response response;
-    const struct share_group_describe_response_described_group *group;
 
     if (!local_client_send_or_fail(call, API_SHARE_GROUP_DESCRIBE, 1, &request, &response))
         return false;
-    group = response.groups;
-    view->error = response.groups_count == 1 && group->error_code != KAFKA_UNSUPPORTED_VERSION
-                      ? group->error_code
-                      : KAFKA_GROUP_ID_NOT_FOUND;
-    if (view->error != KAFKA_NONE)
-        return true;
-    view->protocol = STR_LITERAL("share");
-    view->state = group->group_state;
-    view->members = arena_array(call->arena, (size_t)group->members_count, sizeof *view->members);
-    for (int32_t i = 0; i < group->members_count && view->members != NULL; i++) {
-        if (!view_share_member(call, &group->members[i], &view->members[view->member_count++]))
-            view->members = NULL;
-    }
-    if (view->members == NULL)
-        api_no_memory(call);
-    return view->members != NULL;
+    VIEW_DESCRIBED_GROUP(call->arena, view, response);
+    if (view->error == KAFKA_UNSUPPORTED_VERSION) /* the cluster has no share groups */
+        view->error = KAFKA_GROUP_ID_NOT_FOUND;
+    return true;
 }
 
 /* ---- the classic protocol: the members encode the assignment themselves ---- */
 
-static bool view_classic_member(struct http_call *call,
-                                const struct describe_groups_response_described_group_member *from,
-                                struct member_view *ret)
+static void view_classic_assignment(struct arena *arena, struct group_view *view, struct str encoded)
 {
-    struct wire_reader reader = wire_reader_of(from->member_assignment.at, from->member_assignment.length);
+    struct wire_reader reader = wire_reader_of(encoded.at, encoded.length);
     struct consumer_protocol_assignment assignment;
-    size_t room = 0;
-    bool fits = true;
 
-    *ret = (struct member_view){
-        .id = from->member_id, .client_id = from->client_id, .host = without_slash(from->client_host)};
-    if (from->member_assignment.length == 0 || wire_read_u16(&reader) > INT16_MAX ||
-        message_decode(&consumer_protocol_assignment_schema, 0, &reader, call->arena, &assignment) != PST_OK)
-        return true; /* not a consumer, or an unknown format */
+    if (encoded.length == 0 || wire_read_u16(&reader) > INT16_MAX ||
+        message_decode(&consumer_protocol_assignment_schema, 0, &reader, arena, &assignment) != PST_OK)
+        return; /* not a consumer, or an unknown format */
     for (int32_t i = 0; i < assignment.assigned_partitions_count; i++)
-        room += (size_t)assignment.assigned_partitions[i].partitions_count;
-    for (int32_t i = 0; i < assignment.assigned_partitions_count && fits; i++)
-        fits = add_parts(call, ret, assignment.assigned_partitions[i].topic,
-                         assignment.assigned_partitions[i].partitions,
-                         assignment.assigned_partitions[i].partitions_count, room);
-    return fits;
+        assign_to_last_member(arena, view, assignment.assigned_partitions[i].topic,
+                              assignment.assigned_partitions[i].partitions,
+                              assignment.assigned_partitions[i].partitions_count);
 }
 
 static bool read_classic_group(struct http_call *call, struct group_view *view)
 {
-    struct describe_groups_request request;
+    const struct describe_groups_request request = {.groups = &view->name, .groups_count = 1};
     struct describe_groups_response response;
     const struct describe_groups_response_described_group *group;
 
-    message_init(&describe_groups_request_schema, &request);
-    request.groups = &view->name;
-    request.groups_count = 1;
     if (!local_client_send_or_fail(call, API_DESCRIBE_GROUPS, 6, &request, &response))
         return false;
     group = response.groups;
     view->error = response.groups_count == 1 ? group->error_code : KAFKA_GROUP_ID_NOT_FOUND;
     if (view->error != KAFKA_NONE)
         return true;
-    view->protocol = STR_LITERAL("classic");
-    view->state = group->group_state;
-    view->members = arena_array(call->arena, (size_t)group->members_count, sizeof *view->members);
-    for (int32_t i = 0; i < group->members_count && view->members != NULL; i++) {
-        if (!view_classic_member(call, &group->members[i], &view->members[view->member_count++]))
-            view->members = NULL;
+    begin_member_views(call->arena, view, group->group_state, group->members_count);
+    for (int32_t i = 0; i < group->members_count; i++) {
+        add_member_view(view, group->members[i].member_id, group->members[i].client_id,
+                        group->members[i].client_host);
+        view_classic_assignment(call->arena, view, group->members[i].member_assignment);
     }
-    if (view->members == NULL)
-        api_no_memory(call);
-    return view->members != NULL;
+    return true;
+}
+
+/* ---- choosing the request ---- */
+
+static void take_group_protocol(void *protocol, int32_t index, const struct group *group)
+{
+    (void)index;
+    *(struct str *)protocol = str_of(group->protocol->type);
+}
+
+/* Returns a null string if the coordinator does not list the group. Kafka's protocol has no other way to
+ * ask another broker for a group's type. */
+static struct str find_group_protocol(struct http_call *call, struct str group)
+{
+    const struct list_groups_request request = {0};
+    int32_t coordinator = other_coordinator_of(call, group);
+    struct list_groups_response response;
+    struct str protocol = str_null();
+
+    if (!api_may(call, ACL_DESCRIBE, ACL_GROUP, group))
+        return protocol;
+    if (coordinator < 0) {
+        group_snapshot_named(call->admin->api->groups, &group, 1, take_group_protocol, &protocol);
+    } else if (other_broker_send(call, coordinator, PEER_CALL_MS, API_LIST_GROUPS, 5, &request, &response) ==
+               PST_OK) {
+        for (int32_t i = 0; i < response.groups_count; i++) {
+            if (str_equal(response.groups[i].group_id, group))
+                protocol = response.groups[i].group_type;
+        }
+    }
+    return protocol;
 }
 
 bool group_view_read(struct http_call *call, struct str group, struct str protocol, struct group_view *ret)
@@ -178,17 +180,27 @@ bool group_view_read(struct http_call *call, struct str group, struct str protoc
         bool (*read)(struct http_call *call, struct group_view *view);
     } readers[] = {
         {"classic", read_classic_group}, {"consumer", read_consumer_group}, {"share", read_share_group}};
+    const size_t count = sizeof readers / sizeof readers[0];
+    size_t first = 0;
 
     *ret = (struct group_view){.name = group, .error = KAFKA_GROUP_ID_NOT_FOUND};
-    for (size_t i = 0; i < sizeof readers / sizeof readers[0] && ret->error == KAFKA_GROUP_ID_NOT_FOUND;
-         i++) {
-        if ((protocol.length == 0 || str_equal_text(protocol, readers[i].protocol)) &&
-            !readers[i].read(call, ret))
+    if (str_is_null(protocol))
+        protocol = find_group_protocol(call, group);
+    while (protocol.length > 0 && first < count && !str_equal_text(protocol, readers[first].protocol))
+        first++;
+    /* The other types follow, because the group may have changed its protocol since it was listed. */
+    for (size_t i = 0; first < count && i < count && ret->error == KAFKA_GROUP_ID_NOT_FOUND; i++) {
+        if (!readers[(first + i) % count].read(call, ret))
             return false;
+        if (ret->error == KAFKA_NONE)
+            ret->protocol = str_of(readers[(first + i) % count].protocol);
     }
     if (ret->error == KAFKA_COORDINATOR_NOT_AVAILABLE) /* no group has ever existed here */
         ret->error = KAFKA_GROUP_ID_NOT_FOUND;
-    return true;
+    if (ret->error != KAFKA_NONE || ret->members != NULL)
+        return true;
+    api_no_memory(call);
+    return false;
 }
 
 static int compare_partition_owners(const void *a, const void *b)
@@ -212,9 +224,10 @@ bool group_view_find_readers(struct http_call *call, struct group_view *view)
         return false;
     }
     for (int32_t i = 0; i < view->member_count; i++) {
-        for (int32_t j = 0; j < view->members[i].part_count; j++)
-            view->owners[view->owner_count++] =
-                (struct partition_owner){view->members[i].parts[j], &view->members[i]};
+        for (const struct assigned_topic *topic = view->members[i].topics; topic != NULL; topic = topic->next)
+            for (int32_t k = 0; k < topic->count; k++)
+                view->owners[view->owner_count++] =
+                    (struct partition_owner){{topic->name, topic->partitions[k]}, &view->members[i]};
     }
     if (count > 1)
         qsort(view->owners, count, sizeof *view->owners, compare_partition_owners);

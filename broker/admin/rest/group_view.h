@@ -13,8 +13,8 @@ struct member_view {
     struct str id;
     struct str client_id;
     struct str host;
-    struct member_part *parts; /* the assigned partitions */
-    int32_t part_count;
+    struct assigned_topic *topics; /* a list */
+    int32_t part_count;            /* of all topics */
 };
 
 struct partition_owner {
@@ -35,7 +35,8 @@ struct group_view {
     size_t owner_count;
 };
 
-/* Tries all protocols if `protocol` is null. Returns false, and ends the call, if the request fails. */
+/* `protocol` is the group's type from ListGroups. If it is null, the group's coordinator is asked for it.
+ * Returns false, and ends the call, if a request fails. */
 bool group_view_read(struct http_call *call, struct str group, struct str protocol, struct group_view *ret);
 /* Builds the index for group_view_reader; call it once. Returns false, and ends the call, if out of
  * memory. */

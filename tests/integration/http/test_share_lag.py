@@ -33,7 +33,7 @@ def lag_counts_unfinished_records() -> None:
 
 
 def looking_at_a_group_adds_no_errors() -> None:
-    """The API tries each kind of group in turn. A client that asks for the wrong kind is still listed."""
+    """The API asks for the right kind of group. A client that asks for the wrong kind is listed."""
     assert broker.get("/groups/workers")["protocol"] == "share"
     assert ask(client, "DescribeGroups", 6, {"groups": ["workers"]})["groups"][0]["errorCode"] == 69
     found = broker.get("/errors?find=GROUP_ID_NOT_FOUND")
