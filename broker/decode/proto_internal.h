@@ -48,6 +48,7 @@ struct proto_field {
     enum proto_kind kind;
     bool is_repeated;
     bool has_presence;    /* if the field is missing, it is left out instead of shown with its default */
+    bool may_be_map;      /* its type is named like the entry of a map, and .proto text declared it */
     uint32_t oneof;       /* counted from 1; 0: none */
     struct str type_name; /* as it was written */
     const struct proto_type *of;

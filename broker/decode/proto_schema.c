@@ -242,6 +242,20 @@ static bool link_proto_type(struct proto_builder *builder, struct proto_type *ty
     return true;
 }
 
+/* Call after all types are linked. */
+static void mark_map_entries(struct proto_builder *builder, const struct proto_type *type)
+{
+    for (const struct proto_field *field = type->fields; field < type->fields + type->field_count; field++) {
+        struct proto_type *entry = field->may_be_map && field->kind == PROTO_MESSAGE
+                                       ? hashmap_get(builder->types, field->of->name)
+                                       : NULL;
+
+        if (entry != NULL && is_valid_map_entry(entry) && str_equal_text(entry->fields[0].label, "\"key\"") &&
+            str_equal_text(entry->fields[1].label, "\"value\""))
+            entry->form = PROTO_AS_MAP_ENTRY;
+    }
+}
+
 /* ---- parsing ---- */
 
 /* Text that declares anything has spaces, so it is never base64. */
@@ -278,6 +292,8 @@ const struct proto_schema *proto_parse(const struct str *files, size_t count, st
         schema->file = read_proto_file(&builder, files[i]);
     for (struct proto_type *type = builder.all; !builder.failed && type != NULL; type = type->next)
         link_proto_type(&builder, type);
+    for (const struct proto_type *type = builder.all; !builder.failed && type != NULL; type = type->next)
+        mark_map_entries(&builder, type);
     buf_free(&builder.scratch);
     hashmap_free(builder.types);
     return builder.failed ? NULL : schema;

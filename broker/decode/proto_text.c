@@ -189,6 +189,24 @@ static bool parse_proto_group(struct proto_lexer *lexer, struct proto_type *mess
     return parse_proto_body(lexer, group, 0, depth + 1);
 }
 
+/* Karapace prints the descriptor of "map<K, V> my_map" as "repeated .MESSAGE.MyMapEntry my_map", and drops
+ * the option that marks the entry. */
+static bool is_named_like_entry(const struct proto_type *message, struct str type_name, struct str name)
+{
+    size_t at = message->name.length + 2;
+
+    if (type_name.length < at || type_name.at[0] != '.' || type_name.at[at - 1] != '.' ||
+        !str_equal(str_of_bytes(type_name.at + 1, at - 2), message->name))
+        return false;
+    for (size_t i = 0; i < name.length; i++) {
+        int expected = i == 0 || name.at[i - 1] == '_' ? toupper((unsigned char)name.at[i]) : name.at[i];
+
+        if (expected != '_' && (at == type_name.length || type_name.at[at++] != expected))
+            return false;
+    }
+    return str_equal_text(str_of_bytes(type_name.at + at, type_name.length - at), "Entry");
+}
+
 static bool parse_proto_field(struct proto_lexer *lexer, struct proto_type *message, uint32_t oneof,
                               unsigned depth)
 {
@@ -206,6 +224,7 @@ static bool parse_proto_field(struct proto_lexer *lexer, struct proto_type *mess
         return false;
     if (str_equal_text(field.type_name, "group") && str_equal_text(lexer->token, "{"))
         return parse_proto_group(lexer, message, name, &field, depth);
+    field.may_be_map = field.is_repeated && is_named_like_entry(message, field.type_name, name);
     return expect_proto(lexer, ";") && proto_add_field(lexer->builder, message, name, &field) != NULL;
 }
 

@@ -1,4 +1,7 @@
-"""A small schema registry on 127.0.0.1, with the routes that serializers and Penstock call."""
+"""A small schema registry on 127.0.0.1, with the routes that serializers and Penstock call.
+
+Its responses to GET have the fields, the order of keys in Avro schemas and the error codes of Karapace 6.2.0. Unlike Karapace, it has
+Confluent's GUIDs and references for JSON Schema, and it serves Protobuf in the form in which it was registered."""
 import hashlib, http.server, json, ssl, struct, threading, uuid
 from urllib.parse import parse_qs, unquote, urlsplit
 
@@ -48,7 +51,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
         found = registry.find([unquote(part) for part in url.path.split("/")[1:]])
         if found and parse_qs(url.query).get("format") == ["serialized"] and found["id"] in registry.descriptors:
             found = dict(found, schema=registry.descriptors[found["id"]])
-        return self.respond(200 if found else 404, found)
+        by_id = url.path.startswith("/schemas/")
+        if not found:
+            return self.respond(404, {"error_code": 40403, "message": "Schema not found"} if by_id else
+                                {"error_code": 40401, "message": "Subject not found."} if url.path.startswith("/subjects/") else None)
+        if "schemaType" not in found:
+            found = dict(found, schema=json.dumps(json.loads(found["schema"]), sort_keys=True, separators=(",", ":")))
+        names = ["schema", "references", "schemaType"] if by_id else ["subject", "version", "id", "schema", "references", "schemaType"]
+        return self.respond(200, {name: found[name] for name in names if found.get(name)})
 
     def do_POST(self) -> None:
         parts = [unquote(part) for part in urlsplit(self.path).path.split("/")[1:]]

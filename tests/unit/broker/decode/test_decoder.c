@@ -163,6 +163,18 @@ static void unknown_protobuf_fields_are_shown_by_number(void **state)
                         "the data does not match schema 1: its message indexes name no message");
 }
 
+/* Karapace 6.2.0 prints the descriptor of a map like the first field. */
+static void a_map_without_its_option_is_recognized(void **state)
+{
+    (void)state;
+    open_registry("PROTOBUF", "syntax='proto3'; package p; message M { repeated .p.M.MyMapEntry my_map = 1;"
+                              "repeated ListEntry list = 2; repeated .p.M.PairEntry pair = 3;"
+                              "message MyMapEntry { string key = 1; int32 value = 2; }"
+                              "message ListEntry { string key = 1; int32 value = 2; }"
+                              "message PairEntry { string name = 1; int32 value = 2; } }");
+    assert_string_equal(SHOW(ID_1 "\0\x0a\5\x0a\1x\x10\1"), "{\"my_map\":{\"x\":1},\"list\":[],\"pair\":[]}");
+}
+
 static void a_descriptor_replaces_text_that_cannot_be_parsed(void **state)
 {
     (void)state;
@@ -372,6 +384,7 @@ int main(void)
         cmocka_unit_test(records_of_other_encoders_are_decoded),
         cmocka_unit_test(rare_avro_forms_are_read),
         cmocka_unit_test(unknown_protobuf_fields_are_shown_by_number),
+        cmocka_unit_test(a_map_without_its_option_is_recognized),
         cmocka_unit_test(a_descriptor_replaces_text_that_cannot_be_parsed),
         cmocka_unit_test(small_inputs_cannot_cost_much),
         cmocka_unit_test(only_binary_data_is_guessed_at),
