@@ -198,6 +198,11 @@ void http_quota_end(struct http_call *call)
     exchange->quota_client = NULL;
 }
 
+void http_quota_write(struct http_call *call, int64_t bytes)
+{
+    charge(CONTAINER_OF(call, struct http_exchange, call), QUOTA_PRODUCE, bytes);
+}
+
 int64_t http_quota_read(struct http_call *call, int64_t bytes)
 {
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);

@@ -88,3 +88,15 @@ export async function findBarriers(page, ...rules) {
 /** The row of a table that begins with a name. */
 export const row = (page, name) => page.getByRole('row').filter({ has: page.getByRole('rowheader', { name, exact: true }) });
 export const button = (page, name) => page.getByRole('button', { name, exact: true });
+
+export async function logIn(page, user, password = 'secret') {
+  await page.getByLabel('User', { exact: true }).fill(user);
+  await page.getByLabel('Password').fill(password);
+  await button(page, 'Log in').click();
+}
+
+/** Presses a button of the dialog, and waits until the dialog has closed. */
+export async function submit(page, name) {
+  await button(page.getByRole('dialog'), name).click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+}

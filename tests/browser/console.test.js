@@ -371,7 +371,7 @@ test('see which replicas a cluster is missing, and why', () =>
     await page.keyboard.press('Enter');
     await page.getByRole('heading', { name: 'Partitions that need attention' }).waitFor();
     assert.match(await row(page, 'single 0').innerText(), /no leader broker 3 is down/);
-    assert.match(await row(page, 'strict 0').innerText(), /under min ISR broker 3 is down\s+–\s+2\s+2, 1 of 2, 3, 1/);
+    assert.match(await row(page, 'strict 0').innerText(), /under min ISR broker 3 is down\s+–\s+2\s+2, 1\s+2, 3, 1/);
     assert.match(await row(page, 'orders 2').innerText(), /under-replicated broker 3 is down, 10 records behind\s+\d+ \w+ ago/);
     assert.match(await row(page, '3').innerText(), /down\s+127\.0\.0\.1:\d+\s+rack3\s+0\s+5/);
     await row(page, '3001').getByText('active').waitFor();
@@ -385,7 +385,7 @@ test('see which replicas a cluster is missing, and why', () =>
     await page.keyboard.type('ord');
     await page.waitForURL(/find=ord/);
     await page.getByRole('link', { name: 'orders 0' }).click();
-    await page.getByRole('columnheader', { name: 'Replicas' }).waitFor();
+    await page.getByRole('columnheader', { name: 'End offset' }).waitFor();
     assert.match(await row(page, '0').innerText(), /^0\s+2\s+2, 1 3 down/);
     await answer(page, 'cluster/controllers', { answered: false, controllers: [] });
     await link.click();

@@ -4,7 +4,7 @@
 //     node tests/browser/screenshot.js broker/docs/console.png
 import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { button, startBrowser } from './browser.js';
+import { button, logIn, startBrowser } from './browser.js';
 import { startSecuredDaemon } from './daemon.js';
 
 const [path] = process.argv.slice(2);
@@ -39,9 +39,7 @@ try {
   await sleep(LIVE_SECONDS * 1000);
   browser = await startBrowser(daemon.console);
   await browser.inPage('topics/orders/activity', async (page) => {
-    await page.getByLabel('User').fill('root');
-    await page.getByLabel('Password').fill('secret');
-    await button(page, 'Log in').click();
+    await logIn(page, 'root');
     await button(page, 'Resume updates').click();
     for (const text of ['shipping', 'retention.ms']) await page.getByText(text).waitFor();
     await page.locator('canvas').waitFor();

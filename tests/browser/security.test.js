@@ -1,7 +1,7 @@
 // Tests the login, and the screens for users, ACLs, quotas, transactions, errors and queues, on a broker with SASL and ACLs.
 import { strict as assert } from 'node:assert';
 import { after, before, test } from 'node:test';
-import { button, findBarriers, row, startBrowser } from './browser.js';
+import { button, findBarriers, logIn, row, startBrowser, submit } from './browser.js';
 import { MARKUP, openTransaction, startSecuredDaemon } from './daemon.js';
 
 let daemon;
@@ -19,12 +19,6 @@ after(async () => {
   await daemon?.stop();
 });
 
-async function logIn(page, user, password = 'secret') {
-  await page.getByLabel('User', { exact: true }).fill(user);
-  await page.getByLabel('Password').fill(password);
-  await button(page, 'Log in').click();
-}
-
 const asUser = (user, hash, run) =>
   browser.inPage(hash, async (page) => {
     await logIn(page, user);
@@ -37,11 +31,6 @@ async function checkAccessibility(page) {
   await page.setViewportSize({ width: 320, height: 640 });
   await page.waitForFunction(() => document.documentElement.scrollWidth === 320); // charts follow in their next frame
   await page.setViewportSize({ width: 1280, height: 800 });
-}
-
-async function submit(page, name) {
-  await button(page.getByRole('dialog'), name).click();
-  await page.getByRole('dialog').waitFor({ state: 'detached' });
 }
 
 test('log in, see only what ACLs allow, and log out', () =>
@@ -184,7 +173,7 @@ test("create a topic with settings, see them with the topic's readers, and find 
     await page.getByRole('link', { name: 'Find' }).click();
     await page.getByLabel('Key', { exact: true }).fill('b');
     await button(page, 'Find').click();
-    assert.match(await row(page, '1').innerText(), /b\s+2$/);
+    assert.match(await row(page, '1').innerText(), /\sb\s+2\s/);
     await checkAccessibility(page);
   }));
 

@@ -41,11 +41,11 @@ export function fillShop({ command }) {
   command(['produce', '-J', '-t', 'shop'], Array.from({ length: ORDERS }, (_, i) => `${order(i)}\n`).join(''));
 }
 
-export async function startRegistry(port = 0) {
+export async function startRegistry() {
   const server = createServer((request, response) => {
     response.statusCode = request.url === '/schemas/ids/1' ? 200 : 404;
     response.end(JSON.stringify({ schema: JSON.stringify(SCHEMA) }));
   });
-  await once(server.listen(port, '127.0.0.1'), 'listening');
+  await once(server.listen(0, '127.0.0.1'), 'listening');
   return { url: `http://127.0.0.1:${server.address().port}`, stop: () => server.close() };
 }

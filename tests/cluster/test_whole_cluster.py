@@ -72,7 +72,7 @@ def every_broker_shows_all_sizes() -> None:
     for broker in brokers():
         topic = broker.get("/topics/open")
         assert (topic["bytes"], topic["records_at_most"], topic["written_ms"], topic["replication_factor"]) == (3 * size, 9, 3002, 1), topic
-        assert broker.get("/topics/closed")["cleanup"] == "delete"
+        assert topic["end_offsets_total"] == 9 and broker.get("/topics/closed")["cleanup"] == "delete"
         for order in ("-bytes", "-records"):
             assert [one["name"] for one in broker.get("/topics?sort=" + order)["topics"]] == ["open", "closed"]
         assert [(one["start"], one["end"], one["bytes"]) for one in broker.get("/topics/open/partitions")["partitions"]] == [(0, 3, size)] * 3
@@ -170,12 +170,47 @@ def any_broker_changes_a_group_and_logs_the_user() -> None:
     assert other.ask("DELETE", "/groups/g1")[0] == 204 and coordinator("g1").ask("GET", "/groups/g1")[0] == 404
 
 
+def any_broker_produces_and_deletes_records_for_those_who_may() -> None:
+    create("edited", [1, 2, 3, 2])
+    first = brokers()[0]
+    first.cli("acls", "allow", "reader", "read", "topic", "edited")
+    eventually(lambda: first.get("/topics/edited", login=READER), 120)
+    for partition in range(4):
+        record = {"partition": partition, "value": {"text": "v%d" % partition}}
+        assert first.ask("POST", "/topics/edited/records", record, login=READER)[0] == 403
+        assert [first.ask("POST", "/topics/edited/records", record)[1]["offset"] for _ in range(2)] == [0, 1]
+    assert first.ask("DELETE", "/topics/edited/records", {"before": {"1": 1}}, login=READER)[0] == 403
+    starts = first.ask("DELETE", "/topics/edited/records", {"before": {"1": 1, "0": 2, "2": 2, "3": 1}})[1]["partitions"]
+    assert {one["partition"]: one["start"] for one in starts} == {0: 2, 1: 1, 2: 2, 3: 1}
+    assert sorted(search(first, "edited", "from=oldest")) == ["v1", "v3"]
+    assert first.ask("DELETE", "/topics/edited/records", {"before": {"2": 9}})[1]["code"] == "OFFSET_OUT_OF_RANGE"
+    assert 'http.forwarded principal="User:root"' in first.text()
+
+    first.cli("acls", "allow", "reader", "write", "topic", "edited")
+    first.cli("quotas", "set", "-u", "reader", "producer_byte_rate=1")
+    large = {"partition": 1, "value": {"text": "v" * 10000}}
+    eventually(lambda: first.ask("POST", "/topics/edited/records", large, login=READER)[0] == 429, 120)
+
+
+def looking_at_groups_adds_no_errors() -> None:
+    """A broker asks the coordinator at once, with the request for the group's protocol."""
+    def count_errors() -> list[int]:
+        return [sum(one["count"] for one in broker.get("/errors")["totals"] if one["error"] in ("NOT_COORDINATOR", "GROUP_ID_NOT_FOUND"))
+                for broker in brokers()]
+
+    before = count_errors()
+    for broker in brokers():
+        assert {one["protocol"] for one in broker.get("/groups")["groups"]} == {"classic", "consumer"}
+        assert [broker.get("/groups/" + group)["protocol"] for group in ("g0", "new")] == ["classic", "consumer"]
+    assert count_errors() == before
+
+
 def what_a_silent_broker_has_is_unknown_and_not_zero() -> None:
     silent = coordinator("g2")
     other = next(broker for broker in brokers() if broker is not silent)
     silent.process.send_signal(signal.SIGSTOP)
     assert not other.get("/groups")["complete"] and other.ask("GET", "/groups/g2")[0] == 503
-    assert other.get("/topics/open")["bytes"] is None
+    assert [other.get("/topics/open")[name] for name in ("bytes", "end_offsets_total")] == [None, None]
     assert other.get("/topics/open/records")[-1]["end"]["partitions_left_out"] == 1
     assert other.get("/topics/open/find?key=key1")["partitions_left_out"] == 1
     silent.process.send_signal(signal.SIGCONT)
@@ -193,5 +228,6 @@ if __name__ == "__main__":
             node.start()
         run(fill, every_broker_shows_all_sizes, every_broker_shows_all_records, transactions_and_deletions_look_the_same_everywhere,
             every_broker_shows_all_groups, the_callers_permissions_hold_on_every_broker, any_broker_changes_a_group_and_logs_the_user,
-            a_group_that_reads_a_hidden_topic_is_refused_by_every_broker, every_broker_finds_records_by_key,
+            a_group_that_reads_a_hidden_topic_is_refused_by_every_broker, looking_at_groups_adds_no_errors,
+            any_broker_produces_and_deletes_records_for_those_who_may, every_broker_finds_records_by_key,
             what_a_silent_broker_has_is_unknown_and_not_zero, followers_have_the_index_when_they_become_leaders)

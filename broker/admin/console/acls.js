@@ -76,7 +76,7 @@ const columns = (open) => [
   { title: 'Principal', wide: true, cell: (acl) => acl.principal },
   { title: 'Permission', cell: (acl) => html`<${Badge} kind=${acl.permission === 'DENY' ? 'bad' : 'ok'}>${acl.permission.toLowerCase()}<//> ${acl.operation}` },
   { title: 'Resource', wide: true, cell: (acl) => html`<${Resource} of=${acl} />` },
-  { title: 'Client address', cell: (acl) => (acl.host === '*' ? html`<span class="dim less2">any</span>` : acl.host) },
+  { title: 'Client address', cell: (acl) => (acl.host === '*' ? html`<span class="dim less2">any</span>` : `from ${acl.host}`) },
   open && { title: 'Actions', buttons: true, cell: (acl) => html`<button type="button" onClick=${() => open({ acl })}>Delete…</button>` },
 ];
 

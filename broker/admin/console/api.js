@@ -134,11 +134,11 @@ export function usePolled(path, repeats = true) {
   return { ...state, load };
 }
 
-/** Returns {about, may}: the topic's description once it has arrived, and may('WRITE'), whether to offer an operation. */
+/** Returns {about, at, may}: the topic's description, when it arrived, and may('WRITE'), whether to offer an operation. */
 export function useTopic(topic, repeats) {
   const daemon = useDaemon();
-  const { data } = usePolled(api`topics/${topic}`, repeats);
-  return { about: data, may: (operation) => isOffered(daemon, operation) && (data?.operations?.includes(operation) ?? !daemon.has_authorizer) };
+  const { data, at } = usePolled(api`topics/${topic}`, repeats);
+  return { about: data, at, may: (operation) => isOffered(daemon, operation) && (data?.operations?.includes(operation) ?? !daemon.has_authorizer) };
 }
 
 export const useTopicRights = (topic) => useTopic(topic, false).may;

@@ -22,10 +22,11 @@ function since(partition) {
 
 const UNHEALTHY = [
   { title: 'Partition', wide: true, cell: (p) => html`<a href=${link(['topics', p.topic, 'partitions'], { after: p.partition > 0 && p.partition - 1 })}>${p.topic} ${p.partition}</a>` },
-  { title: 'State', wide: true, most: true, cell: (p) => html`<${Badge} kind=${PROBLEMS[p.problem][0]}>${PROBLEMS[p.problem][1]}<//> ${lacking(p).map(why).join('; ')}` },
+  { title: 'State', wide: true, cell: (p) => html`<${Badge} kind=${PROBLEMS[p.problem][0]}>${PROBLEMS[p.problem][1]}<//> ${lacking(p).map(why).join('; ')}` },
   { title: 'Last caught up', less: 2, cell: since },
   { title: 'Leader', number: true, less: 1, cell: (p) => p.leader ?? NONE },
-  { title: 'ISR', less: 1, cell: (p) => `${p.isr.join(', ') || 'none'} of ${p.replicas.map(({ broker }) => broker).join(', ')}` },
+  { title: 'ISR', less: 1, cell: (p) => p.isr.join(', ') || 'none' },
+  { title: 'Replicas', less: 1, cell: (p) => p.replicas.map(({ broker }) => broker).join(', ') },
 ];
 
 function Unhealthy({ values, node }) {
@@ -40,7 +41,7 @@ function Unhealthy({ values, node }) {
           ${partitions.length > 0 && html`<${Table} caption="Partitions that need attention" columns=${UNHEALTHY} rows=${partitions} id=${(p) => `${p.topic} ${p.partition}`} />`}
           <${Pages} what=${plural(total, 'partition')} next=${next} after=${after} to=${to} />
           <p class="dim">Follower lag is shown only for the partitions that broker ${node} leads.</p>`
-      : html`<p><${Badge} kind="ok">OK<//> Every partition that you may see has a leader, and all its replicas are in sync.</p>`}<//>`;
+      : html`<h2>Partitions</h2><p><${Badge} kind="ok">OK<//> Every partition that you may see has a leader, and all its replicas are in sync.</p>`}<//>`;
 }
 
 const brokers = (node) => [
@@ -69,10 +70,10 @@ export function Cluster({ values }) {
         ? html`<${Empty} command="penstock cluster promote --dry-run DIRECTORY">This broker runs standalone. To make it the first broker of a cluster, start with:<//>`
         : html`
             ${controllers.data?.answered === false && html`<p class="note bad">No controller responds, so this page may be out of date. Brokers keep serving clients, but metadata cannot change and no broker can fail over.</p>`}
-            <${Unhealthy} values=${values} node=${now.node_id} />
             <h2>Brokers</h2>
             <${Table} caption="Brokers" columns=${brokers(now.node_id)} rows=${now.brokers} id=${(b) => b.id} />
             <h2>Controllers</h2>
-            <${Loaded} from=${controllers}>${(quorum) => html`<${Table} caption="Controllers" columns=${CONTROLLERS} rows=${quorum.controllers} id=${(c) => c.id} />`}<//>`}<//>
+            <${Loaded} from=${controllers}>${(quorum) => html`<${Table} caption="Controllers" columns=${CONTROLLERS} rows=${quorum.controllers} id=${(c) => c.id} />`}<//>
+            <${Unhealthy} values=${values} node=${now.node_id} />`}<//>
   `;
 }

@@ -1,7 +1,7 @@
 // The open client connections.
 import { html } from './preact.js';
 import { api, mayCluster, send, useDaemon, usePolled } from './api.js';
-import { Confirm, Heading, Listing, listed, useDialog } from './parts.js';
+import { Confirm, Heading, Listing, OneBroker, listed, useDialog } from './parts.js';
 import { bytes, count, roughSpan } from './text.js';
 
 const columns = (close) => [
@@ -28,6 +28,7 @@ export function Connections({ values }) {
   };
   return html`
     <${Heading}>Connections<//>
+    <${OneBroker}>These connections<//>
     <div class="dense"><${Listing} from=${polled} field="connections" noun="connection" search="Search clients" caption="Connections" columns=${columns(mayClose && open)} id=${(c) => c.id}
       values=${values} empty="No clients are connected." command="penstock cluster ping" /></div>
     ${closing && html`<${Confirm} title="Close connection" button="Close connection" act=${act} onClose=${onClose}>

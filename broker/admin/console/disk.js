@@ -1,7 +1,7 @@
 // The log directories.
 import { html } from './preact.js';
 import { usePolled } from './api.js';
-import { Badge, Heading, Loaded, Table, link } from './parts.js';
+import { Badge, Heading, Loaded, OneBroker, Table, link } from './parts.js';
 import { bytes, seconds } from './text.js';
 
 const COLUMNS = [
@@ -26,6 +26,7 @@ export function Disk() {
   const polled = usePolled('dirs');
   return html`
     <${Heading}>Disk<//>
+    <${OneBroker}>These log directories<//>
     <${Loaded} from=${polled}>${({ dirs }) => dirs.map((dir) => html`<${Directory} key=${dir.path} dir=${dir} />`)}<//>
   `;
 }

@@ -1,24 +1,19 @@
 // Looks up records by key or header, through the topic's index.
 import { html, useState } from './preact.js';
 import { api, query, usePolled } from './api.js';
-import { Empty, Field, Loaded, Table, TopicHead, go, link } from './parts.js';
-import { PartPreview } from './record_view.js';
-import { ago, plural, time, zoneName } from './text.js';
-
-const columns = (topic) => [
-  { title: 'Offset', cell: (r) => html`<a href=${link(['topics', topic, 'records', String(r.partition), String(r.offset)])}>${r.offset}</a>` },
-  { title: 'Partition', number: true, less: 2, cell: (r) => r.partition },
-  { title: `Time (${zoneName})`, less: 1, cell: (r) => html`<span class="time" title=${ago(r.time_ms)}>${time(r.time_ms)}</span>` },
-  { title: 'Key', wide: true, cell: (r) => html`<${PartPreview} part=${r.key} />` },
-  { title: 'Value', wide: true, most: true, cell: (r) => html`<${PartPreview} part=${r.value} />` },
-];
+import { Empty, Field, Loaded, TopicHead, go, link } from './parts.js';
+import { RecordTable, mergeByTime } from './record_table.js';
+import { useZone } from './record_time.js';
+import { plural } from './text.js';
 
 function Results({ topic, values }) {
   const { header, value, from } = values;
+  const [zone] = useZone();
+  const [opened, setOpened] = useState({});
   const polled = usePolled(api`topics/${topic}/find` + query({ ...(header ? { header, value } : { key: value }), from, max_bytes: 1024 }), false);
   return html`<${Loaded} from=${polled}>${({ records, next, partitions_left_out, error }) => html`
     ${partitions_left_out > 0 && html`<p class="note">${plural(partitions_left_out, 'partition')} could not be searched (${error}), so records may be missing.</p>`}
-    ${records.length > 0 && html`<${Table} caption="Records" columns=${columns(topic)} rows=${records} id=${(r) => `${r.partition}:${r.offset}`} />`}
+    ${records.length > 0 && html`<${RecordTable} topic=${topic} rows=${from || next ? records : mergeByTime(records)} opened=${opened} setOpened=${setOpened} values=${values} zone=${zone} />`}
     ${!records.length && !next && !partitions_left_out && html`<${Empty}>${from ? 'No further record matches.' : 'No record matches.'}<//>`}
     ${next && html`<div class="pages"><a class="button" href=${link(['topics', topic, 'find'], { ...values, from: next })}>Continue</a></div>`}
   `}<//>`;

@@ -48,7 +48,7 @@ function DeleteOffsets({ group, isShare, topics, onDone, onClose }) {
 }
 
 export function Group({ names: [group] }) {
-  const { can_write } = useDaemon();
+  const { can_write, alone, node_id } = useDaemon();
   const [dialog, setDialog] = useState(null);
   const about = usePolled(groupPath(group));
   const offsets = usePolled(groupPath(group, '/offsets'));
@@ -75,6 +75,7 @@ export function Group({ names: [group] }) {
       <div><dt>Protocol</dt><dd>${g.protocol}, ${g.state}</dd></div>
     </dl>
     ${g.uncommitted_records > 0 && html`<p class="note">Assigned partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read.</p>`}
+    ${alone === false && g.lag_complete && !g.lag_s_complete && html`<p class="intro">Broker ${node_id} knows the time lag only of the partitions that it has a replica of.</p>`}
     ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
     <${LagChart} group=${group} />
     ${isShare && html`<${ShareDelivery} group=${group} />`}

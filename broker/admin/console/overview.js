@@ -1,7 +1,7 @@
 // Health, traffic and charts.
 import { html, useContext, useState } from './preact.js';
 import { Daemon, seesCluster, usePolled } from './api.js';
-import { Badge, Chart, Copy, Heading, Loaded, Tile, link } from './parts.js';
+import { Badge, Chart, Copy, Heading, Loaded, OneBroker, Tile, link } from './parts.js';
 import { byteRate, bytes, count, percent, plural, rate, roughSpan, seconds, span, zoneName } from './text.js';
 
 const WORDS = { ok: 'OK', warn: 'Warning', bad: 'Problem' };
@@ -64,7 +64,7 @@ export function Overview() {
         ${seesCluster(now) && html`<${Tile} name="Connections" to="#/connections">${count(now.connections)}<//>`}
         <${Tile} name="Log size" hint=${!now.alone && 'on this broker'}>${bytes(now.bytes)}<//>
       </dl>
-      ${seesCluster(now) && html`<${Charts} />`}
+      ${seesCluster(now) && html`<${OneBroker}>Traffic, errors, disk, connections and charts<//><${Charts} />`}
       <p class="dim">Penstock ${now.version}, broker ${now.node_id} of cluster ${now.cluster_id}. Uptime ${span(now.now_ms - now.started_ms)}. Times are in ${zoneName}.</p>
     `}<//>
   `;

@@ -41,6 +41,12 @@ export const Tabs = ({ tabs, current }) => html`<nav class="tabs" aria-label="Ta
 
 export const Badge = ({ kind = '', children }) => html`<span class=${`badge ${kind}`}>${children}</span>`;
 
+/** In a cluster, says that its children describe only the broker that serves this page. */
+export function OneBroker({ children }) {
+  const { alone, node_id } = useDaemon();
+  return alone === false && html`<p class="intro">${children} are those of broker ${node_id}. Each broker's console shows its own.</p>`;
+}
+
 /** One figure in a <dl class="numbers">. */
 export const Tile = ({ name, to, hint, children }) => html`<div>
   <dt>${to ? html`<a href=${to}>${name}</a>` : name}</dt>
@@ -292,7 +298,7 @@ export function Chart({ title, from, step, lines, say }) {
           cursor: { y: false, drag: { setScale: false } },
           hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx)] },
           scales: { x: { range: (_, min, max) => (latest.current[0].length > 1 ? [min, max] : [min - 60, min]) }, y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
-          axes: [{ ...axis, size: 24, values: (_, ticks) => ticks.map((t) => tickText(t, ticks[1] - ticks[0])) }, { ...axis, size: 70, values: (_, ticks) => ticks.map((tick) => say(tick)) }],
+          axes: [{ ...axis, size: 24, space: 64, values: (_, ticks) => ticks.map((t) => tickText(t, ticks[1] - ticks[0])) }, { ...axis, size: 70, values: (_, ticks) => ticks.map((tick) => say(tick)) }],
           series: [{}, ...lines.map((line, i) => ({ label: line.name, stroke: style.getPropertyValue(COLOURS[i]), width: 1.5, fill: style.getPropertyValue(COLOURS[i]).replace(/^rgb\((.*)\)$/, 'rgba($1, .08)'), points: { show: false, size: 5, filter: findLone } }))],
         },
         latest.current,
@@ -337,6 +343,20 @@ export function RecordCount({ of: { records_at_most: most, offline_partitions: o
   return most ? html`<span title="At most: compaction and transactions leave gaps">≈ ${count(most)}</span>` : count(most);
 }
 
+const SAMPLES_MAX = 1000;
+const samples = new Map(); // by topic id: {at, total, perSecond}
+
+/** A topic's rate.  If the broker lacks some of its partitions, the rate comes from two responses; `at` is when this one arrived. */
+export function topicRate({ id, records_per_s, end_offsets_total: total }, at) {
+  if (records_per_s != null || total == null) return rate(records_per_s);
+  const old = samples.get(id);
+  const ms = at - old?.at;
+  if (samples.size > SAMPLES_MAX) samples.clear();
+  if (!old || ms > 60e3) samples.set(id, { at, total });
+  else if (ms > 2000) samples.set(id, { at, total, perSecond: (Math.max(0, total - old.total) * 1000) / ms });
+  return rate(samples.get(id)?.perSecond);
+}
+
 /** The progress of a topic whose records the broker delivers later, or copies from another topic. */
 function Relaying({ of: { delivery, copy, partitions } }) {
   const { alone, node_id } = useDaemon();
@@ -358,8 +378,7 @@ function Relaying({ of: { delivery, copy, partitions } }) {
 
 /** The heading, key figures and tabs of a topic's pages. */
 export function TopicHead({ topic, tab, actions }) {
-  const { about, may } = useTopic(topic, true);
-  const { alone } = useDaemon();
+  const { about, at, may } = useTopic(topic, true);
   const facts = about ?? {};
   const tabs = [
     ['Records', link(['topics', topic])],
@@ -374,7 +393,7 @@ export function TopicHead({ topic, tab, actions }) {
     <dl class="facts key-figures">
       <div><dt>Size</dt><dd>${bytes(facts.bytes)}</dd></div>
       <div><dt>Records</dt><dd><${RecordCount} of=${facts} /></dd></div>
-      <div><dt>${alone === false ? 'Local rate' : 'Rate'}</dt><dd>${rate(facts.records_per_s)}</dd></div>
+      <div><dt>Rate</dt><dd>${topicRate(facts, at)}</dd></div>
       <div><dt>Retention</dt><dd>${retention(facts)}</dd></div>
       <div><dt>Partitions</dt><dd>${count(facts.partitions)}${facts.replication_factor > 1 && html` <span class="dim">× ${facts.replication_factor} replicas</span>`}</dd></div>
       <div><dt>Last write</dt><dd>${facts.written_ms == null ? NONE : ago(facts.written_ms)}</dd></div>

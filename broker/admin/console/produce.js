@@ -94,7 +94,7 @@ function Form({ topic, initial }) {
   };
   return html`<form class="column" onSubmit=${submit}>
     <${Content} name="Key" rows="1" part=${record.key} onChange=${(key) => set({ key })} />
-    <${Content} name="Value" rows="10" part=${record.value} onChange=${(value) => set({ value })} />
+    <${Content} name="Value" rows="6" part=${record.value} onChange=${(value) => set({ value })} />
     <${Headers} headers=${record.headers} onChange=${(headers) => set({ headers })} />
     <${Field} label="Partition" hint="Leave empty to choose by key"><input type="number" min="0" value=${record.partition} onInput=${(e) => set({ partition: e.target.value })} /><//>
     ${warned && html`<p class="note" role="alert">The value looks like JSON but is not valid JSON. Send it anyway?</p>`}

@@ -110,3 +110,6 @@ export function fieldsOf(tree, part) {
   const short = (path) => (path.startsWith('value.') && !RESERVED.test(path.split(/[.[]/)[1]) ? path.slice('value.'.length) : path);
   return tree?.open ? walk(tree, part).map(short) : [];
 }
+
+/** Splits the parameter `fields` as the broker does. */
+export const splitFields = (text) => text?.match(/(?:\['[^']*'|\["[^"]*"|[^, ])+/g) ?? [];

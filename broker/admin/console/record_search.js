@@ -2,7 +2,7 @@
 import { html, useLayoutEffect, useState } from './preact.js';
 import { api, query } from './api.js';
 import { Dialog, Field, FormDialog, go, link, options } from './parts.js';
-import { fieldsOf } from './record_json.js';
+import { fieldsOf, splitFields } from './record_json.js';
 import { fromInput, toInput } from './record_time.js';
 import { FORMATS, treeOf } from './record_view.js';
 
@@ -76,9 +76,6 @@ export function Search({ topic, values, zone, runs, stop, again }) {
     </details>
   </form>`;
 }
-
-/** Splits the parameter `fields` as the broker does. */
-export const splitFields = (text) => text?.match(/(?:\['[^']*'|\["[^"]*"|[^, ])+/g) ?? [];
 
 export function ColumnsDialog({ topic, values, rows, onClose }) {
   const [text, setText] = useState(values.fields ?? '');

@@ -40,7 +40,7 @@ export function PartPreview({ part }) {
   return useMemo(() => {
     const tree = treeOf(part);
     if (!tree) return html`<${Preview} part=${part} />${part?.problem && html`<small class="problem">Not decoded: ${part.problem}</small>`}`;
-    return html`<span title=${part.decoded && formatName(part.decoded)} class=${part.decoded?.guessed && 'guessed'}><${JsonLine} tree=${tree} /></span>`;
+    return html`<span title=${part.decoded && formatName(part.decoded)} class=${part.decoded?.guessed && !tree.open && 'guessed'}><${JsonLine} tree=${tree} /></span>`;
   }, [part]);
 }
 

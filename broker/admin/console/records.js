@@ -1,22 +1,18 @@
 // A topic's records: the newest first, or the results of a search.
 import { html, useCallback, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { api, get, query, readLines, useDaemon, usePolled } from './api.js';
-import { Empty, Refused, TopicHead, TransactionState, link } from './parts.js';
-import { JsonLine, parseJson } from './record_json.js';
-import { ColumnsDialog, ExportDialog, Search, splitFields } from './record_search.js';
-import { ZoneChoice, timeIn, useZone } from './record_time.js';
-import { ANY, PartPreview, RecordFacts, RecordParts, formatsOf, useMemo } from './record_view.js';
-import { NONE, ago, bytes, count, plural, time } from './text.js';
+import { api, query, readLines, useDaemon, usePolled } from './api.js';
+import { Empty, Refused, TopicHead, link } from './parts.js';
+import { ColumnsDialog, ExportDialog, Search } from './record_search.js';
+import { RecordTable, mergeByTime } from './record_table.js';
+import { ZoneChoice, useZone } from './record_time.js';
+import { useMemo } from './record_view.js';
+import { ago, bytes, count, plural, time } from './text.js';
 
 const ROWS_MAX = 500;
 const SHOW_MS = 100; // rows that arrive within this time are rendered together
 const VISITS_MAX = 5;
 const FILTERS = ['partition', 'key', 'value', 'header', 'match', 'path', 'equals', 'where', 'until'];
-// `opened` has {record, problem?} for each row that is open
 const NOTHING = { rows: [], opened: {}, found: 0, unsearched: 0, runs: false, progress: null, end: null, problem: null };
-
-const place = (record) => `${record.partition}/${record.offset}`;
-const pathOf = (topic, record) => api`topics/${topic}/records/${record.partition}/${record.offset}`;
 
 /** Streams the results of a search, keeping at most ROWS_MAX rows. */
 function useSearch(topic) {
@@ -132,64 +128,6 @@ function useVisit(subject, search, start, follows) {
   });
 }
 
-function FieldCell({ field }) {
-  const tree = field && parseJson(field.json, field.cut);
-  return tree ? html`<${JsonLine} tree=${tree} />` : html`<span class="dim">${field?.json ?? NONE}</span>`;
-}
-
-function Row({ topic, record, values, zone, fields, opened, toggle }) {
-  const click = (event) => !event.target.closest('a, button') && getSelection().isCollapsed && toggle();
-  const to = link(['topics', topic, 'records', String(record.partition), String(record.offset)], formatsOf(values));
-  // while a topic is followed, the list is rendered ten times a second
-  return useMemo(() => html`
-    <tr class="record" onClick=${click}>
-      <td><button type="button" class="opener" aria-expanded=${Boolean(opened)} aria-label=${`Record ${place(record)}`} onClick=${toggle}></button></td>
-      <th scope="row"><a href=${to}>${record.offset}</a><${TransactionState} of=${record} /></th>
-      <td class="number less2">${record.partition}</td>
-      <td class="less1">${timeIn(record.time_ms, zone)}</td>
-      <td class="wide record-key"><${PartPreview} part=${record.key} /></td>
-      ${fields.map((_, i) => html`<td class="wide"><${FieldCell} field=${record.fields?.[i]} /></td>`)}
-      ${!fields.length && html`<td class="wide most"><${PartPreview} part=${record.value} /></td>`}
-      <td class="number less2">${bytes(record.bytes)}</td>
-    </tr>
-    ${opened && html`<tr class="details"><td colspan=${6 + (fields.length || 1)}><div>
-      <${RecordFacts} record=${record} zone=${zone} inList />
-      <${Refused} problem=${opened.problem} />
-      <${RecordParts} record=${opened.record} path=${pathOf(topic, record)} inList />
-    </div></td></tr>`}
-  `, [record, opened, zone, values]);
-}
-
-function RecordTable({ topic, search, values, zone }) {
-  const { rows, opened } = search.state;
-  const fields = splitFields(values.fields);
-  // a row has only the beginning of a long key or value
-  const complete = async (record) => {
-    const { key, value, headers } = record;
-    if (![key, value, ...headers.map((header) => header.value)].some((part) => part?.cut || part?.decoded?.cut)) return;
-    const whole = await get(pathOf(topic, record) + query({ ...ANY, ...formatsOf(values) })).then((found) => ({ record: found }), (problem) => ({ record, problem }));
-    search.setOpened((old) => (old[place(record)] ? { ...old, [place(record)]: whole } : old));
-  };
-  const toggle = (record, isOpen) => {
-    search.setOpened(({ [place(record)]: _, ...others }) => (isOpen ? others : { ...others, [place(record)]: { record } }));
-    if (!isOpen) complete(record);
-  };
-  const head = (title, classes) => html`<th scope="col" class=${classes}>${title}</th>`;
-  return html`<div class="table records" tabindex="0" role="region" aria-label="Records">
-    <table>
-      <caption class="unseen">Records</caption>
-      <thead><tr>
-        ${head(html`<span class="unseen">Details</span>`)}${head('Offset')}${head('Partition', 'number less2')}${head(`Time (${zone})`, 'less1')}${head('Key')}
-        ${fields.length ? fields.map((field) => head(field)) : head('Value')}${head('Size', 'number less2')}
-      </tr></thead>
-      <tbody>
-        ${rows.map((record) => html`<${Row} key=${place(record)} topic=${topic} record=${record} values=${values} zone=${zone} fields=${fields}
-          opened=${opened[place(record)]} toggle=${() => toggle(record, opened[place(record)])} />`)}
-      </tbody>
-    </table>
-  </div>`;
-}
-
 function Nothing({ topic, filtered }) {
   const { data } = usePolled(api`topics/${topic}`, false);
   if (filtered) return html`<${Empty}>No record matches.<//>`;
@@ -206,7 +144,9 @@ function Results({ topic, values, user }) {
   const params = { from: 'newest', limit: 50, max_bytes: 1024, ...values, export: null };
   const start = () => search.run(params);
   useVisit(JSON.stringify([user, topic, params]), search, start, params.follow);
-  const { rows, found, unsearched, runs, end, problem } = search.state;
+  const { rows, opened, found, unsearched, runs, end, problem } = search.state;
+  // forwards, the broker reads one partition after the other, so only a whole result can be put in order
+  const isMerged = !params.follow && !params.from.startsWith('newest') && end?.reason === 'end' && found <= params.limit;
   const isComplete = end?.reason === 'end' && !end.resume && !end.partitions_left_out && !end.held_back_by_transactions && !unsearched;
   return html`
     <${Search} topic=${topic} values=${values} zone=${zone} runs=${runs} stop=${search.stop} again=${start} />
@@ -220,7 +160,7 @@ function Results({ topic, values, user }) {
     ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline or damaged.</p>`}
     ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not decoded, not JSON, too large, or too costly for the pattern.</p>`}
     ${end?.held_back_by_transactions > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back_by_transactions, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
-    ${rows.length > 0 && html`<${RecordTable} topic=${topic} search=${search} values=${values} zone=${zone} />`}
+    ${rows.length > 0 && html`<${RecordTable} topic=${topic} rows=${isMerged ? mergeByTime(rows) : rows} opened=${opened} setOpened=${search.setOpened} values=${values} zone=${zone} />`}
     ${!runs && !problem && !rows.length && isComplete && html`<${Nothing} topic=${topic} filtered=${FILTERS.some((name) => values[name])} />`}
     ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...params, from: end.resume }, true)}>Load more</button>
       ${found > rows.length && html`<span>Showing the last ${count(ROWS_MAX)} records loaded.</span>`}</div>`}

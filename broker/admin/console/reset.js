@@ -17,8 +17,8 @@ const WAYS = {
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (p) => p.topic },
   { title: 'Partition', number: true, cell: (p) => p.partition },
-  { title: 'Current offset', number: true, cell: (p) => count(p.old) },
-  { title: 'New offset', number: true, cell: (p) => count(p.new) },
+  { title: 'Current', number: true, cell: (p) => count(p.old) },
+  { title: 'New', number: true, cell: (p) => count(p.new) },
   { title: 'Difference', number: true, less: 2, cell: (p) => (p.old == null || p.new == null ? '–' : p.new > p.old ? `+${count(p.new - p.old)}` : count(p.new - p.old)) },
 ];
 

@@ -1,7 +1,7 @@
 // Broker and topic settings: their values and sources, and the dialog that changes one.
 import { html, useState } from './preact.js';
 import { mayCluster, send, useDaemon, usePolled } from './api.js';
-import { Badge, Dialog, Field, Find, Heading, Loaded, Refused, Table, refine, useAction } from './parts.js';
+import { Badge, Dialog, Field, Find, Heading, Loaded, OneBroker, Refused, Table, refine, useAction } from './parts.js';
 import { count, meaning, plural } from './text.js';
 
 const shown = (value) => (value === '' || value == null ? html`<${Badge}>empty<//>` : html`<code>${value}</code>`);
@@ -11,6 +11,8 @@ const inWords = (value, unit) => {
   const words = meaning(value, unit);
   return words && html` <span class="dim">${words}</span>`;
 };
+
+const UNIT_HINTS = { ms: 'Enter milliseconds, or a duration such as 12h or 7d.', bytes: 'Enter bytes, or a size such as 64MiB or 10GB.' };
 
 /** Changes one setting.  A dry run comes first, and the user must confirm any warnings from it. */
 function Change({ path, setting, onDone, onClose }) {
@@ -37,7 +39,7 @@ function Change({ path, setting, onDone, onClose }) {
   return html`<${Dialog} title=${name} onClose=${onClose}>
     <form onSubmit=${submit}>
       <p>${setting.text}</p>
-      <${Field} label="Value" hint=${meaning(value, unit)}>
+      <${Field} label="Value" hint=${[meaning(value, unit), UNIT_HINTS[unit]].filter(Boolean).join('. ')}>
         ${/^bool/i.test(type)
           ? html`<select value=${value} onChange=${onEdit}><option>true</option><option>false</option></select>`
           : html`<input value=${value} type=${setting.sensitive ? 'password' : 'text'} autocomplete="off" spellcheck="false" aria-invalid=${change.problem?.field === name || undefined} onInput=${onEdit} />`}
@@ -95,5 +97,6 @@ export function Settings({ path, values: { find, only }, permitted }) {
 
 export const BrokerSettings = ({ values }) => html`
   <${Heading}>Broker settings<//>
+  <${OneBroker}>These settings<//>
   <${Settings} path="settings" values=${values} permitted=${mayCluster(useDaemon(), 'ALTER_CONFIGS')} />
 `;

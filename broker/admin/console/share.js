@@ -23,7 +23,7 @@ export function ShareDelivery({ group }) {
   const { alone, node_id } = useDaemon();
   const polled = usePolled(groupPath(group, '/delivery'));
   return html`<h2>Delivery</h2><${Loaded} from=${polled}>${({ rules, partitions }) => {
-    const sum = (name) => count(partitions.reduce((total, partition) => total + partition[name], 0));
+    const sum = (name) => count(alone === false && !partitions.length ? null : partitions.reduce((total, partition) => total + partition[name], 0));
     return html`
       ${partitions.filter((p) => p.dead_letter_error).slice(0, NOTES_MAX).map((p) => html`<p class="note bad">
         The dead letters of ${p.topic} ${p.partition} cannot be written (${p.dead_letter_error}). They wait until the dead letter topic exists, has errors.deadletterqueue.group.enable=true and accepts writes.</p>`)}

@@ -87,6 +87,7 @@ export function Partitions({ names: [topic], values }) {
     <${Loaded} from=${polled}>${({ next }) => html`
       <${Table} caption="Partitions" columns=${columns(alone)} rows=${partitions} id=${(p) => p.partition} />
       <${Pages} what=${plural(total, 'partition')} next=${next} after=${values.after} to=${(changes) => link(['topics', topic, 'partitions'], { ...values, ...changes })} />
+      ${partitions.some((p) => p.online && p.last_stable == null) && html`<p class="intro">Broker ${daemon.node_id} knows the oldest record, an open transaction and the directory only where it has a replica.</p>`}
     `}<//>
     ${dialog === 'add' && html`<${Add} topic=${topic} partitions=${total} onDone=${done} onClose=${close} />`}
     ${dialog === 'move' && html`<${Move} topic=${topic} partitions=${ours} dirs=${dirs} onDone=${done} onClose=${close} />`}

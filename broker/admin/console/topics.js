@@ -1,15 +1,15 @@
 // The list of topics, and the dialog that creates one.
 import { html, useState } from './preact.js';
 import { query, send, useDaemon, usePolled } from './api.js';
-import { Badge, Empty, Field, Find, FormDialog, Heading, Loaded, Pages, RecordCount, Table, go, link, options, refine, useForm } from './parts.js';
-import { NONE, ago, bytes, count, plural, rate, retention } from './text.js';
+import { Badge, Empty, Field, Find, FormDialog, Heading, Loaded, Pages, RecordCount, Table, go, link, options, refine, topicRate, useForm } from './parts.js';
+import { NONE, ago, bytes, count, plural, retention } from './text.js';
 
-const COLUMNS = [
+const columns = (at) => [
   { title: 'Topic', name: 'name', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>${t.internal && html` <${Badge}>internal<//>`}` },
   { title: 'Partitions', number: true, less: 1, cell: (t) => count(t.partitions) },
   { title: 'Size', name: '-bytes', number: true, cell: (t) => bytes(t.bytes) },
   { title: 'Records', name: '-records', number: true, less: 2, cell: (t) => html`<${RecordCount} of=${t} />` },
-  { title: 'Rate', name: '-rate', number: true, less: 1, cell: (t) => rate(t.records_per_s) },
+  { title: 'Rate', name: '-rate', number: true, less: 1, cell: (t) => topicRate(t, at) },
   { title: 'Retention', less: 1, cell: retention },
   { title: 'Last write', less: 2, cell: (t) => (t.written_ms == null ? NONE : ago(t.written_ms)) },
 ];
@@ -67,14 +67,14 @@ export function Topics({ values }) {
   const to = (changes) => link(['topics'], { ...values, ...changes });
   return html`
     <${Heading} actions=${can_write && can_create_topics && html`<button type="button" class="main" onClick=${() => setCreates(true)}>Create topic</button>`}>Topics<//>
-    ${alone === false && html`<p class="outcome dim">Sizes count one replica of each partition. Rates count only the replicas on this broker.</p>`}
+    ${alone === false && html`<p class="outcome dim">Sizes count one replica of each partition.${sort === '-rate' && ' The order by rate counts only the replicas on this broker.'}</p>`}
     <div class="tools">
       <${Find} label="Search topics" value=${find} />
       <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => refine({ internal: e.target.checked })} /> Show internal topics</label>
     </div>
     <${Loaded} from=${polled}>${({ topics, total, hidden_internal: hidden, next }) =>
       topics.length > 0
-        ? html`<${Table} caption="Topics" columns=${COLUMNS} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
+        ? html`<${Table} caption="Topics" columns=${columns(polled.at)} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
             <${Pages} what=${`${plural(total, 'topic')}${hidden ? `, ${count(hidden)} internal hidden` : ''}`} next=${next} after=${after} to=${to} />`
         : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics to show'}${hidden ? `; ${plural(hidden, 'internal topic')} hidden` : ''}.<//>`}<//>
     ${creates && html`<${Create} onClose=${() => setCreates(false)} />`}

@@ -15,7 +15,7 @@ const Topics = ({ of }) => html`
 const columns = (open) => [
   { title: 'Transactional id', wide: true, cell: (t) => t.id },
   { title: 'State', less: 2, cell: (t) => html`<${Badge}>${STATES[t.state] ?? t.state}<//>` },
-  { title: 'Open for', cell: (t) => span(t.open_ms) },
+  { title: 'Open for', wide: true, cell: (t) => span(t.open_ms) },
   { title: 'Times out in', less: 1, cell: (t) => (t.state === 'Ongoing' ? span(Math.max(0, t.timeout_ms - t.open_ms)) : NONE) },
   { title: 'Topics', wide: true, less: 2, cell: (t) => html`<${Topics} of=${t.topics} />` },
   { title: 'Producer id', number: true, less: 1, cell: (t) => t.producer_id },

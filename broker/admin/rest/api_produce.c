@@ -3,9 +3,12 @@
 #include "broker/admin/rest/api_topics.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
+#include "broker/http/http_quota.h"
 #include "broker/http/local_client.h"
+#include "broker/http/other_brokers.h"
 #include "broker/metadata/image/image.h"
 #include "broker/request/env.h"
+#include "broker/security/audit.h"
 #include "common/murmur2.h"
 #include "common/text/json_writer.h"
 #include "protocol/api.h"
@@ -16,6 +19,7 @@
 #include "msg/produce.h"
 
 #define TIMEOUT_MS      30000
+#define FORWARD_MS      (TIMEOUT_MS + 5000)
 #define BATCH_BYTES_MAX (8u << 20) /* more than a request body can hold */
 #define HEADERS_MAX     1000
 #define PARTITIONS_MAX  10000
@@ -120,17 +124,32 @@ static bool read_new_record(struct http_call *call, struct new_record *ret)
     return api_body_end(call, &reader);
 }
 
-/* Returns false, and ends the call, if another broker leads the partition. A request can be sent on the
- * user's behalf only to this broker. */
-static bool require_leadership(struct http_call *call, const struct metadata_topic *topic, int32_t partition)
+/* Returns the broker that leads the partition, or -1 if this broker does or none does. */
+static int32_t other_leader_of(const struct http_call *call, const struct metadata_topic *topic,
+                               int32_t partition)
 {
     int32_t leader =
         partition < topic->partition_count ? topic->partitions[partition]->leader : METADATA_NO_LEADER;
 
-    if (leader == METADATA_NO_LEADER || leader == call->admin->api->node_id)
+    return leader == METADATA_NO_LEADER || leader == call->admin->api->node_id ? -1 : leader;
+}
+
+/* `leader` comes from other_leader_of. Another broker cannot check the user's permission, so the caller has
+ * done that. Returns false, and ends the call, if there is no response. */
+static bool change_at_leader(struct http_call *call, int32_t leader, int16_t api_key, int16_t version,
+                             const void *request, void *ret_response)
+{
+    if (leader < 0)
+        return local_client_send_or_fail(call, api_key, version, request, ret_response);
+    audit_change(call->principal, "http.forwarded", "request=%s topic=\"%.*s\" broker=%d",
+                 api_find(api_key)->name, STR_FORMAT(call->values[0]), (int)leader);
+    if (other_broker_send(call, leader, FORWARD_MS, api_key, version, request, ret_response) == PST_OK)
         return true;
-    http_problem(call, 503, "NOT_LEADER_OR_FOLLOWER", "partition",
-                 "broker %d leads partition %d: use its console, or the command line", leader, partition);
+    http_problem(
+        call, 503, NULL, NULL,
+        "broker %d, which leads the partition, has not responded; it may have made the change, so look "
+        "at the records before you try again",
+        (int)leader);
     return false;
 }
 
@@ -201,7 +220,8 @@ static void respond_with_offset(struct http_call *call, const struct produce_res
     http_respond(call, 201, API_JSON);
 }
 
-static void send_batch(struct http_call *call, int32_t partition, struct str batch, int64_t time_ms)
+static void send_batch(struct http_call *call, int32_t leader, int32_t partition, struct str batch,
+                       int64_t time_ms)
 {
     struct produce_request_partition_produce_data data;
     struct produce_request_topic_produce_data topic;
@@ -220,7 +240,9 @@ static void send_batch(struct http_call *call, int32_t partition, struct str bat
     request.timeout_ms = TIMEOUT_MS;
     request.topic_data = &topic;
     request.topic_data_count = 1;
-    if (local_client_send_or_fail(call, API_PRODUCE, 9, &request, &response))
+    if (leader >= 0)
+        http_quota_write(call, (int64_t)batch.length);
+    if (change_at_leader(call, leader, API_PRODUCE, 9, &request, &response))
         respond_with_offset(call, &response, time_ms);
 }
 
@@ -238,11 +260,9 @@ void handle_post_record(struct http_call *call)
     if (topic == NULL)
         return;
     partition = choose_record_partition(&record, topic, call->admin->api->node_id);
-    if (!require_leadership(call, topic, partition))
-        return;
     builder = record_batch_builder_new();
     if (make_batch(call, &record, builder, &batch))
-        send_batch(call, partition, batch, record.time_ms);
+        send_batch(call, other_leader_of(call, topic, partition), partition, batch, record.time_ms);
     record_batch_builder_free(builder);
 }
 
@@ -289,23 +309,15 @@ static bool read_deletion(struct http_call *call, struct delete_records_request_
     return api_body_end(call, &reader);
 }
 
-static void put_starts(struct http_call *call, const struct delete_records_response *response)
+static void put_starts(struct http_call *call, const struct delete_records_response_partition_result *results,
+                       int32_t count)
 {
-    const struct delete_records_response_topic_result *topic = response->topics;
-
-    for (int32_t i = 0; i < topic->partitions_count; i++) {
-        if (topic->partitions[i].error_code != KAFKA_NONE) {
-            http_kafka_problem(call, topic->partitions[i].error_code, str_null(),
-                               arena_printf(call->arena, "%d", (int)topic->partitions[i].partition_index));
-            return;
-        }
-    }
     json_open(&call->response_body, NULL, '{');
     json_open(&call->response_body, "partitions", '[');
-    for (int32_t i = 0; i < topic->partitions_count; i++) {
+    for (int32_t i = 0; i < count; i++) {
         json_open(&call->response_body, NULL, '{');
-        json_put_number(&call->response_body, "partition", topic->partitions[i].partition_index);
-        json_put_number(&call->response_body, "start", topic->partitions[i].low_watermark);
+        json_put_number(&call->response_body, "partition", results[i].partition_index);
+        json_put_number(&call->response_body, "start", results[i].low_watermark);
         json_close(&call->response_body, '}');
     }
     json_close(&call->response_body, ']');
@@ -313,41 +325,80 @@ static void put_starts(struct http_call *call, const struct delete_records_respo
     api_respond(call);
 }
 
-/* Checks all partitions first, so that the deletion does not stop halfway. */
-static bool require_all_leaderships(struct http_call *call, const struct delete_records_request_topic *wanted)
+/* Moves the partitions that have the same leader as the first one to the front, and returns their number. */
+static int32_t gather_first_leaders_partitions(const struct http_call *call,
+                                               const struct metadata_topic *topic,
+                                               struct delete_records_request_partition *partitions,
+                                               int32_t count)
 {
-    const struct metadata_topic *topic = api_topic(call);
+    int32_t leader = other_leader_of(call, topic, partitions[0].partition_index), gathered = 0;
 
-    for (int32_t i = 0; topic != NULL && i < wanted->partitions_count; i++) {
-        if (!require_leadership(call, topic, wanted->partitions[i].partition_index))
-            return false;
+    for (int32_t i = 0; i < count; i++) {
+        struct delete_records_request_partition found = partitions[i];
+
+        if (other_leader_of(call, topic, found.partition_index) == leader) {
+            partitions[i] = partitions[gathered];
+            partitions[gathered++] = found;
+        }
     }
-    return topic != NULL;
+    return gathered;
+}
+
+/* Appends the results at ret[*count]. Returns false, and ends the call, if a partition has an error. */
+static bool delete_at_leader(struct http_call *call, int32_t leader,
+                             struct delete_records_request_topic *wanted,
+                             struct delete_records_response_partition_result *ret, int32_t *count)
+{
+    const struct delete_records_request request = {
+        .topics = wanted, .topics_count = 1, .timeout_ms = TIMEOUT_MS};
+    struct delete_records_response response;
+
+    if (!change_at_leader(call, leader, API_DELETE_RECORDS, 2, &request, &response))
+        return false;
+    if (response.topics_count != 1 || response.topics[0].partitions_count > wanted->partitions_count) {
+        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the topic");
+        return false;
+    }
+    for (int32_t i = 0; i < response.topics[0].partitions_count; i++) {
+        const struct delete_records_response_partition_result *result = &response.topics[0].partitions[i];
+
+        if (result->error_code != KAFKA_NONE) {
+            http_kafka_problem(call, result->error_code, str_null(),
+                               arena_printf(call->arena, "%d", (int)result->partition_index));
+            return false;
+        }
+        ret[(*count)++] = *result;
+    }
+    return true;
 }
 
 void handle_delete_topic_records(struct http_call *call)
 {
-    struct delete_records_request_topic topic;
-    struct delete_records_request request;
-    struct delete_records_response response;
+    struct delete_records_request_topic all = {
+        .name = call->values[0],
+        .partitions = arena_array(call->arena, PARTITIONS_MAX, sizeof *all.partitions)};
+    struct delete_records_response_partition_result *results =
+        arena_array(call->arena, PARTITIONS_MAX, sizeof *results);
+    struct delete_records_request_topic some = all;
+    const struct metadata_topic *topic;
+    int32_t result_count = 0;
 
-    message_init(&delete_records_request_topic_schema, &topic);
-    topic.name = call->values[0];
-    topic.partitions = arena_array(call->arena, PARTITIONS_MAX, sizeof topic.partitions[0]);
-    if (topic.partitions == NULL) {
+    if (all.partitions == NULL || results == NULL) {
         api_no_memory(call);
         return;
     }
-    if (!read_deletion(call, &topic) || !require_all_leaderships(call, &topic))
+    if (!read_deletion(call, &all) || !api_require(call, ACL_DELETE, ACL_TOPIC, all.name))
         return;
-    message_init(&delete_records_request_schema, &request);
-    request.topics = &topic;
-    request.topics_count = 1;
-    request.timeout_ms = TIMEOUT_MS;
-    if (!local_client_send_or_fail(call, API_DELETE_RECORDS, 2, &request, &response))
+    topic = api_topic(call);
+    if (topic == NULL)
         return;
-    if (response.topics_count == 1)
-        put_starts(call, &response);
-    else
-        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the topic");
+    for (int32_t from = 0; from < all.partitions_count; from += some.partitions_count) {
+        some.partitions = all.partitions + from;
+        some.partitions_count =
+            gather_first_leaders_partitions(call, topic, some.partitions, all.partitions_count - from);
+        if (!delete_at_leader(call, other_leader_of(call, topic, some.partitions[0].partition_index), &some,
+                              results, &result_count))
+            return;
+    }
+    put_starts(call, results, result_count);
 }

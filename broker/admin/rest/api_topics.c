@@ -50,6 +50,8 @@ static void put_topic(struct http_call *call, const struct remote_topic *remote)
     json_put_number(to, "offline_partitions", facts.offline);
     json_put_known(to, "bytes", facts.bytes);
     json_put_known(to, "records_at_most", facts.records_at_most);
+    json_put_known(to, "end_offsets_total",
+                   facts.offline > 0 || facts.records_at_most < 0 ? -1 : facts.end_total);
     json_put_real(to, "records_per_s",
                   remote->logs != NULL ? NAN : series_topic_rate(call->series, &topic->id));
     json_put_known(to, "written_ms", remote_topic_written_ms(api, remote));

@@ -247,6 +247,7 @@ struct topic_facts remote_topic_facts(const struct api_env *api, const struct re
         if (!log->is_remote)
             continue;
         facts.bytes = facts.bytes < 0 || log->bytes < 0 ? -1 : facts.bytes + log->bytes;
+        facts.end_total += log->end;
         if (facts.records_at_most < 0 || log->start < 0 || log->end < 0)
             facts.records_at_most = -1;
         else if (log->end > log->start)

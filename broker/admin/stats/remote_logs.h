@@ -30,7 +30,7 @@ enum remote_details { REMOTE_BYTES = 1, REMOTE_OFFSETS = 2, REMOTE_TIMES = 4, RE
 bool remote_logs_read(const struct api_env *api, struct arena *arena, struct remote_topic *topics,
                       size_t count, unsigned details);
 /* Like topic_facts, with one replica of each remote partition. `bytes` and `records_at_most` are -1 if a
- * leader has not reported its part. */
+ * leader has not reported its part; `end_total` is valid only with `records_at_most`. */
 struct topic_facts remote_topic_facts(const struct api_env *api, const struct remote_topic *remote);
 /* Like topic_written_ms, with the remote partitions. */
 int64_t remote_topic_written_ms(const struct api_env *api, const struct remote_topic *remote);

@@ -86,6 +86,9 @@ def settings_are_planned_and_then_changed():
     status, done = broker.ask("PATCH", "/topics/t/settings", dict(plan, execute=True))
     assert status == 200 and done["settings"] == [setting("retention.ms")], done
     assert (setting("retention.ms")["value"], setting("retention.ms")["default"]) == ("1000", "86400000")
+    planned = broker.ask("PATCH", "/topics/t/settings", {"set": {"retention.ms": "1h30m", "retention.bytes": "1.5GB"}})[1]
+    assert [one["value"] for one in planned["settings"]] == ["5400000", "1500000000"], planned
+    refused(broker.ask("PATCH", "/topics/t/settings", {"set": {"retention.ms": "7GB"}}), 422, "INVALID_CONFIG", "retention.ms")
     status, planned = broker.ask("PATCH", "/topics/t/settings", {"reset": ["retention.ms"]})
     assert (planned["settings"][0]["value"], planned["settings"][0]["source"]) == ("86400000", "broker"), planned
     assert broker.ask("PATCH", "/topics/t/settings", {"reset": ["retention.ms"], "execute": True})[0] == 200
