@@ -184,8 +184,7 @@ static int64_t copy_chunk(struct topic_copy *copy, struct log *log, struct relay
 
     copy->last_epoch = copy->source_epoch;
     record_batch_builder_reset(task->context->builder, &settings);
-    /* The route may be older than the image, in which the filter is invalid or was removed with the source.
-     */
+    /* The route may be older than the image, whose filter may be invalid or gone with the source. */
     if (str_equal_text(extra_config_text(image, EXTRA_TOPIC_COPY_OF, target), copy->source) &&
         !extra_config_is_unusable(image, EXTRA_TOPIC_COPY_FILTER, target))
         status = relay_chunk_walk(chunk, &offset, copy_if_matching, &batch);

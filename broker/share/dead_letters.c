@@ -193,7 +193,8 @@ static const char *advice_on_letter_error(int16_t error)
     case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
         return "the dead letter topic does not exist: create it, or change errors.deadletterqueue.topic.name";
     case KAFKA_POLICY_VIOLATION:
-        return "the name of a dead letter topic must begin with errors.deadletterqueue.topic.name.prefix";
+        return "errors.deadletterqueue.topic.name must be a valid topic name that begins with "
+               "errors.deadletterqueue.topic.name.prefix";
     case KAFKA_INVALID_CONFIG:
         return "the topic does not accept dead letters: set errors.deadletterqueue.group.enable=true on it";
     case KAFKA_INVALID_TOPIC_EXCEPTION:
@@ -308,22 +309,23 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
     return KAFKA_NONE;
 }
 
-/* Creates a missing target if that is allowed. Returns false if the error is not that of a creation under
- * way, in which the topic exists a moment before it accepts dead letters. */
+/* Creates a missing target if that is allowed. Returns true if the error needs no report, because the first
+ * creation is under way. In it the topic exists a moment before it accepts dead letters. */
 static bool await_letter_topic(struct share_partition *share, int16_t error)
 {
     struct shares *shares = shares_of(share);
     struct str name =
         extra_config_text(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
+    bool is_under_way = atomic_load(&shares->is_creating_letter_topic);
 
-    if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
-        letter_topic_is_creatable(shares->settings.options, name))
-        letter_topic_create(shares, name);
-    else if (error != KAFKA_INVALID_CONFIG || !atomic_load(&shares->is_creating_letter_topic))
-        return false;
-    share->letter_error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     share->letter_retry_ms = shares_time_ms(shares) + LETTER_RETRY_MS;
-    return true;
+    if (error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+        !letter_topic_is_creatable(shares->settings.options, name))
+        return error == KAFKA_INVALID_CONFIG && is_under_way;
+    if (is_under_way)
+        return true;
+    letter_topic_create(shares, name);
+    return share->letter_topic_creations++ == 0;
 }
 
 /* Takes only spans whose state is committed, so a leader that has been replaced writes no dead letters. */
@@ -383,6 +385,7 @@ void dead_letters_send(struct share_partition *share)
             note_letter_error(share, error);
         return;
     }
+    share->letter_topic_creations = 0;
     letters = letter_batch_new(share);
     if (letters == NULL)
         return;

@@ -3,7 +3,6 @@
 #include "broker/metadata/extra_configs.h"
 #include "broker/options/options.h"
 #include "broker/share/host.h"
-#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #define CREATION_BYTES_MAX (16u << 20)
@@ -27,12 +26,8 @@ bool letter_topic_is_creatable(const struct broker_options *options, struct str 
 static void end_letter_topic_creation(struct metadata_op *op)
 {
     struct letter_topic_creation *creation = CONTAINER_OF(op, struct letter_topic_creation, op);
-    int16_t error = op->error != KAFKA_NONE ? op->error : creation->topic.error;
-    const char *text = op->error != KAFKA_NONE ? op->error_text : creation->topic.error_text;
 
-    if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)
-        LOG_WARN("coordinator.topic", "topic=%s error=%s reason=\"%s\"", creation->topic.name.at,
-                 kafka_error_name(error), text == NULL ? kafka_error_text(error) : text);
+    metadata_log_failed_creation(op, &creation->topic);
     atomic_store(&creation->shares->is_creating_letter_topic, false);
     arena_free(creation->arena);
 }

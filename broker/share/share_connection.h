@@ -1,5 +1,4 @@
-/* The share sessions that one connection has opened. Thread: the one that submits the connection's requests.
- */
+/* The share sessions that one connection has opened. Thread: the one that submits its requests. */
 #ifndef PENSTOCK_BROKER_SHARE_SHARE_CONNECTION_H
 #define PENSTOCK_BROKER_SHARE_SHARE_CONNECTION_H
 

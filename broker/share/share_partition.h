@@ -70,8 +70,9 @@ struct share_partition {
 
     /* dead letters */
     bool is_sending_letters;
-    bool sends_single_letters; /* a batch of them was too large */
-    int16_t letter_error;      /* of the last attempt */
+    bool sends_single_letters;       /* a batch of them was too large */
+    unsigned letter_topic_creations; /* attempts since the dead letter topic was last found */
+    int16_t letter_error;            /* of the last attempt */
     int64_t letter_retry_ms;
 
     /* a full window whose start offset does not move */

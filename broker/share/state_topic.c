@@ -3,8 +3,6 @@
 #include "broker/options/options.h"
 #include "broker/share/host.h"
 #include "broker/share/state_item.h"
-#include "common/os/logger.h"
-#include "protocol/error_codes.h"
 
 #define CREATION_BYTES_MAX (16u << 20)
 
@@ -20,12 +18,8 @@ struct state_topic_creation { /* it lives in its arena */
 static void state_topic_created(struct metadata_op *op)
 {
     struct state_topic_creation *creation = CONTAINER_OF(op, struct state_topic_creation, op);
-    int16_t error = op->error != KAFKA_NONE ? op->error : creation->topic.error;
-    const char *text = op->error != KAFKA_NONE ? op->error_text : creation->topic.error_text;
 
-    if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)
-        LOG_WARN("coordinator.topic", "topic=%s error=%s reason=\"%s\"", SHARE_STATE_TOPIC,
-                 kafka_error_name(error), text == NULL ? kafka_error_text(error) : text);
+    metadata_log_failed_creation(op, &creation->topic);
     atomic_store(&creation->shares->is_creating_topic, false);
     arena_free(creation->arena);
 }

@@ -8,7 +8,6 @@
 #include "broker/share/state_call.h"
 #include "broker/share/state_topic.h"
 #include "broker/txn/table.h"
-#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include "msg/find_coordinator.h"
@@ -167,12 +166,8 @@ static void on_coordinator_topic_created(struct metadata_op *op)
 {
     const struct coordinator_topic_creation *creation =
         CONTAINER_OF(op, struct coordinator_topic_creation, op);
-    int16_t error = op->error != KAFKA_NONE ? op->error : creation->topic.error;
-    const char *text = op->error != KAFKA_NONE ? op->error_text : creation->topic.error_text;
 
-    if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)
-        LOG_WARN("coordinator.topic", "topic=%.*s error=%s reason=\"%s\"", STR_FORMAT(creation->topic.name),
-                 kafka_error_name(error), text == NULL ? kafka_error_text(error) : text);
+    metadata_log_failed_creation(op, &creation->topic);
     respond_coordinators(creation->call);
 }
 

@@ -97,6 +97,17 @@ def a_missing_target_is_created_if_the_broker_allows_it() -> None:
     assert client.fetch("dlq.made", 0)[0] == UNKNOWN_TOPIC
 
 
+def a_target_that_cannot_be_created_is_reported() -> None:
+    client, option = broker.client(120), "errors.deadletterqueue.auto.create.topics.enable"
+    assert client.create_topic("dlq.col.lides")[0] == 0 and alter(client, BROKER, "", {option: "true"}) == 0
+    queue = Queue(broker, "collides", {TARGET: "dlq.col_lides"})
+    queue.add(1)
+    member = queue.member()
+    assert len(member.take()) == 1 and member.ack((0, 0, REJECT)) == 0
+    wait_for(lambda: "target=dlq.col_lides error=UNKNOWN_TOPIC_OR_PARTITION" in broker.text(), "the log event", 60)
+    assert " coordinator.topic topic=dlq.col_lides " in broker.text() and alter(client, BROKER, "", {option: None}) == 0
+
+
 def dead_letters_fit_a_small_target_and_outlive_their_records() -> None:
     queue = with_dead_letters("small", {COPY: "true"}, (("max.message.bytes", "500"),))
     queue.add(10, batches=2)
@@ -239,7 +250,7 @@ def higher_priority_comes_first() -> None:
 
 broker = RelayBroker("data", [*SETTINGS, "offsets.topic.num.partitions=1"]).start()
 run(rejected_and_exhausted_records_become_dead_letters, records_wait_while_their_target_is_unusable,
-    a_missing_target_is_created_if_the_broker_allows_it, a_clock_that_jumps_moves_only_the_expiry,
+    a_missing_target_is_created_if_the_broker_allows_it, a_target_that_cannot_be_created_is_reported, a_clock_that_jumps_moves_only_the_expiry,
     dead_letters_fit_a_small_target_and_outlive_their_records, a_record_older_than_the_ttl_of_its_topic_still_becomes_a_dead_letter,
     redrive_sends_dead_letters_back_once,
     a_released_record_waits_for_its_back_off, the_filter_selects_by_header,
