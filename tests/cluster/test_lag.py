@@ -42,12 +42,12 @@ def a_reset_moves_all_partitions() -> None:
     assert ours.get("/groups/" + GROUPS[0])["lag_records"] == 9
 
 
-def remote_partitions_are_reported_with_their_leader() -> None:
-    status, problem = ours.ask("DELETE", "/topics/t/records", {"before": {str(PARTITION_OF_LEADER[node]): 5 for node in (1, 2)}})
-    assert status == 503 and "broker 2 leads" in problem["detail"], problem
+def records_are_deleted_and_produced_at_their_leaders() -> None:
+    status, deleted = ours.ask("DELETE", "/topics/t/records", {"before": {str(partition): 2 for partition in range(3)}})
+    assert status == 200 and [one["start"] for one in deleted["partitions"]] == [2] * 3, deleted
     end = ours.get("/topics/t/records")[-1]["end"]
-    assert (end["found"], end["partitions_left_out"]) == (10, 2), end
-    assert "broker 3 leads" in ours.ask("POST", "/topics/t/records", {"partition": PARTITION_OF_LEADER[3]})[1]["detail"]
+    assert (end["found"], end["partitions_left_out"]) == (24, 0), end
+    assert ours.ask("POST", "/topics/t/records", {"partition": PARTITION_OF_LEADER[3]})[1]["offset"] == 10
     assert {ours.ask("POST", "/topics/t/records", {"time_ms": ms})[1]["partition"] for ms in (1, 2, 3)} == {PARTITION_OF_LEADER[1]}
 
 
@@ -55,9 +55,9 @@ def an_unresponsive_leader_prevents_a_partial_reset() -> None:
     cluster.brokers[2].process.send_signal(signal.SIGSTOP)
     status, problem = reset(to="earliest")
     assert status == 503 and "t %d: " % PARTITION_OF_LEADER[2] in problem["detail"], problem
-    assert reset(to="earliest", topics={"t": [PARTITION_OF_LEADER[1], PARTITION_OF_LEADER[3]]})[1]["again"] == 14
+    assert reset(to="earliest", topics={"t": [PARTITION_OF_LEADER[1], PARTITION_OF_LEADER[3]]})[1]["again"] == 10
     lags = {one["partition"]: one["lag"] for one in ours.get("/groups/%s/offsets" % GROUPS[0])["partitions"]}
-    assert lags == {PARTITION_OF_LEADER[1]: 6, PARTITION_OF_LEADER[2]: None, PARTITION_OF_LEADER[3]: 3}, lags
+    assert lags == {PARTITION_OF_LEADER[1]: 6, PARTITION_OF_LEADER[2]: None, PARTITION_OF_LEADER[3]: 4}, lags
 
 
 if __name__ == "__main__":
@@ -66,5 +66,5 @@ if __name__ == "__main__":
         ours.start()
         cluster.add(2).start()
         cluster.add_apache(3)
-        run(lag_includes_the_partitions_of_other_brokers, a_reset_moves_all_partitions, remote_partitions_are_reported_with_their_leader,
+        run(lag_includes_the_partitions_of_other_brokers, a_reset_moves_all_partitions, records_are_deleted_and_produced_at_their_leaders,
             an_unresponsive_leader_prevents_a_partial_reset)
