@@ -402,7 +402,7 @@ static void read_planned_status(const struct planned_task *planned, struct relay
     snprintf(ret->topic, sizeof ret->topic, "%s", planned->topic);
 }
 
-static void add_relay_status(struct relay_status *sum, const struct relay_status *part)
+void relay_status_add(struct relay_status *sum, const struct relay_status *part)
 {
     sum->partitions++;
     sum->waiting = sum->waiting < 0 || part->waiting < 0 ? -1 : sum->waiting + part->waiting;
@@ -440,7 +440,7 @@ struct relay_status *relay_statuses(struct relay *relay, const struct uuid *topi
     qsort(all, count, sizeof *all, compare_relay_statuses);
     for (unsigned i = 0; i < count; i++) {
         if (i > 0 && compare_relay_statuses(&all[*ret_count - 1], &all[i]) == 0)
-            add_relay_status(&all[*ret_count - 1], &all[i]);
+            relay_status_add(&all[*ret_count - 1], &all[i]);
         else
             all[(*ret_count)++] = all[i];
     }

@@ -38,6 +38,8 @@ struct relay_status *relay_statuses(struct relay *relay, const struct uuid *topi
  * thread that may block. */
 bool relay_delivery_status(struct relay *relay, const struct uuid *topic_id, int32_t partition,
                            struct relay_status *ret);
+/* Adds the state of one partition to a sum. */
+void relay_status_add(struct relay_status *sum, const struct relay_status *part);
 /* Returns the time from when records were due until their target had them. Any thread. */
 const struct durations *relay_lateness(const struct relay *relay);
 

@@ -37,6 +37,8 @@ message ListOffsetsResponse response 2 0-11 flexible 6+ {
             LatenessMs int64 6+ tag 1004 default -1 ignorable # the largest in this leader's last batch; -1: there was none
             OverdueMs int64 6+ tag 1005 ignorable # since the first waiting record was due; 0: none is due
             DeliveryProblem string 6+ tag 1006 ignorable # why records are not delivered
+            NextDueMs int64 6+ tag 1007 default -1 ignorable # when the first waiting record is due; -1: none, or unknown
+            Delivered int64 6+ tag 1008 default -1 ignorable # since this broker began to lead; -1: it reports no state
         }
     }
 }

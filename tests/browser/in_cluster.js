@@ -109,7 +109,7 @@ test('topics: the list, and the tabs of a topic that is on other brokers', () =>
     await sees(row(page, 'retention.ms'), '604800000 7 days');
     await look(page, 'topic-settings');
     await visit(page, 'topics/jobs.later/partitions');
-    await figures(page, /Waiting\s*\d+\s*Next due\s*in 2 hours/);
+    await figures(page, /Waiting\s*12\s*Next due\s*in 2 hours/);
     await look(page, 'topic-waiting');
   }));
 

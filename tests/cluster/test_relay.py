@@ -8,13 +8,14 @@ import subprocess
 import sys
 
 from nodes import HERE
+from http_api import HttpBroker
 from load_relay import DERIVED, EXPIRING, TARGET, WAITING, Load, alter_topic, first_offset, records_of
 from messages import ask
 from penstock import BUILD, Client, run
-from permissions import SETTINGS
+from permissions import CALLER, SETTINGS, creation
 from relaying import BROKER, GROUP, HOUR, TOPIC, Sent, alter, at, batch_of, cancel, now_ms, own_settings, values
 from testbed import SETTINGS as BROKER_SETTINGS
-from testbed import BROKERS, Testbed, sanitizer_reports
+from testbed import BROKERS, Daemon, Testbed, sanitizer_reports
 
 sys.path.append(os.path.join(os.path.dirname(HERE), "integration/relay"))
 from test_derived_topics import check_added_partitions  # noqa: E402
@@ -215,6 +216,50 @@ def any_broker_leads_the_groups_command_to_all_waiting_partitions() -> None:
     check_figures((daemon.port for daemon in bed.daemons.values()), lambda partition, records: send("shown.later", records, partition))
 
 
+class Api(HttpBroker):
+    """The JSON API of a broker of the testbed."""
+
+    def __init__(self, daemon: Daemon) -> None:
+        self.text = daemon.text
+
+
+def await_figures(node_id: int, **wanted: object) -> dict:
+    """A text stands for every text that contains it."""
+    def matches() -> dict:
+        found = Api(bed.daemons[node_id]).get("/topics/summed-later")["delivery"]
+        assert found and all(value in (found[key] or "") if isinstance(value, str) else found[key] == value for key, value in wanted.items()), found
+        return found
+    return bed.wait(matches, "broker %d to show %s" % (node_id, wanted))
+
+
+def the_json_api_of_any_broker_sums_all_waiting_partitions() -> None:
+    """Broker 1 leads no partition, and broker 2 leads two."""
+    place("summed", [[2]], {})
+    place("summed-later", [[2], [3], [2]], {"penstock.deliver.to": "summed"})
+    due = now_ms() + 1000 * HOUR
+    for partition, (first_due, hours_late) in enumerate(((due + 1, 1), (due, 5), (due + 2, 3))):
+        send("summed-later", [at(b"waits", first_due)] * (1 << partition) + [at(b"late", now_ms() - hours_late * HOUR)], partition)
+    whole = {"partitions": 3, "waiting": 7, "delivered": 3, "next_due_ms": due, "problem": None}
+    for node_id in BROKERS:
+        assert await_figures(node_id, **whole)["lateness_ms"] // HOUR == 5
+        assert Api(bed.daemons[node_id]).get("/topics/summed")["delivery"] is None
+    unknown = {"partitions": 2, "waiting": None, "delivered": 2, "next_due_ms": None, "lateness_ms": None}
+    bed.links[1, 3].drop()
+    await_figures(1, **unknown, problem="broker 3 does not respond")
+    await_figures(2, **whole)
+    bed.links[1, 3].mend()
+    await_figures(1, **whole)
+    stop(3)
+    await_figures(1, **unknown, problem="partition 1 has no leader")
+    assert bed.daemons[2].client(120).delete_topic("summed") == 0
+    assert "partition 1 has no leader" in await_figures(1, problem="target topic does not exist")["problem"]
+    bed.start(3)
+    await_figures(1, partitions=3, waiting=7, problem="target topic does not exist")
+    bed.wait_until_in_sync()
+    bed.routes.ask(1, "CreateAcls", 3, {"creations": [creation("ALL Topic summed-later", CALLER)]})
+    bed.wait(lambda: Api(bed.daemons[1]).ask("GET", "/topics/summed-later")[0] == 403, "the refusal of all other callers")
+
+
 def alter_at_controller(settings: dict[str, str | None]) -> None:
     controller = Client(bed.cluster.ports[0], 60)
     assert alter(controller, BROKER, "", settings)[0] == 0
@@ -331,13 +376,14 @@ def our_settings_work_with_controllers() -> None:
 
 
 if __name__ == "__main__":
-    BROKER_SETTINGS.extend([*SETTINGS[:2], "log.retention.check.interval.ms=200"])
+    BROKER_SETTINGS.extend([*SETTINGS[:2], "log.retention.check.interval.ms=200", "penstock.http.listener=http://127.0.0.1:0"])
     scenarios = (a_new_leader_does_not_repeat_the_batch_that_the_old_one_has_sent, the_late_request_of_an_old_leader_is_a_duplicate,
                  a_late_request_does_not_reach_a_new_topic_with_the_name_of_its_target,
                  a_batch_whose_response_is_lost_is_not_repeated_to_the_next_leader_of_the_target, a_derived_topic_skips_what_a_remote_source_has_deleted,
                  a_broker_does_not_forward_partitions_that_would_repeat_copies, elections_under_load_lose_and_repeat_nothing,
                  records_after_an_unclean_election_are_copied, records_wait_while_the_target_has_no_leader,
                  each_leader_hides_expired_records_and_each_follower_has_them, any_broker_leads_the_groups_command_to_all_waiting_partitions,
+                 the_json_api_of_any_broker_sums_all_waiting_partitions,
                  invalid_settings_from_a_controller_hold_the_records, dead_letters_wait_while_the_name_of_their_topic_is_invalid,
                  a_cycle_from_a_controller_holds_the_records, our_settings_work_with_controllers)
     bed = Testbed(1, 120)

@@ -368,11 +368,11 @@ function Relaying({ of: { delivery, copy, partitions } }) {
         <div><dt>Waiting</dt><dd>${count(delivery.waiting)}</dd></div>
         <div><dt>Next due</dt><dd>${delivery.next_due_ms == null ? NONE : due > 0 ? `in ${span(due)}` : ago(delivery.next_due_ms)}</dd></div>
         <div><dt>Lateness</dt><dd>${span(delivery.lateness_ms)}</dd></div>
-        <div><dt>Delivered</dt><dd>${count(delivery.delivered)}</dd></div>`}
+        <div><dt>Delivered</dt><dd>${count(delivery.delivered)}${alone === false && delivery.partitions < partitions && html` <span class="dim">in ${count(delivery.partitions)} of ${plural(partitions, 'partition')}</span>`}</dd></div>`}
       ${copy && html`
         <div><dt>Behind the source</dt><dd>${count(copy.lag)}</dd></div>
         <div><dt>Copied</dt><dd>${count(copy.copied)}</dd></div>`}
-      ${alone === false && (copy || delivery.partitions < partitions) && html`<div><dt>Counted on</dt><dd class="dim">${plural((delivery ?? copy).partitions, 'partition')} that broker ${node_id} leads</dd></div>`}
+      ${alone === false && copy && html`<div><dt>Copies counted on</dt><dd class="dim">${plural(copy.partitions, 'partition')} that broker ${node_id} leads</dd></div>`}
     </dl>`;
 }
 

@@ -1,5 +1,6 @@
 #include "broker/admin/rest/topic_relay.h"
 
+#include "broker/admin/stats/delivery_state.h"
 #include "broker/relay/relay.h"
 #include "common/text/json_writer.h"
 
@@ -27,8 +28,12 @@ void topic_relay_put(const struct api_env *env, const struct metadata_topic *top
 {
     unsigned count;
     struct relay_status *statuses = relay_statuses(env->relay, &topic->id, &count);
+    struct delivery_state state;
 
-    put_relay_status(to, "delivery", count > 0 && !statuses[0].is_copy ? &statuses[0] : NULL);
+    if (env->peers != NULL)
+        put_relay_status(to, "delivery", delivery_state_read(env, topic, &state) ? &state.sum : NULL);
+    else
+        put_relay_status(to, "delivery", count > 0 && !statuses[0].is_copy ? &statuses[0] : NULL);
     put_relay_status(to, "copy", count > 0 && statuses[count - 1].is_copy ? &statuses[count - 1] : NULL);
     free(statuses);
 }

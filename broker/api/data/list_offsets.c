@@ -173,6 +173,8 @@ static void fill_delivery_state(const struct call *call, const struct partition 
     if (!relay_delivery_status(call->env->relay, &partition->topic_id, partition->index, &status))
         return;
     ret->waiting = status.waiting;
+    ret->delivered = status.moved;
+    ret->next_due_ms = status.next_due_ms == INT64_MAX ? -1 : status.next_due_ms;
     ret->lateness_ms = status.lateness_ms;
     ret->overdue_ms = status.next_due_ms < now_ms ? now_ms - status.next_due_ms : 0;
     if (status.problem != NULL)
