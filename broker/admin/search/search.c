@@ -21,7 +21,7 @@
 /* Decoding can make a piece slow, or its results large. It then ends early, and the limits are checked. */
 #define PIECE_US           500000
 #define PIECE_RESULT_BYTES (8u << 20)
-#define RECORDS_PER_CLOCK  256u
+#define RECORDS_PER_CLOCK  64u
 #define LOGIN_CHECK_US     1000000
 /* A newest-first search holds up to `limit` records in memory, so only a few large ones may run at once. */
 #define LARGE_BYTES        (8u << 20)
@@ -280,14 +280,19 @@ static bool is_in_search_range(const struct search *search, const struct record 
 /* Called after each record. */
 static bool is_piece_due_to_end(struct search *search)
 {
+    int64_t now_us;
+
     if (search->call->response_body.length >= PIECE_RESULT_BYTES)
         return true;
     if (++search->piece_records % RECORDS_PER_CLOCK != 0)
         return false;
-    if (search->piece_records ==
-        RECORDS_PER_CLOCK) /* not earlier, so that unpacking a batch does not count */
-        search->piece_until_us = search_time_us(search) + PIECE_US;
-    return search_time_us(search) >= search->piece_until_us;
+    now_us = search_time_us(search);
+    /* not earlier, so that unpacking a batch does not count */
+    if (search->piece_records == RECORDS_PER_CLOCK)
+        search->piece_until_us = now_us + PIECE_US;
+    if (now_us >= search->yield_at_us)
+        search->yield_at_us = search_turn_yield(search->call->admin->api->clock, now_us);
+    return now_us >= search->piece_until_us;
 }
 
 static void note_unread(struct search *search, struct search_source *source)

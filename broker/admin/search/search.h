@@ -57,6 +57,7 @@ struct search {
     int64_t progress_us;
     int64_t login_checked_us;
     uint64_t piece_records; /* tested in the piece that is being read */
+    int64_t yield_at_us;
     int64_t piece_until_us;
     bool throttled; /* by the user's quota */
     bool deleted;   /* the topic was deleted */

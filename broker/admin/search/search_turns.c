@@ -1,15 +1,16 @@
 #include "broker/admin/search/search_turns.h"
 
-#include "common/os/clock.h"
-
 #include <pthread.h>
 #include <sched.h>
 #include <stdbool.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define WAIT_US_MAX   999999
-#define TIME_SLICE_NS 100000000 /* the longest that Linux allows */
+#define WAIT_US_MAX       999999
+#define YIELD_EVERY_US    40
+#define SLOW_YIELD_US     1000      /* a longer yield means that something else keeps the CPU busy */
+#define SLOW_YIELD_FACTOR 10        /* such yields take at most a tenth of a search's time */
+#define TIME_SLICE_NS     100000000 /* the longest that Linux allows */
 
 /* The first version of the kernel's struct sched_attr, which Debian 12's C library does not declare. */
 struct scheduling {
@@ -56,6 +57,17 @@ int64_t search_turn_begin(void)
         pthread_cond_wait(&turn_ended, &lock);
     pthread_mutex_unlock(&lock);
     return clock_monotonic_us(&real_clock);
+}
+
+/* Linux does not let an event loop preempt if that has just had its share of the CPU. The loop would then
+ * wait for the next timer tick. */
+int64_t search_turn_yield(const struct clock *clock, int64_t now_us)
+{
+    int64_t waited_us;
+
+    sched_yield();
+    waited_us = clock_monotonic_us(clock) - now_us;
+    return now_us + waited_us + (waited_us < SLOW_YIELD_US ? YIELD_EVERY_US : SLOW_YIELD_FACTOR * waited_us);
 }
 
 void search_turn_end(int64_t began_us, uint64_t read_bytes)
