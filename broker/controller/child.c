@@ -18,12 +18,14 @@
 static void choose_child_variables(char *ret[VARIABLES_MAX])
 {
     static const char *const inherited[] = {"PATH=", "LD_LIBRARY_PATH=", "TZ="};
-    static char locale[] = "LC_ALL=C.UTF-8";     /* Java decodes file names with it */
-    static char arenas[] = "MALLOC_ARENA_MAX=1"; /* otherwise each thread keeps freed memory */
+    static char locale[] = "LC_ALL=C.UTF-8";               /* Java decodes file names with it */
+    static char arenas[] = "MALLOC_ARENA_MAX=1";           /* otherwise each thread keeps freed memory */
+    static char blocks[] = "MALLOC_MMAP_THRESHOLD_=30000"; /* frees the compiler's chunks of 32 KB at once */
     unsigned count = 0;
 
     ret[count++] = locale;
     ret[count++] = arenas;
+    ret[count++] = blocks;
     for (char **variable = environ; *variable != NULL; variable++) {
         for (size_t i = 0; i < sizeof inherited / sizeof inherited[0] && count < VARIABLES_MAX - 1; i++) {
             if (strncmp(*variable, inherited[i], strlen(inherited[i])) == 0)

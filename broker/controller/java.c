@@ -178,15 +178,17 @@ static void add_java_argument(struct java_command *command, const char *text)
 static bool begin_java_command(const struct java *java, struct java_command *command)
 {
     static const char *const trimmed[] = {
-        "-Xms16m",
-        "-Xmn6m",
+        "-Xms10m",
+        "-Xmn1536k",
         "-Xmx1g",
         "-XX:+UseSerialGC",
         "-XX:MinHeapFreeRatio=20",
         "-XX:MaxHeapFreeRatio=40",
         "-XX:TieredStopAtLevel=1",
+        "-XX:CompileThresholdScaling=10",
         "-XX:+ExitOnOutOfMemoryError",
         "-XX:-UsePerfData",
+        "-XX:StringTableSize=8192",
         "-XX:+DisplayVMOutputToStderr",
     };
 
