@@ -115,6 +115,7 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t start, c
 #define MIXED_STEPS        8u
 #define MIXED_FOLDED_BYTES (MIXED_STEPS * MIXED_STEP_BYTES)
 #define MIXED_BLOCK_BYTES  (MIXED_FOLDED_BYTES + 3 * LANE_BYTES)
+#define MIXED_AHEAD_BYTES  (2 * MIXED_BLOCK_BYTES)
 
 struct fold_factors {
     uint64_t first; /* for the half that comes first in the message */
@@ -240,6 +241,15 @@ MIXED_CPU static inline uint64_t crc_of_32_bytes(uint64_t crc, const uint8_t *at
                          words[3]);
 }
 
+/* The CPU's own prefetcher does not follow a block's four short streams. A prefetch beyond the input is
+ * harmless. */
+MIXED_CPU static inline void prefetch_step(uintptr_t address)
+{
+#pragma GCC unroll 4
+    for (unsigned line = 0; line < MIXED_BLOCK_BYTES / MIXED_STEPS; line += 64)
+        __builtin_prefetch((const void *)(address + line));
+}
+
 MIXED_CPU static uint32_t crc32c_avx2(uint32_t start, const void *bytes, size_t length)
 {
     const uint8_t *at = bytes;
@@ -257,6 +267,7 @@ MIXED_CPU static uint32_t crc32c_avx2(uint32_t start, const void *bytes, size_t 
 
 #pragma GCC unroll 8
         for (unsigned i = 0; i < MIXED_STEPS; i++) {
+            prefetch_step((uintptr_t)at + MIXED_AHEAD_BYTES + i * (MIXED_BLOCK_BYTES / MIXED_STEPS));
             fold_step(folded, i == 0 ? &fold_past_lanes : &fold_1024, at + i * MIXED_STEP_BYTES,
                       i == 0 ? crc : 0);
             a = crc_of_32_bytes(a, lanes + 32 * i);
