@@ -2,7 +2,7 @@
 
 Besides the checks of load_share.py, no record may be delivered
 - that fails the filter, or had expired when the fetch began;
-- within its back-off, unless the leader epoch has changed;
+- within its back-off, unless the leader epoch has changed or a member has got an error, after which the leader may load the state again;
 - before the earlier records of its key can be finished, or after a later one was delivered.
 A lookup must name exactly the acknowledged records of its key. Apache Kafka has none of this, so the load is off with --apache."""
 import contextlib
@@ -25,6 +25,7 @@ from testbed import Testbed
 KEYS = [b"key-%d" % number for number in range(12)]
 BACKOFF_MS = 100, 200, 200  # after each delivery but the last
 NEVER_MS = 10 ** 12
+TOPIC = 2  # the resource type
 
 
 class Written(NamedTuple):
@@ -87,8 +88,8 @@ class Load(load_share.Load):
         # The rules come first, so a broker that knows the topic applies them.
         self.set_rules({"penstock.share.filter": "tag:a|b", "penstock.share.expiry.enable": "true", "penstock.share.order": "key",
                         "penstock.share.retry.backoff.ms": ",".join(map(str, BACKOFF_MS)), "share.delivery.count.limit": str(self.delivery_limit)})
-        bed.wait(lambda: bed.routes.create_topic(self.topic, self.partition_count, 3, {"segment.ms": "60000", "penstock.index": "key"}) or True,
-                 "the topic " + self.topic)
+        bed.wait(lambda: bed.routes.create_topic(self.topic, self.partition_count, 3, {"segment.ms": "60000"}) or True, "the topic " + self.topic)
+        load_share.configure(bed, 1, TOPIC, self.topic, {"penstock.index": "key"})
         self.writers = [KeyWriter(self, partition) for partition in range(self.partition_count)]
         return [*self.writers, *self.start_members()]
 
@@ -113,7 +114,7 @@ class Load(load_share.Load):
         for one in self.history[place]:
             waited_ms = (attempt.received - one.received) * 1000
             if (one.kind == RELEASE and one.confirmed < math.inf and one.count < attempt.count and one.leader_epoch is not None and
-                    one.leader_epoch == attempt.leader_epoch and waited_ms < BACKOFF_MS[one.count - 1]):
+                    one.leader_epoch == attempt.leader_epoch and waited_ms < BACKOFF_MS[one.count - 1] and self.last_error < one.began):
                 raise Fault(AT % place + " was delivered in its back-off, %d ms after delivery %d" % (waited_ms, one.count))
 
     def is_wanted(self, place: Place) -> bool:

@@ -21,6 +21,7 @@ from testbed import BROKERS, Testbed
 
 Place = tuple[int, int]  # offset and partition
 AT = "offset %d of partition %d"
+NOT_LEADER = 6
 
 
 def ask_share_coordinator(routes: Routes, api: str, group: str, partition: Partition, **fields: Any) -> dict[str, Any]:
@@ -109,6 +110,8 @@ class ShareWorker(Worker):
         load, began = self.load, time.monotonic()
         taken = member.fetch(most=self.random.choice((5, 200)), strict=self.random.random() < 0.5, wait_ms=100)
         received = time.monotonic()
+        if set(member.errors.values()) - {NOT_LEADER}:  # a session has the partitions of the other leaders too
+            load.last_error = received
         assert member.error == 0, "error %d for the session" % member.error
         self.problem = "no records, errors %s" % member.errors
         for partition in {one.partition for one in taken}:
@@ -124,6 +127,8 @@ class ShareWorker(Worker):
                 for attempt in attempts.values():
                     attempt.confirmed = time.monotonic()
                 self.successes += 1
+            else:
+                load.last_error = time.monotonic()
 
 
 class Load:
@@ -134,6 +139,7 @@ class Load:
         self.partitions: list[Partition] = []
         self.history: dict[Place, list[Attempt]] = defaultdict(list)
         self.dead_letters: dict[Place, int] = {}  # their delivery counts
+        self.last_error = -math.inf  # when a member last got an error for a partition
         self.last = ShareWorker(self, self.group + "-last")
         bed.cluster.features[:] = ["share.version=1", *(one for one in bed.cluster.features if not one.startswith("share."))]
 
