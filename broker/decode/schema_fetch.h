@@ -9,7 +9,7 @@
 #include "common/auth/tls_store.h"
 #include "common/list.h"
 
-#define SCHEMA_TIMEOUT_MS     5000 /* the default and the maximum of schema.registry.timeout.ms */
+#define SCHEMA_TIMEOUT_MS     5000 /* the default of schema.registry.timeout.ms */
 #define SCHEMA_TIMEOUT_MS_MAX 3600000
 #define SCHEMA_REFERENCES_MAX 100u
 #define SCHEMA_BYTES_MAX      (8u << 20) /* of a parsed schema, and of the texts that it is parsed from */

@@ -5,6 +5,7 @@
 #include "broker/request/env.h"
 #include "broker/security/authorizer.h"
 #include "common/text/json_writer.h"
+#include "common/text/units.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
@@ -333,4 +334,23 @@ void api_respond(struct http_call *call)
 void api_no_memory(struct http_call *call)
 {
     http_problem(call, 500, NULL, NULL, "out of memory");
+}
+
+bool api_convert_units(struct http_call *call, struct str setting, struct str *value)
+{
+    const char *name, *text;
+    char *number;
+
+    if (str_is_null(*value))
+        return true;
+    name = arena_str_dup(call->arena, setting);
+    text = arena_str_dup(call->arena, *value);
+    number = arena_alloc(call->arena, UNITS_TEXT_BYTES);
+    if (name == NULL || text == NULL || number == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    if (strlen(text) == value->length && units_convert_setting(name, text, number) == number)
+        *value = str_of(number);
+    return true;
 }

@@ -106,6 +106,10 @@ void api_list_open(struct http_call *call, const struct api_list *list);
 /* Closes the object and sends the response. */
 void api_list_end(struct http_call *call);
 
+/* Turns a setting's "7d" or "10GB" into a number. Other values stay as they are, for the broker to check.
+ * Returns false, and ends the call, if out of memory. */
+bool api_convert_units(struct http_call *call, struct str setting, struct str *value);
+
 /* Sends the response with status 200, which ends the call. */
 void api_respond(struct http_call *call);
 void api_no_memory(struct http_call *call);

@@ -5,6 +5,7 @@
 #include "broker/http/context.h"
 #include "broker/metadata/metadata.h"
 #include "broker/peers/peer_calls.h"
+#include "broker/request/call_access.h"
 #include "broker/request/env.h"
 #include "broker/security/audit.h"
 #include "protocol/api.h"
@@ -44,7 +45,7 @@ enum pst_status other_broker_send(struct http_call *call, int32_t broker_id, int
                             .response = ret_response};
     struct silent_broker *silent;
 
-    if (call->admin->api->peers == NULL)
+    if (call->admin->api->peers == NULL || acls_may_be_stale(call->admin->api))
         return PST_OFFLINE;
     for (silent = call->silent_brokers; silent != NULL; silent = silent->next) {
         if (silent->id == broker_id)

@@ -9,7 +9,8 @@
 #include "common/status.h"
 
 /* Sends a request to another broker, and checks no permission. The response's data is in the call's arena.
- * Fails as a struct peer_call does. A broker that has timed out is not tried again during the same call. */
+ * Fails as a struct peer_call does, and with PST_OFFLINE while acls_may_be_stale. A broker that has timed out
+ * is not tried again during the same call. */
 MUST_CHECK enum pst_status other_broker_send(struct http_call *call, int32_t broker_id, int timeout_ms,
                                              int16_t api_key, int16_t version, const void *request,
                                              void *ret_response);

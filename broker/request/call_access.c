@@ -1,6 +1,7 @@
 #include "broker/request/call_access.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/quorum_state.h"
 #include "broker/partition/registry.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
@@ -140,4 +141,9 @@ int32_t call_sort_topics(const struct call *call, enum acl_operation operation, 
         count--;
     }
     return allowed;
+}
+
+bool acls_may_be_stale(const struct api_env *api)
+{
+    return api->authorizer != NULL && quorum_state_of(api->metadata).silence_us / 1000 > STALE_ACLS_MS;
 }

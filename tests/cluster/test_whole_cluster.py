@@ -205,6 +205,17 @@ def looking_at_groups_adds_no_errors() -> None:
     assert count_errors() == before
 
 
+def a_broker_whose_acls_may_be_outdated_does_not_act_at_other_brokers() -> None:
+    create("guarded", [2])
+    first, record = brokers()[0], {"partition": 0, "value": {"text": "v"}}
+    eventually(lambda: "offset" in first.ask("POST", "/topics/guarded/records", record)[1], 120)
+    cluster.controllers[0].signal(signal.SIGSTOP)
+    eventually(lambda: "ACLs may be outdated" in first.ask("POST", "/topics/guarded/records", record)[1].get("detail", ""), 60)
+    assert first.get("/topics/guarded/records")[-1]["end"]["partitions_left_out"] == 1 and not first.get("/groups")["complete"]
+    cluster.controllers[0].signal(signal.SIGCONT)
+    eventually(lambda: all("offset" in broker.ask("POST", "/topics/guarded/records", record)[1] for broker in brokers()), 120)
+
+
 def what_a_silent_broker_has_is_unknown_and_not_zero() -> None:
     silent = coordinator("g2")
     other = next(broker for broker in brokers() if broker is not silent)
@@ -230,4 +241,5 @@ if __name__ == "__main__":
             every_broker_shows_all_groups, the_callers_permissions_hold_on_every_broker, any_broker_changes_a_group_and_logs_the_user,
             a_group_that_reads_a_hidden_topic_is_refused_by_every_broker, looking_at_groups_adds_no_errors,
             any_broker_produces_and_deletes_records_for_those_who_may, every_broker_finds_records_by_key,
-            what_a_silent_broker_has_is_unknown_and_not_zero, followers_have_the_index_when_they_become_leaders)
+            a_broker_whose_acls_may_be_outdated_does_not_act_at_other_brokers, what_a_silent_broker_has_is_unknown_and_not_zero,
+            followers_have_the_index_when_they_become_leaders)

@@ -7,6 +7,8 @@
 #include "broker/http/local_client.h"
 #include "broker/http/other_brokers.h"
 #include "broker/metadata/image/image.h"
+#include "broker/replication/internal_producer.h"
+#include "broker/request/call_access.h"
 #include "broker/request/env.h"
 #include "broker/security/audit.h"
 #include "common/murmur2.h"
@@ -19,7 +21,9 @@
 #include "msg/produce.h"
 
 #define TIMEOUT_MS      30000
-#define FORWARD_MS      (TIMEOUT_MS + 5000)
+/* A forwarded request shares its connection with the broker's own writes, and must not outlast theirs. */
+#define LEADER_WAIT_MS  INTERNAL_PRODUCE_TIMEOUT_MS
+#define FORWARD_MS      (LEADER_WAIT_MS + 5000)
 #define BATCH_BYTES_MAX (8u << 20) /* more than a request body can hold */
 #define HEADERS_MAX     1000
 #define PARTITIONS_MAX  10000
@@ -141,6 +145,13 @@ static bool change_at_leader(struct http_call *call, int32_t leader, int16_t api
 {
     if (leader < 0)
         return local_client_send_or_fail(call, api_key, version, request, ret_response);
+    if (acls_may_be_stale(call->admin->api)) {
+        http_problem(call, 503, NULL, NULL,
+                     "this broker cannot reach a controller, so its ACLs may be outdated; ask broker %d, "
+                     "which leads the partition",
+                     (int)leader);
+        return false;
+    }
     audit_change(call->principal, "http.forwarded", "request=%s topic=\"%.*s\" broker=%d",
                  api_find(api_key)->name, STR_FORMAT(call->values[0]), (int)leader);
     if (other_broker_send(call, leader, FORWARD_MS, api_key, version, request, ret_response) == PST_OK)
@@ -237,7 +248,7 @@ static void send_batch(struct http_call *call, int32_t leader, int32_t partition
     topic.partition_data_count = 1;
     message_init(&produce_request_schema, &request);
     request.acks = -1;
-    request.timeout_ms = TIMEOUT_MS;
+    request.timeout_ms = leader < 0 ? TIMEOUT_MS : LEADER_WAIT_MS;
     request.topic_data = &topic;
     request.topic_data_count = 1;
     if (leader >= 0)
@@ -350,7 +361,7 @@ static bool delete_at_leader(struct http_call *call, int32_t leader,
                              struct delete_records_response_partition_result *ret, int32_t *count)
 {
     const struct delete_records_request request = {
-        .topics = wanted, .topics_count = 1, .timeout_ms = TIMEOUT_MS};
+        .topics = wanted, .topics_count = 1, .timeout_ms = leader < 0 ? TIMEOUT_MS : LEADER_WAIT_MS};
     struct delete_records_response response;
 
     if (!change_at_leader(call, leader, API_DELETE_RECORDS, 2, &request, &response))

@@ -10,7 +10,6 @@
 #include "broker/partition/topic_config.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"
-#include "common/text/units.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -253,21 +252,6 @@ static void read_reset_member(struct json_reader *reader, struct wanted_changes 
     }
 }
 
-/* Turns "7d" and "10GB" into numbers. Other values stay as they are, for the broker to check. */
-static bool convert_change_units(struct http_call *call, change *one)
-{
-    const char *name = arena_str_dup(call->arena, one->name), *value = arena_str_dup(call->arena, one->value);
-    char *number = arena_alloc(call->arena, UNITS_TEXT_BYTES);
-
-    if (name == NULL || value == NULL || number == NULL) {
-        api_no_memory(call);
-        return false;
-    }
-    if (strlen(value) == one->value.length && units_convert_setting(name, value, number) == number)
-        one->value = str_of(number);
-    return true;
-}
-
 static bool read_wanted_changes(struct http_call *call, struct wanted_changes *ret)
 {
     struct json_reader reader = api_body(call);
@@ -289,7 +273,8 @@ static bool read_wanted_changes(struct http_call *call, struct wanted_changes *r
     if (!api_body_end(call, &reader))
         return false;
     for (int32_t i = 0; i < ret->count; i++) {
-        if (ret->at[i].config_operation == OP_SET && !convert_change_units(call, &ret->at[i]))
+        if (ret->at[i].config_operation == OP_SET &&
+            !api_convert_units(call, ret->at[i].name, &ret->at[i].value))
             return false;
     }
     return true;

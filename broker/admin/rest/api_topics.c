@@ -273,6 +273,10 @@ static bool read_topic_to_make(struct http_call *call, struct create_topics_requ
         json_fail(&reader, "\"name\" is required");
     if (!api_body_end(call, &reader))
         return false;
+    for (int32_t i = 0; i < ret->configs_count; i++) {
+        if (!api_convert_units(call, ret->configs[i].name, &ret->configs[i].value))
+            return false;
+    }
     /* the broker rejects 0 */
     ret->num_partitions = partitions < -1 || partitions > INT32_MAX ? 0 : (int32_t)partitions;
     ret->replication_factor = replicas < -1 || replicas > INT16_MAX ? 0 : (int16_t)replicas;

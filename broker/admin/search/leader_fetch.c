@@ -2,6 +2,7 @@
 
 #include "broker/metadata/metadata.h"
 #include "broker/peers/peer_calls.h"
+#include "broker/request/call_access.h"
 #include "broker/request/env.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -85,7 +86,7 @@ enum pst_status leader_fetch(const struct api_env *api, struct leader_fetch *fet
     request.topics = &topic;
     request.topics_count = 1;
     call.broker_id = find_other_leader(api, fetch, &topic.topic_id);
-    if (call.broker_id < 0)
+    if (call.broker_id < 0 || acls_may_be_stale(api))
         return PST_OFFLINE;
     arena = arena_new(FETCH_ARENA_BYTES);
     if (arena == NULL)

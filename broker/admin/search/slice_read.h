@@ -1,6 +1,7 @@
 /* Reads a scan's part of a segment file without disturbing producers and consumers. It leaves the page cache
- * as it was, and asks the kernel for little at a time: a kernel that does not preempt its own code would make
- * an event loop wait for a large copy, or for a large readahead.
+ * as it was, except for the one slice that it has prefetched when a scan stops. It asks the kernel for little
+ * at a time: a kernel that does not preempt its own code would make an event loop wait for a large copy, or
+ * for a large readahead.
  *
  * Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_SLICE_READ_H

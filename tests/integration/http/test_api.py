@@ -13,7 +13,7 @@ def topics_are_created_described_and_deleted():
     broker = HttpBroker("topics").start()
     assert broker.get("/topics") == {"total": 0, "next": None, "hidden_internal": 0, "topics": []}
     status, made = broker.ask("POST", "/topics", {"name": "orders", "partitions": 3,
-                                                  "settings": {"retention.ms": "1000000", "cleanup.policy": "compact"}})
+                                                  "settings": {"retention.ms": "1000s", "cleanup.policy": "compact"}})
     assert status == 201, made
     assert (made["name"], made["partitions"], made["cleanup"], made["retention_ms"]) == ("orders", 3, "compact", 1000000)
     assert broker.ask("POST", "/topics", {"name": "plain"})[1]["partitions"] == 1
