@@ -295,7 +295,7 @@ PARTS = {"cost": measure_cost, "failover": measure_failover, "saturated": measur
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser, ROOT, passes=3)
-    parser.add_argument("--records", type=int, default=300000, help="1 KB records per pass")
+    parser.add_argument("--records", type=int, default=600000, help="1 KB records per pass; more would exceed the reserve of warm memory")
     parser.add_argument("part", choices=PARTS)
     options = parser.parse_args()
     penstock.BUILD = options.build = os.path.abspath(options.build)
