@@ -76,6 +76,12 @@ void workers_submit(struct workers *workers, struct worker_job *job)
     workers->backlog++;
 }
 
+unsigned workers_thread_count(struct workers *workers)
+{
+    (void)workers;
+    return 1;
+}
+
 unsigned workers_backlog(const struct workers *workers)
 {
     return workers->backlog;

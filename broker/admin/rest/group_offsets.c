@@ -200,7 +200,7 @@ static bool add_member_partitions(struct http_call *call, const struct metadata_
                                   const struct group_name *groups, int32_t count, struct group_lag *lags)
 {
     struct member_snapshot snapshot = {.image = image, .arena = call->arena, .lags = lags};
-    struct str ids[GROUPS_AT_A_TIME];
+    struct str ids[GROUPS_AT_A_TIME] = {0};
 
     for (int32_t i = 0; i < count; i++)
         ids[i] = groups[i].id;
