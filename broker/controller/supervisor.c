@@ -30,6 +30,8 @@
 #define STEADY_US      60000000 /* a controller that has run this long is restarted without the backoff */
 #define ARCHIVE_US     20000000 /* the controller has loaded its classes this long after it has a log */
 #define STOP_US        20000000 /* after the broker's minute, this fits into a service manager's 90 s */
+#define PORT_WAIT_US   5000000
+#define PORT_PAUSE_US  20000
 
 /* Owned by the thread while that runs, except for stop_fd. */
 struct supervisor {
@@ -208,6 +210,23 @@ void supervisor_warn(const struct broker_options *options, struct buf *messages)
         java_free(java);
 }
 
+/* The controller of a killed daemon may still have the port, although its directory is free: the kernel
+ * releases a process's locks before its sockets. Returns the socket, or -1 with errno. */
+static int listen_when_free(const struct listener_address *address)
+{
+    int64_t until_us = clock_monotonic_us(&real_clock) + PORT_WAIT_US;
+    int fd = survey_listen(address);
+
+    if (fd >= 0 || errno != EADDRINUSE)
+        return fd;
+    LOG_INFO("controller.waits", "reason=\"another process has the controller's port %u\"", address->port);
+    do {
+        usleep(PORT_PAUSE_US);
+        fd = survey_listen(address);
+    } while (fd < 0 && errno == EADDRINUSE && clock_monotonic_us(&real_clock) < until_us);
+    return fd;
+}
+
 static enum pst_status reserve_controller_port(struct supervisor *supervisor, struct buf *messages)
 {
     struct controller_listeners listeners = {0};
@@ -216,7 +235,7 @@ static enum pst_status reserve_controller_port(struct supervisor *supervisor, st
 
     if (status != PST_OK)
         return status;
-    supervisor->listen_fd = survey_listen(first);
+    supervisor->listen_fd = listen_when_free(first);
     if (supervisor->listen_fd >= 0)
         return PST_OK;
     buf_printf(messages, "error: listeners: cannot listen on %s://%s:%u: %s\n", first->name, first->host,

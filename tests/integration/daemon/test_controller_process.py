@@ -211,6 +211,16 @@ def the_controller_inherits_nothing_and_dies_with_the_daemon() -> None:
     wait_for(lambda: not is_running(pid), "the controller to die", SECONDS)
 
 
+def a_start_waits_for_the_port_of_a_dying_controller() -> None:
+    """The kernel releases a killed process's locks before its sockets."""
+    ports = reserve_ports(1)
+    with socket.create_server(("127.0.0.1", ports[1])):
+        node = Node(1, ports).launch()
+        node.logs(r" controller\.waits .*port")
+    node.pid()
+    node.kill()
+
+
 def settings_reach_the_controller_in_a_private_file() -> None:
     ports = reserve_ports(1)
     jaas = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="sécret😀" user_node="a\\\\b";'
@@ -286,6 +296,7 @@ install_fake_java(HOME, JAVA)
 try:
     run(a_quorum_is_founded_once_and_only_with_all_nodes, nodes_that_disagree_or_have_partitions_found_nothing, the_identity_ends_with_the_log,
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
-        settings_reach_the_controller_in_a_private_file, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
+        a_start_waits_for_the_port_of_a_dying_controller, settings_reach_the_controller_in_a_private_file,
+        mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
 finally:
     kill_all()
