@@ -86,6 +86,14 @@ uint8_t *window_address(const struct log *log, int64_t position, int64_t size_by
     return mapped_at(window, position);
 }
 
+bool window_has_blocks_to(const struct log *log, int64_t position)
+{
+    const struct window *window = log->window;
+
+    return window != NULL && window->kind == WINDOW_ALLOCATED && window->segment == log_active(log) &&
+           position <= atomic_load_explicit(&window->ready_to, memory_order_acquire);
+}
+
 /* ---- on a worker ---- */
 
 /* The start of the page in which the log ends. */

@@ -20,6 +20,8 @@ struct window;
  * Access it only through common/os/mapped_copy.h. The page after the range is mapped too, for
  * mapped_file_reaches. */
 uint8_t *window_address(const struct log *log, int64_t position, int64_t size_bytes);
+/* Returns whether the active segment is allocated up to this position, by a window that is not mapped. */
+bool window_has_blocks_to(const struct log *log, int64_t position);
 /* Returns once no worker is trimming the active segment. A write must call this first, under append_lock.
  * A thread that may block also calls it before it takes that lock. */
 void window_await_trim(struct log *log);

@@ -2,15 +2,18 @@
 
 #include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
+#include "common/bug.h"
 #include "common/os/mapped_copy.h"
 
 #include <stdalign.h>
+#include <string.h>
 #include <sys/stat.h>
 
 /* The logs are spread over several counters, so that event loops rarely share a cache line. */
-#define COUNTER_COUNT   64u
+#define COUNTER_COUNT    64u
 
-#define FULL_DISK_BYTES (2 * HUGE_PAGE_BYTES)
+#define FULL_DISK_BYTES  (2 * HUGE_PAGE_BYTES)
+#define PADDED_BYTES_MIN (2 * WRITE_PADDING_STEP_BYTES)
 
 static struct {
     alignas(64) _Atomic uint64_t bytes[WRITE_METHOD_COUNT];
@@ -42,20 +45,39 @@ static enum pst_status copy_parts(const struct log *log, uint8_t *at, const stru
     return mapped_file_reaches(at) ? PST_OK : PST_IO;
 }
 
-static enum pst_status write_parts(struct log *log, struct iovec *parts, unsigned count)
+/* The page cache cuts a write into aligned folios, which get smaller towards an odd end, and each folio has
+ * a cost. So a large write continues to a round position, over blocks that read as zeros anyway. */
+static size_t padding_bytes(const struct log *log, int64_t size_bytes)
 {
-    const struct segment *segment = log_active(log);
+    int64_t end = log_active(log)->size_bytes + size_bytes;
+    int64_t padding = -end & (WRITE_PADDING_STEP_BYTES - 1);
 
-    window_await_trim(log);
-    return file_write_parts(log->env.files, segment->fd, parts, (int)count, segment->size_bytes);
+    return size_bytes >= PADDED_BYTES_MIN && window_has_blocks_to(log, end + padding) ? (size_t)padding : 0;
 }
 
-enum pst_status write_to_active(struct log *log, struct iovec *parts, unsigned count, int64_t size_bytes)
+static enum pst_status write_parts(struct log *log, const struct iovec *parts, unsigned count,
+                                   int64_t size_bytes)
+{
+    static uint8_t zeros[WRITE_PADDING_STEP_BYTES]; /* not const, so that it takes no room in the program */
+    const struct segment *segment = log_active(log);
+    struct iovec padded[WRITE_PARTS_MAX + 1];
+    size_t padding = padding_bytes(log, size_bytes);
+
+    BUG_ON(count > WRITE_PARTS_MAX);
+    memcpy(padded, parts, count * sizeof *parts);
+    if (padding > 0)
+        padded[count++] = (struct iovec){zeros, padding};
+    window_await_trim(log);
+    return file_write_parts(log->env.files, segment->fd, padded, (int)count, segment->size_bytes);
+}
+
+enum pst_status write_to_active(struct log *log, const struct iovec *parts, unsigned count,
+                                int64_t size_bytes)
 {
     uint8_t *at = window_address(log, log_active(log)->size_bytes, size_bytes);
     enum write_method method = at != NULL ? WRITE_MMAP : WRITE_PWRITEV;
-    enum pst_status status =
-        at != NULL ? copy_parts(log, at, parts, count, size_bytes) : write_parts(log, parts, count);
+    enum pst_status status = at != NULL ? copy_parts(log, at, parts, count, size_bytes)
+                                        : write_parts(log, parts, count, size_bytes);
 
     atomic_store_explicit(&log->mapped, at != NULL, memory_order_relaxed);
     if (status == PST_OK)

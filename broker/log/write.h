@@ -10,12 +10,14 @@
 
 struct log;
 
-#define WRITE_PARTS_MAX 16u
+#define WRITE_PARTS_MAX          16u
+#define WRITE_PADDING_STEP_BYTES (INT64_C(128) << 10) /* a large write may end with zeros up to a multiple   \
+                                                       */
 
 /* Stores the parts consecutively at the end of the active segment, where the next append overwrites them
- * unless they are published. A fault in the mapping returns PST_IO, or PST_NOSPACE on a full disk. May
- * modify `parts`. The caller holds append_lock. */
-MUST_CHECK enum pst_status write_to_active(struct log *log, struct iovec *parts, unsigned count,
+ * unless they are published. A fault in the mapping returns PST_IO, or PST_NOSPACE on a full disk.
+ * `count` is at most WRITE_PARTS_MAX. The caller holds append_lock. */
+MUST_CHECK enum pst_status write_to_active(struct log *log, const struct iovec *parts, unsigned count,
                                            int64_t size_bytes);
 
 enum write_method { WRITE_MMAP, WRITE_PWRITEV, WRITE_METHOD_COUNT };

@@ -415,7 +415,7 @@ static void the_exceptions_are_written_unless_the_mode_is_mmap(void **state)
     }
 }
 
-static void a_busy_written_log_is_allocated_ahead_and_never_padded(void **state)
+static void a_busy_written_log_is_allocated_ahead(void **state)
 {
     uint64_t written_before = write_total_bytes(WRITE_PWRITEV);
     struct log_fixture fixture;
@@ -433,6 +433,57 @@ static void a_busy_written_log_is_allocated_ahead_and_never_padded(void **state)
     pass_time(&fixture, 5000);
     assert_int_equal(bytes_ahead(&fixture), 0);
     expect_all_records(&fixture);
+    log_fixture_free(&fixture);
+}
+
+static off_t last_write_end;
+
+static ssize_t noting_pwritev(int fd, const struct iovec *parts, int count, off_t offset)
+{
+    ssize_t written = pwritev(fd, parts, count, offset);
+
+    last_write_end = offset + written;
+    return written;
+}
+
+/* Returns how far the write of one batch went beyond that batch. */
+static int64_t padding_of(struct log_fixture *fixture, const struct batch_spec *spec)
+{
+    append_paced(fixture, spec, 1, 1);
+    return last_write_end - log_active(fixture->log)->size_bytes;
+}
+
+static void only_large_writes_into_allocated_blocks_are_padded(void **state)
+{
+    static const struct batch_spec huge = {.count = 5, .value_bytes = 60000, .timestamp_ms = FIXTURE_NOW_MS};
+    struct file_ops files = failing_files;
+    struct log_fixture fixture;
+    char copy[sizeof fixture.path];
+    int64_t end;
+
+    (void)state;
+    init_mapped(&fixture);
+    files.pwritev = noting_pwritev;
+    fixture.env.files = &files;
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(padding_of(&fixture, &huge), 0);
+    append_paced(&fixture, &huge, 40, 1);
+    assert_int_equal(padding_of(&fixture, &large), 0);
+    for (int i = 0; i < 30; i++) {
+        assert_in_range(padding_of(&fixture, &huge), 0, WRITE_PADDING_STEP_BYTES - 1);
+        assert_int_equal(last_write_end % WRITE_PADDING_STEP_BYTES, 0);
+    }
+    expect_all_records(&fixture);
+
+    end = log_offsets(fixture.log).end;
+    assert_true(snprintf(copy, sizeof copy, "%s/killed-0", fixture.root) < (int)sizeof copy);
+    log_fixture_crash_copy(&fixture, copy);
+    pass_time(&fixture, 5000);
+    assert_int_equal(bytes_ahead(&fixture), 0);
+    log_fixture_close(&fixture);
+    memcpy(fixture.path, copy, sizeof copy);
+    log_fixture_open(&fixture, false, 0);
+    assert_int_equal(log_fixture_read_all(&fixture), end);
     log_fixture_free(&fixture);
 }
 
@@ -621,7 +672,8 @@ int main(void)
         cmocka_unit_test(a_quiet_log_releases_its_window_and_is_trimmed),
         cmocka_unit_test(an_append_during_a_trim_is_not_lost),
         cmocka_unit_test(the_exceptions_are_written_unless_the_mode_is_mmap),
-        cmocka_unit_test(a_busy_written_log_is_allocated_ahead_and_never_padded),
+        cmocka_unit_test(a_busy_written_log_is_allocated_ahead),
+        cmocka_unit_test(only_large_writes_into_allocated_blocks_are_padded),
         cmocka_unit_test(a_refused_window_is_tried_again_later),
         cmocka_unit_test(a_kernel_that_cannot_populate_still_maps),
         cmocka_unit_test(windows_stay_within_the_budget),
