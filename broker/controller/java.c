@@ -174,15 +174,16 @@ static void add_java_argument(struct java_command *command, const char *text)
 }
 
 /* The heap starts small and grows with the metadata. The optimizing compiler would cost more memory and CPU
- * time than it saves a controller. */
+ * time than it saves a controller. The high compile threshold leaves the start-up code uncompiled, which
+ * saves about 3 MB; in exchange, heartbeats and fetches are interpreted for the first minutes. */
 static bool begin_java_command(const struct java *java, struct java_command *command)
 {
     static const char *const trimmed[] = {
-        "-Xms10m",
+        "-Xms8m",
         "-Xmn1536k",
         "-Xmx1g",
         "-XX:+UseSerialGC",
-        "-XX:MinHeapFreeRatio=20",
+        "-XX:MinHeapFreeRatio=10",
         "-XX:MaxHeapFreeRatio=40",
         "-XX:TieredStopAtLevel=1",
         "-XX:CompileThresholdScaling=10",
@@ -190,6 +191,7 @@ static bool begin_java_command(const struct java *java, struct java_command *com
         "-XX:-UsePerfData",
         "-XX:StringTableSize=8192",
         "-XX:+DisplayVMOutputToStderr",
+        "-Djava.locale.providers=SPI", /* does not load the data of all languages */
     };
 
     *command = (struct java_command){.arena = arena_new(ARENA_BYTES)};
