@@ -13,6 +13,9 @@ SPARE_BYTES = 1 << 30  # of warm memory, for the client and for whatever else ru
 RDKAFKA_SOURCE = "/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c"
 # rdkafka_performance lingers for a second, which would distort every throughput figure; 5 ms is the library's default.
 RDKAFKA_SETTINGS = ["-X", "linger.ms=5", "-X", "log_level=2", "-X", "broker.address.family=v4"]
+# The JVM optimizes a method after thousands of calls. Large batches make so few requests that Kafka's cost looks flat long before that.
+JIT_RECORDS_FACTOR = 4  # a load in small batches comes first, with this many times the records of a pass
+SMALL_BATCHES = ["-X", "batch.size=16384"]
 
 
 class Unavailable(Exception):

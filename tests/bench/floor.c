@@ -5,11 +5,14 @@
  *   floor consume BYTES REQUESTS FILE   responds to each request with BYTES of the file, using sendfile
  *   floor relay BYTES REQUESTS FILE     like produce at 1,000 requests per second, and also sends the bytes
  *                                       to a second connection, which then requests the next ones
+ *   floor replicate BYTES REQUESTS FILE like produce, and two followers fetch the bytes and write them to
+ *                                       FILE.1 and FILE.2; the files stay, so that the caller can sync them
  *
- * Prints the server's CPU time in seconds. The clients are child processes, which run on the CPU that
- * CLIENT_CPU names. */
+ * Prints the CPU time of the server and its followers in seconds. The clients are child processes, which run
+ * on the CPU that CLIENT_CPU names. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -19,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -32,9 +36,12 @@ enum {
     FILE_BYTES_MAX = 1 << 29,
     PIPELINE = 4, /* a producer's in-flight requests */
     RATE = 1000,
+    FOLLOWERS = 2,
 };
 
 static char buffer[BUFFER_BYTES];
+static pid_t last_client;
+static int follower_file;
 
 static void check(int ok, const char *what)
 {
@@ -115,6 +122,15 @@ static void produce_at_rate(int fd, size_t length, long requests)
     }
 }
 
+static void follow(int fd, size_t length, long requests)
+{
+    for (long i = 0; i < requests; i++) {
+        deliver(fd, FETCH_BYTES);
+        receive(fd, length);
+        check(pwrite(follower_file, buffer, length, i * (off_t)length) == (ssize_t)length, "pwrite");
+    }
+}
+
 static int start_client(int listener, void (*run)(int fd, size_t length, long requests), size_t length,
                         long requests)
 {
@@ -124,7 +140,8 @@ static int start_client(int listener, void (*run)(int fd, size_t length, long re
     int on = 1;
     int fd;
 
-    if (fork() != 0) {
+    last_client = fork();
+    if (last_client != 0) {
         fd = accept(listener, NULL, NULL);
         check(fd >= 0, "accept");
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -176,6 +193,16 @@ static void serve_produce(int poller, int fd, int file, size_t length, long requ
     }
 }
 
+static void deliver_file(int fd, int file, off_t position, size_t length)
+{
+    while (length > 0) {
+        ssize_t sent = sendfile(fd, file, &position, length);
+
+        check(sent > 0, "sendfile");
+        length -= (size_t)sent;
+    }
+}
+
 static void serve_consume(int poller, int fd, int file, size_t length, long requests)
 {
     off_t size = lseek(file, 0, SEEK_END);
@@ -183,18 +210,12 @@ static void serve_consume(int poller, int fd, int file, size_t length, long requ
 
     watch(poller, fd);
     for (long i = 0; i < requests; i++) {
-        size_t left = length;
-
         wait_for(poller);
         receive(fd, FETCH_BYTES);
         if (position + (off_t)length > size)
             position = 0;
-        while (left > 0) {
-            ssize_t sent = sendfile(fd, file, &position, left);
-
-            check(sent > 0, "sendfile");
-            left -= (size_t)sent;
-        }
+        deliver_file(fd, file, position, length);
+        position += (off_t)length;
     }
 }
 
@@ -217,6 +238,45 @@ static void serve_relay(int poller, int from, int to, int file, size_t length, l
     }
 }
 
+/* Returns the CPU seconds of the followers. Allocated blocks make the writes cheaper. */
+static double serve_replicate(int listener, int producer, int file, const char *path, size_t length,
+                              long requests)
+{
+    off_t size = requests * (off_t)length;
+    int followers[FOLLOWERS];
+    pid_t pids[FOLLOWERS];
+    double seconds = 0;
+
+    check(fallocate(file, 0, 0, size) == 0, "fallocate");
+    for (int k = 0; k < FOLLOWERS; k++) {
+        char name[PATH_MAX];
+
+        snprintf(name, sizeof name, "%s.%d", path, k + 1);
+        follower_file = open(name, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+        check(follower_file >= 0 && fallocate(follower_file, 0, 0, size) == 0, name);
+        followers[k] = start_client(listener, follow, length, requests);
+        pids[k] = last_client;
+    }
+    for (off_t position = 0; position < size; position += (off_t)length) {
+        receive(producer, length);
+        check(pwrite(file, buffer, length, position) == (ssize_t)length, "pwrite");
+        for (int k = 0; k < FOLLOWERS; k++) {
+            receive(followers[k], FETCH_BYTES);
+            deliver_file(followers[k], file, position, length);
+        }
+        deliver(producer, ACK_BYTES);
+    }
+    for (int k = 0; k < FOLLOWERS; k++) {
+        struct rusage used;
+        int status;
+
+        check(wait4(pids[k], &status, 0, &used) == pids[k] && status == 0, "a follower");
+        seconds += (double)(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
+                   (double)(used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1e6;
+    }
+    return seconds;
+}
+
 static void fill(int file)
 {
     for (off_t at = 0; at < FILE_BYTES_MAX; at += BUFFER_BYTES / 2)
@@ -230,6 +290,7 @@ int main(int argc, char **argv)
     int poller = epoll_create1(0);
     struct timespec before;
     struct timespec after;
+    double followers_s = 0;
     size_t length;
     long requests;
     int file;
@@ -237,7 +298,7 @@ int main(int argc, char **argv)
 
     if (argc != 5 || (length = strtoul(argv[2], NULL, 10)) == 0 || length > BUFFER_BYTES ||
         (requests = strtol(argv[3], NULL, 10)) <= 0) {
-        fprintf(stderr, "usage: floor produce|consume|relay BYTES REQUESTS FILE\n");
+        fprintf(stderr, "usage: floor produce|consume|relay|replicate BYTES REQUESTS FILE\n");
         return 2;
     }
     file = open(argv[4], O_RDWR | O_CREAT | O_TRUNC, 0600);
@@ -254,15 +315,21 @@ int main(int argc, char **argv)
         fd = start_client(listener, consume, length, requests);
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &before);
         serve_consume(poller, fd, file, length, requests);
+    } else if (strcmp(argv[1], "replicate") == 0) {
+        fd = start_client(listener, produce, length, requests);
+        clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &before);
+        followers_s = serve_replicate(listener, fd, file, argv[4], length, requests);
     } else {
         fd = start_client(listener, produce_at_rate, length, requests);
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &before);
         serve_relay(poller, fd, start_client(listener, consume, length, requests), file, length, requests);
     }
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &after);
-    printf("%.6f\n", (double)(after.tv_sec - before.tv_sec) + (double)(after.tv_nsec - before.tv_nsec) / 1e9);
+    printf("%.6f\n", followers_s + (double)(after.tv_sec - before.tv_sec) +
+                         (double)(after.tv_nsec - before.tv_nsec) / 1e9);
     while (wait(NULL) > 0)
         continue;
-    unlink(argv[4]);
+    if (strcmp(argv[1], "replicate") != 0)
+        unlink(argv[4]);
     return 0;
 }

@@ -23,7 +23,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from brokers import HERE, ROOT, RDKAFKA_SETTINGS, Conditions, build, level_ground
+from brokers import HERE, JIT_RECORDS_FACTOR, ROOT, RDKAFKA_SETTINGS, SMALL_BATCHES, Conditions, build, level_ground
 from method import APPEND_WRITE, MODES_TOLERANCE, Failed, Meter, Series, add_arguments
 from tables import record, spread, table
 
@@ -83,9 +83,9 @@ class Three:
         return found["errorCode"] == 0 and all(len(partition["isrNodes"]) == 3 for partition in found["partitions"])
 
 
-def produce(three: Three, rdkafka: str, topic: str, count: int) -> None:
+def produce(three: Three, rdkafka: str, topic: str, count: int, *settings: str) -> None:
     out = three.run(rdkafka, "-b", three.cluster.bootstrap(), "-t", topic, "-q", "-c", str(count), "-P", "-s", str(RECORD_BYTES), "-a", "-1",
-                    *RDKAFKA_SETTINGS)
+                    *RDKAFKA_SETTINGS, *settings)
     found = re.search(r"(\d+) delivered \(offset -?\d+, 0 failed\)", out)
     if not found or int(found[1]) < count:
         raise Failed("not all records went through: " + out.strip()[-300:])
@@ -219,7 +219,9 @@ def measure(part: str, options: argparse.Namespace, conditions: Conditions, rdka
         clusters.append(Three(name, conditions, os.path.join(options.build, "penstock")))
         clusters[-1].start()
     loads = {BULK: lambda three: bulk_load(three, rdkafka, count), STEADY: lambda three: steady_load(three, count // 200)}
-    if not options.no_kafka:  # a fast steady load first, so that the JIT compiler sees enough small requests
+    if not options.no_kafka:
+        for _ in range(JIT_RECORDS_FACTOR):
+            series.attempt("kafka, small batches", produce, clusters[-1], rdkafka, clusters[-1].create(3), count, *SMALL_BATCHES)
         series.attempt("kafka, a fast steady load", steady_load, clusters[-1], count // 20, 3000)
         series.warm_up({name: functools.partial(load, clusters[-1]) for name, load in loads.items()})
     if part == FAILURES:

@@ -7,7 +7,7 @@
 All brokers run all the time, with the same certificate, and take turns in each workload."""
 import argparse, base64, functools, hashlib, hmac, os, re, ssl, struct, subprocess, sys
 
-from brokers import HERE, RDKAFKA_SETTINGS, ROOT, Clock, Conditions, Kafka, Penstock, Unavailable, build, level_ground
+from brokers import HERE, JIT_RECORDS_FACTOR, RDKAFKA_SETTINGS, ROOT, SMALL_BATCHES, Clock, Conditions, Kafka, Penstock, Unavailable, build, level_ground
 import install, kafka
 from loads import create, delete
 from method import APPEND_WRITE, MODES_TOLERANCE, Failed, Meter, Series, add_arguments
@@ -89,9 +89,9 @@ def topic_of(listener):
     return "bench-" + listener
 
 
-def transfer(conditions, load, broker, kind, listener, count):
+def transfer(conditions, load, broker, kind, listener, count, settings=()):
     out = run(conditions, [load.rdkafka, "-b", "127.0.0.1:%d" % broker.ports[listener], "-t", topic_of(listener), "-p", "0", "-q",
-                           "-c", str(count), *RECORDS[kind], *RDKAFKA_SETTINGS,
+                           "-c", str(count), *RECORDS[kind], *RDKAFKA_SETTINGS, *settings,
                            "-X", "security.protocol=" + listener, "-X", "ssl.ca.location=" + load.authority])
     found = re.search(r"% (\d+) messages \(\d+ bytes\) consumed" if kind == "consume" else r"(\d+) delivered \(offset -?\d+, 0 failed\)", out)
     if not found or int(found[1]) < count:
@@ -156,6 +156,14 @@ def transfer_load(conditions, load, broker, name, count):
     return rows
 
 
+def send_small_batches(conditions, load, broker, count):
+    for listener, _ in TRANSFERS.values():
+        create(broker, topic_of(listener), 1)
+        transfer(conditions, load, broker, "produce", listener, count, SMALL_BATCHES)
+        transfer(conditions, load, broker, "consume", listener, count, ["-X", "fetch.message.max.bytes=16384"])
+    delete_topics([broker])
+
+
 def connect_load(load, broker, name, count):
     """Returns the CPU milliseconds per connection.  The load writes nothing to disk."""
     context = ssl.create_default_context(cafile=load.authority)
@@ -203,6 +211,8 @@ def measure(options, conditions, brokers):
         return functools.partial(connect_load, load, broker, name, options.connections)
 
     if not options.no_kafka:
+        for _ in range(JIT_RECORDS_FACTOR):
+            series.attempt("kafka, small batches", send_small_batches, conditions, load, brokers[-1], options.records)
         series.warm_up({name: load_of(brokers[-1], name) for name in measured}, lambda: delete_topics(brokers[-1:]))
     text = ""
     for _ in series.turns():

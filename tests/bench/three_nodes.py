@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures three combined nodes (broker and controller), compared with three combined Apache Kafka nodes.
 
-  tests/bench/three_nodes.py cost         start, memory and CPU time; about three minutes
+  tests/bench/three_nodes.py cost         start, memory and CPU time; about eight minutes
   tests/bench/three_nodes.py failover     kill -9 and SIGSTOP of each kind of node; about three minutes
   tests/bench/three_nodes.py saturated    counts false failovers of Penstock under saturating load, for 30 minutes (--minutes)
 
@@ -38,7 +38,9 @@ from routes import Routes
 RECORD_BYTES = 1024
 SETTINGS = ["default.replication.factor=3", "min.insync.replicas=2", DELETE_SOON]
 FIRST_START, RESTART = "first start to the first acknowledgement, s", "start of all three after kill -9, s"
-IDLE, LOADED, BULK = "resident memory of a node after its start, MB", "the same after the load, MB", "produce 1 KB, CPU-s/GB of all three"
+IDLE, LOADED = "resident memory of a node after its start, MB", "the same after the load, MB"
+LARGE, SMALL = "batches of 1 MB, CPU-s/GB of all three", "batches of 16 KB, CPU-s/GB of all three"
+BATCH_BYTES = {LARGE: 1000000, SMALL: 16384}  # the defaults of librdkafka and of Java's producer
 DEATHS = {"%s of %s, s" % (name, "the active controller's node" if active else "another node"): (death, active)
           for active in (False, True) for name, death in (("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP))}
 FAILOVER_TARGET_SECONDS = 4
@@ -159,22 +161,37 @@ def starts(three: Ours) -> dict:
     return {FIRST_START: {"total": first}, RESTART: {"total": again}, IDLE: {"total": resident_mb(three)}}
 
 
-def bulk_load(three: Ours, conditions: Conditions, rdkafka: str, count: int) -> dict:
+def bulk_load(three: Ours, conditions: Conditions, rdkafka: str, row: str, count: int) -> dict:
     topic = create(three, [1, 2, 3])
     write(three.routes, topic, b"x")
     wait_until_whole(three, topic)
     level_ground(3 * count * RECORD_BYTES)
     meter = Meter(*(types.SimpleNamespace(process=types.SimpleNamespace(pid=pid)) for pid in three.pids()))
     out = subprocess.run([rdkafka, "-b", three.cluster.bootstrap(), "-t", topic, "-q", "-c", str(count), "-P", "-s", str(RECORD_BYTES), "-a", "-1",
-                          *RDKAFKA_SETTINGS], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=90, text=True,
-                         preexec_fn=conditions.on_client_cpu, check=False).stdout
+                          *RDKAFKA_SETTINGS, "-X", "batch.size=%d" % BATCH_BYTES[row]], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                         stderr=subprocess.STDOUT, timeout=90, text=True, preexec_fn=conditions.on_client_cpu, check=False).stdout
     if not re.search(r"\b%d delivered \(offset -?\d+, 0 failed\)" % count, out):
         raise Failed("not all records went through: " + out.strip()[-300:])
-    rows = {BULK: meter.stop(1e9 / (count * RECORD_BYTES)), LOADED: {"total": resident_mb(three)}}
+    rows = {row: meter.stop(1e9 / (count * RECORD_BYTES)), LOADED: {"total": resident_mb(three)}}
     three.routes.ask_any("DeleteTopics", 4, {"timeoutMs": 5000, "topicNames": [topic]})
     # or the next load would pay for the deletion
     nodes.eventually(lambda: not glob.glob(os.path.join(conditions.folder, "**", topic + "-*"), recursive=True), 90, "the deletion")
     return rows
+
+
+def bare_load(floor: str, folder: str, count: int) -> dict:
+    """Measures only the system calls that replicate the large batches, and the writeback."""
+    path, batches = os.path.join(folder, "floor.data"), count * RECORD_BYTES // BATCH_BYTES[LARGE]
+    scale = 1e9 / (batches * BATCH_BYTES[LARGE])
+    level_ground(3 * count * RECORD_BYTES)
+    meter = Meter()
+    try:
+        process = scale * float(subprocess.check_output([floor, "replicate", str(BATCH_BYTES[LARGE]), str(batches), path], timeout=90))
+        writeback = meter.stop(scale)["writeback"]
+    finally:
+        for name in glob.glob(path + "*"):
+            os.remove(name)
+    return {LARGE: {"process": process, "writeback": writeback, "total": process + writeback}}
 
 
 def measure_cost(clusters: list[Ours], series: Series, options: argparse.Namespace, conditions: Conditions) -> str:
@@ -183,17 +200,24 @@ def measure_cost(clusters: list[Ours], series: Series, options: argparse.Namespa
         sys.exit(why_not)
     for three in clusters:
         series.measure(three.name, "starts", functools.partial(starts, three))
-    load = functools.partial(bulk_load, conditions=conditions, rdkafka=rdkafka, count=options.records)
+    floor, counts = build.floor(conditions.folder), {LARGE: options.records, SMALL: options.records // 3}
+
+    def load(three: Ours, row: str) -> dict:
+        return bulk_load(three, conditions, rdkafka, row, counts[row])
     if not options.no_kafka:
-        series.warm_up({BULK: lambda: {BULK: load(clusters[-1])[BULK]}})
+        series.warm_up({row: lambda row=row: {row: load(clusters[-1], row)[row]} for row in counts})
     for _ in series.turns():
-        for three in series.in_order(clusters):
-            series.measure(three.name, BULK, functools.partial(load, three))
+        for row in (SMALL, LARGE):  # the second one's memory is reported
+            for three in series.in_order(clusters):
+                series.measure(three.name, row, functools.partial(load, three, row))
+        series.measure("bare", LARGE, functools.partial(bare_load, floor, conditions.folder, options.records))
     rows = [["", "Penstock", "Kafka", "ratio", "target"]]
-    for row, target in ((FIRST_START, 1), (RESTART, 1), (IDLE, 0.5), (LOADED, 0.5), (BULK, 0.2)):
-        cells = [series.cost(row, name) if row == BULK else spread(series.values(row, name, "total")) for name in ("auto", "kafka")]
+    for row, target in ((FIRST_START, 1), (RESTART, 1), (IDLE, 0.5), (LOADED, 0.5), (SMALL, 0.2), (LARGE, 0.2)):
+        cells = [series.cost(row, name) if row in counts else spread(series.values(row, name, "total")) for name in ("auto", "kafka")]
         rows.append([row, *cells, *series.judged(row, "kafka", "total", target)])
-    return "%s\n\n%s A pass has %s records. Each start was measured once." % (table(rows), series.describe(conditions), format(options.records, ","))
+    rows.append(["the same with bare system calls", series.cost(LARGE, "bare"), "", spread(series.ratios(LARGE, "bare", "kafka", "total"), 2), ""])
+    return "%s\n\n%s A pass has %s records in large batches, and a third of that in small ones. Each start was measured once." % (
+        table(rows), series.describe(conditions), format(options.records, ","))
 
 
 def acknowledges(port: int, topic: str) -> bool:
