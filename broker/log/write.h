@@ -11,8 +11,8 @@
 struct log;
 
 #define WRITE_PARTS_MAX          16u
-#define WRITE_PADDING_STEP_BYTES (INT64_C(128) << 10) /* a large write may end with zeros up to a multiple   \
-                                                       */
+/* A large write may end with zeros up to a multiple of this. */
+#define WRITE_PADDING_STEP_BYTES (INT64_C(128) << 10)
 
 /* Stores the parts consecutively at the end of the active segment, where the next append overwrites them
  * unless they are published. A fault in the mapping returns PST_IO, or PST_NOSPACE on a full disk.
