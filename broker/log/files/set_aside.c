@@ -1,12 +1,21 @@
 #include "broker/log/files/set_aside.h"
 
+#include "broker/log/files/listing.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/files/partition_metadata.h"
+#include "broker/log/files/trash.h"
+#include "common/bytes.h"
+#include "common/os/logger.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
+
+/* ---- renaming ---- */
 
 static int move_entry(const struct file_ops *files, const char *from, const char *to, const char *name)
 {
@@ -48,4 +57,181 @@ int set_aside_rename(const struct file_ops *files, const char *from, const char 
     if (result != 0 || (move_entry(files, from, to, PARTITION_METADATA_FILE) != 0 && errno != ENOENT))
         return -1;
     return files->rmdir(from);
+}
+
+/* ---- names ---- */
+
+#define NAME_PREFIX   ".aside-"
+#define NAME_SUFFIX   "-stray"
+#define TIME_FORMAT   "%Y%m%dT%H%M%SZ"
+#define RANDOM_DIGITS 8
+
+static const char *const kind_names[SET_ASIDE_KIND_COUNT] = {
+    [SET_ASIDE_OBSOLETE] = "obsolete",
+    [SET_ASIDE_UNCERTAIN] = "uncertain",
+    [SET_ASIDE_COMMITTED] = "committed",
+};
+
+char *set_aside_path(const char *partition_path, enum set_aside_kind kind, int64_t now_ms)
+{
+    const char *slash = strrchr(partition_path, '/');
+    const char *name = slash == NULL ? partition_path : slash + 1;
+    const char *dash = strrchr(name, '-');
+    struct uuid random = uuid_random();
+    time_t seconds = now_ms / 1000;
+    size_t topic_length = (size_t)(dash - name);
+    char ending[96];
+    char when[32];
+    struct tm parts;
+    char *path;
+
+    strftime(when, sizeof when, TIME_FORMAT, gmtime_r(&seconds, &parts));
+    snprintf(ending, sizeof ending, "%s" NAME_PREFIX "%s-%s-%0*" PRIx32 NAME_SUFFIX, dash, kind_names[kind],
+             when, RANDOM_DIGITS, load_be32(random.bytes));
+    if (topic_length > NAME_MAX - strlen(ending))
+        topic_length = NAME_MAX - strlen(ending);
+    if (asprintf(&path, "%.*s%s", (int)(name + topic_length - partition_path), partition_path, ending) < 0)
+        return NULL;
+    return path;
+}
+
+/* Returns the rest of `text` after `prefix`. Returns NULL if `text` is NULL or begins otherwise. */
+static const char *after_prefix(const char *text, const char *prefix)
+{
+    return text != NULL && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+static const char *after_kind(const char *text, enum set_aside_kind *ret)
+{
+    for (int kind = 0; kind < SET_ASIDE_KIND_COUNT; kind++) {
+        const char *rest = after_prefix(text, kind_names[kind]);
+
+        *ret = (enum set_aside_kind)kind;
+        if (rest != NULL)
+            return rest;
+    }
+    return NULL;
+}
+
+bool set_aside_parse_name(const char *name, enum set_aside_kind *ret_kind, int64_t *ret_time_ms)
+{
+    const char *rest = after_kind(after_prefix(strrchr(name, '.'), NAME_PREFIX), ret_kind);
+    struct tm parts = {0};
+
+    if (rest != NULL)
+        rest = strptime(rest, "-" TIME_FORMAT "-", &parts);
+    if (rest == NULL || strspn(rest, "0123456789abcdef") != RANDOM_DIGITS)
+        return false;
+    *ret_time_ms = (int64_t)timegm(&parts) * 1000;
+    return strcmp(rest + RANDOM_DIGITS, NAME_SUFFIX) == 0;
+}
+
+/* ---- totals ---- */
+
+int64_t set_aside_committed_bytes(struct log_dir *dir)
+{
+    return log_dir_set_aside(dir)->bytes[SET_ASIDE_COMMITTED];
+}
+
+bool set_aside_any(struct log_dir *dir)
+{
+    for (int kind = 0; kind < SET_ASIDE_KIND_COUNT; kind++)
+        if (log_dir_set_aside(dir)->bytes[kind] > 0)
+            return true;
+    return false;
+}
+
+/* A folder that cannot be read counts as one byte, because it must not pass for empty (invariant 12). */
+static int64_t folder_bytes(const char *path)
+{
+    struct segment_listing listing;
+    enum pst_status status = listing_read(path, &listing);
+    int64_t bytes;
+
+    if (status != PST_OK)
+        return 1;
+    bytes = listing_bytes_from(&listing, INT64_MIN);
+    free(listing.segments);
+    return bytes;
+}
+
+void set_aside_announce(struct log_dir *dir, const char *path, enum set_aside_kind kind, int64_t from_offset,
+                        int64_t end_offset)
+{
+    int64_t bytes = folder_bytes(path);
+
+    if (dir != NULL)
+        log_dir_set_aside(dir)->bytes[kind] += bytes;
+    if (kind != SET_ASIDE_COMMITTED) {
+        LOG_INFO("log.set_aside", "path=%s from=%" PRId64 " end=%" PRId64 " bytes=%" PRId64, path,
+                 from_offset, end_offset, bytes);
+        return;
+    }
+    LOG_ERROR("log.set_aside.committed",
+              "path=%s from=%" PRId64 " end=%" PRId64 " bytes=%" PRId64
+              " reason=\"the leader lacks records that may have been acknowledged\" help=\"read them with "
+              "penstock dump --export PATH, then remove the folder; see the guide recovery.md\"",
+              path, from_offset, end_offset, bytes);
+}
+
+/* ---- removal ---- */
+
+struct sweep {
+    struct log_dir *dir;
+    struct trash *trash;
+    int64_t retention_ms;
+    int64_t now_ms;
+    int64_t bytes[SET_ASIDE_KIND_COUNT];
+};
+
+static bool has_expired(const struct sweep *sweep, enum set_aside_kind kind, int64_t time_ms)
+{
+    int64_t age_ms = sweep->now_ms - time_ms;
+
+    if (kind == SET_ASIDE_OBSOLETE && log_dir_is_full(sweep->dir))
+        return true;
+    if (kind != SET_ASIDE_COMMITTED && age_ms > SET_ASIDE_BRIEFLY_MS)
+        return true;
+    return sweep->retention_ms >= 0 && age_ms > sweep->retention_ms;
+}
+
+/* An expired folder counts until it is gone, so that the next sweep tries again. The trash gets no
+ * directory: a folder that the operator has made read-only must not take the disk offline. */
+static void sweep_folder(struct sweep *sweep, const char *name)
+{
+    enum set_aside_kind kind;
+    char path[PATH_MAX];
+    int64_t time_ms;
+    int64_t bytes;
+
+    if (!set_aside_parse_name(name, &kind, &time_ms) ||
+        snprintf(path, sizeof path, "%s/%s", log_dir_path(sweep->dir), name) >= (int)sizeof path)
+        return;
+    bytes = folder_bytes(path);
+    sweep->bytes[kind] += bytes;
+    if (!has_expired(sweep, kind, time_ms) || trash_add(sweep->trash, NULL, path, 0) != PST_OK)
+        return;
+    if (kind == SET_ASIDE_COMMITTED)
+        LOG_WARN("log.set_aside.expired", "path=%s bytes=%" PRId64, path, bytes);
+}
+
+void set_aside_sweep(struct log_dir *dir, struct trash *trash, int64_t retention_ms, int64_t now_ms)
+{
+    struct sweep sweep = {.dir = dir, .trash = trash, .retention_ms = retention_ms, .now_ms = now_ms};
+    struct set_aside_totals *totals = log_dir_set_aside(dir);
+    int64_t before[SET_ASIDE_KIND_COUNT];
+    const struct dirent *entry;
+    DIR *listing;
+
+    for (int kind = 0; kind < SET_ASIDE_KIND_COUNT; kind++)
+        before[kind] = totals->bytes[kind];
+    listing = log_dir_is_offline(dir) ? NULL : opendir(log_dir_path(dir));
+    if (listing == NULL)
+        return;
+    while ((entry = readdir(listing)) != NULL)
+        sweep_folder(&sweep, entry->d_name);
+    closedir(listing);
+    /* A folder that was announced meanwhile stays in the total, even if the listing has missed it. */
+    for (int kind = 0; kind < SET_ASIDE_KIND_COUNT; kind++)
+        totals->bytes[kind] += sweep.bytes[kind] - before[kind];
 }
