@@ -125,6 +125,7 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
         .sync_all = sync_all,
         .cleaner = options->log_cleaner_enable ? &cleaner : NULL,
         .reserve_bytes = options->log_dirs_reserve_bytes,
+        .set_aside_retention_ms = options->set_aside_days < 0 ? -1 : options->set_aside_days * 86400000,
         .report = report_dir,
         .find_cluster_id = broker->cluster.peers == NULL ? NULL : cluster_find_id,
         .find_cluster_id_arg = &broker->cluster,

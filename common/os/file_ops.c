@@ -45,6 +45,7 @@ const struct file_ops posix_files = {
     .fdatasync = fdatasync,
     .fsync = fsync,
     .rename = rename,
+    .link = link,
     .unlink = unlink,
     .mkdir = mkdir,
     .rmdir = rmdir,

@@ -22,6 +22,7 @@ struct file_ops {
     int (*fdatasync)(int fd);
     int (*fsync)(int fd);
     int (*rename)(const char *from, const char *to);
+    int (*link)(const char *from, const char *to); /* NULL: no hard links */
     int (*unlink)(const char *path);
     int (*mkdir)(const char *path, mode_t mode);
     int (*rmdir)(const char *path);

@@ -1,5 +1,6 @@
 #include "broker/log/files/log_dir.h"
 
+#include "broker/log/files/set_aside.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 
@@ -33,6 +34,7 @@ struct log_dir {
     _Atomic bool cordoned;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
+    struct set_aside_totals set_aside;
     pthread_mutex_t syncs_lock;
     struct histogram syncs;     /* since log_dir_report_syncs; syncs_lock */
     struct histogram all_syncs; /* syncs_lock */
@@ -359,6 +361,11 @@ uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reas
 _Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir)
 {
     return dir == NULL ? NULL : &dir->cold_bytes;
+}
+
+struct set_aside_totals *log_dir_set_aside(struct log_dir *dir)
+{
+    return &dir->set_aside;
 }
 
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us)

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 struct log_dir;
+struct set_aside_totals;
 
 /* Creates the directory and its parents if they are missing, locks ".lock" and reads meta.properties.
  * Errors:
@@ -81,6 +82,9 @@ uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reas
 
 /* Returns the counter of bytes that had to be read from disk for consumers. Valid as long as `dir`. */
 _Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir); /* returns NULL for NULL */
+
+/* Returns the sizes of the records that are set aside here (set_aside.h). Valid as long as `dir`. */
+struct set_aside_totals *log_dir_set_aside(struct log_dir *dir);
 
 /* Records how long a sync of records took. Any thread. */
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us);

@@ -1,6 +1,7 @@
 /* Periodic work on all logs: checkpoints, retention, flushes by time and the removal of files. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/log_dir.h"
+#include "broker/log/files/set_aside.h"
 #include "broker/log/files/trash.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager_internal.h"
@@ -9,6 +10,7 @@
 
 #define UNLINKS_PER_STEP    64u /* then the pool's other jobs get a turn */
 #define TICK_MS_MAX         1000
+#define SET_ASIDE_MS        3000
 #define SYNC_TIMES_MS       60000
 
 /* Caps the reserve on a small file system. */
@@ -26,6 +28,7 @@ void log_manager_plan_work(struct log_manager *manager)
         [PERIODIC_START_OFFSET] = manager->settings.start_offset_interval_ms,
         [PERIODIC_HIGH_WATERMARK] = manager->settings.high_watermark_interval_ms,
         [PERIODIC_RETENTION] = manager->settings.retention_check_interval_ms,
+        [PERIODIC_SET_ASIDE] = SET_ASIDE_MS,
         [PERIODIC_TICK] = TICK_MS_MAX,
         [PERIODIC_SYNC_TIMES] = SYNC_TIMES_MS,
     };
@@ -186,6 +189,14 @@ static void for_each_log(struct log_manager *manager, enum periodic kind)
     free(entries);
 }
 
+void log_manager_sweep_set_aside(struct log_manager *manager, bool all)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (all || set_aside_any(manager->dirs[i].dir))
+            set_aside_sweep(manager->dirs[i].dir, manager->env.trash,
+                            manager->settings.set_aside_retention_ms, clock_wall_ms(manager->env.clock));
+}
+
 struct removal_job {
     struct worker_job job;
     struct log_manager *manager;
@@ -241,6 +252,9 @@ static void run_periodic(struct worker_job *job)
         break;
     case PERIODIC_RETENTION:
         for_each_log(manager, work->kind);
+        break;
+    case PERIODIC_SET_ASIDE:
+        log_manager_sweep_set_aside(manager, false);
         break;
     case PERIODIC_SYNC_TIMES:
         for (unsigned i = 0; i < manager->dir_count; i++)

@@ -391,6 +391,7 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     monotonic_cond_init(&load.idle);
     if (status == PST_OK) {
         log_manager_begin(manager);
+        log_manager_sweep_set_aside(manager, true);
         keep_ours(&load, resolver);
         for (unsigned i = 0; i < manager->dir_count; i++) {
             if (manager->dirs[i].clean || log_dir_is_offline(manager->dirs[i].dir))

@@ -36,6 +36,7 @@ struct log_manager_settings {
     int64_t start_offset_interval_ms;   /* log.flush.start.offset.checkpoint.interval.ms */
     int64_t high_watermark_interval_ms; /* replica.high.watermark.checkpoint.interval.ms */
     int64_t reserve_bytes;              /* free space that clients cannot use up; 0: none */
+    int64_t set_aside_retention_ms;     /* see set_aside_sweep */
     /* syncs many partitions at once; NULL: each syncs its own files */
     sync_all_fn *sync_all;
     const struct cleaner_settings *cleaner; /* used during log_manager_new only; NULL disables compaction */

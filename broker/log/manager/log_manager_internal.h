@@ -69,6 +69,7 @@ enum periodic {
     PERIODIC_START_OFFSET = CHECKPOINT_START_OFFSET,
     PERIODIC_HIGH_WATERMARK = CHECKPOINT_HIGH_WATERMARK,
     PERIODIC_RETENTION,
+    PERIODIC_SET_ASIDE,
     PERIODIC_TICK, /* flush.ms, the windows of quiet logs, and the trash */
     PERIODIC_SYNC_TIMES,
     PERIODIC_COUNT,
@@ -154,6 +155,8 @@ void log_manager_release(struct log_manager *manager, struct manager_log *entry)
 /* Closes all logs and frees their entries; manager_dir.closed says which directories had no error. No
  * other thread or job may use a log any more. */
 void log_manager_close_logs(struct log_manager *manager);
+/* Measures and expires the folders of set_aside.h: in all directories, or in those known to have some. */
+void log_manager_sweep_set_aside(struct log_manager *manager, bool all);
 /* Schedules the first run of each kind of periodic work. */
 void log_manager_plan_work(struct log_manager *manager);
 
