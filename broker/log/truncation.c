@@ -1,9 +1,12 @@
 /* Truncates the end of a log, which the new leader does not have, or the whole log.
  *
- * The files change in an order that leaves a valid log at every step: later segments are removed first,
- * and a new segment is created only when the earlier ones are final. A crash in between leaves more
- * records than requested, and recovery then verifies the last segment. */
+ * The records are set aside first. The files then change in an order that leaves a valid log at every step:
+ * later segments are removed first, and a new segment is created only when the earlier ones are final. A
+ * crash in between leaves more records than requested, and recovery then verifies the last segment. */
+#include "broker/log/truncation.h"
+
 #include "broker/log/truncation_plan.h"
+#include "broker/log/truncation_save.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -201,7 +204,7 @@ static enum pst_status change_files(struct truncation_plan *plan, bool restart,
 /* ---- the steps ---- */
 
 /* Returns PST_EOF if there is nothing to truncate. */
-static enum pst_status begin_truncation(struct log *log, int64_t offset, bool restart)
+static enum pst_status begin_truncation(struct log *log, int64_t offset, bool at_any_offset)
 {
     enum pst_status status = PST_OK;
 
@@ -210,7 +213,7 @@ static enum pst_status begin_truncation(struct log *log, int64_t offset, bool re
         status = PST_AGAIN;
     } else if (log_is_offline(log) || log->deleted) {
         status = PST_OFFLINE;
-    } else if (!restart && offset >= log->end_offset) {
+    } else if (!at_any_offset && offset >= log->end_offset) {
         log_forget_empty_epochs(log);
         status = PST_EOF;
     } else {
@@ -236,27 +239,76 @@ static enum pst_status prepare_and_switch(struct truncation_plan *plan, bool res
     return status;
 }
 
+enum truncation_mode {
+    TRUNCATE_END,
+    TRUNCATE_ALL,
+    TRUNCATE_NOTHING, /* only saves segments */
+};
+
+struct truncation_request {
+    enum truncation_mode mode;
+    int64_t offset;
+    enum set_aside_kind kind;
+    bool lacked_by_leader; /* the leader has neither these records nor a reason to have deleted them */
+};
+
+static enum pst_status save_removed(struct truncation_plan *plan, const struct truncation_request *request,
+                                    struct truncation_save *ret)
+{
+    struct log *log = plan->log;
+    bool restart = request->mode == TRUNCATE_ALL;
+    enum pst_status status;
+
+    *ret = (struct truncation_save){.log = log,
+                                    .kind = request->kind,
+                                    .first_index = plan->index,
+                                    .end_index = log->segment_count,
+                                    .position = plan->kept->size_bytes,
+                                    .from_offset = restart ? log->start_offset : plan->end,
+                                    .end_offset = log->end_offset};
+    if (request->lacked_by_leader && ret->from_offset < log->high_watermark)
+        ret->kind = SET_ASIDE_COMMITTED;
+    status = truncation_save_write(ret);
+    /* The folder may share the first file, so the log gets a new, empty one. */
+    if (status == PST_OK && ret->path != NULL && ret->position == 0 && plan->log_copy == NULL)
+        status = truncation_plan_copy_log(plan);
+    return status;
+}
+
+/* Returns the status for a failure that has left the log unchanged. */
+static enum pst_status give_up_truncation(struct log *log, enum pst_status status)
+{
+    if (status == PST_NOSPACE || status == PST_NOMEM)
+        return status;
+    log_fail(log, "preparing a truncation", status);
+    return PST_OFFLINE;
+}
+
 /* The caller holds seal_lock, sync_lock and files_lock. */
-static enum pst_status truncate_locked(struct log *log, int64_t offset, bool restart, bool *ret_lowered)
+static enum pst_status truncate_locked(struct log *log, const struct truncation_request *request,
+                                       bool *ret_lowered)
 {
     struct log_offsets before = log_offsets(log);
     int64_t recovery_point = log->recovery_point;
     int64_t cleaned = log->cleaned_offset;
+    bool restart = request->mode == TRUNCATE_ALL;
     struct removed_segments removed = {0};
+    struct truncation_save save = {0};
     struct truncation_plan plan;
-    enum pst_status status =
-        restart ? truncation_plan_init_restart(log, offset, &plan) : truncation_plan_init(log, offset, &plan);
+    enum pst_status status = restart ? truncation_plan_init_restart(log, request->offset, &plan)
+                                     : truncation_plan_init(log, request->offset, &plan);
 
+    if (status == PST_OK)
+        status = save_removed(&plan, request, &save);
     if (status == PST_OK)
         status = prepare_and_switch(&plan, restart, &removed);
     if (status != PST_OK) {
         free(removed.segments);
+        truncation_save_undo(&save);
         truncation_plan_discard(&plan);
-        if (status == PST_NOSPACE || status == PST_NOMEM)
-            return status;
-        log_fail(log, "preparing a truncation", status);
-        return PST_OFFLINE;
+        return give_up_truncation(log, status);
     }
+    truncation_save_finish(&save);
     *ret_lowered = recovery_point > plan.end || before.start > plan.end || before.high_watermark > plan.end ||
                    cleaned > plan.kept->base_offset;
     LOG_INFO("log.truncated", "path=%s end=%" PRId64 " segments=%u", log->path, plan.end, removed.count);
@@ -268,7 +320,24 @@ static enum pst_status truncate_locked(struct log *log, int64_t offset, bool res
     return PST_OFFLINE;
 }
 
-static enum pst_status run_truncation(struct log *log, int64_t offset, bool restart)
+/* The caller holds seal_lock, sync_lock and files_lock. */
+static enum pst_status save_locked(struct log *log, const struct truncation_request *request)
+{
+    struct truncation_save save = {.log = log, .kind = request->kind, .from_offset = log->start_offset};
+    enum pst_status status;
+
+    save.end_index = log_segment_index(log, request->offset - 1) + 1;
+    if (save.end_index == log->segment_count && request->offset < log->end_offset)
+        save.end_index--;
+    if (save.end_index == 0)
+        return PST_OK;
+    save.end_offset = log_end_of_segment(log, save.end_index - 1);
+    status = truncation_save_write(&save);
+    truncation_save_finish(&save);
+    return status == PST_OK ? PST_OK : give_up_truncation(log, status);
+}
+
+static enum pst_status run_truncation(struct log *log, const struct truncation_request *request)
 {
     struct log_env env = log->env;
     bool lowered = false;
@@ -276,12 +345,13 @@ static enum pst_status run_truncation(struct log *log, int64_t offset, bool rest
 
     log_make_room(log);
     log_job_started(log);
-    status = begin_truncation(log, offset, restart);
+    status = begin_truncation(log, request->offset, request->mode != TRUNCATE_END);
     if (status == PST_OK) {
         pthread_mutex_lock(&log->seal_lock);
         pthread_mutex_lock(&log->sync_lock);
         pthread_mutex_lock(&log->files_lock);
-        status = truncate_locked(log, offset, restart, &lowered);
+        status = request->mode == TRUNCATE_NOTHING ? save_locked(log, request)
+                                                   : truncate_locked(log, request, &lowered);
         pthread_mutex_unlock(&log->files_lock);
         pthread_mutex_unlock(&log->sync_lock);
         pthread_mutex_unlock(&log->seal_lock);
@@ -293,12 +363,36 @@ static enum pst_status run_truncation(struct log *log, int64_t offset, bool rest
     return status == PST_EOF ? PST_OK : status;
 }
 
+enum pst_status log_truncate_saving(struct log *log, int64_t offset, enum set_aside_kind kind)
+{
+    struct truncation_request request = {.mode = offset < log->start_offset ? TRUNCATE_ALL : TRUNCATE_END,
+                                         .offset = offset,
+                                         .kind = kind,
+                                         .lacked_by_leader = true};
+
+    return run_truncation(log, &request);
+}
+
 enum pst_status log_truncate(struct log *log, int64_t offset)
 {
-    return run_truncation(log, offset, offset < log->start_offset);
+    return log_truncate_saving(log, offset, SET_ASIDE_NOTHING);
+}
+
+enum pst_status log_restart_saving(struct log *log, int64_t offset, enum set_aside_kind kind)
+{
+    struct truncation_request request = {.mode = TRUNCATE_ALL, .offset = offset, .kind = kind};
+
+    return run_truncation(log, &request);
 }
 
 enum pst_status log_restart(struct log *log, int64_t offset)
 {
-    return run_truncation(log, offset, true);
+    return log_restart_saving(log, offset, SET_ASIDE_NOTHING);
+}
+
+enum pst_status log_save_segments(struct log *log, int64_t end_offset, enum set_aside_kind kind)
+{
+    struct truncation_request request = {.mode = TRUNCATE_NOTHING, .offset = end_offset, .kind = kind};
+
+    return run_truncation(log, &request);
 }

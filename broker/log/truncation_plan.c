@@ -238,12 +238,12 @@ enum pst_status truncation_plan_init(struct log *log, int64_t offset, struct tru
     return status == PST_OK ? restore_producers(ret) : status;
 }
 
-static enum pst_status copy_prefix(const struct file_ops *files, const struct segment *from, int to,
-                                   int64_t end)
+enum pst_status truncation_copy_bytes(const struct file_ops *files, const struct segment *from, int64_t begin,
+                                      int64_t end, int to)
 {
     uint8_t *buffer = malloc(COPIED_AT_ONCE);
     enum pst_status status = buffer == NULL ? PST_NOMEM : PST_OK;
-    int64_t at = 0;
+    int64_t at = begin;
 
     while (status == PST_OK && at < end) {
         size_t length = end - at < (int64_t)COPIED_AT_ONCE ? (size_t)(end - at) : COPIED_AT_ONCE;
@@ -251,7 +251,7 @@ static enum pst_status copy_prefix(const struct file_ops *files, const struct se
 
         if (got < 0 && errno == EINTR)
             continue;
-        status = got <= 0 ? PST_IO : file_write_all(files, to, buffer, (size_t)got, at);
+        status = got <= 0 ? PST_IO : file_write_all(files, to, buffer, (size_t)got, at - begin);
         at += got;
     }
     free(buffer);
@@ -272,7 +272,7 @@ enum pst_status truncation_plan_copy_log(struct truncation_plan *plan)
     log->env.files->unlink(plan->log_copy);
     if (open_files_get(log->env.files, plan->log_copy, O_CREAT, &kept->fd) < 0)
         return pst_status_of_errno(errno);
-    return copy_prefix(log->env.files, plan->from, kept->fd, kept->size_bytes);
+    return truncation_copy_bytes(log->env.files, plan->from, 0, kept->size_bytes, kept->fd);
 }
 
 enum pst_status truncation_plan_init_restart(struct log *log, int64_t offset, struct truncation_plan *ret)

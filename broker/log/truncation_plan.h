@@ -29,4 +29,8 @@ MUST_CHECK enum pst_status truncation_plan_copy_log(struct truncation_plan *plan
 /* Frees what the log has not taken over, and removes the temporary files. */
 void truncation_plan_discard(struct truncation_plan *plan);
 
+/* Writes the bytes [begin, end) of an open segment to the start of the file `to`, and syncs that. Blocks. */
+MUST_CHECK enum pst_status truncation_copy_bytes(const struct file_ops *files, const struct segment *from,
+                                                 int64_t begin, int64_t end, int to);
+
 #endif

@@ -1,4 +1,5 @@
 /* Leadership changes of a partition, and the leader's view of its followers. */
+#include "broker/log/compaction/compaction.h"
 #include "broker/partition/isr_counts.h"
 #include "broker/partition/partition_internal.h"
 #include "common/os/logger.h"
@@ -168,6 +169,17 @@ static void apply_role_to_log(struct partition *partition, enum role_change role
         log_become_follower(log);
 }
 
+/* The caller holds `lock`, and has called isr_assign. */
+static void note_assignment(struct partition *partition, const struct metadata_partition *assigned,
+                            struct log *log)
+{
+    if (assigned->partition_epoch < partition->replication.partition_epoch)
+        return;
+    replica_history_assign(&partition->history, assigned, partition->env->replicas.node_id);
+    if (log != NULL)
+        log_set_all_in_sync(log, assigned->isr_count == assigned->replica_count);
+}
+
 /* Moves finished acks to `ended`, and returns which waiters to wake. Followers are not woken if the leader
  * stays the same, because thousands of partitions may change their ISR at once. The caller holds `lock`. */
 static enum partition_event assign_role(struct partition *partition,
@@ -190,6 +202,7 @@ static enum partition_event assign_role(struct partition *partition,
     if (role_change != ROLE_UNCHANGED)
         partition->owner = NULL;
     apply_role_to_log(partition, role_change, log);
+    note_assignment(partition, assigned, log);
     if (log != NULL) {
         set_assigned_high_watermark(replication, log, was_sole);
         if (!advance_high_watermark_locked(partition, log, ended))
@@ -206,7 +219,7 @@ static enum partition_event assign_role(struct partition *partition,
 
 /* An assignment that is deferred until a worker has applied the leader's response. */
 struct deferred_assignment {
-    struct metadata_partition assigned; /* only the fields that isr_assign reads */
+    struct metadata_partition assigned; /* only the fields that assign_role reads */
     int32_t min_in_sync;
     int32_t ids[]; /* the replicas, then the ISR */
 };
@@ -230,6 +243,7 @@ static bool defer_assignment(struct partition *partition, const struct metadata_
     deferred->assigned = (struct metadata_partition){.leader = assigned->leader,
                                                      .leader_epoch = assigned->leader_epoch,
                                                      .partition_epoch = assigned->partition_epoch,
+                                                     .unclean_epoch = assigned->unclean_epoch,
                                                      .replica_count = assigned->replica_count,
                                                      .isr_count = assigned->isr_count,
                                                      .replicas = deferred->ids,

@@ -18,6 +18,7 @@ struct verdict {
     bool discard_records;
     bool idle_marker; /* its transaction has no data left, so its delete horizon starts */
     bool keep_empty;
+    bool renews_horizon; /* the batch has a delete horizon, which does not count and begins again */
 };
 
 static int by_producer_id(const void *a, const void *b)
@@ -60,10 +61,22 @@ static bool is_control(const struct record_batch_info *info)
     return (info->attributes & RECORD_BATCH_CONTROL) != 0;
 }
 
+static bool has_horizon(const struct record_batch_info *info)
+{
+    return (info->attributes & RECORD_BATCH_DELETE_HORIZON) != 0;
+}
+
+static bool is_first_round(const struct batch_filter *filter, const struct record_batch_info *info)
+{
+    return info->last_offset >= filter->settings.first_dirty;
+}
+
 static bool horizon_passed(const struct batch_filter *filter, const struct record_batch_info *info)
 {
-    return (info->attributes & RECORD_BATCH_DELETE_HORIZON) != 0 &&
-           info->base_timestamp_ms <= filter->settings.now_ms;
+    if (filter->settings.renews_horizons && is_first_round(filter, info))
+        return false;
+    return has_horizon(info) &&
+           info->base_timestamp_ms <= filter->settings.now_ms - filter->settings.extra_retention_ms;
 }
 
 /* An active producer's newest batch is kept for its last sequence or, if it is a marker, for its epoch. */
@@ -98,6 +111,8 @@ static enum pst_status judge_batch(const struct batch_filter *filter, const uint
         ret->idle_marker = false;
         ret->discard_records = discard;
     }
+    ret->renews_horizon = filter->settings.renews_horizons && has_horizon(info) &&
+                          (is_first_round(filter, info) || (is_control(info) && !ret->idle_marker));
     ret->keep_empty =
         is_last_of_producer(filter, info) || info->last_offset + 1 == filter->settings.round_end;
     return status;
@@ -233,8 +248,7 @@ enum pst_status batch_filter_apply(struct batch_filter *filter, const uint8_t *b
         if (status == PST_OK)
             status = select_records(filter, walker, info, &tombstone);
     }
-    begin_horizon =
-        (tombstone || verdict.idle_marker) && (info->attributes & RECORD_BATCH_DELETE_HORIZON) == 0;
+    begin_horizon = verdict.renews_horizon || ((tombstone || verdict.idle_marker) && !has_horizon(info));
     if (status != PST_OK)
         goto done;
     if (filter->kept_count == 0) {

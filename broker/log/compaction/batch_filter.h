@@ -18,6 +18,11 @@ struct batch_filter_settings {
     int64_t round_end;
     int64_t now_ms;
     int64_t delete_retention_ms;
+    int64_t extra_retention_ms; /* tombstones and markers stay for this long after their horizon */
+    /* A batch may have arrived with another replica's horizon, while this log still has the records that it
+     * removes. If set, the horizon begins again in the round that removes them here. */
+    bool renews_horizons;
+    int64_t first_dirty; /* earlier rounds have covered the records below this offset */
     struct cleaned_txns *txns;
     struct log_producer *producers; /* the active producers; the filter sorts them */
     unsigned producer_count;

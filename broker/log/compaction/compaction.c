@@ -148,6 +148,11 @@ bool log_wants_compaction(struct log *log, const struct log_dirty_range *range)
            (range->overdue || log_dirty_ratio(range) > ratio_min);
 }
 
+void log_set_all_in_sync(struct log *log, bool all_in_sync)
+{
+    atomic_store(&log->all_in_sync, all_in_sync);
+}
+
 int64_t log_cleaned_offset(const struct log *log)
 {
     return log->cleaned_offset;
@@ -459,12 +464,17 @@ static enum pst_status clean_segments(struct round *round)
 
 static enum pst_status make_filter(struct round *round)
 {
+    const struct log *log = round->log;
+    bool waits = log->env.replicated && !log->all_in_sync;
     struct batch_filter_settings settings = {
         .keys = round->keys,
         .keys_end = round->end,
         .round_end = round->range->end,
         .now_ms = clock_wall_ms(round->log->env.clock),
         .delete_retention_ms = round->config.delete_retention_ms,
+        .extra_retention_ms = waits ? COMPACTION_WAITS_FOR_REPLICAS_MS : 0,
+        .renews_horizons = log->env.replicated,
+        .first_dirty = round->range->first_dirty,
     };
     enum pst_status status = log_producers(round->log, &round->producers, &settings.producer_count);
 

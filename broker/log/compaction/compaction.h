@@ -55,6 +55,13 @@ struct compaction_result {
 MUST_CHECK enum pst_status log_compact(struct log *log, const struct log_dirty_range *range,
                                        const struct compaction_settings *settings,
                                        struct compaction_result *ret);
+/* While a replica is outside the ISR, tombstones and markers stay for this long after their delete horizon.
+ * The limit keeps a replica that never returns from filling the disk. */
+#define COMPACTION_WAITS_FOR_REPLICAS_MS ((int64_t)3 * 86400000)
+/* Says whether all replicas are in the ISR. A log of a cluster assumes that they are not until it is told.
+ * Any thread. */
+void log_set_all_in_sync(struct log *log, bool all_in_sync);
+
 /* Returns where the last round ended, or -1 if the log was never compacted. */
 int64_t log_cleaned_offset(const struct log *log);
 /* Makes the current and any later round end soon with PST_AGAIN. Call it before closing or deleting the

@@ -25,9 +25,10 @@ int set_aside_rename(const struct file_ops *files, const char *from, const char 
 
 /* What is known about the records, from the least valuable kind to the most valuable. */
 enum set_aside_kind {
-    SET_ASIDE_OBSOLETE,  /* the leader has deleted them, or the replica is copied again */
-    SET_ASIDE_UNCERTAIN, /* nothing shows that they were acknowledged, but they may have been */
-    SET_ASIDE_COMMITTED, /* they were below the high watermark, or an unclean election dropped them */
+    SET_ASIDE_NOTHING = -1, /* no folder: they were never acknowledged to a producer with acks=all */
+    SET_ASIDE_OBSOLETE,     /* the leader has deleted them, or the replica is copied again */
+    SET_ASIDE_UNCERTAIN,    /* nothing shows that they were acknowledged, but they may have been */
+    SET_ASIDE_COMMITTED,    /* they were below the high watermark, or an unclean election dropped them */
     SET_ASIDE_KIND_COUNT,
 };
 

@@ -105,7 +105,7 @@ static bool is_dir(const char *path)
 
 /* Removes one file from the directory. Returns 0 or an errno; ENOENT if the directory is empty. A
  * partition's directory has no subdirectories. */
-static int remove_one_inside(const struct trash *trash, const char *path)
+static int remove_one_inside(const struct file_ops *files, const char *path)
 {
     DIR *dir = opendir(path);
     const struct dirent *entry;
@@ -120,7 +120,7 @@ static int remove_one_inside(const struct trash *trash, const char *path)
     if (entry != NULL && asprintf(&inside, "%s/%s", path, entry->d_name) < 0)
         error = ENOMEM;
     else if (entry != NULL)
-        error = trash->files->unlink(inside) == 0 ? 0 : errno;
+        error = files->unlink(inside) == 0 ? 0 : errno;
     if (inside != NULL)
         free(inside);
     closedir(dir);
@@ -129,16 +129,22 @@ static int remove_one_inside(const struct trash *trash, const char *path)
 
 /* Does one step of removing an item. Returns 0 if more remains, ENOENT if the item is gone, or another
  * errno. */
-static int remove_step(const struct trash *trash, const char *path)
+static int remove_step(const struct file_ops *files, const char *path)
 {
     int error;
 
     if (!is_dir(path))
-        return trash->files->unlink(path) == 0 || errno == ENOENT ? ENOENT : errno;
-    error = remove_one_inside(trash, path);
+        return files->unlink(path) == 0 || errno == ENOENT ? ENOENT : errno;
+    error = remove_one_inside(files, path);
     if (error != ENOENT)
         return error;
-    return trash->files->rmdir(path) == 0 ? ENOENT : errno;
+    return files->rmdir(path) == 0 ? ENOENT : errno;
+}
+
+void trash_remove_now(const struct file_ops *files, const char *path)
+{
+    while (remove_step(files, path) == 0)
+        continue;
 }
 
 static void give_up_removal(const struct trash_item *item, int error)
@@ -161,7 +167,7 @@ unsigned trash_step(struct trash *trash, unsigned unlink_max)
         int error = 0;
 
         while (removed < unlink_max && error == 0) {
-            error = remove_step(trash, item->path);
+            error = remove_step(trash->files, item->path);
             if (error == 0 || error == ENOENT)
                 removed++;
         }

@@ -33,4 +33,7 @@ MUST_CHECK enum pst_status trash_add(struct trash *trash, struct log_dir *dir, c
 /* Removes at most unlink_max files that are due, and returns their number. Runs on a worker; blocks. */
 unsigned trash_step(struct trash *trash, unsigned unlink_max);
 
+/* Removes a file, or a directory with its files, without a delay. What an error leaves stays. Blocks. */
+void trash_remove_now(const struct file_ops *files, const char *path);
+
 #endif
