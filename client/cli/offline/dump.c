@@ -23,11 +23,15 @@ static const char usage[] =
     "  .index .timeindex .txnindex .snapshot   the entries\n"
     "  checkpoints, meta.properties, partition.metadata   the text\n"
     "\n"
+    "With --export it prints only the records of a partition's folder or of a segment, as JSON lines for\n"
+    "produce -J.  It leaves out aborted transactions, and those that have no marker in that folder.\n"
+    "\n"
     "With -q it shows only problems.  It exits with 1 if a file has a problem.\n";
 
 static const char examples[] =
     "  penstock dump /var/lib/penstock/orders-0\n"
     "  penstock dump -r /var/lib/penstock/__cluster_metadata-0/00000000000000000000.log\n"
+    "  penstock dump --export /var/lib/penstock/orders-0.aside-committed-* | penstock produce -J -t orders\n"
     "  penstock dump --verify /var/lib/penstock && echo all is well\n";
 
 static const struct cli_flag flags[] = {
@@ -39,12 +43,18 @@ static const struct cli_flag flags[] = {
     {0, "verify", NULL, CLI_SWITCH(struct dump, verify), NULL,
      "like -q, and also check that a partition's files are consistent: offsets across segments, index "
      "entries and checkpoints"},
+    {0, "export", NULL, CLI_SWITCH(struct dump, export.is_on), NULL,
+     "print the records as JSON lines that produce -J reads"},
+    {0, "open-transactions", NULL, CLI_SWITCH(struct dump, export.includes_open), NULL,
+     "with --export, also print the records of transactions without a marker"},
 };
 
 void dump_problem(struct dump *dump, int64_t position, const char *format, ...)
 {
     va_list arguments;
 
+    if (dump->export.is_first_pass)
+        return;
     fflush(stdout);
     cli_progress_end(&dump->progress);
     cli_printf(stderr, "penstock dump: %s: at byte %lld: ", dump->path, (long long)position);
@@ -111,7 +121,7 @@ static bool dump_file(struct dump *dump, const char *path, dump_file_fn show)
         cli_error(&dump->cli, "%s: %s", path, strerror(errno));
     } else {
         print_file(dump, &info);
-        dump->file_count++;
+        dump->file_count += !dump->export.is_first_pass;
         shown = show(dump, file);
         if (shown && ferror(file)) {
             cli_error(&dump->cli, "%s: %s", path, strerror(errno));
@@ -127,7 +137,15 @@ static bool dump_file(struct dump *dump, const char *path, dump_file_fn show)
 
 static bool dump_path(struct dump *dump, const char *path, unsigned depth);
 
-static bool is_interesting(const char *directory, const char *name, unsigned depth)
+static bool is_segment_name(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+
+    return dot != NULL && strcmp(dot, ".log") == 0;
+}
+
+/* An export does not descend, because it would mix the records of different partitions. */
+static bool is_interesting(const struct dump *dump, const char *directory, const char *name, unsigned depth)
 {
     char path[4096];
     struct stat info;
@@ -135,6 +153,8 @@ static bool is_interesting(const char *directory, const char *name, unsigned dep
     if (name[0] == '.' || snprintf(path, sizeof path, "%s/%s", directory, name) >= (int)sizeof path ||
         stat(path, &info) != 0)
         return false;
+    if (dump->export.is_on)
+        return !S_ISDIR(info.st_mode) && is_segment_name(name);
     return S_ISDIR(info.st_mode) ? depth < DEPTH_MAX : kind_of(name) != NULL;
 }
 
@@ -152,7 +172,7 @@ static bool dump_directory(struct dump *dump, const char *path, unsigned depth)
     for (int i = 0; i < count; i++) {
         char inner[4096];
 
-        if (is_interesting(path, names[i]->d_name, depth)) {
+        if (is_interesting(dump, path, names[i]->d_name, depth)) {
             snprintf(inner, sizeof inner, "%s/%s", path, names[i]->d_name);
             shown = dump_path(dump, inner, depth) && shown;
         }
@@ -173,6 +193,10 @@ static bool dump_path(struct dump *dump, const char *path, unsigned depth)
     }
     if (S_ISDIR(info.st_mode))
         return dump_directory(dump, path, depth + 1);
+    if (dump->export.is_on && !is_segment_name(path)) {
+        cli_error(&dump->cli, "%s: --export needs a segment (.log) or a folder with segments", path);
+        return false;
+    }
     if (show == NULL) {
         cli_error(&dump->cli,
                   "%s: not a file of a data directory (.log .index .timeindex .txnindex .snapshot "
@@ -181,6 +205,31 @@ static bool dump_path(struct dump *dump, const char *path, unsigned depth)
         return false;
     }
     return dump_file(dump, path, show);
+}
+
+static bool export_path(struct dump *dump, const char *path)
+{
+    export_begin(dump, path);
+    if (!dump_path(dump, path, 0))
+        return false;
+    export_begin_printing(dump);
+    return dump_path(dump, path, 0);
+}
+
+static int run_export(struct dump *dump)
+{
+    bool shown = true;
+
+    if (dump->verify || dump->count_max >= 0)
+        return cli_usage(&dump->cli, "--export cannot be combined with --verify or -c");
+    dump->problems = true;
+    for (int i = 0; i < dump->cli.argc; i++)
+        shown = export_path(dump, dump->cli.argv[i]) && shown;
+    if (shown && dump->file_count == 0) {
+        cli_error(&dump->cli, "found no segments; name the folder of a partition, or of records set aside");
+        shown = false;
+    }
+    return export_end(dump) && shown && dump->problem_count == 0 ? CLI_OK : CLI_FAILED;
 }
 
 /* Returns the number of bytes to read, for the progress bar. */
@@ -230,6 +279,10 @@ static int run_dump(struct dump *dump)
 
     if (dump->cli.argc == 0)
         return cli_usage(&dump->cli, "expected a file or a directory");
+    if (dump->export.is_on)
+        return run_export(dump);
+    if (dump->export.includes_open)
+        return cli_usage(&dump->cli, "--open-transactions needs --export");
     dump->problems = dump->cli.quiet || dump->verify;
     for (int i = 0; i < dump->cli.argc && dump->verify; i++)
         dump->bytes_total += bytes_to_dump(dump->cli.argv[i], 0);

@@ -6,6 +6,19 @@
 #include "client/cli/core/cli.h"
 #include "protocol/record_batch.h"
 
+/* The state of --export (dump_export.c). */
+struct dump_export {
+    bool is_on;
+    bool includes_open; /* --open-transactions */
+    bool is_first_pass; /* only markers are collected, and problems are left to the second pass */
+    bool lacks_memory;
+    int32_t partition;             /* of the current folder; -1: unknown */
+    struct export_marker *markers; /* of the current folder */
+    size_t marker_count;
+    size_t marker_capacity;
+    int64_t open_count; /* records that were left out because they have no marker */
+};
+
 struct dump {
     struct cli cli;
     bool records;  /* -r: also print the records of each batch */
@@ -13,6 +26,7 @@ struct dump {
     bool verify;   /* --verify: also check that a partition's files are consistent */
     int64_t from_offset;
     int64_t count_max; /* batches or entries per file; -1: all */
+    struct dump_export export;
 
     const char *path;    /* the current file */
     int64_t next_offset; /* the offset after the current partition's segments so far */
@@ -50,5 +64,14 @@ bool verify_text(struct dump *dump, FILE *file);
 /* Prints one record. Metadata, group and transaction records are decoded; the file's directory gives the
  * topic. */
 void dump_record(const struct dump *dump, const struct record_batch_info *batch, const struct record *record);
+
+/* These two begin the first and the second pass over a folder or a single segment. */
+void export_begin(struct dump *dump, const char *path);
+void export_begin_printing(struct dump *dump);
+/* Takes each intact batch of both passes, and returns whether its records are to be printed. */
+bool export_wants_batch(struct dump *dump, const uint8_t *bytes, const struct record_batch_info *batch);
+void export_record(const struct dump *dump, const struct record *record);
+/* Frees the state, and says what was left out. Returns false after printing an error. */
+bool export_end(struct dump *dump);
 
 #endif

@@ -71,7 +71,11 @@ static void walk_records(struct batch_scan *scan, const struct record_batch_info
         return;
     }
     while ((status = record_walker_next(walker, &record)) == PST_OK) {
-        if (scan->dump->records && !scan->dump->problems && record.offset >= scan->dump->from_offset)
+        if (record.offset < scan->dump->from_offset)
+            continue;
+        if (scan->dump->export.is_on)
+            export_record(scan->dump, &record);
+        else if (scan->dump->records && !scan->dump->problems)
             dump_record(scan->dump, info, &record);
     }
     if (status != PST_EOF)
@@ -93,6 +97,8 @@ static void show_batch(struct batch_scan *scan, const struct record_batch_info *
                      (long long)info->base_offset, (long long)scan->next_offset - 1);
     scan->next_offset = info->last_offset + 1;
     if (info->last_offset < dump->from_offset)
+        return;
+    if (dump->export.is_on && !export_wants_batch(dump, scan->bytes, info))
         return;
     scan->shown++;
     if (!dump->problems && dump->cli.json)
