@@ -115,6 +115,7 @@ struct log {
     _Atomic int64_t unexpired_until_us; /* when that has to be searched again */
     _Atomic int64_t kept_from;          /* see log_keep_from */
     _Atomic int64_t cleaned_offset;     /* compacted below this offset; -1: never. Written by compaction */
+    _Atomic bool all_in_sync;           /* see log_set_all_in_sync */
     _Atomic int64_t unflushed_since_ms; /* 0: nothing unsynced */
     /* the active segment's file may be closed; written under append_lock */
     _Atomic bool active_closed;

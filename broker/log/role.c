@@ -62,6 +62,7 @@ void log_inherit_role(struct log *log, const struct log *before)
     log->role = before->role;
     log->leader_epoch = before->leader_epoch;
     log->last_high_watermark = before->last_high_watermark;
+    atomic_store(&log->all_in_sync, before->all_in_sync);
     atomic_store(&log->high_watermark, before->high_watermark);
 }
 

@@ -12,6 +12,7 @@
 #include "broker/log/log.h"
 #include "broker/log/log_fetch.h"
 #include "broker/partition/isr.h"
+#include "broker/partition/replica_history.h"
 #include "common/list.h"
 #include "common/str.h"
 #include "common/uuid.h"
@@ -69,17 +70,18 @@ struct partition {
     _Atomic bool is_under_min_isr;   /* the ISR is smaller than min.insync.replicas */
     pthread_mutex_t following;       /* held while a worker applies the leader's response to the log */
     _Atomic int64_t leader_high_watermark; /* the high watermark in the leader's last response */
-    pthread_mutex_t lock;                  /* guards the next seven fields */
+    pthread_mutex_t lock;                  /* guards the next eight fields */
     bool is_applying;                      /* `following` is held, so the role must not change */
     bool catches_up;                       /* see struct follow_position */
     const void *owner;                     /* see struct follow_position */
     struct deferred_assignment *deferred;  /* an assignment that arrived during is_applying, or NULL */
     struct replication replication;        /* unused if env is NULL */
-    int32_t in_sync;                       /* the last result of isr_size */
-    struct list pending_acks;              /* waiting for followers, sorted by end_offset */
-    struct log *_Atomic log;               /* NULL if it could not be opened */
-    _Atomic unsigned pin_generation;       /* the lowest bit selects the counter for new pins */
-    _Atomic unsigned pins[2];              /* number of pins on the log */
+    struct replica_history history;
+    int32_t in_sync;                 /* the last result of isr_size */
+    struct list pending_acks;        /* waiting for followers, sorted by end_offset */
+    struct log *_Atomic log;         /* NULL if it could not be opened */
+    _Atomic unsigned pin_generation; /* the lowest bit selects the counter for new pins */
+    _Atomic unsigned pins[2];        /* number of pins on the log */
     pthread_mutex_t waiters_lock;
     struct list waiters;           /* struct partition_waiter */
     _Atomic unsigned waiter_count; /* lets an append skip the lock if there is no waiter */
@@ -373,5 +375,10 @@ void partition_wait_end(struct partition *partition,
                         struct partition_waiter *waiter); /* Does nothing if the waiter is not registered. */
 /* Wakes all waiters: after new data, a new high watermark or a new log, or when the partition goes away. */
 void partition_notify(struct partition *partition);
+
+/* Sets the whole log aside before the broker deletes this replica of a topic that still exists. If the
+ * replica was `reassigned`, that is needed only after an unclean election. Errors are those of log_truncate.
+ * Control thread; blocks. */
+MUST_CHECK enum pst_status partition_save_log(struct partition *partition, bool reassigned);
 
 #endif

@@ -473,6 +473,19 @@ static void drop_partition(struct partition *partition, void *arg)
     partition_unref(partition);
 }
 
+/* Returns false if the log has to stay, because it could not be set aside. */
+static bool save_replica(const struct replica_manager *replicas, const struct uuid *topic_id, int32_t index)
+{
+    struct partition *partition;
+    enum pst_status status = registry_find_by_id(replicas->env->registry, topic_id, index, &partition);
+
+    if (status != PST_OK)
+        return false;
+    status = partition_save_log(partition, false);
+    partition_unref(partition);
+    return status == PST_OK;
+}
+
 /* The empty log counts as incomplete until it has caught up. If the broker crashes in between, the
  * metadata still has the mark that caused the copy. */
 static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t index)
@@ -480,12 +493,13 @@ static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *top
     struct replica_manager *replicas = CONTAINER_OF(dirs, struct replica_manager, dirs);
     const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
-    struct partition *partition =
-        topic == NULL ? NULL : registry_take(replicas->env->registry, topic_id, index);
+    struct partition *partition = topic == NULL || !save_replica(replicas, topic_id, index)
+                                      ? NULL
+                                      : registry_take(replicas->env->registry, topic_id, index);
 
     if (partition != NULL) {
         LOG_WARN("partition.recopy",
-                 "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is deleted "
+                 "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is set aside "
                  "and copied from the leader\"",
                  partition->topic, index);
         drop_partition(partition, replicas);
@@ -560,6 +574,10 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
             resolve_topic(replicas, image, metadata_topic_name(topic), &config, &min_in_sync);
         resolved = true;
         partition_assign(partition, now, min_in_sync);
+        if (!has_replica(replicas, now) && partition_save_log(partition, true) != PST_OK) {
+            partition_unref(partition);
+            continue; /* the replica stays idle, and the next start renames its folder to -stray */
+        }
         partition_unref(partition);
         if (has_replica(replicas, now))
             continue;

@@ -139,6 +139,11 @@ static int faulty_rename(const char *from, const char *to)
     return fault("rename", to) != 0 ? -1 : posix_files.rename(from, to);
 }
 
+static int faulty_link(const char *from, const char *to)
+{
+    return fault("link", to) != 0 ? -1 : posix_files.link(from, to);
+}
+
 static int faulty_unlink(const char *path)
 {
     return fault("unlink", path) != 0 ? -1 : posix_files.unlink(path);
@@ -183,6 +188,7 @@ const struct file_ops faulty_files = {
     .fdatasync = faulty_fdatasync,
     .fsync = faulty_fsync,
     .rename = faulty_rename,
+    .link = faulty_link,
     .unlink = faulty_unlink,
     .mkdir = faulty_mkdir,
     .rmdir = faulty_rmdir,

@@ -92,6 +92,7 @@ const struct file_ops failing_files = {
     .fdatasync = failing_fdatasync,
     .fsync = fsync,
     .rename = rename,
+    .link = link,
     .unlink = unlink,
     .mkdir = mkdir,
     .rmdir = rmdir,
