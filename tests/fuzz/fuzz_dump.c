@@ -76,6 +76,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     code = dump((char *[]){"dump", (data[1] & 1) != 0 ? "-rJ" : "-r", (data[1] & 2) != 0 ? "--verify" : "-c9",
                            path, NULL});
     BUG_ON(code != CLI_OK && code != CLI_FAILED);
+    code =
+        dump((char *[]){"dump", "--export", (data[1] & 1) != 0 ? "--open-transactions" : "-q", path, NULL});
+    BUG_ON(code != CLI_OK && code != CLI_FAILED);
     BUG_ON(remove(path) != 0);
     free(bytes);
     free(path);

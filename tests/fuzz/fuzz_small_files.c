@@ -122,11 +122,23 @@ static void check_txn_index(struct str bytes)
     txn_index_close(index);
 }
 
+static void check_set_aside_name(struct str text)
+{
+    char *name = str_dup(text);
+    enum set_aside_kind kind;
+    int64_t time_ms;
+
+    BUG_ON(name == NULL);
+    if (set_aside_parse_name(name, &kind, &time_ms))
+        BUG_ON(kind < 0 || kind >= SET_ASIDE_KIND_COUNT || strstr(name, "-stray") == NULL);
+    free(name);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const checks[])(struct str) = {check_checkpoint,         check_epochs,
-                                                 check_partition_metadata, check_meta_properties,
-                                                 check_snapshot,           check_txn_index};
+    static void (*const checks[])(struct str) = {
+        check_checkpoint, check_epochs,    check_partition_metadata, check_meta_properties,
+        check_snapshot,   check_txn_index, check_set_aside_name};
 
     if (dir == NULL)
         dir = fuzz_temp_dir();

@@ -107,6 +107,22 @@ static void set_name(struct name *names, unsigned *count, const char *path, stru
     names[(*count)++] = (struct name){copy_of(path), inode};
 }
 
+static void rename_directory(struct name *names, unsigned count, const struct change *change)
+{
+    size_t length = strlen(change->path);
+
+    for (unsigned i = 0; i < count; i++) {
+        char *path;
+
+        if (strncmp(names[i].path, change->path, length) != 0 || names[i].path[length] != '/')
+            continue;
+        if (asprintf(&path, "%s%s", change->to, names[i].path + length) < 0)
+            err(1, "asprintf");
+        free(names[i].path);
+        names[i].path = path;
+    }
+}
+
 static void apply(struct name *names, unsigned *count, const struct change *change)
 {
     unsigned from;
@@ -117,8 +133,10 @@ static void apply(struct name *names, unsigned *count, const struct change *chan
         remove_name(names, count, change->path);
     } else {
         from = find_name(names, *count, change->path);
-        if (from == *count)
+        if (from == *count) {
+            rename_directory(names, *count, change);
             return;
+        }
         set_name(names, count, change->to, names[from].inode);
         remove_name(names, count, change->path);
     }
@@ -290,6 +308,22 @@ static int crash_rename(const char *from, const char *to)
     return result;
 }
 
+static int crash_link(const char *from, const char *to)
+{
+    int result;
+    int fd;
+
+    step();
+    result = posix_files.link(from, to);
+    if (result != 0 || inside(to) == NULL)
+        return result;
+    fd = open(to, O_RDONLY | O_CLOEXEC);
+    BUG_ON(fd < 0 || inode_of(fd) == NULL);
+    note_change(inside(to), NULL, inode_of(fd));
+    close(fd);
+    return 0;
+}
+
 static int crash_unlink(const char *path)
 {
     int result;
@@ -339,6 +373,7 @@ const struct file_ops crash_files = {
     .fdatasync = sync_any,
     .fsync = sync_any,
     .rename = crash_rename,
+    .link = crash_link,
     .unlink = crash_unlink,
     .mkdir = mkdir,
     .rmdir = rmdir,

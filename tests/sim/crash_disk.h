@@ -6,7 +6,8 @@
  * - names: the changes in their order, up to some point
  * - contents: the synced bytes, the newest bytes, or for each 4 KB page either version or a torn mix
  * - lengths: old, new or in between
- * Stores into mappings count as writes. Directories themselves are durable at once.
+ * Stores into mappings count as writes. Directories are durable once created, but their renames are changes
+ * of names like any other.
  *
  * There is one disk and one thread. An internal failure ends the program. */
 #ifndef PENSTOCK_TESTS_SIM_CRASH_DISK_H

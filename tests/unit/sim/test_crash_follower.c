@@ -4,15 +4,17 @@
  * All batches ever appended form a tree, in which each batch's parent is the batch that it was appended
  * after. At any time, and after every crash, the log must be a path in this tree. Its producers,
  * transactions and epochs must equal those of a fresh log with the same batches. Bytes that a consumer
- * holds must never change. */
+ * holds must never change. A batch that a truncation sets aside must be in the log or in its folder. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/truncation.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
 #include "tests/sim/sim_window.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
+#include <glob.h>
 #include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -48,6 +50,14 @@ struct held {
     uint8_t *bytes;
 };
 
+/* The batches after `kept` and up to `last`, which the latest truncation has set aside or is setting aside.
+ */
+struct saved_batches {
+    int kept;
+    int last;
+    bool is_complete; /* the truncation has returned, so the log no longer counts as a copy */
+};
+
 struct follower {
     struct dice dice;
     struct log_fixture fixture;
@@ -59,6 +69,7 @@ struct follower {
     int tip;       /* the last batch in the log */
     int durable;   /* the last flushed batch, which must survive a power loss */
     int64_t begin; /* the start of the empty log, while tip is NOTHING */
+    struct saved_batches saved;
     int32_t epoch;
     int32_t sequences[PRODUCERS];
     struct held held[HELD_MAX];
@@ -260,6 +271,88 @@ static void expect_like_fresh(struct follower *run, struct log *log, int tip)
     drop_reference(run, reference);
 }
 
+/* ---- records set aside ---- */
+
+static unsigned crashes_while_saving;
+
+static glob_t find_saved(const char *root, const char *ending)
+{
+    char pattern[400];
+    glob_t found = {0};
+
+    snprintf(pattern, sizeof pattern, "%s/topic-0.aside-*-stray%s", root, ending);
+    glob(pattern, 0, NULL, &found);
+    return found;
+}
+
+/* A folder with its final name has only whole batches, and perhaps the zeros of a window. */
+static void mark_saved_batches(const struct follower *run, const char *path, bool *is_saved)
+{
+    size_t length;
+    size_t at = 0;
+    char *bytes;
+
+    assert_int_equal(file_read_all(path, INT32_MAX, &bytes, &length), PST_OK);
+    while (length - at >= RECORD_BATCH_HEADER_BYTES && load_be32(bytes + at + 8) != 0) {
+        int node = find_node(run, (const uint8_t *)bytes + at, length - at);
+
+        assert_int_not_equal(node, NOTHING);
+        is_saved[node] = true;
+        at += run->nodes[node].size_bytes;
+    }
+    for (; at < length; at++)
+        assert_int_equal(bytes[at], 0);
+    free(bytes);
+}
+
+/* `last` is the last batch of the log in the crash image. */
+static void expect_saved(const struct follower *run, int last)
+{
+    const struct saved_batches *saved = &run->saved;
+    glob_t files = find_saved(run->image, "/*.log");
+    bool is_saved[NODES_MAX] = {false};
+
+    for (size_t i = 0; i < files.gl_pathc; i++)
+        mark_saved_batches(run, files.gl_pathv[i], is_saved);
+    globfree(&files);
+    for (int node = saved->last; node != saved->kept && node != NOTHING; node = run->nodes[node].parent)
+        assert_true(is_saved[node] || (!saved->is_complete && comes_after(run, last, node)));
+    crashes_while_saving += !saved->is_complete && saved->last != saved->kept;
+}
+
+/* Removes the folders as an operator would, so that the crash images stay small. */
+static void remove_saved(struct follower *run)
+{
+    glob_t files = find_saved(run->fixture.root, "/*");
+    glob_t folders = find_saved(run->fixture.root, "");
+    unsigned one_in = run->one_in;
+
+    run->one_in = 0;
+    run->saved = (struct saved_batches){NOTHING, NOTHING, true};
+    for (size_t i = 0; i < files.gl_pathc; i++)
+        assert_int_equal(crash_files.unlink(files.gl_pathv[i]), 0);
+    for (size_t i = 0; i < folders.gl_pathc; i++) {
+        assert_int_equal(file_sync_dir(&crash_files, folders.gl_pathv[i]), PST_OK);
+        assert_int_equal(rmdir(folders.gl_pathv[i]), 0);
+    }
+    globfree(&files);
+    globfree(&folders);
+    run->one_in = one_in;
+}
+
+/* Until the truncation returns, only the batches that were flushed have to survive. */
+static void begin_saving(struct follower *run, int kept)
+{
+    remove_saved(run);
+    if (comes_after(run, run->durable, kept))
+        run->saved = (struct saved_batches){.kept = kept, .last = run->durable};
+}
+
+static void end_saving(struct follower *run, int kept)
+{
+    run->saved = (struct saved_batches){.kept = kept, .last = run->tip, .is_complete = true};
+}
+
 /* ---- crashes ---- */
 
 static struct log_opening opening_of(const struct follower *run, const char *path)
@@ -315,6 +408,7 @@ static void crash(struct follower *run)
     snprintf(path, sizeof path, "%s/topic-0", run->image);
     last = recover(run, path);
     assert_true(comes_after(run, last, run->durable));
+    expect_saved(run, last);
 }
 
 static void before_step(void *arg)
@@ -446,14 +540,23 @@ static void truncate_log(struct follower *run)
     uint32_t span = (uint32_t)(offsets.end - offsets.start + 1);
     int64_t offset;
     int tip, durable = run->durable;
+    bool asks_to_save = dice_hit(&run->dice, 3);
+    bool saves;
 
     if (!dice_hit(&run->dice, 4) && span > 40)
         span = 40;
     offset = offsets.end - dice_roll(&run->dice, span);
     tip = last_before(run, run->tip, offset);
+    saves = asks_to_save || offset < offsets.high_watermark;
+    if (saves)
+        begin_saving(run, tip);
     if (!comes_after(run, tip, durable)) /* later batches no longer have to survive */
         run->durable = tip;
-    assert_int_equal(log_truncate(run->fixture.log, offset), PST_OK);
+    assert_int_equal(
+        log_truncate_saving(run->fixture.log, offset, asks_to_save ? SET_ASIDE_UNCERTAIN : SET_ASIDE_NOTHING),
+        PST_OK);
+    if (saves)
+        end_saving(run, tip);
     run->tip = tip;
     run->epoch++;
     if (tip == NOTHING)
@@ -476,10 +579,12 @@ static void restart(struct follower *run)
 {
     struct log_offsets offsets = log_offsets(run->fixture.log);
 
+    begin_saving(run, NOTHING);
     run->durable = NOTHING;
     run->begin = dice_hit(&run->dice, 2) ? offsets.end + dice_roll(&run->dice, 50)
                                          : dice_roll(&run->dice, (uint32_t)offsets.end + 1);
-    assert_int_equal(log_restart(run->fixture.log, run->begin), PST_OK);
+    assert_int_equal(log_restart_saving(run->fixture.log, run->begin, SET_ASIDE_OBSOLETE), PST_OK);
+    end_saving(run, NOTHING);
     run->tip = NOTHING;
     run->epoch++;
     offsets = log_offsets(run->fixture.log);
@@ -643,6 +748,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     run->clean = true;
     run->start = run->cleaned = run->high_watermark = -1;
     run->tip = run->durable = NOTHING;
+    run->saved = (struct saved_batches){NOTHING, NOTHING, true};
     for (int i = 0; i < NODES_MAX; i++)
         run->by_offset[i] = NOTHING;
     snprintf(run->image, sizeof run->image, "%s", image);
@@ -683,6 +789,8 @@ static void every_crash_leaves_a_path_of_appended_batches(void **state)
     (void)state;
     crash_disk_repeat(simulate, CRASHES_DEFAULT);
     sim_window_expect_coverage();
+    print_message("%u crashes met flushed batches being set aside\n", crashes_while_saving);
+    assert_true(crashes_while_saving > 0);
 }
 
 int main(void)
