@@ -305,6 +305,9 @@ static enum pst_status begin_replication(struct broker *broker)
     return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
 }
 
+static void replicas_reported(void *arg, const char *error);
+
+/* The registration has ended the eligibility of all replicas, so some need a mark now. */
 static void registered_as_unclean(struct metadata_op *op)
 {
     struct metadata_start *start = CONTAINER_OF(op, struct metadata_start, op);
@@ -314,8 +317,7 @@ static void registered_as_unclean(struct metadata_op *op)
         end_metadata_start(start, status_of_metadata_op(start->broker, op));
         return;
     }
-    start->broker->has_unreported_loss = false;
-    epochs_settled(start);
+    replica_dirs_settle(&start->broker->replicas.dirs, replicas_reported, start);
 }
 
 /* Logs can be opened only with current metadata, and therefore only after a registration. That

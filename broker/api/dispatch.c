@@ -2,6 +2,7 @@
 
 #include "broker/api/admin/derived_growth.h"
 #include "broker/api/admin/extra_creation.h"
+#include "broker/api/admin/forced_election.h"
 #include "broker/api/data/produce_round.h"
 #include "broker/api/kafka3_configs.h"
 #include "broker/api/sasl.h"
@@ -308,7 +309,10 @@ static void serve_call(struct call *call)
         call->on_response = change_log_response;
     if (call->env->peers != NULL && (call->row->flags & API_FORWARDED) != 0 &&
         !extra_creation_is_needed(call) && !derived_growth_is_refused(call)) {
-        forward_call(call);
+        if (call->row->key == API_ELECT_LEADERS)
+            forced_election_forward(call);
+        else
+            forward_call(call);
         return;
     }
     error = authorize_row(call);

@@ -102,13 +102,6 @@ struct placement {
     int16_t replication_factor;
 };
 
-static bool broker_is_usable(const struct metadata_image *image, int32_t id)
-{
-    const struct metadata_broker *broker = metadata_broker_find(image, id);
-
-    return broker != NULL && !broker->fenced && !broker->shutting_down;
-}
-
 const char *local_assignment_fault(const struct metadata_image *image,
                                    const struct metadata_assignment *assignment, int32_t *factor,
                                    struct arena *arena)
@@ -143,7 +136,7 @@ static const char *no_live_replica(const struct metadata_image *image,
                                    struct arena *arena)
 {
     for (int32_t i = 0; i < assignment->replica_count; i++) {
-        if (broker_is_usable(image, assignment->replicas[i]))
+        if (metadata_broker_is_active(image, assignment->replicas[i]))
             return NULL;
     }
     return arena_printf(
@@ -351,7 +344,7 @@ static void add_partition_record(struct local_write *write, const struct uuid *t
     record.isr = isr;
     record.isr_count = 0;
     for (int32_t i = 0; i < replica_count; i++) {
-        if (broker_is_usable(image, replicas[i]))
+        if (metadata_broker_is_active(image, replicas[i]))
             isr[record.isr_count++] = replicas[i];
         /* With several directories the broker chooses later. The zero id means unassigned. */
         if (replicas[i] == md->settings.node_id && md->directory_count == 1)

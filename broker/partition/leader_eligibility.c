@@ -32,26 +32,67 @@ static bool has_electable_follower(const struct metadata_partition *partition, i
     return false;
 }
 
-static bool all_others_lost_records(const struct metadata_partition *partition, int32_t broker_id)
+bool replica_is_eligible(const struct metadata_partition *partition, int32_t broker_id)
 {
+    return metadata_ids_have(partition->isr, partition->isr_count, broker_id) ||
+           metadata_ids_have(partition->eligible, partition->eligible_count, broker_id);
+}
+
+/* ---- the comparison ---- */
+
+static bool has_replica_in_state(const struct metadata_partition *partition,
+                                 const struct replica_report *reports, enum replica_state state)
+{
+    for (int32_t i = 0; i < partition->replica_count; i++) {
+        if (reports[i].state == state)
+            return true;
+    }
+    return false;
+}
+
+/* Without a comparison, a forced election takes a replica that lost records only as the last resort. */
+static bool is_worse_by_mark(const struct metadata_partition *partition, int32_t broker_id,
+                             const struct replica_report *reports)
+{
+    if (replica_mark_of(partition, broker_id) == MARK_UNAVAILABLE)
+        return false;
     for (int32_t i = 0; i < partition->replica_count; i++) {
         enum replica_mark mark = replica_mark_of(partition, partition->replicas[i]);
 
-        if (partition->replicas[i] != broker_id && mark != MARK_INCOMPLETE && mark != MARK_GAPS)
-            return false;
+        if (partition->replicas[i] != broker_id && reports[i].state != REPLICA_ABSENT &&
+            (mark == MARK_NONE || mark == MARK_UNAVAILABLE))
+            return true;
     }
-    return true;
+    return false;
 }
 
-/* The controller elects from the ISR, then from the eligible leader replicas, then the last known leader. */
-static bool is_next_leader(const struct metadata_partition *partition, int32_t broker_id)
+enum replica_verdict replica_verdict_of(const struct metadata_partition *partition, int32_t broker_id,
+                                        const struct replica_report *reports, bool is_forced)
 {
-    if (partition->isr_count > 0)
-        return metadata_ids_have(partition->isr, partition->isr_count, broker_id);
-    if (partition->eligible_count > 0)
-        return metadata_ids_have(partition->eligible, partition->eligible_count, broker_id);
-    return metadata_ids_have(partition->last_eligible, partition->last_eligible_count, broker_id);
+    /* The controller elects the last leader without being asked. */
+    int32_t last_leader =
+        partition->last_eligible_count == 1 ? partition->last_eligible[0] : METADATA_NO_LEADER;
+    const struct replica_report *best;
+
+    if (has_replica_in_state(partition, reports, REPLICA_UNABLE))
+        return is_forced && !is_worse_by_mark(partition, broker_id, reports) ? VERDICT_CHOSEN
+                                                                             : VERDICT_INCOMPARABLE;
+    if (has_replica_in_state(partition, reports, REPLICA_SILENT) ||
+        has_replica_in_state(partition, reports, REPLICA_UNSETTLED))
+        return VERDICT_WAIT;
+    if (!is_forced && has_replica_in_state(partition, reports, REPLICA_ABSENT))
+        return VERDICT_WAIT;
+    best = replica_best(reports, (unsigned)partition->replica_count, last_leader);
+    return best != NULL && best->broker_id == broker_id ? VERDICT_CHOSEN : VERDICT_WAIT;
 }
+
+bool replica_may_request_election(const struct metadata_partition *partition,
+                                  const struct replica_report *reports)
+{
+    return !has_replica_in_state(partition, reports, REPLICA_SILENT);
+}
+
+/* ---- marks ---- */
 
 /* The mark removed the replica from the ISR. If the replica is in the ISR again, it has caught up since. */
 static bool has_rejoined_isr(const struct metadata_partition *partition, int32_t broker_id,
@@ -70,9 +111,22 @@ bool replica_loss_is_over(const struct metadata_partition *partition, int32_t br
     if (partition->leader != METADATA_NO_LEADER)
         return has_rejoined_isr(partition, broker_id, condition);
     /* Controllers without eligible leader replicas keep the last member in the ISR, marked or not. */
-    return condition->accepts_loss ||
-           (condition->has_left_isr && has_rejoined_isr(partition, broker_id, condition)) ||
-           (all_others_lost_records(partition, broker_id) && is_next_leader(partition, broker_id));
+    return condition->verdict == VERDICT_CHOSEN ||
+           (condition->has_left_isr && has_rejoined_isr(partition, broker_id, condition));
+}
+
+/* Returns true if the controller could elect this replica although another may have more records. */
+static bool awaits_comparison(const struct metadata_partition *partition, int32_t broker_id,
+                              const struct replica_condition *condition)
+{
+    /* The controller turns to the eligible leader replicas only if the ISR is empty. */
+    if (partition->isr_count > 0 ? metadata_ids_have(partition->isr, partition->isr_count, broker_id)
+                                 : replica_is_eligible(partition, broker_id))
+        return false;
+    /* An unclean election happens in the very step in which the leader is fenced. */
+    if (partition->leader != METADATA_NO_LEADER)
+        return condition->allows_unclean;
+    return condition->verdict == VERDICT_WAIT;
 }
 
 enum replica_mark replica_mark_wanted(const struct metadata_partition *partition, int32_t broker_id,
@@ -82,7 +136,7 @@ enum replica_mark replica_mark_wanted(const struct metadata_partition *partition
         return MARK_NONE;
     if (condition->loss != MARK_NONE)
         return condition->loss;
-    if (condition->is_unopened)
+    if (condition->is_unopened || awaits_comparison(partition, broker_id, condition))
         return MARK_UNAVAILABLE;
     /* A full or damaged replica still serves most reads, which is better than no leader. */
     if ((!condition->is_full && !condition->is_damaged) || partition->leader == METADATA_NO_LEADER)

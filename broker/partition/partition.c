@@ -29,6 +29,9 @@ struct partition *partition_new(const struct partition_env *env, struct str topi
     partition->internal = metadata_name_is_internal(topic);
     atomic_init(&partition->references, 1);
     atomic_init(&partition->leader, METADATA_NO_LEADER);
+    atomic_init(&partition->waiting_epoch, -1);
+    atomic_init(&partition->forced_epoch, -1);
+    partition->verdict_epoch = -1;
     atomic_init(&partition->is_led, env == NULL);
     pthread_mutex_init(&partition->following, NULL);
     pthread_mutex_init(&partition->lock, NULL);

@@ -167,7 +167,7 @@ void forward_close(struct call *call)
     call_respond_prepared(call); /* no response is prepared, which closes the connection */
 }
 
-static void relay_controller_response(struct forwarding *forwarding, int16_t error, const void *response)
+void forward_respond(struct forwarding *forwarding, int16_t error, const void *response)
 {
     struct call *call = forwarding->call;
 
@@ -235,7 +235,7 @@ void forward_call(struct call *call)
                                       .api_key = call->row->key,
                                       .version = forwarded_version(call->row->key, call->version),
                                       .timeout_ms = FORWARD_TIMEOUT_MS,
-                                      .on_response = relay_controller_response};
+                                      .on_response = forward_respond};
     if (call->row->key == API_CREATE_TOPICS)
         forward_fill_topic_defaults(call->env->options, call->request);
     if (call->row->key == API_CREATE_TOPICS || forwarding->version != call->version) {

@@ -47,6 +47,8 @@ struct forwarding {
 };
 
 void forward_request(struct forwarding *forwarding);
+/* An on_response that passes the response, or the failure, on to the client. */
+void forward_respond(struct forwarding *forwarding, int16_t error, const void *response);
 /* Closes the client's connection, so that the client negotiates versions again: the controller has
  * changed. */
 void forward_close(struct call *call);

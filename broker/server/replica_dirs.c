@@ -8,8 +8,6 @@
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
-#include <strings.h>
-
 #define DIRECTORIES_SINCE   17       /* metadata.version 3.7-IV2 */
 #define FULL_AFTER_ERROR_US 10000000 /* how long a directory counts as full after a write found no space */
 #define COPIES_AT_ONCE      64u
@@ -49,32 +47,16 @@ static bool is_in_full_dir(const struct dirs_pass *pass, const struct log *log)
     return false;
 }
 
-static bool accepts_loss(const struct dirs_pass *pass, const struct partition *partition,
-                         const struct metadata_partition *known)
-{
-    const struct metadata_configs *configs =
-        metadata_configs_find(pass->image, METADATA_RESOURCE_TOPIC, partition_topic(partition));
-    struct str unclean = configs == NULL
-                             ? str_null()
-                             : metadata_config_get(configs, STR_LITERAL("unclean.leader.election.enable"));
-
-    if (unclean.length != 4 || strncasecmp(unclean.at, "true", 4) != 0)
-        return false;
-    for (int32_t i = 0; i < known->replica_count; i++) {
-        const struct metadata_broker *broker = metadata_broker_find(pass->image, known->replicas[i]);
-
-        if (broker != NULL && !broker->fenced && broker->id != pass->dirs->env->node_id &&
-            replica_mark_of(known, broker->id) == MARK_NONE)
-            return false;
-    }
-    return true;
-}
-
 static void log_mark(const struct partition *partition, enum replica_mark mark,
                      const struct replica_condition *condition)
 {
     if (mark == MARK_NONE)
         LOG_INFO("partition.electable", "topic=%s partition=%d", partition->topic, partition->index);
+    else if (mark == MARK_UNAVAILABLE && !condition->is_unopened && !condition->is_full &&
+             !condition->is_damaged)
+        LOG_INFO("partition.withdrawn",
+                 "topic=%s partition=%d reason=\"another replica may have more records\"", partition->topic,
+                 partition->index);
     else if (mark == MARK_UNAVAILABLE)
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"%s\" effect=\"another replica becomes the leader\"",
@@ -85,9 +67,19 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
     else
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"records may be missing from its log\" effect=\"it cannot "
-                 "become the leader until it has caught up with another replica\" help=\"if the partition "
-                 "stays without a leader, see Disk problems in the guide clusters.md\"",
+                 "become the leader until it has caught up, or has proved to be the most complete replica\"",
                  partition->topic, partition->index);
+}
+
+/* No assignment is in flight during a pass, so a mark that is in the metadata and still wanted will stay. */
+static void note_waiting(struct dirs_pass *pass, struct partition *partition,
+                         const struct metadata_partition *known, bool is_marked)
+{
+    bool is_leaderless = known->leader == METADATA_NO_LEADER;
+
+    atomic_store(&partition->waiting_epoch, is_leaderless && is_marked ? known->leader_epoch : -1);
+    if (is_leaderless && (is_marked || partition->verdict_epoch == known->leader_epoch))
+        elections_want(&pass->dirs->elections);
 }
 
 /* Returns the mark that the replica should have in the metadata. Also clears a data loss that has been
@@ -102,12 +94,16 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
                                           .is_full = is_in_full_dir(pass, partition_log(partition)),
                                           .is_damaged = (faults & PARTITION_DAMAGED) != 0};
 
+    if (!metadata_ids_have(known->isr, known->isr_count, node_id))
+        condition.allows_unclean =
+            topic_allows_unclean_election(pass->dirs->env, pass->image, partition_topic(partition));
+    if (partition->verdict_epoch == known->leader_epoch)
+        condition.verdict = (enum replica_verdict)partition->verdict;
     if ((faults & (PARTITION_INCOMPLETE | PARTITION_HAS_GAPS)) != 0) {
         condition.loss = (faults & PARTITION_HAS_GAPS) != 0 ? MARK_GAPS : MARK_INCOMPLETE;
         partition->has_left_isr |=
             before == MARK_INCOMPLETE && !metadata_ids_have(known->isr, known->isr_count, node_id);
         condition.has_left_isr = partition->has_left_isr;
-        condition.accepts_loss = accepts_loss(pass, partition, known);
         if (replica_loss_is_over(known, node_id, &condition)) {
             atomic_fetch_and(&partition->faults, PARTITION_DAMAGED);
             partition->has_left_isr = false;
@@ -116,6 +112,7 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
     }
     mark = replica_mark_wanted(known, node_id, &condition);
     atomic_store(&partition->is_withdrawn, before != MARK_NONE);
+    note_waiting(pass, partition, known, mark != MARK_NONE && before == mark);
     if (mark != before && pass->dirs->last_error == KAFKA_NONE)
         log_mark(partition, mark, &condition);
     if (mark == MARK_GAPS && before == MARK_GAPS && known->leader != METADATA_NO_LEADER &&
@@ -237,9 +234,15 @@ static void dirs_assigned(struct metadata_op *op)
         queue_dirs_pass(dirs);
 }
 
+static void report_verdicts(struct elections *elections)
+{
+    replica_dirs_changed(CONTAINER_OF(elections, struct replica_dirs, elections));
+}
+
 void replica_dirs_init(struct replica_dirs *dirs, const struct api_env *env)
 {
     *dirs = (struct replica_dirs){.env = env, .job.run = run_dirs_job, .op.done = dirs_assigned};
+    elections_init(&dirs->elections, env, report_verdicts);
 }
 
 void replica_dirs_changed(struct replica_dirs *dirs)
@@ -257,6 +260,7 @@ void replica_dirs_settle(struct replica_dirs *dirs, void (*settled)(void *arg, c
 
 void replica_dirs_tick(struct replica_dirs *dirs)
 {
+    elections_tick(&dirs->elections);
     if (dirs->env->peers != NULL || atomic_load(&dirs->is_due))
         queue_dirs_pass(dirs);
 }

@@ -10,6 +10,7 @@
 
 #include "broker/metadata/metadata.h"
 #include "broker/request/env.h"
+#include "broker/server/elections.h"
 #include "common/os/workers.h"
 
 #include <stdatomic.h>
@@ -31,6 +32,7 @@ struct replica_dirs {
     void (*copy_again)(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t partition);
     void (*settled)(void *arg, const char *error); /* as in replica_dirs_settle; NULL: no caller waits */
     void *settled_arg;
+    struct elections elections;
 };
 
 void replica_dirs_init(struct replica_dirs *dirs, const struct api_env *env);

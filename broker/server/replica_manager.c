@@ -147,25 +147,37 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
                             const struct metadata_partition *partition)
 {
     static const char *const reasons[] = {
-        [LOG_LOSS_TAIL] = "its log ends earlier than at the last shutdown",
+        [LOG_LOSS_TAIL] = "its log lacks records at its end that it once had",
         [LOG_LOSS_GAPS] = "a segment is missing, or shorter than at the last shutdown",
         [LOG_LOSS_FOLDER] = "no log directory has its folder",
     };
     enum log_loss loss = log_manager_loss(replicas->env->logs, topic, partition->index);
     int32_t node_id = replicas->env->node_id;
+    bool is_eligible = replica_is_eligible(partition, node_id);
 
-    if (loss == LOG_LOSS_NONE || partition->replica_count == 1)
+    if (partition->replica_count == 1)
         return 0;
+    /* A controller without eligible leader replicas keeps the last member in the ISR, even after a crash. */
+    if (loss == LOG_LOSS_NONE)
+        return is_eligible && !log_manager_was_closed(replicas->env->logs) ? PARTITION_INCOMPLETE : 0;
     /* A missing folder alone proves no loss, because a topic created while this broker was down has none
      * either. But then the broker is in neither its ISR nor its ELR. */
-    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || loss == LOG_LOSS_GAPS ||
-                                  metadata_ids_have(partition->isr, partition->isr_count, node_id) ||
-                                  metadata_ids_have(partition->eligible, partition->eligible_count, node_id);
+    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || loss == LOG_LOSS_GAPS || is_eligible;
     if (loss == LOG_LOSS_UNKNOWN)
         return 0;
     LOG_WARN("partition.incomplete", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(topic),
              partition->index, reasons[loss]);
     return loss == LOG_LOSS_GAPS ? PARTITION_HAS_GAPS : PARTITION_INCOMPLETE;
+}
+
+/* The mark of a replica outside the ISR depends on the partition's state. */
+static void note_eligibility(struct replica_manager *replicas, const struct partition *partition,
+                             const struct metadata_partition *now)
+{
+    if (replicas->serving && replicas->partitions != NULL &&
+        (partition_is_withdrawn(partition) ||
+         !metadata_ids_have(now->isr, now->isr_count, replicas->env->node_id)))
+        replica_dirs_changed(&replicas->dirs);
 }
 
 /* `is_new` means that the replica has just been assigned to this broker. */
@@ -184,6 +196,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
                          (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);
+    note_eligibility(replicas, partition, topic->partitions[index]);
     if (registry_add(replicas->env->registry, partition) == PST_OK)
         return;
     partition_unref(partition);
@@ -514,8 +527,10 @@ static void reconfigure_partition(struct partition *partition, void *arg)
 
     resolve_topic(r->replicas, r->image, partition_topic(partition), &config, &min_in_sync);
     topic = metadata_topic_find_by_id(r->image, &partition->topic_id);
-    if (topic != NULL && partition->index < topic->partition_count)
+    if (topic != NULL && partition->index < topic->partition_count) {
         partition_assign(partition, topic->partitions[partition->index], min_in_sync);
+        note_eligibility(r->replicas, partition, topic->partitions[partition->index]);
+    }
     note_throttled(r->replicas, r->image, partition);
     if (partition_log(partition) != NULL)
         log_set_config(partition_log(partition), &config);
@@ -560,6 +575,7 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
             resolve_topic(replicas, image, metadata_topic_name(topic), &config, &min_in_sync);
         resolved = true;
         partition_assign(partition, now, min_in_sync);
+        note_eligibility(replicas, partition, now);
         partition_unref(partition);
         if (has_replica(replicas, now))
             continue;
@@ -730,7 +746,7 @@ enum pst_status replica_manager_load(struct replica_manager *replicas)
         LOG_ERROR("partition.strays",
                   "count=%u reason=\"the controllers know none of this broker's partitions\" "
                   "effect=\"their folders were renamed to *-stray, and no record was deleted\" help=\"if the "
-                  "controllers have lost their metadata, see Disk problems in the guide clusters.md\"",
+                  "controllers have lost their metadata, see the guide recovery.md\"",
                   loading.stray_count);
     if (status == PST_OK)
         metadata_topic_each(loading.image, adopt_topic, &loading);

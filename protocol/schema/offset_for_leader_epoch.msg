@@ -8,6 +8,8 @@ message OffsetForLeaderEpochRequest request 23 2-4 flexible 4+ {
             LeaderEpoch int32 0+
         }
     }
+    WantsReplicaLogs bool 4+ tag 1000 ignorable # asks any replica for its ReplicaLog, in place of an epoch's end
+    ForcesElection bool 4+ tag 1001 ignorable # with WantsReplicaLogs: the election need not wait for absent replicas
 }
 
 message OffsetForLeaderEpochResponse response 23 2-4 flexible 4+ {
@@ -19,6 +21,17 @@ message OffsetForLeaderEpochResponse response 23 2-4 flexible 4+ {
             Partition int32 0+
             LeaderEpoch int32 1+ default -1 ignorable
             EndOffset int64 0+ default -1
+            ReplicaLog ReplicaLog 4+ tag 1000 { # see protocol/replica_log.h
+                EndOffset int64 4+
+                HighWatermark int64 4+
+                IsDamaged bool 4+
+                IsWaiting bool 4+ # the partition has no leader in CurrentLeaderEpoch, and this replica is not electable
+                Epochs []EpochStart 4+ {
+                    Epoch int32 4+
+                    StartOffset int64 4+
+                }
+            }
         }
     }
+    HasReplicaLogs bool 4+ tag 1000 ignorable # the broker has understood WantsReplicaLogs
 }

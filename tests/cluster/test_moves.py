@@ -156,8 +156,8 @@ def an_unclean_election_gives_a_partition_a_leader() -> None:
     cluster.brokers[2].stop()
     cluster.brokers[3].start()
     eventually(lambda: "has no leader" in penstock("partitions", "move", "risky", "--to", "1,3", status=1), SECONDS)
-    penstock("partitions", "elect", "--unclean", "--execute", status=2)
-    penstock("partitions", "elect", "risky", "--unclean", "--execute")
+    assert "broker 2  absent" in penstock("partitions", "elect")
+    penstock("partitions", "elect", "--unclean", "--execute")
     eventually(lambda: partitions("risky")[0]["leader"] == 3, SECONDS)
 
 

@@ -130,29 +130,45 @@ static void forget_replica(struct model_broker *broker)
     isr_free(&broker->replication);
     isr_init(&broker->replication, 0);
     broker->seen_high_watermark = broker->checkpointed_high_watermark = 0;
+    broker->election.condition.loss = MARK_NONE;
+}
+
+void model_view_of(struct model_view *view, int version)
+{
+    struct model_partition *now = &world.controller.versions[version].partition;
+
+    view->partition = (struct metadata_partition){.leader = now->leader,
+                                                  .leader_epoch = now->leader_epoch,
+                                                  .partition_epoch = now->partition_epoch,
+                                                  .recovery_state = now->recovery_state,
+                                                  .replica_count = now->replicas.count,
+                                                  .isr_count = now->isr.count,
+                                                  .eligible_count = now->elr.count,
+                                                  .last_eligible_count = now->last_known_leader >= 0,
+                                                  .replicas = now->replicas.at,
+                                                  .isr = now->isr.at,
+                                                  .eligible = now->elr.at,
+                                                  .last_eligible = &now->last_known_leader,
+                                                  .directories = view->directories};
+    for (int32_t i = 0; i < now->replicas.count; i++) {
+        enum replica_mark mark = now->marks[now->replicas.at[i]];
+
+        view->directories[i] = mark == MARK_NONE ? (struct uuid){{1}} : replica_mark_id(mark);
+    }
 }
 
 static void apply_metadata(struct model_broker *broker, int version)
 {
     const struct model_partition *now = &world.controller.versions[version].partition;
     int32_t leader_epoch = broker->replication.leader_epoch;
-    struct metadata_partition assigned = {
-        .leader = now->leader,
-        .leader_epoch = now->leader_epoch,
-        .partition_epoch = now->partition_epoch,
-        .recovery_state = now->recovery_state,
-        .replica_count = now->replicas.count,
-        .isr_count = now->isr.count,
-        .replicas = (int32_t *)(uintptr_t)now->replicas.at,
-        .isr = (int32_t *)(uintptr_t)now->isr.at,
-    };
+    struct model_view view;
     enum role_change turn;
 
-    judge_begins_anew();
+    model_view_of(&view, version);
     invalidate_sessions(broker);
     broker->version = version;
-    turn =
-        isr_assign(&broker->replication, &broker->env, &assigned, world.controller.min_in_sync, world.now_ms);
+    turn = isr_assign(&broker->replication, &broker->env, &view.partition, world.controller.min_in_sync,
+                      world.now_ms);
     if (broker->replication.leader_epoch < leader_epoch)
         judge_fails("the leader epoch goes back", broker);
     if (broker->replication.role != REPLICA_LEADER)
@@ -424,6 +440,7 @@ void model_broker_begin(struct model_broker *broker, int32_t id)
     broker->up = true;
     broker->fetching = broker->altering = (struct model_connection){.sent_ms = -1};
     isr_init(&broker->replication, 0);
+    model_election_begin(broker, false);
 }
 
 static void start_broker(struct model_broker *broker)
@@ -442,6 +459,7 @@ static void start_broker(struct model_broker *broker)
     broker->started = broker->leaving = broker->failed = false;
     broker->incarnation++;
     invalidate_sessions(broker);
+    model_election_begin(broker, high_watermark > broker->log.end_offset);
     if (high_watermark > broker->log.end_offset)
         high_watermark = broker->log.end_offset;
     if (high_watermark < broker->log.start_offset)
@@ -463,7 +481,7 @@ static void send_heartbeat(struct model_broker *broker)
         model_lose_directory(&world.controller, broker->id);
     if (broker->leaving && !registration->leaving)
         model_leave(&world.controller, broker->id);
-    if (registration->fenced && !broker->leaving && broker->version >= broker->registered_version)
+    if (registration->fenced && !broker->leaving && broker->election.is_settled)
         model_unfence(&world.controller, broker->id);
     if (broker->leaving && world.controller.now.partition.leader != broker->id &&
         broker->version == world.controller.version_count - 1)
@@ -499,6 +517,7 @@ void model_broker_tick(struct model_broker *broker)
         fetch_metadata(broker);
     if (!broker->started)
         return;
+    model_election_tick(broker);
     send_heartbeat(broker);
     if (!broker->up)
         return;

@@ -56,6 +56,7 @@ struct model_change {
     int32_t unclean; /* shut down uncleanly, so it cannot be the leader either */
     int32_t added;   /* can be the leader although it is still fenced */
     bool preferred;
+    bool may_be_unclean;
     int8_t recovery_state;
 };
 
@@ -71,6 +72,7 @@ static struct model_change change_nothing(const struct model_controller *control
                                  .removed = NOBODY,
                                  .unclean = NOBODY,
                                  .added = NOBODY,
+                                 .may_be_unclean = controller->elects_uncleanly,
                                  .recovery_state = controller->now.partition.recovery_state};
 }
 
@@ -79,6 +81,7 @@ static bool can_lead(const struct model_controller *controller, const struct mod
     const struct model_registration *broker = &controller->now.brokers[id];
 
     return id != change->removed && id != change->unclean && !broker->lost_directory && !broker->leaving &&
+           controller->now.partition.marks[id] == MARK_NONE &&
            (id == change->added || (broker->epoch >= 0 && !broker->fenced));
 }
 
@@ -151,7 +154,7 @@ static int32_t find_leader(const struct model_controller *controller, const stru
     if (wanted->isr.count == 0 && wanted->elr.count == 0 && model_ids_have(&wanted->replicas, last_known) &&
         can_lead(controller, change, last_known))
         return last_known;
-    for (int32_t i = 0; i < wanted->replicas.count && controller->elects_uncleanly; i++)
+    for (int32_t i = 0; i < wanted->replicas.count && change->may_be_unclean; i++)
         if (can_lead(controller, change, wanted->replicas.at[i]))
             return wanted->replicas.at[i];
     *ret_unclean = false;
@@ -175,6 +178,7 @@ static void elect(struct model_controller *controller, const struct model_change
         wanted->recovery_state = 1;
         controller->unclean_epoch = wanted->leader_epoch + 1;
         controller->begins_anew[controller->unclean_epoch] = true;
+        controller->on_unclean_election(leader);
     }
     if (leader == NOBODY && wanted->last_known_leader == NOBODY)
         wanted->last_known_leader = wanted->leader;
@@ -194,6 +198,9 @@ static void change_partition(struct model_controller *controller, const struct m
     complete_reassignment(&wanted);
     find_eligible(controller, change, &wanted);
     elect(controller, change, &wanted);
+    for (int32_t id = 0; id < MODEL_BROKERS_MAX; id++)
+        if (!model_ids_have(&wanted.replicas, id))
+            wanted.marks[id] = MARK_NONE;
     if (wanted.leader_epoch == partition->leader_epoch &&
         difference(&partition->replicas, &wanted.replicas).count > 0)
         wanted.leader_epoch++;
@@ -288,6 +295,27 @@ void model_lose_directory(struct model_controller *controller, int32_t id)
     publish(controller);
 }
 
+/* The election that comes with the assignment still sees the previous directory. */
+void model_mark(struct model_controller *controller, int32_t id, enum replica_mark mark)
+{
+    struct model_partition *partition = &controller->now.partition;
+    struct model_change change = change_nothing(controller);
+
+    if (!model_ids_have(&partition->replicas, id))
+        return;
+    if (mark == MARK_NONE) {
+        change.may_be_unclean = false;
+    } else {
+        change.isr = without(&change.isr, id);
+        change.removed = id;
+    }
+    change_partition(controller, &change);
+    if (model_ids_have(&partition->replicas, id))
+        partition->marks[id] = mark;
+    partition->partition_epoch++;
+    publish(controller);
+}
+
 /* ---- administration ---- */
 
 void model_reassign(struct model_controller *controller, const struct model_ids *replicas)
@@ -314,6 +342,18 @@ void model_elect_preferred(struct model_controller *controller)
     struct model_change change = change_nothing(controller);
 
     change.preferred = true;
+    change.may_be_unclean = false;
+    change_partition(controller, &change);
+    publish(controller);
+}
+
+void model_elect_uncleanly(struct model_controller *controller)
+{
+    struct model_change change = change_nothing(controller);
+
+    if (controller->now.partition.leader != NOBODY)
+        return;
+    change.may_be_unclean = true;
     change_partition(controller, &change);
     publish(controller);
 }

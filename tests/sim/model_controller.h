@@ -7,6 +7,7 @@
 #define PENSTOCK_TESTS_SIM_MODEL_CONTROLLER_H
 
 #include "broker/partition/isr.h"
+#include "broker/partition/leader_eligibility.h"
 
 #define MODEL_BROKERS_MAX  5
 #define MODEL_VERSIONS_MAX 4096
@@ -24,6 +25,7 @@ struct model_partition {
     int32_t leader_epoch;
     int32_t partition_epoch;
     int8_t recovery_state;
+    enum replica_mark marks[MODEL_BROKERS_MAX]; /* by broker id */
 };
 
 struct model_registration {
@@ -46,7 +48,8 @@ struct model_controller {
     bool begins_anew[MODEL_VERSIONS_MAX]; /* by leader epoch: whether it began with an unclean election */
     /* the epoch of the last unclean election, which may have lost committed records; -1: none */
     int32_t unclean_epoch;
-    bool elects_uncleanly; /* unclean.leader.election.enable */
+    bool elects_uncleanly;                       /* unclean.leader.election.enable */
+    void (*on_unclean_election)(int32_t leader); /* called before any broker learns of it */
 };
 
 /* All brokers are registered and unfenced; the first `replicas` of them have the partition. */
@@ -61,6 +64,9 @@ void model_lose_directory(struct model_controller *controller, int32_t id);
 /* Does nothing while another reassignment is in progress. */
 void model_reassign(struct model_controller *controller, const struct model_ids *replicas);
 void model_elect_preferred(struct model_controller *controller);
+void model_elect_uncleanly(struct model_controller *controller); /* ElectLeaders */
+/* AssignReplicasToDirs: to the directory id of a mark, or with MARK_NONE to the real directory. */
+void model_mark(struct model_controller *controller, int32_t id, enum replica_mark mark);
 /* Returns the error of the partition or of the request (STALE_BROKER_EPOCH). Fills *ret on success. */
 int16_t model_alter_partition(struct model_controller *controller, int32_t id, int64_t broker_epoch,
                               const struct isr_proposal *proposal, struct model_partition *ret);

@@ -46,14 +46,44 @@ void judge_fails(const char *what, const struct model_broker *broker)
     fail();
 }
 
-void judge_begins_anew(void)
+static bool has_published(const struct model_log *log, int64_t offset)
 {
-    if (world.controller.unclean_epoch <= world.published_since)
-        return;
-    TRACE("unclean election, epoch %d", world.controller.unclean_epoch);
+    return world.published[offset] != 0 && model_log_history(log, offset) == world.published[offset];
+}
+
+/* Returns a replica that has a published record which `best` lacks, or NULL. */
+static const struct model_broker *find_better_replica(const struct model_log *best)
+{
+    const struct model_ids *replicas = &world.controller.now.partition.replicas;
+
+    for (int32_t i = 0; i < replicas->count; i++) {
+        const struct model_broker *broker = &world.broker[replicas->at[i]];
+
+        for (int64_t offset = broker->log.end_offset; offset > broker->log.start_offset; offset--)
+            if (offset > best->start_offset && has_published(&broker->log, offset) &&
+                !has_published(best, offset))
+                return broker;
+    }
+    return NULL;
+}
+
+void judge_unclean_election(int32_t leader)
+{
+    const struct model_log *log = &world.broker[leader].log;
+    const struct model_broker *better = find_better_replica(log);
+
+    TRACE("unclean election of %d, epoch %d", leader, world.controller.unclean_epoch);
+    if (world.controller.elects_uncleanly ||
+        world.forced_epoch == world.controller.now.partition.leader_epoch)
+        world.has_forked = true;
+    if (better != NULL && !world.has_forked)
+        judge_fails("a replica has published records that the elected one lacks", better);
+    world.compared += !world.has_forked;
     world.published_since = world.controller.unclean_epoch;
     world.published_end = world.acknowledged_end = 0;
-    memset(world.published, 0, sizeof world.published);
+    for (int64_t offset = 0; offset <= MODEL_RECORDS_MAX; offset++)
+        if (!has_published(log, offset))
+            world.published[offset] = 0;
 }
 
 /* Whether there was an unclean election since the broker's high watermark was set. */
@@ -73,7 +103,7 @@ static void judge_eligible(const struct model_ids *ids)
         const struct model_broker *broker = &world.broker[ids->at[i]];
         uint64_t history = model_log_history(&broker->log, world.published_end);
 
-        if (!broker->up || world.controller.unclean_epoch > world.published_since)
+        if (!broker->up || broker->election.condition.loss != MARK_NONE)
             continue;
         if (broker->log.end_offset < world.published_end)
             judge_fails("an electable replica lacks records below the high watermark", broker);

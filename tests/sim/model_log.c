@@ -24,6 +24,22 @@ void model_log_free(struct model_log *log)
     log->epochs = NULL;
 }
 
+void model_log_copy(struct model_log *to, const struct model_log *from)
+{
+    struct epoch_cache *epochs;
+    bool changed;
+
+    model_log_begin(to);
+    epochs = to->epochs;
+    *to = *from;
+    to->epochs = epochs;
+    for (unsigned i = 0; i < epoch_cache_count(from->epochs); i++) {
+        struct epoch_entry entry = epoch_cache_entry(from->epochs, i);
+
+        BUG_ON(epoch_cache_assign(epochs, entry.epoch, entry.start_offset, &changed) != PST_OK);
+    }
+}
+
 uint64_t model_log_history(const struct model_log *log, int64_t offset)
 {
     return offset == 0 || offset < log->start_offset || offset > log->end_offset

@@ -25,6 +25,7 @@ struct model_log {
 
 void model_log_begin(struct model_log *log); /* empties the log */
 void model_log_free(struct model_log *log);
+void model_log_copy(struct model_log *to, const struct model_log *from);
 
 /* Returns the history up to `offset`, which lies between the log's start and end; 0 if it is unknown or
  * empty. */

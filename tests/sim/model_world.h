@@ -1,7 +1,8 @@
 /* Several brokers that replicate one partition, with simulated time, network and disks.
  *
- * model_broker.c handles messages and metadata as the broker's partitions and fetchers do. model_judge.c
- * checks the invariants. There is one world and one thread. */
+ * model_broker.c handles messages and metadata as the broker's partitions and fetchers do. model_election.c
+ * marks replicas and compares their logs, and model_judge.c checks the invariants. There is one world and one
+ * thread. */
 #ifndef PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 #define PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 
@@ -40,6 +41,21 @@ struct model_watched {
     int64_t sent_start;
 };
 
+/* What server/replica_dirs.c and server/elections.c keep for one replica. The epochs are -1 at a start. */
+struct model_election {
+    struct replica_condition condition;
+    int assigned_version; /* the metadata that has this broker's last assignment */
+    bool is_settled;      /* the marks of the start are in the metadata, so the broker may be unfenced */
+    bool needs_election;
+    int32_t waiting_epoch;
+    int32_t forced_epoch;
+    int32_t verdict_epoch;
+    enum replica_verdict verdict;
+    int round_version; /* the metadata with which the running round began; -1: there is none */
+    int32_t asked;     /* replicas that this round has asked */
+    struct replica_report reports[MODEL_BROKERS_MAX];
+};
+
 struct model_broker {
     int32_t id;
     bool up;      /* the process runs */
@@ -65,6 +81,7 @@ struct model_broker {
     struct model_pending_ack pending_acks[PENDING_ACKS_MAX];
     unsigned pending_ack_count;
     struct model_watched watched[MODEL_BROKERS_MAX];
+    struct model_election election;
 };
 
 enum model_message_kind { FETCH, FETCHED, ENDS, ALTER, ALTERED };
@@ -115,6 +132,10 @@ extern struct world {
     int64_t acknowledged_end;
     int32_t published_since; /* leader epoch of the last unclean election, which resets these */
     unsigned acknowledged;
+    int32_t forced_epoch; /* the last leader epoch in which the operator forced an election */
+    /* Some disk has published records that the partition has given up, so no election can keep them all. */
+    bool has_forked;
+    unsigned compared; /* unclean elections that were judged */
     bool verbose;
 } world;
 
@@ -136,11 +157,25 @@ void model_broker_stop(struct model_broker *broker, bool clean);
 /* Delivers a message to the controller or to a broker that is not paused. */
 void model_deliver(const struct model_message *message);
 
+/* The partition as a broker's metadata has it. */
+struct model_view {
+    struct metadata_partition partition;
+    struct uuid directories[MODEL_BROKERS_MAX];
+};
+void model_view_of(struct model_view *view, int version);
+
+/* ---- elections ---- */
+
+void model_election_begin(struct model_broker *broker, bool has_lost_records); /* at each start */
+void model_election_tick(struct model_broker *broker);
+void model_force_election(void); /* as an operator does */
+
 /* ---- invariants: a violation prints the seed and ends the test ---- */
 
 void judge_fails(const char *what, const struct model_broker *broker);
-/* Call this when a broker applies metadata. An unclean election resets what counts as published. */
-void judge_begins_anew(void);
+/* Checks that the new leader has every published record that any replica has, unless the election was forced.
+ * Only the records that it has stay published. */
+void judge_unclean_election(int32_t leader);
 void judge_candidates(void); /* every electable replica has all published records */
 void judge_high_watermark(struct model_broker *broker); /* call when the high watermark has moved */
 void judge_acknowledged(const struct model_broker *broker, const struct model_pending_ack *ack);

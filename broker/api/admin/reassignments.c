@@ -4,15 +4,13 @@
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
+#include "protocol/replica_log.h"
 
 #include "msg/alter_partition_reassignments.h"
 #include "msg/elect_leaders.h"
 #include "msg/list_partition_reassignments.h"
 
 #include <stdlib.h>
-
-#define ELECT_PREFERRED 0
-#define ELECT_ANY       1 /* "unclean": even a replica outside the ISR */
 
 /* ---- ElectLeaders ---- */
 
@@ -23,7 +21,7 @@ static void elect(struct call *call, const struct metadata_image *image, struct 
     const struct metadata_topic *topic = metadata_topic_find(image, name);
 
     ret->partition_id = index;
-    if (request->election_type != ELECT_PREFERRED && request->election_type != ELECT_ANY) {
+    if (request->election_type != ELECT_PREFERRED && request->election_type != ELECT_UNCLEAN) {
         ret->error_code = KAFKA_INVALID_REQUEST;
         ret->error_message =
             str_of(arena_printf(call->arena, "Unknown election type %d", request->election_type));
@@ -116,7 +114,7 @@ void api_handle_elect_leaders(struct call *call)
         call_fail(call, "out of memory");
         return;
     }
-    if (request->election_type != ELECT_PREFERRED && request->election_type != ELECT_ANY)
+    if (request->election_type != ELECT_PREFERRED && request->election_type != ELECT_UNCLEAN)
         response.error_code = KAFKA_INVALID_REQUEST;
     call_respond(call, &response);
 }

@@ -1,7 +1,9 @@
-/* OffsetForLeaderEpoch: returns the end offset of a leader epoch, so that clients can detect truncation. */
+/* OffsetForLeaderEpoch: returns the end offset of a leader epoch, so that clients can detect truncation.
+ * With the tagged field WantsReplicaLogs, any replica describes its log instead (protocol/replica_log.h). */
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "protocol/error_codes.h"
+#include "protocol/replica_log.h"
 
 #include "msg/offset_for_leader_epoch.h"
 
@@ -37,12 +39,86 @@ static int16_t fill_epoch_end(struct call *call, enum acl_operation operation, s
     return error;
 }
 
+/* Lists the last epochs that have records, newest first. `to` has room for REPLICA_LOG_EPOCHS. */
+static int32_t list_last_epochs(struct log *log, const struct log_offsets *offsets,
+                                struct offset_for_leader_epoch_response_epoch_start *to)
+{
+    int32_t epoch = log_latest_epoch(log), count = 0;
+
+    for (int64_t end = offsets->end; epoch >= 0 && end > offsets->start && count < REPLICA_LOG_EPOCHS;) {
+        int32_t previous = -1;
+        int64_t start = offsets->start;
+
+        if (epoch > 0)
+            log_epoch_end(log, epoch - 1, INT32_MAX, &previous, &start);
+        if (start < end)
+            to[count++] = (struct offset_for_leader_epoch_response_epoch_start){epoch, start};
+        epoch = previous < epoch ? previous : -1;
+        end = start;
+    }
+    return count;
+}
+
+static int16_t describe_replica_log(struct call *call, struct partition *partition,
+                                    struct offset_for_leader_epoch_response_replica_log *ret)
+{
+    struct log_offsets offsets;
+    unsigned pin;
+    struct log *log;
+
+    ret->epochs = arena_array(call->arena, REPLICA_LOG_EPOCHS, sizeof *ret->epochs);
+    if (ret->epochs == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    log = partition_pin_log(partition, &pin);
+    if (log == NULL)
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    offsets = log_offsets(log);
+    ret->end_offset = offsets.end;
+    ret->high_watermark = offsets.high_watermark;
+    ret->is_damaged = (atomic_load(&partition->faults) & (PARTITION_DAMAGED | PARTITION_HAS_GAPS)) != 0;
+    ret->epochs_count = list_last_epochs(log, &offsets, ret->epochs);
+    partition_unpin_log(partition, pin);
+    return KAFKA_NONE;
+}
+
+static int16_t
+fill_replica_log(struct call *call, enum acl_operation operation, struct str topic,
+                 const struct offset_for_leader_epoch_request_offset_for_leader_partition *want,
+                 struct offset_for_leader_epoch_response_epoch_end_offset *ret)
+{
+    const struct offset_for_leader_epoch_request *request = call->request;
+    int32_t epoch = want->current_leader_epoch;
+    struct partition *partition;
+    int16_t error = call_partition(call, operation, topic, want->partition, &partition);
+
+    if (error != KAFKA_NONE)
+        return error;
+    error = isr_check_leader(true, partition_leader_epoch(partition), epoch);
+    /* Once the partition has taken on an epoch without a leader, no response of the last leader changes the
+     * log. */
+    if (error == KAFKA_NONE && epoch >= 0) {
+        ret->replica_log.is_waiting = atomic_load(&partition->waiting_epoch) == epoch;
+        if (request->forces_election)
+            atomic_store(&partition->forced_epoch, epoch);
+    }
+    if (error == KAFKA_NONE)
+        error = describe_replica_log(call, partition, &ret->replica_log);
+    partition_unref(partition);
+    return error;
+}
+
 void api_handle_offset_for_leader_epoch(struct call *call)
 {
     const struct offset_for_leader_epoch_request *request = call->request;
     enum acl_operation operation = call_operation(call);
 
     CALL_RESPONSE(offset_for_leader_epoch_response, response);
+    if (request->forces_election &&
+        call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) != KAFKA_NONE) {
+        call_refuse(call, KAFKA_CLUSTER_AUTHORIZATION_FAILED);
+        return;
+    }
+    response.has_replica_logs = request->wants_replica_logs;
     response.topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response.topics);
     if (response.topics == NULL)
         goto fail;
@@ -62,7 +138,10 @@ void api_handle_offset_for_leader_epoch(struct call *call)
 
             message_init(&offset_for_leader_epoch_response_epoch_end_offset_schema, end);
             end->partition = topic->partitions[k].partition;
-            end->error_code = fill_epoch_end(call, operation, topic->topic, &topic->partitions[k], end);
+            if (request->wants_replica_logs)
+                end->error_code = fill_replica_log(call, operation, topic->topic, &topic->partitions[k], end);
+            else
+                end->error_code = fill_epoch_end(call, operation, topic->topic, &topic->partitions[k], end);
         }
     }
     call_respond(call, &response);

@@ -240,6 +240,13 @@ const struct metadata_broker *metadata_broker_find(const struct metadata_image *
     return at < image->broker_count && image->brokers[at]->id == id ? image->brokers[at] : NULL;
 }
 
+bool metadata_broker_is_active(const struct metadata_image *image, int32_t id)
+{
+    const struct metadata_broker *broker = metadata_broker_find(image, id);
+
+    return broker != NULL && !broker->fenced && !broker->shutting_down;
+}
+
 const struct metadata_endpoint *metadata_broker_endpoint(const struct metadata_broker *broker,
                                                          struct str listener)
 {

@@ -185,6 +185,8 @@ unsigned metadata_broker_count(const struct metadata_image *image);
 const struct metadata_broker *metadata_broker_at(const struct metadata_image *image,
                                                  unsigned index); /* sorted by id */
 const struct metadata_broker *metadata_broker_find(const struct metadata_image *image, int32_t id);
+/* Returns true if the broker is registered, not fenced and not shutting down, so that it can be elected. */
+bool metadata_broker_is_active(const struct metadata_image *image, int32_t id);
 /* Returns NULL if the broker has no listener of this name. */
 const struct metadata_endpoint *metadata_broker_endpoint(const struct metadata_broker *broker,
                                                          struct str listener);

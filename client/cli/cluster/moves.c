@@ -1,5 +1,6 @@
 #include "client/cli/cluster/moves.h"
 
+#include "client/cli/cluster/leaderless.h"
 #include "client/cli/cluster/moves_throttle.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -209,7 +210,7 @@ static bool run_elections(struct layout *layout, bool unclean)
     return is_done;
 }
 
-static void print_planned_election(const struct cli *cli, const struct layout_row *row, bool unclean)
+static void print_planned_election(const struct cli *cli, const struct layout_row *row)
 {
     if (cli->json) {
         struct buf *json = json_line_begin();
@@ -217,11 +218,8 @@ static void print_planned_election(const struct cli *cli, const struct layout_ro
         json_put_text(json, "topic", str_of(row->topic));
         json_put_number(json, "partition", row->info->partition);
         json_put_known(json, "leader", row->info->leader);
-        json_put_known(json, "new_leader", unclean ? -1 : row->info->replicas[0]);
+        json_put_known(json, "new_leader", row->info->replicas[0]);
         json_line_end(stdout);
-    } else if (unclean) {
-        cli_printf(stdout, "%s %d  no leader -> any replica that is online, which may lack records\n",
-                   row->topic, row->info->partition);
     } else {
         cli_printf(stdout, "%s %d  leader %d -> %d\n", row->topic, row->info->partition, row->info->leader,
                    row->info->replicas[0]);
@@ -235,10 +233,15 @@ int moves_elect(const struct move_request *request, bool unclean)
     bool is_done = cli_connect(cli) && layout_load(&layout, cli, NULL, 0, 0) &&
                    layout_select(&layout, request->words, request->word_count);
 
+    if (is_done && unclean)
+        leaderless_print(&layout);
+    else if (is_done && !cli->json && leaderless_print(&layout) > 0)
+        puts("A partition without a leader waits for its absent replicas.  Start their brokers, or add "
+             "--unclean.");
     if (is_done && select_elections(&layout, unclean) > 0) {
-        for (size_t i = 0; i < layout.row_count; i++)
+        for (size_t i = 0; i < layout.row_count && !unclean; i++)
             if (layout.rows[i].is_selected)
-                print_planned_election(cli, &layout.rows[i], unclean);
+                print_planned_election(cli, &layout.rows[i]);
         is_done = !cli_executes(cli, request->execute) || run_elections(&layout, unclean);
     } else if (is_done && !cli->json) {
         puts(unclean ? "every partition has a leader"
@@ -393,7 +396,7 @@ int moves_run(const struct move_request *request, const struct move_goal *goal)
         struct layout_row *row = &layout.rows[i];
 
         if (row->wanted.count == 0 && goal->rebalances && needs_election(row, false))
-            print_planned_election(cli, row, false);
+            print_planned_election(cli, row);
         else
             row->is_selected = row->wanted.count > 0;
         has_work |= row->is_selected;

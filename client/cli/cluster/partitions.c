@@ -16,7 +16,9 @@ static const char usage[] =
     "\n"
     "rebalance spreads each partition over the racks, and evens out the brokers' replicas and leaders with "
     "few\n"
-    "copies.  replicate changes the replication factor.  elect makes the first replica the leader.\n"
+    "copies.  replicate changes the replication factor.  elect makes the first replica the leader.  For a\n"
+    "partition without a leader, it shows each replica's log and what an election with --unclean would "
+    "lose.\n"
     "\n"
     "A command waits for its moves and then removes its throttle.  Ctrl-C cancels the unfinished moves.  If "
     "the\n"
@@ -84,7 +86,8 @@ static const struct cli_flag flags[] = {
     {0, "replicas", "ID,...", CLI_CALL(take_exact_replicas), "move",
      "the exact replicas, with the preferred leader first"},
     {0, "unclean", NULL, CLI_SWITCH(struct partitions_command, unclean), "elect",
-     "give partitions without a leader any replica that is online; this can lose records"},
+     "give partitions without a leader the most complete replica that is online; an absent one may have "
+     "more"},
 };
 
 static struct move_request move_request_of(struct partitions_command *command)
@@ -133,9 +136,6 @@ static int partitions_elect(void *arg)
     struct partitions_command *command = arg;
     const struct move_request request = move_request_of(command);
 
-    if (command->unclean && command->execute && request.word_count == 0)
-        return cli_usage(&command->cli,
-                         "an unclean election can lose records, so --execute needs the topics' names");
     return moves_elect(&request, command->unclean);
 }
 

@@ -1,7 +1,7 @@
 /* Several brokers replicate one partition under random faults, and no acknowledged record may be lost.
  *
- * The rules are the broker's (broker/partition/isr.h); clock, network, disks and the controller are
- * models. A seed drives all decisions, and the printed seed repeats a run. */
+ * The rules are the broker's (isr.h and leader_eligibility.h in broker/partition); clock, network, disks and
+ * the controller are models. A seed drives all decisions, and the printed seed repeats a run. */
 #include "tests/sim/model_world.h"
 
 #include <setjmp.h>
@@ -42,13 +42,54 @@ static void reassign(void)
     model_reassign(&world.controller, &replicas);
 }
 
+/* One disk's content at an earlier time. */
+static struct {
+    int32_t broker; /* -1: there is no backup */
+    int32_t unclean_epoch;
+    int64_t high_watermark;
+    struct model_log log;
+} backup;
+
+static void take_backup(const struct model_broker *broker)
+{
+    backup.broker = broker->id;
+    backup.unclean_epoch = world.controller.unclean_epoch;
+    backup.high_watermark = broker->checkpointed_high_watermark;
+    model_log_copy(&backup.log, &broker->log);
+}
+
+/* The broker gets its backup if it has one, and otherwise an empty disk. */
+static void replace_disk(struct model_broker *broker)
+{
+    if (broker->up)
+        model_broker_stop(broker, false);
+    TRACE("broker %d gets %s disk", broker->id, backup.broker == broker->id ? "an old" : "an empty");
+    broker->marker_epoch = -1;
+    broker->checkpointed_high_watermark = 0;
+    model_log_begin(&broker->log);
+    if (backup.broker != broker->id)
+        return;
+    model_log_copy(&broker->log, &backup.log);
+    model_log_recover(&broker->log, false, &world.dice);
+    broker->checkpointed_high_watermark = backup.high_watermark;
+    world.has_forked |= backup.unclean_epoch != world.controller.unclean_epoch;
+    backup.broker = -1;
+}
+
+static void cut_power(void)
+{
+    for (int i = 0; i < world.brokers; i++)
+        if (world.broker[i].up && !dice_hit(&world.dice, 5))
+            model_broker_stop(&world.broker[i], false);
+}
+
 static void break_something(void)
 {
     struct model_broker *broker = &world.broker[dice_roll(&world.dice, (uint32_t)world.brokers)];
     int32_t other = (int32_t)dice_roll(&world.dice, (uint32_t)world.brokers + 1);
     int64_t until_ms = world.now_ms + dice_roll(&world.dice, dice_hit(&world.dice, 3) ? 50000 : 5000);
 
-    switch (dice_roll(&world.dice, 12)) {
+    switch (dice_roll(&world.dice, 16)) {
     case 0:
     case 1:
         if (broker->up)
@@ -78,6 +119,19 @@ static void break_something(void)
                 broker->log.start_offset +
                     dice_roll(&world.dice,
                               (uint32_t)(broker->replication.high_watermark - broker->log.start_offset) + 1));
+        break;
+    case 8:
+        cut_power();
+        break;
+    case 9:
+        if (dice_hit(&world.dice, 2))
+            take_backup(broker);
+        else
+            replace_disk(broker);
+        break;
+    case 10:
+        if (dice_hit(&world.dice, 10))
+            model_force_election();
         break;
     default:
         other = other == world.brokers ? CONTROLLER : other;
@@ -163,6 +217,10 @@ static void begin_run(uint64_t seed)
     replicas = 1 + (int)dice_roll(&world.dice, (uint32_t)(world.brokers < 4 ? world.brokers : 4));
     model_begin(&world.controller, world.brokers, replicas, 1 + (int32_t)dice_roll(&world.dice, 3));
     world.controller.elects_uncleanly = dice_hit(&world.dice, 10);
+    world.controller.on_unclean_election = judge_unclean_election;
+    world.forced_epoch = -1;
+    world.has_forked = false;
+    backup.broker = -1;
     memset(world.link_down_ms, 0, sizeof world.link_down_ms);
     memset(world.proposal_ms, 0, sizeof world.proposal_ms);
     memset(world.published, 0, sizeof world.published);
@@ -183,9 +241,6 @@ static void judge_peace(void)
     const struct model_partition *partition = &world.controller.now.partition;
     const struct model_broker *leader = &world.broker[partition->leader < 0 ? 0 : partition->leader];
 
-    if (partition->leader < 0 && partition->isr.count + partition->elr.count == 0 &&
-        !model_ids_have(&partition->replicas, partition->last_known_leader))
-        return; /* the last leader was reassigned away; Kafka leaves that to an operator */
     if (partition->leader < 0)
         judge_fails("there is no leader in the end", leader);
     if (partition->isr.count != partition->replicas.count)
@@ -251,7 +306,9 @@ static void what_was_acknowledged_stays(void **state)
         run_seed(seed++);
     for (int i = 0; i < MODEL_BROKERS_MAX; i++)
         model_log_free(&world.broker[i].log);
-    printf("%u records acknowledged, %u crashes\n", world.acknowledged, world.crashes);
+    model_log_free(&backup.log);
+    printf("%u records acknowledged, %u crashes, %u elections by comparison\n", world.acknowledged,
+           world.crashes, world.compared);
 }
 
 int main(void)

@@ -98,21 +98,71 @@ static void a_loss_is_over_if_the_leader_leaves_right_after_the_replica_has_rejo
     assert_false(replica_loss_is_over(partition, 1, &rejoined));
 }
 
-static void the_last_leader_stays_out_until_all_have_lost_records(void **state)
+static void without_a_leader_only_a_complete_or_chosen_replica_is_electable(void **state)
 {
+    static const struct replica_condition waiting = {0}, chosen = {.verdict = VERDICT_CHOSEN};
     struct metadata_partition *partition = led_by(METADATA_NO_LEADER, 0);
 
     (void)state;
-    partition->last_eligible = ids;
-    partition->last_eligible_count = 1;
-    mark(1, MARK_INCOMPLETE);
-    mark(2, MARK_GAPS);
+    assert_int_equal(replica_mark_wanted(partition, 1, &waiting), MARK_UNAVAILABLE);
+    assert_int_equal(replica_mark_wanted(partition, 1, &chosen), MARK_NONE);
+    assert_int_equal(
+        replica_mark_wanted(partition, 1, &(struct replica_condition){.verdict = VERDICT_INCOMPARABLE}),
+        MARK_NONE);
+    partition->eligible = ids;
+    partition->eligible_count = 1;
+    assert_int_equal(replica_mark_wanted(partition, 1, &waiting), MARK_NONE);
+    partition->isr = ids + 1; /* the controller ignores the eligible replicas now */
+    partition->isr_count = 1;
+    assert_int_equal(replica_mark_wanted(partition, 1, &waiting), MARK_UNAVAILABLE);
     assert_false(replica_loss_is_over(partition, 1, &incomplete));
     assert_true(replica_loss_is_over(
-        partition, 1, &(struct replica_condition){.loss = MARK_INCOMPLETE, .accepts_loss = true}));
-    mark(3, MARK_INCOMPLETE);
-    assert_true(replica_loss_is_over(partition, 1, &incomplete));
-    assert_false(replica_loss_is_over(partition, 3, &incomplete));
+        partition, 1, &(struct replica_condition){.loss = MARK_INCOMPLETE, .verdict = VERDICT_CHOSEN}));
+}
+
+static void with_unclean_elections_a_replica_outside_the_isr_is_marked_ahead(void **state)
+{
+    static const struct replica_condition unclean = {.allows_unclean = true};
+
+    (void)state;
+    assert_int_equal(replica_mark_wanted(led_by(1, 2), 3, &unclean), MARK_UNAVAILABLE);
+    assert_int_equal(replica_mark_wanted(led_by(1, 2), 2, &unclean), MARK_NONE);
+    assert_int_equal(replica_mark_wanted(led_by(1, 2), 3, &(struct replica_condition){0}), MARK_NONE);
+}
+
+static void the_best_replica_is_chosen_once_all_are_heard(void **state)
+{
+    const struct metadata_partition *partition = led_by(METADATA_NO_LEADER, 0);
+    struct replica_report reports[] = {{1, REPLICA_WAITING, {.end_offset = 10, .epoch_count = 1}},
+                                       {2, REPLICA_WAITING, {.end_offset = 20, .epoch_count = 1}},
+                                       {3, REPLICA_WAITING, {0}}};
+
+    (void)state;
+    assert_int_equal(replica_verdict_of(partition, 1, reports, true), VERDICT_WAIT);
+    assert_int_equal(replica_verdict_of(partition, 2, reports, false), VERDICT_CHOSEN);
+    reports[2].state = REPLICA_ABSENT;
+    assert_int_equal(replica_verdict_of(partition, 2, reports, false), VERDICT_WAIT);
+    assert_int_equal(replica_verdict_of(partition, 2, reports, true), VERDICT_CHOSEN);
+    assert_true(replica_may_request_election(partition, reports));
+    reports[2].state = REPLICA_UNSETTLED;
+    assert_int_equal(replica_verdict_of(partition, 2, reports, true), VERDICT_WAIT);
+    reports[2].state = REPLICA_SILENT;
+    assert_int_equal(replica_verdict_of(partition, 2, reports, true), VERDICT_WAIT);
+    assert_false(replica_may_request_election(partition, reports));
+}
+
+static void beside_a_broker_that_cannot_compare_the_marks_decide(void **state)
+{
+    const struct metadata_partition *partition = led_by(METADATA_NO_LEADER, 0);
+    const struct replica_report reports[] = {
+        {1, REPLICA_WAITING, {0}}, {2, REPLICA_UNABLE, {0}}, {3, REPLICA_ABSENT, {0}}};
+
+    (void)state;
+    mark(1, MARK_INCOMPLETE);
+    assert_int_equal(replica_verdict_of(partition, 1, reports, false), VERDICT_INCOMPARABLE);
+    assert_int_equal(replica_verdict_of(partition, 1, reports, true), VERDICT_INCOMPARABLE);
+    mark(2, MARK_INCOMPLETE);
+    assert_int_equal(replica_verdict_of(partition, 1, reports, true), VERDICT_CHOSEN);
 }
 
 int main(void)
@@ -123,7 +173,10 @@ int main(void)
         cmocka_unit_test(a_sole_replica_is_never_marked),
         cmocka_unit_test(a_loss_is_over_after_rejoining_the_isr_under_the_mark),
         cmocka_unit_test(a_loss_is_over_if_the_leader_leaves_right_after_the_replica_has_rejoined),
-        cmocka_unit_test(the_last_leader_stays_out_until_all_have_lost_records),
+        cmocka_unit_test(without_a_leader_only_a_complete_or_chosen_replica_is_electable),
+        cmocka_unit_test(with_unclean_elections_a_replica_outside_the_isr_is_marked_ahead),
+        cmocka_unit_test(the_best_replica_is_chosen_once_all_are_heard),
+        cmocka_unit_test(beside_a_broker_that_cannot_compare_the_marks_decide),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
