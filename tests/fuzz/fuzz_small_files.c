@@ -7,6 +7,7 @@
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/files/producer_state.h"
+#include "broker/log/files/set_aside.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"

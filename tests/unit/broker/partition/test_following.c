@@ -558,11 +558,15 @@ static void compact(int node)
         .key_map_bytes = 1 << 16, .key_map_load = 0.9, .io_buffer_bytes = 1 << 16};
     struct compaction_result result;
     struct log_dirty_range range;
+    struct log_config merging = logs[node].config;
 
+    merging.segment_bytes = BYTES_MAX; /* otherwise each segment keeps an empty batch */
+    log_set_config(logs[node].log, &merging);
     workers_drain(logs[node].workers);
     log_expire_producers(logs[node].log);
     log_measure_dirty_range(logs[node].log, &range);
     assert_int_equal(log_compact(logs[node].log, &range, &settings, &result), PST_OK);
+    log_set_config(logs[node].log, &logs[node].config);
 }
 
 /* The leader removes the records, then notes a horizon for the marker, and then removes that too. */
