@@ -147,3 +147,12 @@ enum replica_mark replica_mark_wanted(const struct metadata_partition *partition
     return condition->is_damaged || replica_mark_of(partition, broker_id) != MARK_NONE ? MARK_UNAVAILABLE
                                                                                        : MARK_NONE;
 }
+
+bool replica_is_waiting(const struct metadata_partition *partition, int32_t broker_id,
+                        enum replica_mark wanted)
+{
+    if (partition->leader != METADATA_NO_LEADER || replica_mark_of(partition, broker_id) != wanted)
+        return false;
+    /* A sole replica needs an election if the last leader has been reassigned away. */
+    return partition->replica_count == 1 ? !replica_is_eligible(partition, broker_id) : wanted != MARK_NONE;
+}

@@ -59,5 +59,9 @@ bool replica_loss_is_over(const struct metadata_partition *partition, int32_t br
 /* Returns the mark that the replica should have now. */
 enum replica_mark replica_mark_wanted(const struct metadata_partition *partition, int32_t broker_id,
                                       const struct replica_condition *condition);
+/* Returns true if the replica takes part in a comparison: the partition has no leader, and the controller
+ * will not elect this replica by itself. `wanted` is the result of replica_mark_wanted. */
+bool replica_is_waiting(const struct metadata_partition *partition, int32_t broker_id,
+                        enum replica_mark wanted);
 
 #endif

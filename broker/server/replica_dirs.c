@@ -73,12 +73,10 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
 
 /* No assignment is in flight during a pass, so a mark that is in the metadata and still wanted will stay. */
 static void note_waiting(struct dirs_pass *pass, struct partition *partition,
-                         const struct metadata_partition *known, bool is_marked)
+                         const struct metadata_partition *known, bool is_waiting)
 {
-    bool is_leaderless = known->leader == METADATA_NO_LEADER;
-
-    atomic_store(&partition->waiting_epoch, is_leaderless && is_marked ? known->leader_epoch : -1);
-    if (is_leaderless && (is_marked || partition->verdict_epoch == known->leader_epoch))
+    atomic_store(&partition->waiting_epoch, is_waiting ? known->leader_epoch : -1);
+    if (is_waiting)
         elections_want(&pass->dirs->elections);
 }
 
@@ -112,7 +110,7 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
     }
     mark = replica_mark_wanted(known, node_id, &condition);
     atomic_store(&partition->is_withdrawn, before != MARK_NONE);
-    note_waiting(pass, partition, known, mark != MARK_NONE && before == mark);
+    note_waiting(pass, partition, known, replica_is_waiting(known, node_id, mark));
     if (mark != before && pass->dirs->last_error == KAFKA_NONE)
         log_mark(partition, mark, &condition);
     if (mark == MARK_GAPS && before == MARK_GAPS && known->leader != METADATA_NO_LEADER &&

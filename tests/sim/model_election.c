@@ -46,7 +46,7 @@ static void report_model_mark(struct model_broker *broker, const struct metadata
     enum replica_mark before = replica_mark_of(known, broker->id), mark = choose_model_mark(broker, known);
     bool is_leaderless = known->leader == METADATA_NO_LEADER;
 
-    election->waiting_epoch = is_leaderless && mark != MARK_NONE && mark == before ? known->leader_epoch : -1;
+    election->waiting_epoch = replica_is_waiting(known, broker->id, mark) ? known->leader_epoch : -1;
     if (mark == before && !(mark == MARK_NONE && is_leaderless && election->needs_election)) {
         election->needs_election = false;
         election->is_settled = true;

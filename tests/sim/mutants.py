@@ -43,9 +43,22 @@ REPLICATION_MISTAKES = {
     "a response to an earlier proposal is accepted": ("||\n        proposal->change != replication->isr_change)", ")"),
     "lagging followers never leave the ISR": ("if (lag)", "if (false)"),
 }
+# description: (source file, original code, mutated code)
+ELIGIBILITY, COMPARISON = "broker/partition/leader_eligibility.c", "protocol/replica_log.c"
+ELECTION_MISTAKES = {
+    "the last leader is elected without a comparison": (ELIGIBILITY, "return condition->verdict == VERDICT_WAIT;", "return false;"),
+    "an election does not wait for an absent replica": (ELIGIBILITY, "!is_forced && has_replica_in_state", "false && has_replica_in_state"),
+    "an election does not wait for a silent replica": (ELIGIBILITY, "if (has_replica_in_state(partition, reports, REPLICA_SILENT) ||", "if ("),
+    "an election does not wait until all replicas are marked": (
+        ELIGIBILITY, "has_replica_in_state(partition, reports, REPLICA_UNSETTLED))", "false)"),
+    "a sole replica asks for no election": (ELIGIBILITY, "? !replica_is_eligible(partition, broker_id) :", "? false :"),
+    "logs are compared by length alone": (COMPARISON, "replica_log_last_epoch(log),", "0,"),
+    "logs are compared by epoch alone": (COMPARISON, "replica_log_last_epoch(log), log->end_offset,", "replica_log_last_epoch(log), 0,"),
+}
 # description: (simulation, source file, original code, mutated code)
 MISTAKES = {
     **{mistake: ("test_replication", "broker/partition/isr.c", *change) for mistake, change in REPLICATION_MISTAKES.items()},
+    **{mistake: ("test_replication", *change) for mistake, change in ELECTION_MISTAKES.items()},
     "a flush skips a leader's mapped segment": (
         "test_crash_log", "broker/log/flusher.c", "fd >= 0 && log->env.files->fdatasync", "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
     "a flush skips a follower's mapped segment": (

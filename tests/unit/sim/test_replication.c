@@ -35,6 +35,10 @@ static void reassign(void)
     int32_t first = (int32_t)dice_roll(&world.dice, (uint32_t)world.brokers);
     int32_t count = world.controller.now.partition.replicas.count;
 
+    /* An election that a broker has just requested could take the new replica: see
+     * broker/partition/README.md. */
+    if (world.controller.now.partition.leader == METADATA_NO_LEADER)
+        return;
     if (count > world.brokers)
         count = world.brokers;
     for (int32_t i = 0; i < count; i++)
@@ -47,6 +51,7 @@ static struct {
     int32_t broker; /* -1: there is no backup */
     int32_t unclean_epoch;
     int64_t high_watermark;
+    int32_t high_watermark_epoch;
     struct model_log log;
 } backup;
 
@@ -55,6 +60,7 @@ static void take_backup(const struct model_broker *broker)
     backup.broker = broker->id;
     backup.unclean_epoch = world.controller.unclean_epoch;
     backup.high_watermark = broker->checkpointed_high_watermark;
+    backup.high_watermark_epoch = broker->high_watermark_epoch;
     model_log_copy(&backup.log, &broker->log);
 }
 
@@ -72,6 +78,7 @@ static void replace_disk(struct model_broker *broker)
     model_log_copy(&broker->log, &backup.log);
     model_log_recover(&broker->log, false, &world.dice);
     broker->checkpointed_high_watermark = backup.high_watermark;
+    broker->high_watermark_epoch = backup.high_watermark_epoch;
     world.has_forked |= backup.unclean_epoch != world.controller.unclean_epoch;
     backup.broker = -1;
 }
