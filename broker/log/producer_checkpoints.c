@@ -29,7 +29,7 @@ void producer_checkpoints_note(struct log *log, int64_t size_bytes)
     if (!producer_checkpoint_is_due(log))
         return;
     checkpoints->bytes = 0;
-    buf_init(&checkpoint.snapshot, CHECKPOINTED_PRODUCERS_MAX * 46u);
+    buf_init(&checkpoint.snapshot, CHECKPOINTED_PRODUCERS_MAX * PRODUCER_SNAPSHOT_BYTES_EACH_MAX);
     if (producer_snapshot_encode(log->producers, &checkpoint.snapshot) != PST_OK) {
         buf_free(&checkpoint.snapshot);
         return;

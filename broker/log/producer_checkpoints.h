@@ -2,8 +2,8 @@
  * usually above the high watermark, so it then replays a few megabytes of batches instead of a whole
  * segment.
  *
- * Only leaders and followers keep checkpoints, and only with at most CHECKPOINTED_PRODUCERS_MAX producers.
- * Threads: the caller holds the log's append_lock, or knows that nothing is being appended. */
+ * Only leaders and followers keep checkpoints, and only as large as CHECKPOINTED_PRODUCERS_MAX busy producers
+ * need. Threads: the caller holds the log's append_lock, or knows that nothing is being appended. */
 #ifndef PENSTOCK_BROKER_LOG_PRODUCER_CHECKPOINTS_H
 #define PENSTOCK_BROKER_LOG_PRODUCER_CHECKPOINTS_H
 
@@ -13,7 +13,7 @@
 
 struct log;
 
-#define CHECKPOINTED_PRODUCERS_MAX 4096u /* encoding this many takes a tenth of a millisecond */
+#define CHECKPOINTED_PRODUCERS_MAX 4096u /* bounds the time for which encoding holds up appends */
 
 struct producer_checkpoint {
     int64_t offset; /* the snapshot covers everything below; 0: there is none */

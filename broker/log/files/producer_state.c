@@ -225,11 +225,28 @@ static bool sequence_follows(int32_t last_sequence, int32_t sequence)
     return (int64_t)sequence == (int64_t)last_sequence + 1 || (sequence == 0 && last_sequence == INT32_MAX);
 }
 
+static int32_t first_sequence_of(const struct remembered_batch *batch)
+{
+    return sequence_before(batch->last_sequence, batch->offset_delta);
+}
+
+/* Index 0 is the oldest batch. */
+static const struct remembered_batch *batch_at(const struct producer *producer, unsigned index)
+{
+    unsigned oldest = producer->batch_next + PRODUCER_STATE_BATCHES - producer->batch_count;
+
+    return &producer->batches[(oldest + index) % PRODUCER_STATE_BATCHES];
+}
+
 static const struct remembered_batch *newest_batch(const struct producer *producer)
 {
-    if (producer->batch_count == 0)
-        return NULL;
-    return &producer->batches[(producer->batch_next + PRODUCER_STATE_BATCHES - 1) % PRODUCER_STATE_BATCHES];
+    return producer->batch_count == 0 ? NULL : batch_at(producer, producer->batch_count - 1u);
+}
+
+static struct remembered_batch remembered_batch_of(const struct record_batch_info *batch)
+{
+    return (struct remembered_batch){batch->last_offset, batch->max_timestamp_ms, last_sequence_of(batch),
+                                     batch->last_offset_delta};
 }
 
 static void remember(struct producer *producer, const struct remembered_batch *batch)
@@ -238,6 +255,25 @@ static void remember(struct producer *producer, const struct remembered_batch *b
     producer->batch_next = (uint8_t)((producer->batch_next + 1) % PRODUCER_STATE_BATCHES);
     if (producer->batch_count < PRODUCER_STATE_BATCHES)
         producer->batch_count++;
+}
+
+/* Inserts a batch from before the newest, in the order of offsets. The ring drops the oldest of six. */
+static void remember_earlier(struct producer *producer, const struct remembered_batch *batch)
+{
+    const struct producer before = *producer;
+    unsigned place = 0;
+
+    while (place < before.batch_count && batch_at(&before, place)->last_offset < batch->last_offset)
+        place++;
+    if (place == before.batch_count || batch_at(&before, place)->last_offset == batch->last_offset)
+        return;
+    producer->batch_count = 0;
+    producer->batch_next = 0;
+    for (unsigned i = 0; i < before.batch_count; i++) {
+        if (i == place)
+            remember(producer, batch);
+        remember(producer, batch_at(&before, i));
+    }
 }
 
 /* ---- check ---- */
@@ -277,8 +313,7 @@ static const struct remembered_batch *find_duplicate(const struct producer *prod
     for (unsigned i = 0; i < producer->batch_count; i++) {
         const struct remembered_batch *known = &producer->batches[i];
 
-        if (known->last_sequence == last_sequence &&
-            sequence_before(known->last_sequence, known->offset_delta) == batch->base_sequence)
+        if (known->last_sequence == last_sequence && first_sequence_of(known) == batch->base_sequence)
             return known;
     }
     return NULL;
@@ -465,8 +500,7 @@ static void open_txn(struct producer_state *state, struct producer *producer, in
 
 enum pst_status producer_state_update(struct producer_state *state, const struct record_batch_info *batch)
 {
-    struct remembered_batch remembered = {batch->last_offset, batch->max_timestamp_ms,
-                                          last_sequence_of(batch), batch->last_offset_delta};
+    struct remembered_batch remembered = remembered_batch_of(batch);
     struct producer *producer = find_producer(state, batch->producer_id);
     bool opens_txn = batch_is_transactional(batch) && (producer == NULL || producer->txn == NULL);
     enum pst_status status = prepare_producer(state, producer, opens_txn);
@@ -480,6 +514,34 @@ enum pst_status producer_state_update(struct producer_state *state, const struct
     if (opens_txn)
         open_txn(state, producer, batch->base_offset);
     return PST_OK;
+}
+
+bool producer_state_lacks_earlier(const struct producer_state *state)
+{
+    bool lacks = false;
+
+    LIST_FOR_EACH (link, &state->producers) {
+        const struct producer *producer = CONTAINER_OF(link, const struct producer, link);
+        const struct remembered_batch *newest = newest_batch(producer);
+
+        if (producer->batch_count > 1)
+            return false;
+        if (newest != NULL && newest->last_sequence != NO_SEQUENCE && first_sequence_of(newest) != 0)
+            lacks = true;
+    }
+    return lacks;
+}
+
+void producer_state_add_earlier(struct producer_state *state, const struct record_batch_info *batch)
+{
+    struct producer *producer = find_producer(state, batch->producer_id);
+    struct remembered_batch remembered;
+
+    if (producer == NULL || producer->epoch != batch->producer_epoch || batch->base_sequence < 0 ||
+        (batch->attributes & RECORD_BATCH_CONTROL) != 0)
+        return;
+    remembered = remembered_batch_of(batch);
+    remember_earlier(producer, &remembered);
 }
 
 /* Returns the first offset of the earliest open transaction of any other producer, or -1. */
@@ -626,6 +688,17 @@ struct snapshot_entry {
 };
 static_assert(sizeof(struct snapshot_entry) == 46, "on-disk format");
 
+/* These follow the entries, up to the end of the file. Kafka includes them in the CRC and reads no further
+ * than its entries. */
+struct snapshot_earlier_batch {
+    be64_t producer_id;
+    be32_t last_sequence;
+    be64_t last_offset;
+    be32_t offset_delta;
+    be64_t timestamp;
+};
+static_assert(sizeof(struct snapshot_earlier_batch) == 32, "on-disk format");
+
 #define SNAPSHOT_VERSION  1
 #define SNAPSHOT_CRC_FROM offsetof(struct snapshot_header, count)
 
@@ -647,11 +720,41 @@ static void snapshot_entry_write(const struct producer *producer, struct snapsho
                producer->txn == NULL ? UINT64_MAX : (uint64_t)producer->txn->first_offset);
 }
 
-enum pst_status producer_snapshot_encode(const struct producer_state *state, struct buf *out)
+/* Returns the position after the producer's batches. */
+static struct snapshot_earlier_batch *earlier_batches_write(const struct producer *producer,
+                                                            struct snapshot_earlier_batch *to)
+{
+    for (unsigned i = 0; i + 1 < producer->batch_count; i++, to++) {
+        const struct remembered_batch *batch = batch_at(producer, i);
+
+        store_be64(&to->producer_id, (uint64_t)producer->id);
+        store_be32(&to->last_sequence, (uint32_t)batch->last_sequence);
+        store_be64(&to->last_offset, (uint64_t)batch->last_offset);
+        store_be32(&to->offset_delta, (uint32_t)batch->offset_delta);
+        store_be64(&to->timestamp, (uint64_t)batch->timestamp_ms);
+    }
+    return to;
+}
+
+static size_t snapshot_size_bytes(const struct producer_state *state)
 {
     size_t size_bytes = sizeof(struct snapshot_header) + state->count * sizeof(struct snapshot_entry);
+
+    LIST_FOR_EACH (link, &state->producers) {
+        const struct producer *producer = CONTAINER_OF(link, const struct producer, link);
+
+        if (producer->batch_count > 1)
+            size_bytes += (producer->batch_count - 1u) * sizeof(struct snapshot_earlier_batch);
+    }
+    return size_bytes;
+}
+
+enum pst_status producer_snapshot_encode(const struct producer_state *state, struct buf *out)
+{
+    size_t size_bytes = snapshot_size_bytes(state);
     uint8_t *at = buf_reserve(out, size_bytes);
     struct snapshot_header *header = (struct snapshot_header *)at;
+    struct snapshot_earlier_batch *earlier;
     struct snapshot_entry *entry;
 
     if (at == NULL)
@@ -659,11 +762,22 @@ enum pst_status producer_snapshot_encode(const struct producer_state *state, str
     store_be16(&header->version, SNAPSHOT_VERSION);
     store_be32(&header->count, state->count);
     entry = (struct snapshot_entry *)(header + 1);
-    LIST_FOR_EACH (link, &state->producers)
-        snapshot_entry_write(CONTAINER_OF(link, struct producer, link), entry++);
+    earlier = (struct snapshot_earlier_batch *)(entry + state->count);
+    LIST_FOR_EACH (link, &state->producers) {
+        const struct producer *producer = CONTAINER_OF(link, const struct producer, link);
+
+        snapshot_entry_write(producer, entry++);
+        earlier = earlier_batches_write(producer, earlier);
+    }
     store_be32(&header->crc, crc32c(0, at + SNAPSHOT_CRC_FROM, size_bytes - SNAPSHOT_CRC_FROM));
     out->length += size_bytes;
     return PST_OK;
+}
+
+static bool stored_batch_is_valid(const struct remembered_batch *batch)
+{
+    return batch->last_offset >= -1 && batch->offset_delta >= 0 && batch->last_sequence >= NO_SEQUENCE &&
+           (batch->last_offset < 0 || batch->offset_delta <= batch->last_offset);
 }
 
 static enum pst_status entry_load(struct producer_state *state, const struct snapshot_entry *from,
@@ -679,10 +793,8 @@ static enum pst_status entry_load(struct producer_state *state, const struct sna
     int64_t txn_first_offset = (int64_t)load_be64(&from->txn_first_offset);
     struct producer *producer;
 
-    if (producer_id < 0 || txn_first_offset < -1 || batch.last_offset < -1 || batch.offset_delta < 0 ||
-        batch.last_sequence < NO_SEQUENCE || find_producer(state, producer_id) != NULL)
-        return PST_CORRUPT;
-    if (batch.last_offset >= 0 && batch.offset_delta > batch.last_offset)
+    if (producer_id < 0 || txn_first_offset < -1 || !stored_batch_is_valid(&batch) ||
+        find_producer(state, producer_id) != NULL)
         return PST_CORRUPT;
     if (prepare_producer(state, NULL, txn_first_offset >= 0) != PST_OK)
         return PST_NOMEM;
@@ -699,11 +811,35 @@ static enum pst_status entry_load(struct producer_state *state, const struct sna
     return PST_OK;
 }
 
+static enum pst_status earlier_batches_load(struct producer_state *state, struct str bytes)
+{
+    const struct snapshot_earlier_batch *from = (const struct snapshot_earlier_batch *)bytes.at;
+
+    if (bytes.length % sizeof *from != 0)
+        return PST_CORRUPT;
+    for (size_t left = bytes.length / sizeof *from; left > 0; left--, from++) {
+        struct producer *producer = find_producer(state, (int64_t)load_be64(&from->producer_id));
+        struct remembered_batch batch = {
+            (int64_t)load_be64(&from->last_offset),
+            (int64_t)load_be64(&from->timestamp),
+            (int32_t)load_be32(&from->last_sequence),
+            (int32_t)load_be32(&from->offset_delta),
+        };
+
+        if (batch.last_offset < 0 || !stored_batch_is_valid(&batch))
+            return PST_CORRUPT;
+        if (producer != NULL) /* otherwise it has expired */
+            remember_earlier(producer, &batch);
+    }
+    return PST_OK;
+}
+
 enum pst_status producer_snapshot_decode(struct producer_state *state, struct str bytes, int64_t now_ms)
 {
     const struct snapshot_header *header = (const struct snapshot_header *)bytes.at;
     const struct snapshot_entry *entries;
     enum pst_status status = PST_OK;
+    uint64_t entries_end;
     uint32_t count;
 
     producer_state_clear(state);
@@ -712,13 +848,17 @@ enum pst_status producer_snapshot_decode(struct producer_state *state, struct st
     if (load_be16(&header->version) != SNAPSHOT_VERSION)
         return PST_UNSUPPORTED;
     count = load_be32(&header->count);
+    entries_end = sizeof *header + (uint64_t)count * sizeof *entries;
     if (crc32c(0, bytes.at + SNAPSHOT_CRC_FROM, bytes.length - SNAPSHOT_CRC_FROM) !=
             load_be32(&header->crc) ||
-        bytes.length - sizeof *header != (uint64_t)count * sizeof *entries)
+        bytes.length < entries_end)
         return PST_CORRUPT;
     entries = (const struct snapshot_entry *)(header + 1);
     for (uint32_t i = 0; i < count && status == PST_OK; i++)
         status = entry_load(state, &entries[i], now_ms);
+    if (status == PST_OK)
+        status =
+            earlier_batches_load(state, str_of_bytes(bytes.at + entries_end, bytes.length - entries_end));
     if (status != PST_OK)
         producer_state_clear(state);
     return status;

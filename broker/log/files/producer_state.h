@@ -76,6 +76,13 @@ void producer_state_await(struct producer_state *state, const struct record_batc
 MUST_CHECK enum pst_status producer_state_update(struct producer_state *state,
                                                  const struct record_batch_info *batch);
 
+/* Whether a state that was just decoded may lack batches before its producers' newest. That is so if Kafka
+ * or an older release wrote the snapshot. */
+bool producer_state_lacks_earlier(const struct producer_state *state);
+/* Adds a batch of the log if it is one of the last five of a known producer. Batches may come in any order.
+ */
+void producer_state_add_earlier(struct producer_state *state, const struct record_batch_info *batch);
+
 /* The same check and update for transaction markers. */
 enum producer_verdict producer_state_check_marker(struct producer_state *state,
                                                   const struct record_batch_info *batch,
@@ -110,12 +117,14 @@ bool producer_state_expire(struct producer_state *state, int64_t now_ms, unsigne
 MUST_CHECK enum pst_status producer_state_list(const struct producer_state *state, struct log_producer **ret,
                                                unsigned *ret_count);
 
-#define PRODUCER_SNAPSHOT_BYTES_MAX ((size_t)INT32_MAX) /* a producer takes 46 bytes */
+#define PRODUCER_SNAPSHOT_BYTES_MAX      ((size_t)INT32_MAX)
+#define PRODUCER_SNAPSHOT_BYTES_EACH_MAX 174u /* for one producer with five batches */
 
 /* ---- snapshots: "<20 digits>.snapshot", the state of everything below that offset ---- */
 
-/* Appends the snapshot's bytes to `out`, and returns PST_NOMEM or PST_FULL if the buffer fails. As in
- * Kafka, a snapshot keeps one batch per producer. */
+/* Appends the snapshot's bytes to `out`, and returns PST_NOMEM or PST_FULL if the buffer fails. Kafka's
+ * entries hold each producer's newest batch. The four batches before it follow the entries, where Kafka
+ * ignores them. */
 MUST_CHECK enum pst_status producer_snapshot_encode(const struct producer_state *state, struct buf *out);
 /* Replaces the state with the snapshot's, without expired producers. Returns PST_CORRUPT for a wrong CRC,
  * size or value, PST_UNSUPPORTED for an unknown version, or PST_NOMEM. After an error the state is empty. */

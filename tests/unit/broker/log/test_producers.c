@@ -1,11 +1,15 @@
-/* Which batch may be a producer's first, and how many producers a log tracks. */
+/* Which batch may be a producer's first, which retries a log recognizes, and how many producers it tracks. */
 #include "broker/log/files/producer_state.h"
+#include "common/bytes.h"
+#include "common/crc32c.h"
 #include "tests/support/log_fixture.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -63,6 +67,110 @@ static void a_later_batch_does_not_overtake_a_refused_one(void **state)
     assert_int_equal(append_first(&fixture, 2, 9, false, 0), APPEND_OK);
     assert_int_equal(append_first(&fixture, 1, 6, false, 0), APPEND_OK);
     assert_int_equal(append_first(&fixture, 1, 9, false, 0), APPEND_OK);
+    log_fixture_free(&fixture);
+}
+
+/* ---- retries after a load from a snapshot ---- */
+
+#define TAKING_TURNS 3 /* producers, with the ids 1 to 3 */
+#define ROUNDS       8
+
+static struct log_append append_in_turn(struct log_fixture *fixture, int round, int producer)
+{
+    struct batch_spec spec = {.count = 2,
+                              .value_bytes = 300,
+                              .timestamp_ms = FIXTURE_NOW_MS,
+                              .producer_id = producer + 1,
+                              .sequence = 2 * round};
+    uint32_t size_bytes;
+    uint8_t *bytes = batch_make(&spec, &size_bytes);
+    struct log_append append = log_fixture_append_bytes(fixture, bytes, size_bytes);
+
+    free(bytes);
+    return append;
+}
+
+/* A segment holds about six batches, so that each producer's last five lie in several. */
+static void fill_in_turns(struct log_fixture *fixture)
+{
+    log_fixture_init(fixture);
+    fixture->config.segment_bytes = 4500;
+    fixture->config.index_interval_bytes = 1000;
+    log_fixture_open(fixture, true, 0);
+    for (int i = 0; i < ROUNDS * TAKING_TURNS; i++)
+        assert_int_equal(append_in_turn(fixture, i / TAKING_TURNS, i % TAKING_TURNS).outcome, APPEND_OK);
+    log_fixture_close(fixture);
+}
+
+static void expect_last_five(struct log_fixture *fixture, int rounds)
+{
+    for (int producer = 0; producer < TAKING_TURNS; producer++) {
+        assert_int_equal(append_in_turn(fixture, rounds - 6, producer).outcome, APPEND_OUT_OF_ORDER_SEQUENCE);
+        for (int round = rounds - 5; round < rounds; round++) {
+            struct log_append retry = append_in_turn(fixture, round, producer);
+
+            assert_int_equal(retry.outcome, APPEND_DUPLICATE);
+            assert_int_equal(retry.base_offset, 2 * (round * TAKING_TURNS + producer));
+        }
+    }
+}
+
+/* Leaves only what Kafka writes: a header of 10 bytes, and 46 bytes for each producer. */
+static void strip_snapshots(const struct log_fixture *fixture)
+{
+    char pattern[300];
+    glob_t found;
+
+    snprintf(pattern, sizeof pattern, "%s/*.snapshot", fixture->path);
+    assert_int_equal(glob(pattern, 0, NULL, &found), 0);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        char *bytes;
+        size_t length;
+
+        assert_int_equal(file_read_all(found.gl_pathv[i], 1 << 20, &bytes, &length), PST_OK);
+        length = 10 + 46 * (size_t)load_be32(bytes + 6);
+        store_be32(bytes + 2, crc32c(0, bytes + 6, length - 6));
+        assert_int_equal(file_replace(&posix_files, found.gl_pathv[i], str_of_bytes(bytes, length)), PST_OK);
+        free(bytes);
+    }
+    globfree(&found);
+}
+
+static void five_retries_are_recognized_after_any_load(void **state)
+{
+    enum { RESTART, CRASH, TRUNCATION, LOADS };
+
+    (void)state;
+    for (int i = 0; i < 2 * LOADS; i++) {
+        int load = i % LOADS;
+        struct log_fixture fixture;
+
+        fill_in_turns(&fixture);
+        if (i >= LOADS)
+            strip_snapshots(&fixture);
+        log_fixture_open(&fixture, load != CRASH, 2 * ROUNDS * TAKING_TURNS);
+        if (load == TRUNCATION) {
+            log_become_follower(fixture.log);
+            assert_int_equal(log_truncate(fixture.log, 2 * (ROUNDS - 1) * TAKING_TURNS), PST_OK);
+            log_become_leader(fixture.log, 0);
+        }
+        expect_last_five(&fixture, load == TRUNCATION ? ROUNDS - 1 : ROUNDS);
+        log_fixture_free(&fixture);
+    }
+}
+
+static void a_snapshot_remembers_batches_that_were_deleted(void **state)
+{
+    struct log_fixture fixture;
+    int64_t start;
+
+    (void)state;
+    fill_in_turns(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(log_raise_start(fixture.log, -1, &start), PST_OK);
+    log_fixture_close(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    expect_last_five(&fixture, ROUNDS);
     log_fixture_free(&fixture);
 }
 
@@ -128,6 +236,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_transaction_begins_with_sequence_0),
         cmocka_unit_test(a_later_batch_does_not_overtake_a_refused_one),
+        cmocka_unit_test(five_retries_are_recognized_after_any_load),
+        cmocka_unit_test(a_snapshot_remembers_batches_that_were_deleted),
         cmocka_unit_test(many_producers_are_known_until_they_expire),
         cmocka_unit_test(the_earliest_open_transaction_is_known_among_many),
     };
