@@ -4,6 +4,7 @@
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/old_format.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/producer_history.h"
 #include "broker/log/swap.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -254,6 +255,8 @@ static enum pst_status load_producers(struct scan *scan, unsigned end)
             producer_snapshot_load(log->producers, log->env.files, log->path, log->segments[0]->base_offset,
                                    end < log->segment_count ? log->segments[end]->base_offset : INT64_MAX,
                                    clock_wall_ms(log->env.clock), &scan->snapshot_offset);
+    if (status == PST_OK)
+        status = producer_history_complete(log, log->producers, scan->snapshot_offset);
 
     scan->replay_from = scan->snapshot_offset > 0 ? scan->snapshot_offset : log->segments[0]->base_offset;
     for (unsigned i = log_segment_index(log, scan->replay_from); i < end && status == PST_OK; i++) {

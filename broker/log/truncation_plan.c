@@ -1,6 +1,7 @@
 #include "broker/log/truncation_plan.h"
 
 #include "broker/log/files/listing.h"
+#include "broker/log/producer_history.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -212,6 +213,8 @@ static enum pst_status restore_producers(struct truncation_plan *plan)
     if (plan->producers == NULL)
         return PST_NOMEM;
     status = load_snapshot(plan, &from);
+    if (status == PST_OK)
+        status = producer_history_complete(log, plan->producers, from);
     if (from <= 0)
         from = log->segments[0]->base_offset;
     for (unsigned i = log_segment_index(log, from); i <= plan->index && status == PST_OK; i++) {

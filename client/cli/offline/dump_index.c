@@ -14,8 +14,9 @@ enum {
     OFFSET_ENTRY_BYTES = 8,
     TIME_ENTRY_BYTES = 12,
     TXN_ENTRY_BYTES = 34,
-    SNAPSHOT_BYTES_MAX = 64 << 20, /* enough for over a million producers */
-    SNAPSHOT_PREFIX_BYTES = 6,     /* version, CRC */
+    SNAPSHOT_BYTES_MAX = 192 << 20, /* enough for over a million producers */
+    SNAPSHOT_PREFIX_BYTES = 6,      /* version, CRC */
+    SNAPSHOT_EARLIER_BYTES = 32,    /* after the entries, for each batch before a producer's newest */
 };
 
 int64_t base_offset_of(const char *path)
@@ -183,7 +184,7 @@ static void check_snapshot(struct dump *dump, const uint8_t *bytes, size_t lengt
         dump_problem(dump, 2, "the CRC does not match");
     reader = wire_reader_of(bytes + 2, length - 2);
     if (message_decode(&producer_snapshot_schema, 1, &reader, arena, &snapshot) != PST_OK ||
-        wire_left(&reader) > 0)
+        wire_left(&reader) % SNAPSHOT_EARLIER_BYTES != 0)
         dump_problem(dump, SNAPSHOT_PREFIX_BYTES, "malformed entries");
     else
         print_producers(dump, &snapshot);
