@@ -15,6 +15,8 @@ struct local_metadata {
     struct record_batch_builder *builder;
     struct buf frame; /* the record being encoded */
     int32_t epoch;
+    int64_t producer_id_min;     /* the logs hold ids below this */
+    bool has_allocated_ids;      /* since the start */
     struct uuid voter_directory; /* with kraft.version 1 */
     struct str voters;           /* the KRaftVoters record, kept for snapshots; owned */
 };
