@@ -382,6 +382,8 @@ static void broker_registered(struct metadata_op *op)
         status = replica_manager_load(&broker->replicas);
         broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
     }
+    if (status == PST_OK)
+        status = producer_ids_read_logs(broker->api.producer_ids, broker->api.registry);
     if (status == PST_OK && broker->api.peers != NULL)
         status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
     if (status == PST_OK)

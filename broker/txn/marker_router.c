@@ -15,6 +15,13 @@ static bool new_producer_id(void *arg, int64_t *ret)
     return producer_ids_take(router->producer_ids, ret);
 }
 
+static int16_t logged_epoch(void *arg, int64_t producer_id)
+{
+    const struct marker_router *router = arg;
+
+    return producer_ids_logged_epoch(router->producer_ids, producer_id);
+}
+
 /* ---- markers that are not written at once ---- */
 
 /* A marker that waits for the group coordinator, another broker, or the followers of a local partition.
@@ -220,6 +227,7 @@ static void flush_markers(void *arg)
 void marker_router_init(struct marker_router *router)
 {
     router->context = (struct txn_context){.new_producer_id = new_producer_id,
+                                           .logged_epoch = logged_epoch,
                                            .write_txn_marker = write_txn_marker,
                                            .flush_markers = flush_markers,
                                            .arg = router};

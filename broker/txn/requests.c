@@ -34,6 +34,22 @@ static int16_t decide(struct shard *shard, struct txn *txn, bool commit, int16_t
     return KAFKA_NONE;
 }
 
+/* In a restored backup, the partitions may have been copied later than __transaction_state. They would reject
+ * an epoch below theirs, and take the batches of an equal epoch for retries. */
+static void catch_up_with_logs(const struct shard *shard, struct txn *txn)
+{
+    const struct txn_context *context = txn_context(shard);
+    int16_t logged =
+        context->logged_epoch == NULL ? -1 : context->logged_epoch(context->arg, txn->producer_id);
+
+    if (logged > TXN_EPOCH_LAST)
+        logged = TXN_EPOCH_LAST;
+    if (logged <= txn->epoch)
+        return;
+    txn->epoch = logged;
+    txn->last_epoch = -1;
+}
+
 /* Aborts the open transaction and fences its producer by bumping the epoch without telling any client. */
 static int16_t fence(struct shard *shard, struct txn *txn)
 {
@@ -42,6 +58,7 @@ static int16_t fence(struct shard *shard, struct txn *txn)
 
     if (!shard_is_writable(shard))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    catch_up_with_logs(shard, txn);
     if (version < TXN_VERSION_EPOCHS) { /* from that version on, ending a transaction bumps the epoch */
         txn->epoch = (int16_t)(txn->epoch < INT16_MAX ? txn->epoch + 1 : txn->epoch);
         txn->last_epoch = -1;
@@ -123,6 +140,7 @@ static int16_t begin_producer(struct shard *shard, struct txn *txn, const struct
         error = fence(shard, txn);
         return error == KAFKA_NONE ? KAFKA_CONCURRENT_TRANSACTIONS : error; /* the client retries */
     }
+    catch_up_with_logs(shard, txn);
     if (!txn_is_exhausted(txn) || (claim->made && claim->epoch != txn->epoch))
         return raise_epoch(shard, txn, claim, timeout_ms);
     error = next_producer_id(shard, &producer_id);

@@ -39,6 +39,8 @@ enum txn_marking {
 struct txn_context {
     /* Gets a new producer id. Returns false if none is available now; the caller retries later. */
     bool (*new_producer_id)(void *arg, int64_t *ret);
+    /* Returns the producer's highest epoch in the logs at the start, or -1. May be NULL. */
+    int16_t (*logged_epoch)(void *arg, int64_t producer_id);
     /* Writes the marker of txn_id's transaction into a partition. */
     enum txn_marking (*write_txn_marker)(void *arg, struct shard *shard, struct str txn_id, struct str topic,
                                          int32_t index, const struct txn_marker *marker);
