@@ -29,6 +29,7 @@ struct log_dir {
     _Atomic bool offline;
     char *_Atomic reason; /* NULL: online, or the reason is unknown */
     _Atomic bool full;    /* written by log_dir_watch_space */
+    _Atomic int64_t room_bytes;
     _Atomic bool ran_out; /* a write has run out of space since log_dir_take_no_space */
     _Atomic bool cordoned;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
@@ -156,6 +157,7 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     }
     dir->has_meta = status == PST_OK;
     detect_file_system(dir);
+    log_dir_watch_space(dir, 0, 0);
     *ret = dir;
     return PST_OK;
 
@@ -309,6 +311,7 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
         return;
     if (reserve_bytes > total_bytes / 100 * percent_max)
         reserve_bytes = total_bytes / 100 * percent_max;
+    dir->room_bytes = free_bytes - reserve_bytes;
     if (!was_full && free_bytes < reserve_bytes) {
         LOG_ERROR("log.dir.full", "dir=%s free_bytes=%" PRId64 " reserve_bytes=%" PRId64, dir->path,
                   free_bytes, reserve_bytes);
@@ -328,6 +331,11 @@ void log_dir_note_no_space(struct log_dir *dir)
 bool log_dir_take_no_space(struct log_dir *dir)
 {
     return atomic_exchange(&dir->ran_out, false);
+}
+
+int64_t log_dir_room_bytes(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
 }
 
 bool log_dir_is_full(const struct log_dir *dir)

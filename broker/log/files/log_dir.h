@@ -62,6 +62,8 @@ bool log_dir_can_map(const struct log_dir *dir);
  * change is logged. Runs on one worker at a time; blocks. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
 bool log_dir_is_full(const struct log_dir *dir);
+/* Returns the free space beyond the reserve at the last check, which may be negative. Any thread. */
+int64_t log_dir_room_bytes(const struct log_dir *dir);
 /* Records that a write failed for lack of space, which a quota or a lack of inodes can cause while bytes
  * are still free. `dir` may be NULL. Any thread. */
 void log_dir_note_no_space(struct log_dir *dir);
