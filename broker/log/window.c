@@ -41,6 +41,7 @@ struct window {
     int64_t allocated_to;
     int64_t writable_to;
     int64_t extend_at; /* the next job is due when the log ends here */
+    int64_t dated_to;  /* the file's modification time covers the appends below this */
     bool failed;
 
     _Atomic int64_t ready_to; /* stored by the job, with release: publishes `at` and the pages below */
@@ -251,12 +252,36 @@ static bool prepare_ahead(struct window *window)
     return true;
 }
 
+/* A store into a writable page changes neither the size nor the modification time of the file, by which
+ * backup tools decide what to copy. Nor does it notice that the file system has failed; this call does. */
+static void update_file_time(struct window *window)
+{
+    int64_t size_bytes = window->segment->size_bytes;
+
+    if (window->at == NULL || window->dated_to == size_bytes)
+        return;
+    window->dated_to = size_bytes;
+    if (futimens(window->segment->fd, NULL) != 0 && (errno == EIO || errno == EROFS))
+        log_fail(window->log, "append (the file system has failed)", PST_IO);
+}
+
+static void file_time_job(struct worker_job *job)
+{
+    struct window *window = CONTAINER_OF(job, struct window, job);
+    struct log *log = window->log;
+
+    update_file_time(window);
+    atomic_store_explicit(&window->busy, false, memory_order_release);
+    log_job_ended(log);
+}
+
 static void extend_job(struct worker_job *job)
 {
     struct window *window = CONTAINER_OF(job, struct window, job);
     struct log *log = window->log;
 
     window->failed = !prepare_ahead(window);
+    update_file_time(window);
     atomic_store_explicit(&window->busy, false, memory_order_release);
     log_job_ended(log);
 }
@@ -353,18 +378,30 @@ struct window *window_take(struct log *log)
     return window;
 }
 
+static int64_t allowed_window_bytes(const struct log *log)
+{
+    int64_t held_bytes = log->window == NULL ? 0 : log->window->held_bytes;
+    int64_t memory_bytes = window_budget_share(held_bytes);
+
+    if (log_is_offline(log))
+        return 0;
+    if (log->dir == NULL)
+        return memory_bytes;
+    if (!log_dir_can_map(log->dir) || log_dir_is_full(log->dir))
+        return 0;
+    return clamp(window_budget_disk_share(held_bytes, log_dir_room_bytes(log->dir)), 0, memory_bytes);
+}
+
 static struct window_plan plan_window(const struct log *log)
 {
     const struct window *window = log->window;
-    bool suits = !log_is_offline(log) &&
-                 (log->dir == NULL || (log_dir_can_map(log->dir) && !log_dir_is_full(log->dir)));
     struct window_terms terms = {
         .may_map = log->env.map_appends,
         .map_always = log->env.map_always,
         .mapped_batch_max = log->env.mapped_batch_max,
         .flush_messages = log->config.flush_messages,
         .flush_ms = log->config.flush_ms,
-        .allowed_bytes = suits ? window_budget_share(window == NULL ? 0 : window->held_bytes) : 0,
+        .allowed_bytes = allowed_window_bytes(log),
         .current = window == NULL ? WINDOW_NONE : window->kind,
     };
 
@@ -506,4 +543,7 @@ void window_tick(struct log *log)
         return;
     append_rate_advance(&log->rate, now_us);
     review_window(log, now_us);
+    if (log->window != NULL && !is_busy(log->window) && log->window->at != NULL &&
+        log->window->dated_to != log->window->segment->size_bytes)
+        submit_window(log->window, file_time_job);
 }

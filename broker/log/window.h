@@ -27,8 +27,8 @@ bool window_has_blocks_to(const struct log *log, int64_t position);
 void window_await_trim(struct log *log);
 /* Counts published batches, and has a worker open, extend or close the window. */
 void window_note(struct log *log, int64_t size_bytes, unsigned batches);
-/* Call this about once a second. A log that has gone quiet loses its window, and a worker trims its file
- * to the last batch. */
+/* Call this about once a second. After mapped appends, a worker updates the file's modification time. A log
+ * that has gone quiet loses its window, and a worker trims its file to the last batch. */
 void window_tick(struct log *log);
 /* Detaches and returns the log's window, or NULL. The caller closes it in a job under the log's ordering
  * key, or while the log has no jobs. */

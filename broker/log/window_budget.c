@@ -13,6 +13,7 @@
 #define MEMORY_DIVISOR     16
 #define BYTES_MAX          (INT64_C(512) << 20)
 #define SHARE_DIVISOR      8
+#define ROOM_DIVISOR       8
 #define LARGE_WINDOW_BYTES (INT64_C(256) << 10)
 #define RESERVED_DIVISOR   16 /* this fraction of the slots is reserved for large windows */
 
@@ -78,6 +79,17 @@ int64_t window_budget_share(int64_t held_bytes)
     if (free_bytes < WINDOW_BYTES_MIN)
         return 0;
     return free_bytes / SHARE_DIVISOR > WINDOW_BYTES_MIN ? free_bytes / SHARE_DIVISOR : WINDOW_BYTES_MIN;
+}
+
+int64_t window_budget_disk_share(int64_t held_bytes, int64_t room_bytes)
+{
+    int64_t limit = room_bytes / ROOM_DIVISOR;
+    int64_t used = bytes_used;
+
+    if (used <= limit)
+        return held_bytes + limit - used;
+    /* Windows reduce the room themselves. Without this margin they would all close and open again. */
+    return used <= 2 * limit ? held_bytes : 0;
 }
 
 static bool add_within(_Atomic int64_t *used, int64_t more, int64_t limit)

@@ -26,6 +26,9 @@ struct window_budget window_budget_used(void);
 /* Returns how large a window that holds `held_bytes` may be. Most of the free budget is left to other
  * windows. */
 int64_t window_budget_share(int64_t held_bytes);
+/* The same for a disk with `room_bytes` free beyond its reserve. Windows open and grow there while all
+ * windows of the process hold less than an eighth of that room, and close above a quarter. */
+int64_t window_budget_disk_share(int64_t held_bytes, int64_t room_bytes);
 /* Counts a new window. Returns false if a limit is reached. The last slots are reserved for large windows. */
 bool window_budget_open(int64_t bytes);
 /* Returns false, and changes nothing, if the growth would exceed the limit. */

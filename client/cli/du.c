@@ -19,16 +19,18 @@ static const char usage[] =
     "       penstock du -d DIRECTORY [OPTION]... [TOPIC]...\n"
     "       penstock du -l [OPTION]...\n"
     "\n"
-    "Shows the disk usage of topics as the brokers report it, largest last.  With -d it measures the files "
-    "of a\n"
-    "Penstock or Apache Kafka data directory instead, including indexes and files that await deletion.\n"
+    "Shows the size of each topic's records as the brokers report it, largest last.  With -d it measures "
+    "the\n"
+    "files of a Penstock or Apache Kafka data directory instead, including indexes, space that is allocated\n"
+    "ahead, and files that await deletion.\n"
     "\"mapped\" counts busy partitions that the broker writes through mapped memory.  -q omits the total.\n";
 
 static const char examples[] = "  penstock du\n"
                                "  penstock du -p orders\n"
                                "  penstock du -d /var/lib/penstock\n";
 
-#define DIRECTORIES_MAX 64u
+#define DIRECTORIES_MAX    64u
+#define MAPPED_AHEAD_BYTES 65536u /* what a broker allocates for a slow partition */
 
 struct du_row {
     char *name; /* the topic, or "topic-N" */
@@ -301,6 +303,12 @@ static int run_du(struct du *du)
         }
     if (!du->cli.json && !du->cli.quiet && du->count > 1)
         print_du_row(du, &total);
+    if (!du->cli.json && !du->cli.quiet && total.mapped * MAPPED_AHEAD_BYTES > total.bytes / 10) {
+        fflush(stdout);
+        fprintf(stderr,
+                "These sizes count only records. Each mapped partition also holds about 64 kB for its next "
+                "records, or more if it is busy; `penstock du -l` shows the free space.\n");
+    }
     return whole ? CLI_OK : CLI_FAILED;
 }
 

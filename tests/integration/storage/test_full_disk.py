@@ -5,7 +5,7 @@ import shutil, subprocess, sys
 from faults import *
 from file_systems import Disk, Unavailable, enter_mount_namespace
 from http_api import HttpBroker
-from mapping import HTTP, active_segment, produce_until_mapped
+from mapping import HTTP, active_segment, appended_bytes, produce_to_all, produce_until_mapped
 
 STORAGE_ERROR = 56
 try:
@@ -162,6 +162,27 @@ def a_store_into_a_shared_block_needs_space():
     broker.stop()
 
 
+def windows_leave_the_room_to_the_records():
+    """A window for each partition would take 25 MB."""
+    disk, partitions = Disk("small", 16), range(400)
+    broker = Broker("small/data", [HTTP])
+    broker.log = os.path.join(TMP, "small.log")
+    client = broker.start().client()
+    assert client.create_topic("t", len(partitions))[0] == 0
+    produce_to_all(client, "t", partitions, batch([b"x"]))
+    records_bytes = disk.used_bytes()
+
+    def many_are_mapped():
+        produce_to_all(client, "t", partitions, batch([b"x"]))
+        return appended_bytes(broker)["mmap"] > 200 * len(batch([b"x"]))
+
+    wait_for(many_are_mapped, "appends through windows", 60)
+    assert disk.used_bytes() - records_bytes < 8 << 20 and "log.dir.full" not in broker.text(), disk.used_bytes()
+    du = subprocess.run([os.path.join(BUILD, "penstock"), "du", "-b", "127.0.0.1:%d" % broker.port], capture_output=True, text=True)
+    assert ("count only records" in du.stderr) == (" mapped" in du.stdout), du
+    broker.stop()
+
+
 def a_start_without_room_says_so():
     disk = Disk("no-room", 4)
     disk.fill()
@@ -170,4 +191,4 @@ def a_start_without_room_says_so():
 
 
 run(status_and_overview_report_a_full_disk, written_batches, mapped_batches, mapped_batches_on_a_device,
-    a_store_into_a_shared_block_needs_space, a_start_without_room_says_so)
+    a_store_into_a_shared_block_needs_space, windows_leave_the_room_to_the_records, a_start_without_room_says_so)

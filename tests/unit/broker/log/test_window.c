@@ -64,6 +64,32 @@ static void pass_time(struct log_fixture *fixture, int64_t ms)
     workers_drain(fixture->workers);
 }
 
+static void mapped_appends_update_the_time_of_the_file(void **state)
+{
+    static const struct timespec long_ago[2] = {{.tv_sec = 1000}, {.tv_sec = 1000}};
+    struct log_fixture fixture;
+    struct stat info;
+
+    (void)state;
+    init_mapped(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    for (int i = 0; i < 3; i++) {
+        log_fixture_append(&fixture, &small);
+        pass_time(&fixture, 1000);
+    }
+    assert_int_equal(futimens(log_active(fixture.log)->fd, long_ago), 0);
+    pass_time(&fixture, 1000);
+    assert_int_equal(fstat(log_active(fixture.log)->fd, &info), 0);
+    assert_int_equal(info.st_mtime, 1000);
+    log_fixture_append(&fixture, &small);
+    assert_true(log_is_mapped(fixture.log));
+    assert_int_equal(futimens(log_active(fixture.log)->fd, long_ago), 0); /* in case the store has faulted */
+    pass_time(&fixture, 1000);
+    assert_int_equal(fstat(log_active(fixture.log)->fd, &info), 0);
+    assert_true(info.st_mtime > 1000);
+    log_fixture_free(&fixture);
+}
+
 /* Appends `count` batches, `apart_ms` from each other, and returns how many of them were mapped. */
 static int append_paced(struct log_fixture *fixture, const struct batch_spec *spec, int count,
                         int64_t apart_ms)
@@ -662,6 +688,7 @@ static void a_disk_that_fills_up_under_a_window_refuses_and_recovers(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(mapped_appends_update_the_time_of_the_file),
         cmocka_unit_test(mapped_and_written_appends_leave_the_same_bytes),
         cmocka_unit_test(a_kill_with_a_mapped_window_leaves_a_log_that_recovers),
         cmocka_unit_test(a_slow_log_is_mapped_from_its_third_append_on),
