@@ -422,6 +422,7 @@ enum pst_status broker_stop(struct broker *broker)
     acl_authorizer_free(broker->authorizer);
     quotas_free(broker->api.quotas);
     logins_free(broker->api.logins);
+    logged_producers_free(broker->logged_producers);
     producer_ids_free(broker->api.producer_ids);
     http_server_stop(broker->http);
     bookmarks_free(broker->admin.bookmarks);

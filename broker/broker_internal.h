@@ -25,6 +25,7 @@ struct broker {
     struct metadata_home metadata_home;
     struct cluster cluster;
     struct acl_authorizer *authorizer; /* NULL: every request is allowed */
+    struct logged_producers *logged_producers;
     struct marker_router marker_router;
     struct replica_manager replicas;
     struct extra_sweep extra_sweep;

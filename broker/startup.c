@@ -189,6 +189,7 @@ static enum pst_status start_coordinators(struct broker *broker)
                                                    .peers = broker->api.peers,
                                                    .node_id = broker->api.node_id,
                                                    .producer_ids = broker->api.producer_ids,
+                                                   .logged = broker->logged_producers,
                                                    .txns = broker->api.txns,
                                                    .groups = broker->api.groups,
                                                    .groups_topic = OFFSETS_TOPIC,
@@ -383,7 +384,10 @@ static void broker_registered(struct metadata_op *op)
         broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
     }
     if (status == PST_OK)
-        status = producer_ids_read_logs(broker->api.producer_ids, broker->api.registry);
+        status = logged_producers_read(broker->api.registry, &broker->logged_producers);
+    if (status == PST_OK)
+        metadata_skip_producer_ids(broker->api.metadata,
+                                   logged_producers_highest_id(broker->logged_producers));
     if (status == PST_OK && broker->api.peers != NULL)
         status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
     if (status == PST_OK)

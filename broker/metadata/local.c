@@ -522,28 +522,29 @@ static void local_note_cordoned_directories(struct metadata *md, const struct uu
 
 /* ---- producer ids ---- */
 
-void metadata_skip_producer_ids(struct metadata *md, int64_t highest_used)
-{
-    if (metadata_is_standalone(md))
-        local_metadata_of(md)->producer_id_min = highest_used + 1;
-}
-
-/* Every start but the very first may be the start of a restored backup. */
-static int64_t first_id_of_next_block(const struct local_metadata *local)
+static int64_t first_free_producer_id(const struct local_metadata *local)
 {
     int64_t next = metadata_next_producer_id(local->md.image);
 
-    if (next < local->producer_id_min)
-        next = local->producer_id_min;
-    if (local->has_allocated_ids || local->epoch == 1)
-        return next;
-    return unused_producer_id(next, clock_wall_ms(local->md.settings.clock));
+    return next > local->producer_id_min ? next : local->producer_id_min;
+}
+
+void metadata_skip_producer_ids(struct metadata *md, int64_t highest_logged)
+{
+    struct local_metadata *local;
+
+    if (!metadata_is_standalone(md))
+        return;
+    local = local_metadata_of(md);
+    local->producer_id_min = highest_logged + 1;
+    if (local->epoch > 1) /* every start but the very first may be that of a restored backup */
+        local->producer_id_min =
+            unused_producer_id(first_free_producer_id(local), clock_wall_ms(md->settings.clock));
 }
 
 static void local_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op)
 {
-    struct local_metadata *local = local_metadata_of(md);
-    int64_t first = first_id_of_next_block(local);
+    int64_t first = first_free_producer_id(local_metadata_of(md));
     struct producer_ids_record record;
     struct local_write write;
 
@@ -557,10 +558,8 @@ static void local_allocate_producer_ids(struct metadata *md, int64_t *ret_first,
     record.next_producer_id = first + METADATA_PRODUCER_ID_BLOCK;
     local_write_begin(md, &write);
     local_write_add(&write, RECORD_PRODUCER_IDS, 0, &producer_ids_record_schema, &record);
-    if (local_write_end(&write, false, op) == KAFKA_NONE) {
+    if (local_write_end(&write, false, op) == KAFKA_NONE)
         *ret_first = first;
-        local->has_allocated_ids = true;
-    }
     metadata_complete(md, op);
 }
 

@@ -15,8 +15,7 @@ struct local_metadata {
     struct record_batch_builder *builder;
     struct buf frame; /* the record being encoded */
     int32_t epoch;
-    int64_t producer_id_min;     /* the logs hold ids below this */
-    bool has_allocated_ids;      /* since the start */
+    int64_t producer_id_min;     /* lower ids may be in use, although the metadata does not say so */
     struct uuid voter_directory; /* with kraft.version 1 */
     struct str voters;           /* the KRaftVoters record, kept for snapshots; owned */
 };

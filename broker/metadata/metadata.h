@@ -329,8 +329,9 @@ void metadata_unregister_broker(struct metadata *md, int32_t id, struct arena *a
 
 /* On success, this broker permanently owns the ids [*ret_first, *ret_first + METADATA_PRODUCER_ID_BLOCK). */
 void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op);
-/* Makes a standalone broker allocate only higher ids. In a cluster it does nothing. */
-void metadata_skip_producer_ids(struct metadata *md, int64_t highest_used);
+/* Makes a standalone broker skip the ids that a restored backup would give out twice: those up to the highest
+ * in its logs (or -1), and those that unused_producer_id.h describes. In a cluster it does nothing. */
+void metadata_skip_producer_ids(struct metadata *md, int64_t highest_logged);
 
 /* ---- snapshots and failure ---- */
 

@@ -1,7 +1,7 @@
 /* What the logs knew about producers when the broker started. After a backup was restored, that may be newer
  * than the metadata and __transaction_state, because the files were copied one after another.
  *
- * Threads: the control thread fills it before the broker serves requests; after that, any thread reads it. */
+ * Threads: the control thread fills it before the coordinators start; after that, any thread reads it. */
 #ifndef PENSTOCK_BROKER_TXN_LOGGED_PRODUCERS_H
 #define PENSTOCK_BROKER_TXN_LOGGED_PRODUCERS_H
 

@@ -19,7 +19,7 @@ static int16_t logged_epoch(void *arg, int64_t producer_id)
 {
     const struct marker_router *router = arg;
 
-    return producer_ids_logged_epoch(router->producer_ids, producer_id);
+    return logged_producers_epoch(router->logged, producer_id);
 }
 
 /* ---- markers that are not written at once ---- */

@@ -10,6 +10,7 @@
 #define PENSTOCK_BROKER_TXN_MARKER_ROUTER_H
 
 #include "broker/coordinator/coordinator.h"
+#include "broker/txn/logged_producers.h"
 #include "broker/txn/marker_sender.h"
 #include "broker/txn/producer_ids.h"
 #include "broker/txn/table.h"
@@ -20,6 +21,7 @@ struct marker_router { /* all pointers are borrowed */
     struct peers *peers; /* NULL on a standalone broker */
     int32_t node_id;
     struct producer_ids *producer_ids;
+    const struct logged_producers *logged; /* may be NULL */
     struct coordinator *txns;
     struct coordinator *groups;
     const char *groups_topic;

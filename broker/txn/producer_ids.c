@@ -1,7 +1,6 @@
 #include "broker/txn/producer_ids.h"
 
 #include "broker/metadata/metadata.h"
-#include "broker/txn/logged_producers.h"
 #include "common/os/logger.h"
 #include "common/os/workers.h"
 #include "protocol/error_codes.h"
@@ -15,7 +14,6 @@
 struct producer_ids {
     struct workers *control;
     struct metadata *metadata;
-    struct logged_producers *_Atomic logged; /* NULL before producer_ids_read_logs */
     pthread_mutex_t lock;
     int64_t next;
     int64_t end;       /* end of the block, which is empty if next == end */
@@ -102,30 +100,12 @@ void producer_ids_free(struct producer_ids *ids)
     if (ids == NULL)
         return;
     pthread_mutex_destroy(&ids->lock);
-    logged_producers_free(ids->logged);
     free(ids);
 }
 
 void producer_ids_set_metadata(struct producer_ids *ids, struct metadata *metadata)
 {
     ids->metadata = metadata;
-}
-
-enum pst_status producer_ids_read_logs(struct producer_ids *ids, struct registry *registry)
-{
-    struct logged_producers *logged;
-    enum pst_status status = logged_producers_read(registry, &logged);
-
-    if (status != PST_OK)
-        return status;
-    metadata_skip_producer_ids(ids->metadata, logged_producers_highest_id(logged));
-    ids->logged = logged;
-    return PST_OK;
-}
-
-int16_t producer_ids_logged_epoch(const struct producer_ids *ids, int64_t producer_id)
-{
-    return logged_producers_epoch(ids->logged, producer_id);
 }
 
 /* The caller holds `lock`. */

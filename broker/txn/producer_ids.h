@@ -3,14 +3,12 @@
 #define PENSTOCK_BROKER_TXN_PRODUCER_IDS_H
 
 #include "common/list.h"
-#include "common/status.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
 struct metadata;
 struct producer_ids;
-struct registry;
 struct workers;
 
 /* Starts without ids. `control` is the control thread. Returns NULL if out of memory. */
@@ -18,12 +16,6 @@ struct producer_ids *producer_ids_new(struct workers *control);
 void producer_ids_free(struct producer_ids *ids); /* accepts NULL */
 /* Sets the source of blocks. Call it before the first producer_ids_take. */
 void producer_ids_set_metadata(struct producer_ids *ids, struct metadata *metadata);
-
-/* Notes the ids and epochs that the logs hold, so that none is given out again. Call it once on the control
- * thread, after the logs are loaded and before requests are served. Fails with PST_NOMEM. */
-MUST_CHECK enum pst_status producer_ids_read_logs(struct producer_ids *ids, struct registry *registry);
-/* Returns the highest epoch that the logs then held for a transactional producer, or -1. */
-int16_t producer_ids_logged_epoch(const struct producer_ids *ids, int64_t producer_id);
 
 /* Prefetches a block, because the controller may be down when the first id is needed. Call it once the
  * broker has registered. */

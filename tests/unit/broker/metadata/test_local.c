@@ -453,6 +453,27 @@ static void producer_ids_are_never_given_twice(void **state)
     }
 }
 
+static int64_t first_id_after_restart(struct fixture *f, int64_t highest_logged)
+{
+    int64_t first = -1;
+
+    reopen(f);
+    metadata_skip_producer_ids(f->md, highest_logged);
+    metadata_allocate_producer_ids(f->md, &first, metadata_op_new());
+    assert_int_equal(metadata_op_error(), KAFKA_NONE);
+    return first;
+}
+
+static void producer_ids_skip_the_logs_and_what_a_backup_may_lack(void **state)
+{
+    int64_t now_us = clock_wall_ms(&real_clock) * 1000;
+    int64_t ahead_of_the_clock = 2 * now_us;
+
+    assert_in_range(first_id_after_restart(*state, 7), now_us, ahead_of_the_clock);
+    assert_true(first_id_after_restart(*state, ahead_of_the_clock) > ahead_of_the_clock + 1000000000);
+    assert_true(first_id_after_restart(*state, -1) > ahead_of_the_clock + 2000000000);
+}
+
 static void each_start_begins_an_epoch_and_an_unclean_one_moves_leader_epochs(void **state)
 {
     struct fixture *f = *state;
@@ -823,6 +844,7 @@ int main(void)
         ROW(replacing_configs_drops_those_not_named),
         ROW(resources_that_are_not_there_are_refused),
         ROW(producer_ids_are_never_given_twice),
+        ROW(producer_ids_skip_the_logs_and_what_a_backup_may_lack),
         ROW(each_start_begins_an_epoch_and_an_unclean_one_moves_leader_epochs),
         ROW(leader_epochs_rise_and_never_fall),
         ROW(subscribers_see_exactly_what_changed),
