@@ -1,11 +1,12 @@
 """A fault on a store into a mapped segment takes its log directory offline, as a failed write does. The daemon keeps running,
 the batch is not acknowledged, and the other directory keeps working.  The cases with a failing device need root."""
-import ctypes, mmap, resource
+import ctypes, fcntl, mmap, resource
 from file_systems import Disk, Unavailable, enter_mount_namespace, libc
 from mapping import *
 
 STORAGE_ERROR = 56
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
+FS_IOC_SHUTDOWN, SHUTDOWN_WITHOUT_FLUSH = 0x8004587d, 2
 ATTEMPTS = 5
 QUIET_SECONDS = 5  # then a log releases its window
 
@@ -117,6 +118,21 @@ def an_evicted_page_cannot_be_read_back():
             print("left out: %s" % why)
 
 
+def a_failed_file_system_is_noticed_although_no_store_faults():
+    try:
+        enter_mount_namespace()
+        disk = Disk("shut-down", 64, "ext4")
+    except Unavailable as why:
+        print("left out: %s" % why)
+        return
+    scene = Scene("failed", disk.path)
+    with open(scene.segment, "rb") as f:
+        fcntl.ioctl(f, FS_IOC_SHUTDOWN, struct.pack("I", SHUTDOWN_WITHOUT_FLUSH))
+    if scene.produce(b"into a page that is writable") == 0:
+        wait_for(lambda: "(the file system has failed)" in scene.broker.text(), "the broker to notice")
+    scene.expect_offline()
+
+
 def any_other_bus_error_still_ends_the_daemon():
     if is_sanitized():  # the sanitizer's own handler reports it
         return
@@ -128,4 +144,5 @@ def any_other_bus_error_still_ends_the_daemon():
 
 
 skip_unless_tmp_is_mapped()
-run(a_segment_is_truncated_from_outside, an_evicted_page_cannot_be_read_back, any_other_bus_error_still_ends_the_daemon)
+run(a_segment_is_truncated_from_outside, an_evicted_page_cannot_be_read_back,
+    a_failed_file_system_is_noticed_although_no_store_faults, any_other_bus_error_still_ends_the_daemon)
