@@ -121,6 +121,8 @@ static void print_start_messages(const struct buf *messages)
 {
     if (messages->length > 0)
         fprintf(stderr, "%.*s", (int)messages->length, (const char *)messages->at);
+    if (messages->length > 0 && messages->at[messages->length - 1] != '\n')
+        fputc('\n', stderr);
 }
 
 static void apply_logger(const struct broker_options *options)

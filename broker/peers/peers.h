@@ -25,6 +25,8 @@ struct peers_settings {
  * `messages` names, or with PST_NOMEM or PST_IO. */
 MUST_CHECK enum pst_status peers_start(const struct peers_settings *settings, struct peers **ret,
                                        struct buf *messages);
+/* Checks the settings with which this broker logs in to other nodes, and appends a line for a fault. */
+MUST_CHECK enum pst_status peers_check_logins(const struct broker_options *options, struct buf *messages);
 /* Fails all requests with LINK_ERR_CLOSED and ends the thread. Later requests fail with the same error at
  * once, on the caller's thread. Any thread except the peers thread; may be called twice. */
 void peers_stop(struct peers *peers);

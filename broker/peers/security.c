@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define JAAS_ARENA_BYTES (64u * 1024u)
+#define REASON_BYTES_MAX 65536
 
 static struct tls_context *context_for_brokers(void *certificates)
 {
@@ -64,25 +65,54 @@ static enum pst_status open_peer_credentials(const struct broker_options *option
     return status;
 }
 
-enum pst_status peers_open_security(struct peers *peers, enum peer_kind kind, struct buf *messages)
+/* Finds the listener of these peers, and the credentials if it needs some. Reports a fault as one line. */
+static enum pst_status open_peer_login(const struct broker_options *options, enum peer_kind kind,
+                                       struct listener_address *ret_listener, struct sasl_credentials **ret,
+                                       struct buf *messages)
 {
-    const struct broker_options *options = peers->options;
-    struct link_settings *link = &peers->env[kind].settings;
     const char *key = kind == PEER_CONTROLLER ? "sasl.mechanism.controller.protocol"
                                               : "sasl.mechanism.inter.broker.protocol";
     const char *mechanism = kind == PEER_CONTROLLER ? options->sasl_mechanism_controller_protocol
                                                     : options->sasl_mechanism_inter_broker_protocol;
+    struct buf reason;
+    enum pst_status status;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    status = listener_of_peers(options, kind == PEER_CONTROLLER, ret_listener, &reason);
+    if (status == PST_OK &&
+        (ret_listener->protocol == LISTENER_SASL_PLAINTEXT || ret_listener->protocol == LISTENER_SASL_SSL))
+        status = open_peer_credentials(options, ret_listener, key, mechanism, ret, &reason);
+    if (reason.length > 0)
+        buf_printf(messages, "error: %.*s\n", STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    return status;
+}
+
+enum pst_status peers_check_logins(const struct broker_options *options, struct buf *messages)
+{
+    enum pst_status status = PST_OK;
+
+    for (unsigned kind = 0; kind < PEER_KINDS && status == PST_OK; kind++) {
+        struct sasl_credentials *credentials = NULL;
+        struct listener_address listener;
+
+        status = open_peer_login(options, kind, &listener, &credentials, messages);
+        sasl_credentials_unref(credentials);
+    }
+    return status;
+}
+
+enum pst_status peers_open_security(struct peers *peers, enum peer_kind kind, struct buf *messages)
+{
+    struct link_settings *link = &peers->env[kind].settings;
     struct listener_address listener;
-    enum pst_status status = listener_of_peers(options, kind == PEER_CONTROLLER, &listener, messages);
+    enum pst_status status = open_peer_login(peers->options, kind, &listener, &link->credentials, messages);
 
     if (status == PST_OK && (listener.protocol == LISTENER_SSL || listener.protocol == LISTENER_SASL_SSL)) {
         BUG_ON(peers->certificates == NULL);
         link->current_tls = kind == PEER_CONTROLLER ? context_for_controllers : context_for_brokers;
         link->current_tls_arg = peers->certificates;
     }
-    if (status == PST_OK &&
-        (listener.protocol == LISTENER_SASL_PLAINTEXT || listener.protocol == LISTENER_SASL_SSL))
-        status = open_peer_credentials(options, &listener, key, mechanism, &link->credentials, messages);
     return status;
 }
 

@@ -5,6 +5,7 @@
 #include "broker/options/cluster_options.h"
 #include "broker/options/controller_options.h"
 #include "broker/options/listener_rules.h"
+#include "broker/peers/peers.h"
 #include "broker/reconfig/initial_users.h"
 #include "broker/security/certificates.h"
 #include "broker/security/sasl/logins.h"
@@ -311,6 +312,8 @@ enum pst_status options_check_stores(const struct broker_options *options, struc
 
     if (status == PST_OK)
         status = check_certificates(options, &listeners, options_join_cluster(options), messages);
+    if (status == PST_OK && options_join_cluster(options))
+        status = peers_check_logins(options, messages);
     if (status == PST_OK)
         status = registry_options_check_stores(options, messages);
     if (status != PST_OK || options->http_listener[0] == '\0')
