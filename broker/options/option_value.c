@@ -122,10 +122,15 @@ static bool read_integer(const struct option_row *row, struct str value, int64_t
 {
     int64_t number;
 
-    if (!str_parse_i64(value, &number) || number < row->min ||
-        (number > row->max && (row->flags & CAPPED) == 0) || (number == 0 && (row->flags & NOT_ZERO) != 0))
+    if (!str_parse_i64(value, &number))
         return false;
-    *ret = number > row->max ? row->max : number;
+    if (number > row->max && (row->flags & CAPPED) != 0)
+        number = row->max;
+    if (number >= 0 && number < row->min && (row->flags & RAISED) != 0)
+        number = row->min;
+    if (number < row->min || number > row->max || (number == 0 && (row->flags & NOT_ZERO) != 0))
+        return false;
+    *ret = number;
     return true;
 }
 

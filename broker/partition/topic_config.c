@@ -12,7 +12,8 @@ static const struct topic_config_row rows[] = {
 };
 #undef TOPIC_CONFIG
 
-#define ROW_COUNT (sizeof rows / sizeof rows[0])
+#define ROW_COUNT              (sizeof rows / sizeof rows[0])
+#define INTERNAL_SEGMENT_BYTES "internal.segment.bytes"
 
 const struct topic_config_row *topic_config_rows(unsigned *ret_count)
 {
@@ -302,6 +303,11 @@ bool topic_config_value(const struct topic_config_row *row, topic_override_fn ge
     return false;
 }
 
+bool topic_config_is_listed(const struct topic_config_row *row, topic_override_fn get, const void *overrides)
+{
+    return strcmp(row->name, INTERNAL_SEGMENT_BYTES) != 0 || !str_is_null(get(overrides, str_of(row->name)));
+}
+
 #define SCRATCH_BYTES_MAX 65536
 #define LZ4_LEVEL_FAST    9
 
@@ -395,7 +401,9 @@ void topic_config_resolve(topic_override_fn get, const void *overrides, const st
 
     *ret = (struct log_config){0};
     buf_init(&scratch, SCRATCH_BYTES_MAX);
-    ret->segment_bytes = resolved_number(&r, "segment.bytes", &scratch);
+    ret->segment_bytes = resolved_number(&r, INTERNAL_SEGMENT_BYTES, &scratch);
+    if (ret->segment_bytes <= 0)
+        ret->segment_bytes = resolved_number(&r, "segment.bytes", &scratch);
     ret->segment_ms = resolved_number(&r, "segment.ms", &scratch);
     ret->segment_jitter_ms = resolved_number(&r, "segment.jitter.ms", &scratch);
     ret->segment_index_bytes = resolved_number(&r, "segment.index.bytes", &scratch);

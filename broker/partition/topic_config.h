@@ -50,6 +50,9 @@ MUST_CHECK enum pst_status topic_config_check_lags(topic_override_fn get, const 
 bool topic_config_value(const struct topic_config_row *row, topic_override_fn get, const void *overrides,
                         const struct broker_options *options, struct buf *out);
 
+/* Returns false for an internal config that the topic has not set. Kafka omits it from responses. */
+bool topic_config_is_listed(const struct topic_config_row *row, topic_override_fn get, const void *overrides);
+
 /* Computes the log's settings and min.insync.replicas. */
 void topic_config_resolve(topic_override_fn get, const void *overrides, const struct broker_options *options,
                           struct log_config *ret, int32_t *ret_min_in_sync);

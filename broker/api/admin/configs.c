@@ -48,6 +48,7 @@ static bool describe_topic_configs(const struct config_sources *sources, const s
         return false;
     for (unsigned i = 0; i < count; i++) {
         if (is_config_wanted(resource, str_of(rows[i].name)) &&
+            topic_config_is_listed(&rows[i], get_topic_override, own) &&
             !config_entry_of_topic(sources, &rows[i], get_topic_override, own,
                                    &result->configs[result->configs_count++]))
             return false;

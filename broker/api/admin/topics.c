@@ -253,15 +253,17 @@ static bool describe_created(struct call *call, const struct create_topics_reque
     if (image == NULL || result->configs == NULL)
         return false;
     config_sources_init(&sources, call, image);
-    result->configs_count = (int32_t)count;
+    result->configs_count = 0;
     for (unsigned i = 0; i < count; i++) {
         config_entry entry;
 
+        if (!topic_config_is_listed(&rows[i], override_of, want))
+            continue;
         if (!config_entry_of_topic(&sources, &rows[i], override_of, want, &entry))
             return false;
-        result->configs[i].name = entry.name;
-        result->configs[i].value = entry.value;
-        result->configs[i].config_source = entry.config_source;
+        result->configs[result->configs_count].name = entry.name;
+        result->configs[result->configs_count].value = entry.value;
+        result->configs[result->configs_count++].config_source = entry.config_source;
     }
     return true;
 }

@@ -157,15 +157,21 @@ static struct cleaner_settings settings_now(struct cleaner *cleaner)
     return settings;
 }
 
+/* With log.cleaner.threads=0 no work is started, but the pool keeps a thread, which may still be busy. */
+static unsigned cleaner_pool_size(const struct cleaner_settings *settings)
+{
+    return settings->threads > 0 ? settings->threads : 1;
+}
+
 /* Returns false after a failure that an immediate retry would repeat. */
 static bool compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirty_range *range)
 {
     struct cleaning cleaning = {cleaner, entry->log};
     struct cleaner_settings all = settings_now(cleaner);
     struct compaction_settings settings = {
-        .key_map_bytes = all.key_map_bytes / all.threads,
+        .key_map_bytes = all.key_map_bytes / cleaner_pool_size(&all),
         .key_map_load = all.key_map_load,
-        .io_buffer_bytes = (uint32_t)(all.io_buffer_bytes / all.threads / 2),
+        .io_buffer_bytes = (uint32_t)(all.io_buffer_bytes / cleaner_pool_size(&all) / 2),
         .used_disk = cleaner_used_disk,
         .arg = &cleaning,
     };
@@ -259,7 +265,7 @@ enum pst_status cleaner_new(struct log_manager *manager, const struct cleaner_se
     if (cleaner == NULL)
         return PST_NOMEM;
     cleaner->manager = manager;
-    status = workers_new("cleaner", settings->threads, &cleaner->workers);
+    status = workers_new("cleaner", cleaner_pool_size(settings), &cleaner->workers);
     if (status != PST_OK) {
         free(cleaner);
         return status;
@@ -282,7 +288,8 @@ void cleaner_set(struct cleaner *cleaner, const struct cleaner_settings *setting
         taken.key_map_load = LOAD_MIN;
     if (taken.key_map_load > LOAD_MAX)
         taken.key_map_load = LOAD_MAX;
-    if (workers_resize(cleaner->workers, taken.threads) != PST_OK) /* the existing threads do the work */
+    if (workers_resize(cleaner->workers, cleaner_pool_size(&taken)) !=
+        PST_OK) /* the old threads do the work */
         LOG_ERROR("log.compaction.threads", "wanted=%u", taken.threads);
     pthread_mutex_lock(&cleaner->mutex);
     cleaner->settings = taken;

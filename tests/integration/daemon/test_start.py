@@ -77,6 +77,31 @@ def a_directory_that_cannot_be_written():
         refused(["log.dirs=%s-closed/below" % path], path, "Permission denied")
 
 
+def a_member_of_a_cluster_without_a_login():
+    broker = Broker("no-login", [
+        "process.roles=broker", "controller.quorum.bootstrap.servers=127.0.0.1:1", "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+        "security.inter.broker.protocol=SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512",
+        "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512", "penstock.http.listener="])
+    for more in (["--check-config"], []):
+        done = subprocess.run(broker.command() + more, capture_output=True, text=True, timeout=60)
+        assert done.returncode != 0 and "with which this broker authenticates\n" in done.stderr, done
+
+
+def extreme_values_that_kafka_takes():
+    broker = Broker("extremes", [
+        "penstock.http.listener=", "group.min.session.timeout.ms=0", "log.cleaner.threads=0", "log.cleaner.backoff.ms=0",
+        "log.cleaner.io.buffer.size=0", "log.flush.offset.checkpoint.interval.ms=0", "connections.max.idle.ms=%d" % (2**63 - 1)]).start()
+    try:
+        client = broker.client()
+        assert client.create_topic("t", 1, [("internal.segment.bytes", "100"), ("cleanup.policy", "compact")])[0] == 0
+        for offset in range(3):
+            assert client.produce("t", batch([b"v"])) == (0, offset)
+        broker.stop()
+    finally:
+        broker.kill()
+    assert len([name for name in os.listdir(broker.dir + "/t-0") if name.endswith(".log")]) == 3
+
+
 def failed_starts_lose_no_data():
     first.restart()
     assert first.client().produce("t", batch([b"v"])) == (0, 0)
@@ -84,5 +109,6 @@ def failed_starts_lose_no_data():
 
 run(a_port_in_use, an_address_of_another_machine, a_listener_whose_name_contradicts_its_protocol, a_directory_of_a_running_broker,
     a_lock_that_cannot_be_written, a_directory_of_another_node, directories_of_two_clusters, a_directory_of_a_newer_version,
-    a_directory_that_cannot_be_written, failed_starts_lose_no_data)
+    a_directory_that_cannot_be_written, a_member_of_a_cluster_without_a_login,
+    extreme_values_that_kafka_takes, failed_starts_lose_no_data)
 first.stop()

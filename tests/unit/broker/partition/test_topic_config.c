@@ -78,12 +78,23 @@ static void the_segment_jitter_reaches_the_log_config(void **state)
     assert_int_equal(resolve(jitter).segment_jitter_ms, 5000);
 }
 
+static void the_internal_segment_size_wins(void **state)
+{
+    static const struct setting both[] = {
+        {"internal.segment.bytes", "100"}, {"segment.bytes", "2000000"}, {NULL, NULL}};
+
+    (void)state;
+    assert_int_equal(resolve(both).segment_bytes, 100);
+    assert_int_equal(resolve(both + 1).segment_bytes, 2000000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_default_level_of_a_codec_is_kafkas),
         cmocka_unit_test(a_list_may_have_spaces_around_its_commas),
         cmocka_unit_test(the_segment_jitter_reaches_the_log_config),
+        cmocka_unit_test(the_internal_segment_size_wins),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
