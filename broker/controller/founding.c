@@ -91,10 +91,11 @@ static enum founding_step judge_listed_node(struct founding *founding, unsigned 
     if (listed_id >= 0 && state->id != listed_id)
         return wait_because(founding, i, "has node.id=%" PRId32 ", not %" PRId32, state->id, listed_id);
     if (state->past == NODE_MEMBER)
-        return wait_because(founding, i,
-                            "has partitions, but no running controller has their metadata; start a node that "
-                            "still has its folder " CONTROLLER_DIR_NAME
-                            ", or empty log.dirs for a new cluster");
+        return wait_because(
+            founding, i,
+            "has partitions or an old metadata log, but no controller runs; start the nodes that "
+            "still have their logs, or see penstock cluster recover-quorum --help, or empty log.dirs for a "
+            "new cluster");
     for (unsigned k = 0; k < i; k++) {
         if (founding->states[k].id == state->id)
             return wait_because(founding, i, "has node.id=%" PRId32 ", like another listed node", state->id);

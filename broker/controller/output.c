@@ -1,5 +1,7 @@
 #include "broker/controller/output.h"
 
+#define ERASING_TEXT "Deleting the corrupt segment" /* after any I/O error in LogLoader.recoverLog */
+
 static bool take_line_prefix(struct str *line, const char *prefix)
 {
     size_t length = strlen(prefix);
@@ -56,6 +58,8 @@ static void log_controller_line(struct controller_output *output)
 {
     struct str line = str_of_bytes(output->line, output->length);
 
+    output->is_erasing |= memmem(line.at, line.length, ERASING_TEXT, strlen(ERASING_TEXT)) != NULL &&
+                          take_line_prefix(&(struct str){line.at, line.length}, "WARN LogLoader - ");
     switch (take_line_level(output, &line)) {
     case LOGGER_ERROR:
         LOG_ERROR("controller.log", "text=\"%.*s\"", STR_FORMAT(line));

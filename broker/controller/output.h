@@ -11,6 +11,7 @@
 struct controller_output {
     char line[CONTROLLER_LINE_BYTES_MAX];
     size_t length;
+    bool is_erasing; /* Kafka has said that it empties a segment of its log */
     bool has_level;
     enum logger_level level; /* of the last message, which an exception's lines continue */
 };

@@ -5,6 +5,7 @@
 #include "broker/metadata/export.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/cluster_options.h"
+#include "common/os/clock.h"
 #include "common/os/logger.h"
 
 #include <dirent.h>
@@ -20,6 +21,8 @@
 
 #define FOUNDING_SNAPSHOT  "00000000000000000000-0000000000.checkpoint"
 #define PENDING_FILE       "log-pending" /* beside the log, so that it is lost together with the log */
+#define END_FILE           "log-end"     /* "OFFSET EPOCH", in a line of fixed length */
+#define END_FILE_BYTES     32u
 #define EXPORTED_BYTES_MAX (1u << 30)
 #define BUSY_ATTEMPTS      600 /* the controller of a killed daemon needs a moment to die */
 #define BUSY_PAUSE_US      50000
@@ -30,6 +33,7 @@ struct metadata_folder {
     bool has_snapshot;
     bool has_founding_snapshot;
     bool is_log_pending;
+    bool has_end_file;
     bool has_incarnation;
     bool has_broker_epoch;
 };
@@ -60,6 +64,7 @@ static bool read_metadata_folder(const char *dir, struct metadata_folder *ret)
         ret->has_founding_snapshot |= strcmp(name, FOUNDING_SNAPSHOT) == 0;
         ret->has_snapshot |= fnmatch("*.checkpoint", name, 0) == 0 && strcmp(name, FOUNDING_SNAPSHOT) != 0;
         ret->is_log_pending |= strcmp(name, PENDING_FILE) == 0;
+        ret->has_end_file |= strcmp(name, END_FILE) == 0;
         ret->has_incarnation |= strcmp(name, "incarnation") == 0;
         ret->has_broker_epoch |= strcmp(name, "incarnation") == 0 && !is_empty;
     }
@@ -68,19 +73,34 @@ static bool read_metadata_folder(const char *dir, struct metadata_folder *ret)
     return is_whole;
 }
 
+static bool has_had_log(const struct metadata_folder *folder)
+{
+    return folder->has_records || folder->has_snapshot || folder->has_end_file;
+}
+
 /* ---- the broker's directories ---- */
 
-static bool has_partition_folders(const char *dir)
+static bool is_partition_folder(const char *name)
 {
-    DIR *folder = opendir(dir);
-    const struct dirent *entry;
-    bool found = folder == NULL && errno != ENOENT; /* an unreadable directory may have some */
     struct str topic;
     int32_t partition;
 
+    return strcmp(name, METADATA_DIR_NAME) != 0 && log_dir_name_parse(str_of(name), &topic, &partition);
+}
+
+static bool is_old_log_folder(const char *name)
+{
+    return fnmatch(OLD_LOG_PREFIX "*", name, 0) == 0;
+}
+
+static bool has_entry(const char *dir, bool (*is_wanted)(const char *name))
+{
+    DIR *folder = opendir(dir);
+    const struct dirent *entry;
+    bool found = folder == NULL && errno != ENOENT; /* an unreadable directory may have one */
+
     while (folder != NULL && !found && (entry = readdir(folder)) != NULL)
-        found = strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
-                log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
+        found = is_wanted(entry->d_name);
     if (folder != NULL)
         closedir(folder);
     return found;
@@ -117,7 +137,7 @@ static enum pst_status survey_log_dir(struct controller_storage *storage, const 
     }
     if (storage->meta.cluster_id[0] == '\0' && meta_properties_load(dir, &meta, &reason) == PST_OK)
         memcpy(storage->meta.cluster_id, meta.cluster_id, sizeof meta.cluster_id);
-    if (has_partition_folders(dir))
+    if (has_entry(dir, is_partition_folder))
         storage->past = NODE_MEMBER;
     if (access(storage_path(dir, BOOTSTRAP_FILE, path), F_OK) == 0) {
         if (folder.has_incarnation && !folder.has_broker_epoch && !folder.has_snapshot)
@@ -139,6 +159,7 @@ static enum pst_status survey_log_dirs(struct controller_storage *storage,
 {
     struct str home = str_of(options->metadata_log_dir);
     enum pst_status status = home.length == 0 ? PST_OK : survey_log_dir(storage, home.at, messages);
+    bool is_at_home = storage->dir[0] != '\0' || home.length == 0;
     char path[PATH_MAX];
     struct str dir;
 
@@ -152,6 +173,12 @@ static enum pst_status survey_log_dirs(struct controller_storage *storage,
         buf_append_text(messages, "error: log.dirs: no directory for the controller\n");
         return PST_INVALID;
     }
+    if (status == PST_OK && storage->dir[0] != '\0' && !is_at_home)
+        LOG_WARN("controller.dir",
+                 "dir=%s reason=\"the controller's log is already in this folder, so metadata.log.dir is not "
+                 "used\" "
+                 "help=\"stop the node and move the whole folder into %s\"",
+                 storage->dir, options->metadata_log_dir);
     if (storage->dir[0] == '\0')
         snprintf(storage->dir, sizeof storage->dir, "%.*s/" CONTROLLER_DIR_NAME, STR_FORMAT(home));
     if (storage->exported[0] != '\0')
@@ -238,6 +265,8 @@ static enum pst_status take_new_identity(struct controller_storage *storage)
         status = file_sync_dir(storage->files, path);
     }
     storage->is_log_pending = true;
+    storage->cursor = (struct raft_log_cursor){0};
+    storage->reached = (struct snapshot_id){0, 0};
     return status;
 }
 
@@ -250,7 +279,7 @@ static enum pst_status settle_identity(struct controller_storage *storage, struc
     bool is_ours = meta_properties_load(storage->dir, &found, &reason) == PST_OK &&
                    found.node_id == storage->meta.node_id &&
                    strcmp(found.cluster_id, storage->meta.cluster_id) == 0;
-    bool has_log = folder.has_records || folder.has_snapshot;
+    bool has_log = has_had_log(&folder);
 
     if (has_log && !is_ours) {
         buf_printf(messages,
@@ -260,6 +289,8 @@ static enum pst_status settle_identity(struct controller_storage *storage, struc
                    storage->dir, storage->meta.node_id, storage->meta.cluster_id);
         return PST_INVALID;
     }
+    if (storage->past == NODE_NEW && has_entry(storage->dir, is_old_log_folder))
+        storage->past = NODE_MEMBER;
     if (status == PST_OK && is_ours && (has_log || folder.is_log_pending)) {
         storage->meta.directory_id = found.directory_id;
         storage->is_log_pending = folder.is_log_pending;
@@ -296,9 +327,7 @@ enum pst_status controller_storage_open(struct controller_storage *storage, cons
         status = lock_controller_dir(storage, messages);
     if (status == PST_OK)
         status = settle_identity(storage, messages);
-    if (status == PST_OK)
-        controller_storage_watch(storage);
-    else
+    if (status != PST_OK)
         controller_storage_close(storage);
     return status;
 }
@@ -348,23 +377,102 @@ enum pst_status controller_storage_found(struct controller_storage *storage, str
     return storage->exported[0] == '\0' ? PST_OK : retire_bootstrap_file(storage, storage->exported);
 }
 
+/* ---- how far the log has reached ---- */
+
+/* Overwrites the file in place, which needs no space. It needs no sync either: an older content only notices
+ * less. */
+static void save_log_end(const struct controller_storage *storage)
+{
+    char path[PATH_MAX], line[2 * END_FILE_BYTES];
+    int fd = storage->files->open(storage_path(storage->dir, METADATA_DIR_NAME "/" END_FILE, path),
+                                  O_WRONLY | O_CREAT, 0600);
+
+    if (fd < 0)
+        return;
+    snprintf(line, sizeof line, "%020" PRId64 " %010" PRId32 "\n", storage->reached.offset,
+             storage->reached.epoch);
+    if (file_write_all(storage->files, fd, line, END_FILE_BYTES, 0) != PST_OK)
+        LOG_DEBUG("controller.end", "file=%s reason=\"the file cannot be written\"", path);
+    storage->files->close(fd);
+}
+
+/* Returns {0, 0} if the file is missing or unusable. */
+static struct snapshot_id load_log_end(const struct controller_storage *storage)
+{
+    struct snapshot_id end = {0, 0};
+    char path[PATH_MAX], *text;
+    int64_t offset, epoch;
+    size_t length;
+
+    if (file_read_all(storage_path(storage->dir, METADATA_DIR_NAME "/" END_FILE, path), END_FILE_BYTES, &text,
+                      &length) != PST_OK)
+        return end;
+    if (length == END_FILE_BYTES && str_parse_i64(str_of_bytes(text, 20), &offset) &&
+        str_parse_i64(str_of_bytes(text + 21, 10), &epoch) && epoch <= INT32_MAX)
+        end = (struct snapshot_id){offset, (int32_t)epoch};
+    free(text);
+    return end;
+}
+
 void controller_storage_watch(struct controller_storage *storage)
 {
     struct metadata_folder folder;
     char path[PATH_MAX];
 
-    if (!storage->is_log_pending || !read_metadata_folder(storage->dir, &folder) ||
-        !(folder.has_records || folder.has_snapshot))
+    raft_log_follow(storage->files, storage_path(storage->dir, METADATA_DIR_NAME, path), &storage->cursor);
+    if (raft_log_is_behind(storage->reached, storage->cursor.end)) {
+        storage->reached = storage->cursor.end;
+        save_log_end(storage);
+    }
+    if (!storage->is_log_pending)
+        return;
+    if (storage->reached.offset == 0 && !(read_metadata_folder(storage->dir, &folder) && folder.has_snapshot))
         return;
     storage->past = NODE_VOTER;
     storage->is_log_pending =
         storage->files->unlink(storage_path(storage->dir, METADATA_DIR_NAME "/" PENDING_FILE, path)) != 0;
 }
 
-bool controller_storage_is_lost(const struct controller_storage *storage)
+enum pst_status controller_storage_check(struct controller_storage *storage, const char **ret_reason)
 {
+    struct snapshot_id saved = load_log_end(storage);
+    struct raft_log_summary log;
+    char path[PATH_MAX];
+    enum pst_status status =
+        raft_log_read(storage_path(storage->dir, METADATA_DIR_NAME, path), NULL, NULL, &log);
+
+    if (status != PST_OK)
+        return status;
+    if (raft_log_is_behind(storage->reached, saved))
+        storage->reached = saved;
+    storage->cursor = (struct raft_log_cursor){0};
+    if (log.is_damaged)
+        *ret_reason = "the metadata log is damaged";
+    else if (log.end.offset == 0 &&
+             access(storage_path(storage->dir, METADATA_DIR_NAME "/" PENDING_FILE, path), F_OK) != 0)
+        *ret_reason = "the metadata log is gone";
+    else if (raft_log_is_behind(log.end, storage->reached))
+        *ret_reason = "the metadata log is shorter than it has been";
+    else
+        return PST_OK;
+    return PST_CORRUPT;
+}
+
+/* The rename ends the identity: after a crash, the next start finds no log. */
+enum pst_status controller_storage_renew(struct controller_storage *storage, const char *reason)
+{
+    char path[PATH_MAX], old[PATH_MAX];
     struct metadata_folder folder;
 
-    return read_metadata_folder(storage->dir, &folder) && !folder.has_records && !folder.has_snapshot &&
-           !folder.is_log_pending;
+    if (!read_metadata_folder(storage->dir, &folder))
+        return PST_IO;
+    if (has_had_log(&folder)) {
+        snprintf(old, sizeof old, "%s/" OLD_LOG_PREFIX "%" PRId64, storage->dir, clock_wall_ms(&real_clock));
+        if (storage->files->rename(storage_path(storage->dir, METADATA_DIR_NAME, path), old) != 0)
+            return pst_status_of_errno(errno);
+        LOG_ERROR("controller.set_aside",
+                  "folder=%s reason=\"%s\" effect=\"the controller goes on as a new voter\"", old, reason);
+    }
+    storage->past = NODE_MEMBER;
+    return take_new_identity(storage);
 }

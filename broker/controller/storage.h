@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_BROKER_CONTROLLER_STORAGE_H
 #define PENSTOCK_BROKER_CONTROLLER_STORAGE_H
 
+#include "broker/controller/raft_log.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/options/options.h"
 
@@ -11,11 +12,13 @@
 
 #define CONTROLLER_PATH_BYTES (PATH_MAX - 128) /* leaves room for the names of the files inside */
 
+#define OLD_LOG_PREFIX        "old-log-" /* of the folders with logs that the controller has given up */
+
 /* What a node has that bears on the founding of a cluster. */
 enum node_past {
     NODE_NEW,      /* nothing */
     NODE_PROMOTED, /* the exported metadata of a single node */
-    NODE_MEMBER,   /* partitions of a cluster, but no metadata log */
+    NODE_MEMBER,   /* partitions or an old log of a cluster, but no metadata log */
     NODE_VOTER,    /* a metadata log, or the voters of a quorum that it has founded */
 };
 
@@ -27,6 +30,8 @@ struct controller_storage {
     struct meta_properties meta;
     enum node_past past;
     bool is_log_pending; /* the controller has not written to its log yet */
+    struct raft_log_cursor cursor;
+    struct snapshot_id reached; /* the furthest that the log has ever been */
 };
 
 /* Finds or creates the directory, locks it, and gives it a new identity if it has lost its log. `log_dirs` is
@@ -44,9 +49,14 @@ MUST_CHECK enum pst_status controller_storage_put(const struct controller_storag
 /* Makes this node the founder. `snapshot` names the voters. A promoted node's exported metadata becomes the
  * content of the new log. May be repeated after a failure. */
 MUST_CHECK enum pst_status controller_storage_found(struct controller_storage *storage, struct str snapshot);
-/* Notes whether the controller has written to its log. From then on, a missing log means a lost one. */
+/* Notes how far the controller has written its log. From then on, a shorter log means a lost one. */
 void controller_storage_watch(struct controller_storage *storage);
-/* Returns whether the log has disappeared since controller_storage_open. */
-bool controller_storage_is_lost(const struct controller_storage *storage);
+/* Reads the whole log, while no controller runs. Returns PST_CORRUPT and a static *ret_reason if the log is
+ * lost, so that the identity must end. Any other failure says nothing about the log. */
+MUST_CHECK enum pst_status controller_storage_check(struct controller_storage *storage,
+                                                    const char **ret_reason);
+/* Moves the log into a folder with OLD_LOG_PREFIX, logs the reason, and takes a new identity. The node is
+ * then a NODE_MEMBER. May be repeated after a failure. */
+MUST_CHECK enum pst_status controller_storage_renew(struct controller_storage *storage, const char *reason);
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/controller/java.h"
 #include "broker/controller/output.h"
 #include "broker/controller/settings.h"
+#include "broker/controller/space.h"
 #include "broker/controller/survey.h"
 #include "broker/metadata/export.h"
 #include "common/os/clock.h"
@@ -24,7 +25,10 @@
 
 #define SETTINGS_FILE  "controller.properties"
 #define FILE_BYTES_MAX (64u << 20)
-#define TICK_MS        1000
+#define TICK_MS        250
+#define TICK_US        (TICK_MS * 1000)
+#define ROOM_PAUSE_MS  1000
+#define WARN_EVERY_US  30000000
 #define BACKOFF_MIN_MS 250
 #define BACKOFF_MAX_MS 30000
 #define STEADY_US      60000000 /* a controller that has run this long is restarted without the backoff */
@@ -40,12 +44,46 @@ struct supervisor {
     struct java *java;
     int listen_fd; /* the controller's port, until the controller needs it; else -1 */
     int stop_fd;
+    bool has_quorum; /* with this identity, the node has founded a quorum or has found one to join */
     pthread_t thread;
 };
 
 static bool supervisor_is_stopped(const struct supervisor *supervisor, int pause_ms)
 {
     return poll(&(struct pollfd){.fd = supervisor->stop_fd, .events = POLLIN}, 1, pause_ms) > 0;
+}
+
+/* The controller of a killed daemon may still have the port, although its directory is free: the kernel
+ * releases a process's locks before its sockets. Returns the socket, or -1 with errno. */
+static int listen_when_free(const struct listener_address *address)
+{
+    int64_t until_us = clock_monotonic_us(&real_clock) + PORT_WAIT_US;
+    int fd = survey_listen(address);
+
+    if (fd >= 0 || errno != EADDRINUSE)
+        return fd;
+    LOG_INFO("controller.waits", "reason=\"another process has the controller's port %u\"", address->port);
+    do {
+        usleep(PORT_PAUSE_US);
+        fd = survey_listen(address);
+    } while (fd < 0 && errno == EADDRINUSE && clock_monotonic_us(&real_clock) < until_us);
+    return fd;
+}
+
+static enum pst_status reserve_controller_port(struct supervisor *supervisor, struct buf *messages)
+{
+    struct controller_listeners listeners = {0};
+    const struct listener_address *first = &listeners.bound.at[0];
+    enum pst_status status = options_controller_listeners(&supervisor->options, &listeners, messages);
+
+    if (status != PST_OK)
+        return status;
+    supervisor->listen_fd = listen_when_free(first);
+    if (supervisor->listen_fd >= 0)
+        return PST_OK;
+    buf_printf(messages, "error: listeners: cannot listen on %s://%s:%u: %s\n", first->name, first->host,
+               first->port, strerror(errno));
+    return PST_IO;
 }
 
 static void release_controller_port(struct supervisor *supervisor)
@@ -57,6 +95,12 @@ static void release_controller_port(struct supervisor *supervisor)
 
 /* ---- one run of the controller ---- */
 
+static void tend_controller_storage(struct controller_storage *storage)
+{
+    controller_storage_watch(storage);
+    controller_space_tend(storage->files, storage->dir, storage->cursor.segment);
+}
+
 /* Passes on the controller's output until it has exited. Returns its wait status. */
 static int attend_controller(struct supervisor *supervisor, pid_t pid, int output_fd)
 {
@@ -65,6 +109,7 @@ static int attend_controller(struct supervisor *supervisor, pid_t pid, int outpu
     struct controller_output output = {0};
     int64_t archive_at_us = clock_monotonic_us(&real_clock) + ARCHIVE_US;
     int64_t kill_at_us = INT64_MAX;
+    int64_t tend_at_us = 0;
     char bytes[4096];
     ssize_t length = 1;
 
@@ -75,11 +120,18 @@ static int attend_controller(struct supervisor *supervisor, pid_t pid, int outpu
             LOG_WARN("controller.killed", "reason=\"the controller has not stopped in time\"");
             break;
         }
-        controller_storage_watch(&supervisor->storage);
+        if (output.is_erasing) {
+            LOG_ERROR("controller.killed", "reason=\"the controller must not vote with an erased log\"");
+            break;
+        }
         if (supervisor->storage.is_log_pending)
             archive_at_us = now_us + ARCHIVE_US;
-        if (now_us >= archive_at_us)
-            java_make_archive(supervisor->java);
+        if (now_us >= tend_at_us) {
+            tend_controller_storage(&supervisor->storage);
+            if (now_us >= archive_at_us)
+                java_make_archive(supervisor->java);
+            tend_at_us = now_us + TICK_US;
+        }
         if (poll(fds, 2, TICK_MS) <= 0)
             continue;
         if (fds[1].revents != 0) {
@@ -134,56 +186,103 @@ static int next_controller_backoff(int backoff_ms)
     return 2 * backoff_ms < BACKOFF_MAX_MS ? 2 * backoff_ms : BACKOFF_MAX_MS;
 }
 
-/* Returns false if the daemon stops first. */
-static bool await_founding(struct supervisor *supervisor)
+/* Kafka takes any failed write during its start for damage, and erases the log. Returns PST_CLOSED if the
+ * daemon stops first. */
+static enum pst_status await_controller_room(struct supervisor *supervisor)
 {
-    for (int backoff_ms = BACKOFF_MIN_MS; supervisor->storage.past != NODE_VOTER;
-         backoff_ms = next_controller_backoff(backoff_ms)) {
-        enum pst_status status = founding_await(&supervisor->storage, &supervisor->options,
-                                                supervisor->listen_fd, supervisor->stop_fd);
+    const struct controller_storage *storage = &supervisor->storage;
+    int64_t warn_at_us = 0;
+    enum pst_status status;
 
-        if (status == PST_OK)
-            break;
-        if (status != PST_CLOSED)
-            LOG_ERROR("controller.failed", "dir=%s reason=\"the cluster cannot be founded: %s\"",
-                      supervisor->storage.dir, pst_status_text(status));
-        if (supervisor_is_stopped(supervisor, backoff_ms))
-            return false;
+    while ((status = controller_space_make_room(storage->files, storage->dir)) == PST_NOSPACE) {
+        if (clock_monotonic_us(&real_clock) >= warn_at_us) {
+            LOG_ERROR("controller.waits",
+                      "dir=%s reason=\"the disk is full, and the controller's reserve is used up\" "
+                      "help=\"free 1 MB; the controller then starts by itself\"",
+                      storage->dir);
+            warn_at_us = clock_monotonic_us(&real_clock) + WARN_EVERY_US;
+        }
+        if (supervisor_is_stopped(supervisor, ROOM_PAUSE_MS))
+            return PST_CLOSED;
     }
-    return !supervisor_is_stopped(supervisor, 0);
+    return status;
 }
 
-/* The directory may have been emptied under the running daemon. Only a new start takes a new identity. */
-static bool has_lost_its_log(const struct supervisor *supervisor)
+static enum pst_status check_controller_log(struct supervisor *supervisor)
 {
-    if (!controller_storage_is_lost(&supervisor->storage))
-        return false;
-    LOG_ERROR("controller.failed",
-              "dir=%s reason=\"the metadata log is gone, so the controller is not restarted\" "
-              "help=\"restart penstockd; it then joins the quorum as a new voter\"",
-              supervisor->storage.dir);
-    return true;
+    const char *reason;
+    enum pst_status status = controller_storage_check(&supervisor->storage, &reason);
+
+    if (status != PST_CORRUPT)
+        return status;
+    supervisor->has_quorum = false;
+    return controller_storage_renew(&supervisor->storage, reason);
+}
+
+static enum pst_status await_founding(struct supervisor *supervisor)
+{
+    enum pst_status status = PST_OK;
+    struct buf ignored;
+
+    if (supervisor->has_quorum || supervisor->storage.past == NODE_VOTER)
+        return PST_OK;
+    buf_init(&ignored, 0);
+    if (supervisor->listen_fd < 0 && reserve_controller_port(supervisor, &ignored) != PST_OK)
+        status = PST_BUSY;
+    buf_free(&ignored);
+    if (status == PST_OK)
+        status = founding_await(&supervisor->storage, &supervisor->options, supervisor->listen_fd,
+                                supervisor->stop_fd);
+    supervisor->has_quorum = status == PST_OK;
+    return status;
+}
+
+/* Returns whether the controller may start now. */
+static bool prepare_controller(struct supervisor *supervisor)
+{
+    static const struct {
+        enum pst_status (*run)(struct supervisor *supervisor);
+        const char *failure;
+    } steps[] = {
+        {await_controller_room, "its directory cannot be written to"},
+        {check_controller_log, "its log cannot be read or replaced"},
+        {await_founding, "it can neither found nor join a quorum"},
+        {await_controller_room, "its directory cannot be written to"}, /* much time may have passed */
+    };
+
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        enum pst_status status = steps[i].run(supervisor);
+
+        if (status != PST_OK && status != PST_CLOSED)
+            LOG_ERROR("controller.failed",
+                      "dir=%s reason=\"the controller is not started, because %s: %s\"%s",
+                      supervisor->storage.dir, steps[i].failure, pst_status_text(status),
+                      status == PST_NOT_FOUND
+                          ? " help=\"restart penstockd; it then joins the quorum as a new voter\""
+                          : "");
+        if (status != PST_OK)
+            return false;
+    }
+    release_controller_port(supervisor);
+    return !supervisor_is_stopped(supervisor, 0);
 }
 
 static void *run_supervisor(void *arg)
 {
     struct supervisor *supervisor = arg;
-    int backoff_ms = BACKOFF_MIN_MS;
-    bool is_running;
 
     pthread_setname_np(pthread_self(), "controller");
-    is_running = await_founding(supervisor);
-    release_controller_port(supervisor);
-    while (is_running) {
-        int64_t began_us = clock_monotonic_us(&real_clock);
+    for (int backoff_ms = BACKOFF_MIN_MS;; backoff_ms = next_controller_backoff(backoff_ms)) {
+        if (prepare_controller(supervisor)) {
+            int64_t began_us = clock_monotonic_us(&real_clock);
 
-        run_controller_once(supervisor);
-        if (clock_monotonic_us(&real_clock) >= began_us + STEADY_US)
-            backoff_ms = BACKOFF_MIN_MS;
-        is_running = !supervisor_is_stopped(supervisor, backoff_ms) && !has_lost_its_log(supervisor);
-        backoff_ms = next_controller_backoff(backoff_ms);
+            run_controller_once(supervisor);
+            if (clock_monotonic_us(&real_clock) >= began_us + STEADY_US)
+                backoff_ms = BACKOFF_MIN_MS;
+        }
+        if (supervisor_is_stopped(supervisor, backoff_ms))
+            return NULL;
     }
-    return NULL;
 }
 
 /* ---- starting and stopping ---- */
@@ -208,39 +307,6 @@ void supervisor_warn(const struct broker_options *options, struct buf *messages)
 
     if (find_supervised_java(options, "warning", &java, messages) == PST_OK)
         java_free(java);
-}
-
-/* The controller of a killed daemon may still have the port, although its directory is free: the kernel
- * releases a process's locks before its sockets. Returns the socket, or -1 with errno. */
-static int listen_when_free(const struct listener_address *address)
-{
-    int64_t until_us = clock_monotonic_us(&real_clock) + PORT_WAIT_US;
-    int fd = survey_listen(address);
-
-    if (fd >= 0 || errno != EADDRINUSE)
-        return fd;
-    LOG_INFO("controller.waits", "reason=\"another process has the controller's port %u\"", address->port);
-    do {
-        usleep(PORT_PAUSE_US);
-        fd = survey_listen(address);
-    } while (fd < 0 && errno == EADDRINUSE && clock_monotonic_us(&real_clock) < until_us);
-    return fd;
-}
-
-static enum pst_status reserve_controller_port(struct supervisor *supervisor, struct buf *messages)
-{
-    struct controller_listeners listeners = {0};
-    const struct listener_address *first = &listeners.bound.at[0];
-    enum pst_status status = options_controller_listeners(&supervisor->options, &listeners, messages);
-
-    if (status != PST_OK)
-        return status;
-    supervisor->listen_fd = listen_when_free(first);
-    if (supervisor->listen_fd >= 0)
-        return PST_OK;
-    buf_printf(messages, "error: listeners: cannot listen on %s://%s:%u: %s\n", first->name, first->host,
-               first->port, strerror(errno));
-    return PST_IO;
 }
 
 /* A node with a full disk still starts if its files need no change. */
@@ -306,6 +372,8 @@ enum pst_status supervisor_start(const struct broker_options *options, const cha
                                     options->log_dirs[0] != '\0' ? options->log_dirs : default_dir, messages);
     if (status == PST_OK)
         status = reserve_controller_port(supervisor, messages);
+    if (status == PST_OK && controller_space_make_room(&posix_files, supervisor->storage.dir) != PST_OK)
+        LOG_DEBUG("controller.waits", "reason=\"the controller's directory cannot be written to\"");
     if (status == PST_OK)
         status = write_controller_files(supervisor, messages);
     if (status == PST_OK && !thread_start_without_signals(&supervisor->thread, run_supervisor, supervisor))

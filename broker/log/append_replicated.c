@@ -1,5 +1,6 @@
 /* Appends batches fetched from the leader unchanged, with the leader's offsets, epochs and CRCs. */
 #include "broker/log/append.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/write.h"
 
@@ -87,6 +88,7 @@ static size_t check_received(struct log_replicated *append, int64_t end_offset, 
 static void fail_replicated(struct log *log, struct log_replicated *append, enum pst_status status)
 {
     if (status == PST_NOSPACE) {
+        log_dir_note_no_space(log->dir);
         refuse_replicated(append, APPEND_NO_SPACE, "no space left on the device");
     } else if (status == PST_AGAIN) {
         refuse_replicated(append, APPEND_MOVING, NULL);
@@ -210,6 +212,27 @@ static enum pst_status undo_unsealed_gap(struct log *log)
     return PST_NOSPACE;
 }
 
+/* Shortens `rest` to the batches that the directory has room for. */
+static void spare_reserve(struct log *log, struct log_replicated *append, struct received_batches *rest)
+{
+    struct received_batches refused = *rest;
+    struct record_batch_info info;
+
+    if (log_dir_has_room(log->dir, LOG_CLAIM_FOLLOWER))
+        return;
+    while (next_received(&refused, &info) &&
+           (append->is_internal || (info.attributes & RECORD_BATCH_CONTROL) != 0)) {
+        if (!log_dir_has_room(log->dir, LOG_CLAIM_INTERNAL)) {
+            log_dir_note_no_space(log->dir);
+            break;
+        }
+        refused.at += info.size_bytes;
+    }
+    if (refused.at < rest->end)
+        refuse_replicated(append, APPEND_NO_SPACE, LOG_DIR_FULL_TEXT);
+    rest->end = refused.at;
+}
+
 void log_append_replicated(struct log *log, struct log_replicated *append)
 {
     struct received_batches rest = {append->bytes, NULL};
@@ -220,6 +243,7 @@ void log_append_replicated(struct log *log, struct log_replicated *append)
     append->outcome = APPEND_OK;
     append->text = NULL;
     rest.end = rest.at + check_received(append, log->end_offset, log_latest_epoch(log));
+    spare_reserve(log, append, &rest);
     if (next_received(&rest, &first)) {
         status = log->gap_sealing ? PST_AGAIN : undo_unsealed_gap(log);
         if (status == PST_OK && begins_earlier(log, &first))

@@ -17,6 +17,10 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+/* With more room than this, appends are not counted: they cannot fill it before the next check. */
+#define COUNTED_ROOM_BYTES (INT64_C(8) << 30)
+#define AMPLE_ROOM         INT64_MAX
+
 struct log_dir {
     const struct file_ops *files;
     char *path;
@@ -30,6 +34,8 @@ struct log_dir {
     char *_Atomic reason; /* NULL: online, or the reason is unknown */
     _Atomic bool full;    /* written by log_dir_watch_space */
     _Atomic bool ran_out; /* a write has run out of space since log_dir_take_no_space */
+    _Atomic int64_t reserve_bytes;
+    _Atomic int64_t room_bytes; /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
     _Atomic bool cordoned;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
@@ -129,6 +135,7 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     if (dir == NULL)
         return PST_NOMEM;
     dir->files = files;
+    dir->room_bytes = AMPLE_ROOM;
     dir->lock_fd = -1;
     pthread_mutex_init(&dir->syncs_lock, NULL);
     dir->path = str_dup(str_of(path));
@@ -299,6 +306,14 @@ enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_byte
     return PST_OK;
 }
 
+static void set_room(struct log_dir *dir, int64_t free_bytes)
+{
+    int64_t reserve_bytes = dir->reserve_bytes;
+    int64_t room_bytes = free_bytes - reserve_bytes;
+
+    dir->room_bytes = reserve_bytes == 0 || room_bytes > COUNTED_ROOM_BYTES ? AMPLE_ROOM : room_bytes;
+}
+
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max)
 {
     bool was_full = dir->full;
@@ -309,6 +324,8 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
         return;
     if (reserve_bytes > total_bytes / 100 * percent_max)
         reserve_bytes = total_bytes / 100 * percent_max;
+    dir->reserve_bytes = reserve_bytes;
+    set_room(dir, free_bytes);
     if (!was_full && free_bytes < reserve_bytes) {
         LOG_ERROR("log.dir.full", "dir=%s free_bytes=%" PRId64 " reserve_bytes=%" PRId64, dir->path,
                   free_bytes, reserve_bytes);
@@ -319,10 +336,35 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
     }
 }
 
+bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim)
+{
+    static const int64_t quarters[] = {[LOG_CLAIM_FOLLOWER] = 1, [LOG_CLAIM_INTERNAL] = 3};
+    int64_t room_bytes;
+
+    if (dir == NULL)
+        return true;
+    room_bytes = atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
+    if (claim == LOG_CLAIM_CLIENT)
+        return room_bytes >= 0 && !log_dir_is_full(dir);
+    return room_bytes >= 0 || -room_bytes < dir->reserve_bytes / 4 * quarters[claim];
+}
+
+void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes)
+{
+    if (dir != NULL && atomic_load_explicit(&dir->room_bytes, memory_order_relaxed) <= COUNTED_ROOM_BYTES)
+        atomic_fetch_sub_explicit(&dir->room_bytes, size_bytes, memory_order_relaxed);
+}
+
 void log_dir_note_no_space(struct log_dir *dir)
 {
-    if (dir != NULL)
-        atomic_store(&dir->ran_out, true);
+    int64_t total_bytes, free_bytes;
+
+    if (dir == NULL)
+        return;
+    atomic_store(&dir->ran_out, true);
+    /* Another program may have filled the disk. Appends must not take what a controller releases now. */
+    if (log_dir_space(dir, &total_bytes, &free_bytes) == PST_OK)
+        set_room(dir, free_bytes);
 }
 
 bool log_dir_take_no_space(struct log_dir *dir)

@@ -62,6 +62,19 @@ bool log_dir_can_map(const struct log_dir *dir);
  * change is logged. Runs on one worker at a time; blocks. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
 bool log_dir_is_full(const struct log_dir *dir);
+
+#define LOG_DIR_FULL_TEXT "the log directory is full: only its reserved space is left"
+
+/* How far an append may go into the reserve. */
+enum log_claim {
+    LOG_CLAIM_CLIENT,   /* not at all */
+    LOG_CLAIM_FOLLOWER, /* a quarter, so that replicas on equal disks can finish copying their leaders */
+    LOG_CLAIM_INTERNAL, /* a cluster's offsets and markers: three quarters, which spares a controller */
+};
+/* Returns whether there is room for such an append. Between two calls of log_dir_watch_space, the bytes of
+ * log_dir_note_appended count as used. For both functions `dir` may be NULL. Any thread; neither blocks. */
+bool log_dir_has_room(const struct log_dir *dir, enum log_claim claim);
+void log_dir_note_appended(struct log_dir *dir, int64_t size_bytes);
 /* Records that a write failed for lack of space, which a quota or a lack of inodes can cause while bytes
  * are still free. `dir` may be NULL. Any thread. */
 void log_dir_note_no_space(struct log_dir *dir);

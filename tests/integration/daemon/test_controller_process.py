@@ -10,7 +10,7 @@ import socket
 import stat
 import subprocess
 
-from penstock import TMP, Broker, reserve_port, run, wait_for
+from penstock import TMP, Broker, batch, reserve_port, run, wait_for
 
 SECONDS = 120
 HOME = os.path.join(TMP, "home")
@@ -84,8 +84,8 @@ class Node(Broker):
         return re.search(r"directory\.id=(\S+)", read(self.home, "meta.properties"))[1]
 
     def write_log(self) -> None:
-        with open(os.path.join(self.metadata, "0" * 20 + ".log"), "w") as f:
-            f.write("records")
+        with open(os.path.join(self.metadata, "0" * 20 + ".log"), "wb") as f:
+            f.write(bytes(8) + (records := batch([b"record"]))[8:12] + (1).to_bytes(4, "big") + records[16:])  # offset 0, epoch 1
         wait_for(lambda: "log-pending" not in os.listdir(self.metadata), "the daemon to see the log", SECONDS)
 
     def has_only_waited(self) -> bool:
@@ -165,17 +165,25 @@ def the_identity_ends_with_the_log() -> None:
     node.launch().pid()
     assert node.identity() == first and " controller.founded " not in node.text()
     node.is_refused("another penstockd uses this directory")
-    os.unlink(os.path.join(node.metadata, "0" * 20 + ".log"))
+    os.truncate(os.path.join(node.metadata, "0" * 20 + ".log"), 20)
     os.kill(node.pid(), signal.SIGKILL)
-    node.logs("the metadata log is gone")
-    node.logs("daemon.ready")
-    node.stop()
-    assert node.text().count(" controller.started ") == 1
+    node.logs("controller.set_aside .*the metadata log is gone.*controller.waits .*recover-quorum")
+    assert node.identity() != first and node.text().count(" controller.started ") == 1
+    node.kill()
+    node.launch().logs("controller.waits .*recover-quorum")  # it does not found an empty cluster
+    node.kill()
+    shutil.rmtree(node.dir)
     node.launch().pid()
-    assert node.identity() != first
     node.write_log()
     node.kill()
     node.is_refused("does not name node 1 of the cluster other", "--set", "penstock.cluster.id=other")
+
+
+def a_controller_that_erases_its_log_is_killed() -> None:
+    line = "WARN LogLoader - [LogLoader] Found invalid offset during recovery. Deleting the corrupt segment and creating an empty one"
+    home = install_fake_java(os.path.join(TMP, "erasing"), "#!/bin/sh\necho '%s'\nexec sleep 600\n" % line)
+    Node(1, reserve_ports(1), "penstock.controller.dir=" + home).launch().logs("controller.killed .*erased log.* controller.ended ")
+    kill_all()
 
 
 def the_controller_is_restarted_and_its_lines_are_passed_on() -> None:
@@ -295,6 +303,7 @@ def the_variables_of_the_images_work_too() -> None:
 install_fake_java(HOME, JAVA)
 try:
     run(a_quorum_is_founded_once_and_only_with_all_nodes, nodes_that_disagree_or_have_partitions_found_nothing, the_identity_ends_with_the_log,
+        a_controller_that_erases_its_log_is_killed,
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
         a_start_waits_for_the_port_of_a_dying_controller, settings_reach_the_controller_in_a_private_file,
         mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)

@@ -1,5 +1,6 @@
 /* The controller's identity and the founding, when any file operation fails or is the last before a crash. */
 #include "broker/controller/storage.h"
+#include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
 #include <errno.h>
@@ -79,6 +80,94 @@ static bool open_node(struct node *node, int changes)
     return status == PST_OK;
 }
 
+/* Writes a log of batches with one record each. Returns the size of a batch. */
+static uint32_t write_log(const struct node *node, unsigned count)
+{
+    uint32_t size;
+    uint8_t *batch = batch_make(&(struct batch_spec){.count = 1}, &size);
+    struct buf log;
+
+    buf_init(&log, 1u << 20);
+    for (unsigned i = 0; i < count; i++) {
+        record_batch_set_offsets(batch, i, 1);
+        buf_append(&log, batch, size);
+    }
+    file_put(path_in(node->dir, LOG_FILE), log.at, log.length);
+    buf_free(&log);
+    free(batch);
+    return size;
+}
+
+static enum pst_status check_node(struct node *node)
+{
+    const char *reason;
+
+    return controller_storage_check(&node->storage, &reason);
+}
+
+/* Makes a voter that has seen a log of three batches, and has been restarted. */
+static uint32_t make_voter(struct node *node)
+{
+    uint32_t size;
+
+    make_node(node);
+    assert_true(open_node(node, INT_MAX));
+    size = write_log(node, 3);
+    controller_storage_watch(&node->storage);
+    controller_storage_close(&node->storage);
+    assert_true(open_node(node, INT_MAX));
+    return size;
+}
+
+static void a_log_may_lose_only_what_was_never_seen(void **state)
+{
+    struct node node;
+    uint32_t size = make_voter(&node);
+    size_t length;
+    char *bytes;
+
+    (void)state;
+    write_log(&node, 4);
+    for (off_t kept = 4 * size; kept >= 0; kept--) {
+        assert_int_equal(truncate(path_in(node.dir, LOG_FILE), kept), 0);
+        assert_int_equal(check_node(&node), kept >= 3 * size ? PST_OK : PST_CORRUPT);
+    }
+    write_log(&node, 5);
+    bytes = file_get(path_in(node.dir, LOG_FILE), &length);
+    bytes[4 * size - 1] ^= 1; /* Kafka would cut off the intact batch after this one */
+    file_put(path_in(node.dir, LOG_FILE), bytes, length);
+    assert_int_equal(check_node(&node), PST_CORRUPT);
+    free(bytes);
+    remove_node(&node);
+}
+
+static void a_shortened_log_ends_the_identity_wherever_the_renewal_fails(void **state)
+{
+    bool is_renewed = false;
+
+    (void)state;
+    for (int changes = 0; !is_renewed; changes++) {
+        struct node node;
+        uint32_t size = make_voter(&node);
+        struct uuid old = node.storage.meta.directory_id;
+
+        change_error = changes % 2 == 0 ? EIO : ENOSPC;
+        assert_int_equal(truncate(path_in(node.dir, LOG_FILE), size), 0);
+        changes_left = changes;
+        is_renewed = controller_storage_renew(&node.storage, "a test") == PST_OK;
+        assert_true(is_renewed || check_node(&node) == PST_CORRUPT ||
+                    !uuid_equal(&node.storage.meta.directory_id, &old));
+        controller_storage_close(&node.storage);
+
+        assert_true(open_node(&node, INT_MAX));
+        if (check_node(&node) == PST_CORRUPT)
+            assert_int_equal(controller_storage_renew(&node.storage, "a test"), PST_OK);
+        assert_int_equal(node.storage.past, NODE_MEMBER); /* it has kept the old log */
+        assert_false(uuid_equal(&node.storage.meta.directory_id, &old));
+        remove_node(&node);
+    }
+}
+
 static void a_lost_log_ends_the_identity_wherever_the_next_start_fails(void **state)
 {
     bool has_opened = false;
@@ -93,14 +182,14 @@ static void a_lost_log_ends_the_identity_wherever_the_next_start_fails(void **st
         make_node(&node);
         assert_true(open_node(&node, INT_MAX));
         old = node.storage.meta.directory_id;
-        file_put(path_in(node.dir, LOG_FILE), "records", 7);
+        write_log(&node, 1);
         controller_storage_watch(&node.storage);
         controller_storage_close(&node.storage);
         assert_true(open_node(&node, 0)); /* a voter starts on a full disk */
         assert_true(node.storage.past == NODE_VOTER && uuid_equal(&node.storage.meta.directory_id, &old));
         controller_storage_close(&node.storage);
 
-        assert_int_equal(unlink(path_in(node.dir, LOG_FILE)), 0);
+        temp_dir_remove(strdup(path_in(node.dir, "controller/__cluster_metadata-0")));
         has_opened = open_node(&node, changes);
         controller_storage_close(&node.storage);
         assert_true(open_node(&node, INT_MAX));
@@ -152,6 +241,8 @@ static void a_promoted_node_founds_with_its_metadata_and_only_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_log_may_lose_only_what_was_never_seen),
+        cmocka_unit_test(a_shortened_log_ends_the_identity_wherever_the_renewal_fails),
         cmocka_unit_test(a_lost_log_ends_the_identity_wherever_the_next_start_fails),
         cmocka_unit_test(a_promoted_node_founds_with_its_metadata_and_only_once),
     };

@@ -1,0 +1,50 @@
+/* Reads the metadata log that a controller keeps in a folder, or a broker's copy of it. Changes nothing.
+ *
+ * Any thread. All functions block. */
+#ifndef PENSTOCK_BROKER_CONTROLLER_RAFT_LOG_H
+#define PENSTOCK_BROKER_CONTROLLER_RAFT_LOG_H
+
+#include "broker/metadata/image/snapshot_file.h"
+
+#include <limits.h>
+
+/* An intact batch. Everything is borrowed for the call. */
+struct raft_batch {
+    const char *path;
+    int64_t position; /* in the file */
+    struct str bytes;
+    struct record_batch_info info;
+    bool is_from_snapshot;
+};
+
+/* Any status other than PST_OK ends the reading with that status. */
+typedef enum pst_status (*raft_batch_reader)(void *arg, const struct raft_batch *batch);
+
+struct raft_log_summary {
+    struct snapshot_id end; /* of what was read; {0, 0} if that is nothing */
+    bool is_damaged;        /* more than the last append is unreadable */
+};
+
+/* Passes the newest intact snapshot to `reader`, and then the batches that continue it, up to any damage.
+ * `reader` may be NULL. Damage is no error. Fails with the status of a system call or of the reader. */
+MUST_CHECK enum pst_status raft_log_read(const char *folder, raft_batch_reader reader, void *arg,
+                                         struct raft_log_summary *ret);
+
+/* Orders the ends of logs as an election does. */
+static inline bool raft_log_is_behind(struct snapshot_id a, struct snapshot_id b)
+{
+    return a.epoch < b.epoch || (a.epoch == b.epoch && a.offset < b.offset);
+}
+
+/* A position in a log that is being written. Begins zeroed. */
+struct raft_log_cursor {
+    char segment[PATH_MAX]; /* the path of the active segment, or "" */
+    int64_t size_bytes;     /* of that file */
+    int64_t position;       /* after its last intact batch */
+    struct snapshot_id end; /* after that batch, which is synced */
+};
+
+/* Moves the cursor over what has been appended. After an error the cursor stays behind. */
+void raft_log_follow(const struct file_ops *files, const char *folder, struct raft_log_cursor *cursor);
+
+#endif
