@@ -197,6 +197,7 @@ bool append_publish(struct log *log, const struct append_batch *batch)
 
 void append_end(struct log *log, int64_t size_bytes, unsigned batches)
 {
+    log_dir_note_appended(log->dir, size_bytes);
     window_note(log, size_bytes, batches);
     if (log->role != LOG_STANDALONE)
         producer_checkpoints_note(log, size_bytes);
@@ -263,8 +264,10 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
     struct log_append *append = batch->append;
     enum pst_status status;
 
-    if (append->origin == APPEND_FROM_CLIENT && log->dir != NULL && log_dir_is_full(log->dir)) {
-        append_refuse(append, APPEND_NO_SPACE, "the log directory is full: only its reserved space is left");
+    if (append->origin == APPEND_FROM_CLIENT
+            ? !log_dir_has_room(log->dir, LOG_CLAIM_CLIENT)
+            : log->role != LOG_STANDALONE && !log_dir_has_room(log->dir, LOG_CLAIM_INTERNAL)) {
+        append_refuse(append, APPEND_NO_SPACE, LOG_DIR_FULL_TEXT);
         return false;
     }
     status = append_make_room(log, &batch->info, base_offset);

@@ -230,12 +230,14 @@ struct log_replicated {
     size_t size_bytes;
     /* of the fetch request; a batch with a later epoch is ignored, as are all after it */
     int32_t leader_epoch;
+    bool is_internal; /* the topic of a coordinator, which may use the directory's reserve */
     /* out */
     /* Batches before the first problem stay appended.
      * - APPEND_OK: also if there was nothing to append
      * - APPEND_CORRUPT: a batch is damaged; fetch it again
      * - APPEND_INVALID_RECORD: the batches do not follow the log end
      * - APPEND_STALE_LEADER: the log has records of a later epoch
+     * - APPEND_NO_SPACE: the directory is full
      * - APPEND_MOVING: retry shortly, from end_offset */
     enum append_outcome outcome;
     const char *text;   /* static string; NULL if the outcome says enough */

@@ -198,11 +198,18 @@ static void log_deleted_runs(const struct log *log, const struct log_config *con
     }
 }
 
+/* On full disks the high watermark may stand still until there is room, so it must not hold retention back.
+ */
+static int64_t deletable_end(const struct log *log)
+{
+    return log->dir != NULL && log_dir_is_full(log->dir) ? INT64_MAX : log_offsets(log).high_watermark;
+}
+
 unsigned log_retain(struct log *log)
 {
     int64_t now_ms = clock_wall_ms(log->env.clock);
     int64_t unexpired_from = 0;
-    int64_t high_watermark = log_offsets(log).high_watermark;
+    int64_t high_watermark = deletable_end(log);
     struct deleted_run runs[LOG_DELETION_COUNT] = {{0}};
     int64_t old_start = log->start_offset;
     struct segment **expired = NULL;
@@ -228,6 +235,8 @@ unsigned log_retain(struct log *log)
         if (start > log->start_offset)
             atomic_store(&log->start_offset, start);
         pthread_mutex_lock(&log->state_lock);
+        if (log->high_watermark >= 0 && log->high_watermark < start)
+            atomic_store(&log->high_watermark, start);
         epoch_cache_truncate_from_start(log->epochs, log->start_offset);
         pthread_mutex_unlock(&log->state_lock);
         expired = log_take_front(log, count);

@@ -1,5 +1,7 @@
 #include "broker/partition/isr.h"
 
+#include "broker/partition/leader_eligibility.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -70,6 +72,7 @@ static bool set_followers(struct replication *replication, const struct isr_env 
             known != NULL
                 ? *known
                 : new_follower(id, metadata_ids_have(assigned->isr, assigned->isr_count, id), now_ms);
+        followers[count - 1].is_full = replica_mark_of(assigned, id) == MARK_FULL;
     }
     free(replication->followers);
     replication->followers = followers;
@@ -181,7 +184,7 @@ static bool may_join(const struct follower *follower, const struct isr_env *env)
 {
     struct replica_broker broker = env->find_broker(env->arg, follower->id);
 
-    return follower->has_fetched && broker.epoch >= 0 && !broker.leaving &&
+    return follower->has_fetched && !follower->is_full && broker.epoch >= 0 && !broker.leaving &&
            (follower->broker_epoch == -1 || follower->broker_epoch == broker.epoch);
 }
 

@@ -42,6 +42,7 @@ struct follower {
     int32_t id;
     bool in_sync;           /* in the ISR that the controller last committed */
     bool proposed;          /* in the proposed ISR, which may be in doubt */
+    bool is_full;           /* it has MARK_FULL, so it would hold up the next write */
     int64_t proposed_epoch; /* its broker epoch at the time of the proposal */
     int64_t broker_epoch;   /* from its last fetch; -1 if absent or it has not fetched */
     bool has_fetched;       /* it has fetched in this leader epoch */

@@ -3,6 +3,7 @@
 /* The controllers store these ids, so they must never change. */
 static const struct uuid mark_ids[] = {
     [MARK_UNAVAILABLE] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 0, 0, 0, 1}},
+    [MARK_FULL] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 'f', 'u', 'l', 'l'}},
     [MARK_INCOMPLETE] = {{[15] = 2}},
     [MARK_GAPS] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 0, 0, 0, 3}},
 };
@@ -75,6 +76,15 @@ bool replica_loss_is_over(const struct metadata_partition *partition, int32_t br
            (all_others_lost_records(partition, broker_id) && is_next_leader(partition, broker_id));
 }
 
+/* A full replica leaves the ISR only where that lets writes go on. Transaction markers still need the ISR. */
+static bool must_leave_when_full(const struct metadata_partition *partition, int32_t broker_id,
+                                 const struct replica_condition *condition)
+{
+    if (partition->leader == broker_id)
+        return partition->isr_count > condition->min_in_sync && has_electable_follower(partition, broker_id);
+    return condition->lacks_room || replica_mark_of(partition, broker_id) != MARK_NONE;
+}
+
 enum replica_mark replica_mark_wanted(const struct metadata_partition *partition, int32_t broker_id,
                                       const struct replica_condition *condition)
 {
@@ -87,9 +97,10 @@ enum replica_mark replica_mark_wanted(const struct metadata_partition *partition
     /* A full or damaged replica still serves most reads, which is better than no leader. */
     if ((!condition->is_full && !condition->is_damaged) || partition->leader == METADATA_NO_LEADER)
         return MARK_NONE;
-    if (partition->leader == broker_id)
-        return has_electable_follower(partition, broker_id) ? MARK_UNAVAILABLE : MARK_NONE;
-    /* A full follower is not marked before it is elected: that would shrink the ISR for nothing. */
-    return condition->is_damaged || replica_mark_of(partition, broker_id) != MARK_NONE ? MARK_UNAVAILABLE
-                                                                                       : MARK_NONE;
+    if (condition->is_full && must_leave_when_full(partition, broker_id, condition))
+        return MARK_FULL;
+    if (condition->is_damaged &&
+        (partition->leader != broker_id || has_electable_follower(partition, broker_id)))
+        return MARK_UNAVAILABLE;
+    return MARK_NONE;
 }

@@ -13,6 +13,7 @@
 enum replica_mark {
     MARK_NONE,        /* a real directory, or none */
     MARK_UNAVAILABLE, /* the replica cannot serve, but has all its records */
+    MARK_FULL,        /* its disk is full; the leader keeps it out of the ISR */
     MARK_INCOMPLETE,  /* records are missing at the end of its log; Kafka's directory id LOST */
     MARK_GAPS,        /* records are missing before the end, and fetching does not restore them */
 };
@@ -21,6 +22,8 @@ struct replica_condition {
     enum replica_mark loss; /* MARK_NONE, MARK_INCOMPLETE or MARK_GAPS */
     bool is_unopened;
     bool is_full;
+    bool lacks_room;     /* as a follower, it has refused records because it is full */
+    int32_t min_in_sync; /* min.insync.replicas */
     bool is_damaged;
     bool has_left_isr; /* this process has seen the replica outside the ISR under MARK_INCOMPLETE */
     bool accepts_loss; /* the topic allows unclean elections, and no better replica is running */

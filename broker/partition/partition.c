@@ -68,6 +68,16 @@ void partition_wait_unused(struct partition *partition)
         usleep(200); /* requests hold references for microseconds, and parked fetches were just woken */
 }
 
+int32_t partition_min_in_sync(struct partition *partition)
+{
+    int32_t count;
+
+    pthread_mutex_lock(&partition->lock);
+    count = partition->replication.min_in_sync;
+    pthread_mutex_unlock(&partition->lock);
+    return count;
+}
+
 struct str partition_topic(const struct partition *partition)
 {
     return str_of_bytes(partition->topic, partition->topic_length);

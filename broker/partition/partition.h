@@ -56,6 +56,7 @@ struct partition {
     _Atomic uint64_t read_bytes;    /* batch bytes sent to consumers; written by the event loops */
     _Atomic uint8_t faults;         /* enum partition_fault */
     _Atomic bool is_withdrawn;      /* the controller will not elect it; written by the control thread */
+    _Atomic bool lacks_room;        /* the last records from the leader did not fit on the disk */
     bool has_left_isr;              /* as in struct replica_condition; control thread only */
     bool needs_election;            /* it has just become electable again; control thread only */
 
@@ -103,6 +104,7 @@ void partition_dismiss(struct partition *partition);
 void partition_wait_unused(struct partition *partition);
 
 struct str partition_topic(const struct partition *partition);
+int32_t partition_min_in_sync(struct partition *partition); /* min.insync.replicas, in a cluster */
 static inline bool partition_is_throttled(const struct partition *partition, enum throttled_side side)
 {
     return (atomic_load_explicit(&partition->throttled, memory_order_relaxed) >> side & 1) != 0;

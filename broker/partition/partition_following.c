@@ -92,11 +92,13 @@ static enum follow_outcome append_leader_records(struct partition *partition, st
 {
     struct log_replicated append = {.bytes = response->records,
                                     .size_bytes = response->records_length,
-                                    .leader_epoch = response->leader_epoch};
+                                    .leader_epoch = response->leader_epoch,
+                                    .is_internal = partition->internal};
 
     if (response->records_length == 0)
         return FOLLOW_CONTINUE;
     log_append_replicated(log, &append);
+    atomic_store_explicit(&partition->lacks_room, append.outcome == APPEND_NO_SPACE, memory_order_relaxed);
     if (append.outcome == APPEND_OK) /* without progress the leader would resend the same bytes at once */
         return append.end_offset == response->offset ? FOLLOW_BACK_OFF : FOLLOW_CONTINUE;
     if (append.outcome == APPEND_MOVING)

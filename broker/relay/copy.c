@@ -152,8 +152,9 @@ static const char *append_copied_batch(const struct copied_batch *batch, struct 
         record_batch_set_append_time((void *)(uintptr_t)bytes.at, bytes.length,
                                      clock_wall_ms(task->context->env.clock));
     /* The log lets the broker's own batches use its reserved space, which is not meant for copies. */
-    error = log_dir_is_full(log_dir_of(log)) ? KAFKA_KAFKA_STORAGE_ERROR
-                                             : relay_task_append(task, bytes, &base_offset);
+    error = !log_dir_has_room(log_dir_of(log), LOG_CLAIM_CLIENT)
+                ? KAFKA_KAFKA_STORAGE_ERROR
+                : relay_task_append(task, bytes, &base_offset);
     if (error != KAFKA_NONE)
         return relay_target_problem(error);
     atomic_fetch_add(&task->moved, count);

@@ -20,6 +20,7 @@ struct dirs_pass {
     bool checks_all; /* otherwise only the replicas that have or had a fault */
     bool is_clustered;
     const struct log_dir *full[LOG_DIRS_MAX];
+    bool has_run_out[LOG_DIRS_MAX]; /* as `full`: not even the reserve is left */
     unsigned full_count;
     struct metadata_directory_assignment with_gaps[COPIES_AT_ONCE];
     unsigned gaps_count;
@@ -35,16 +36,20 @@ static void find_full_dirs(struct dirs_pass *pass)
 
         if (log_dir_take_no_space(dir))
             dirs->full_until_us[i] = now_us + FULL_AFTER_ERROR_US;
-        if (log_dir_is_full(dir) || now_us < dirs->full_until_us[i])
+        pass->has_run_out[pass->full_count] = now_us < dirs->full_until_us[i];
+        if (log_dir_is_full(dir) || pass->has_run_out[pass->full_count])
             pass->full[pass->full_count++] = dir;
     }
 }
 
-static bool is_in_full_dir(const struct dirs_pass *pass, const struct log *log)
+/* The coordinators' topics go on in the reserve. */
+static bool is_in_full_dir(const struct dirs_pass *pass, const struct partition *partition)
 {
+    const struct log *log = partition_log(partition);
+
     for (unsigned i = 0; i < pass->full_count && log != NULL; i++) {
         if (pass->full[i] == log_dir_of(log))
-            return true;
+            return !partition->internal || pass->has_run_out[i];
     }
     return false;
 }
@@ -75,13 +80,17 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
 {
     if (mark == MARK_NONE)
         LOG_INFO("partition.electable", "topic=%s partition=%d", partition->topic, partition->index);
+    else if (mark == MARK_FULL)
+        LOG_WARN(
+            "partition.withdrawn",
+            "topic=%s partition=%d reason=\"its log directory is full\" effect=\"the replica leaves the ISR "
+            "until there is room\"",
+            partition->topic, partition->index);
     else if (mark == MARK_UNAVAILABLE)
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"%s\" effect=\"another replica becomes the leader\"",
                  partition->topic, partition->index,
-                 condition->is_unopened ? "its log cannot be opened"
-                 : condition->is_full   ? "its log directory is full"
-                                        : "its log is damaged");
+                 condition->is_unopened ? "its log cannot be opened" : "its log is damaged");
     else
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"records may be missing from its log\" effect=\"it cannot "
@@ -99,7 +108,9 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
     unsigned faults = atomic_load(&partition->faults);
     enum replica_mark before = replica_mark_of(known, node_id), mark;
     struct replica_condition condition = {.is_unopened = partition_log(partition) == NULL,
-                                          .is_full = is_in_full_dir(pass, partition_log(partition)),
+                                          .is_full = is_in_full_dir(pass, partition),
+                                          .lacks_room = partition->lacks_room,
+                                          .min_in_sync = partition_min_in_sync(partition),
                                           .is_damaged = (faults & PARTITION_DAMAGED) != 0};
 
     if ((faults & (PARTITION_INCOMPLETE | PARTITION_HAS_GAPS)) != 0) {
@@ -130,7 +141,7 @@ static bool needs_check(const struct dirs_pass *pass, const struct partition *pa
     const struct log *log = partition_log(partition);
 
     return pass->checks_all || log == NULL || atomic_load(&partition->faults) != 0 ||
-           partition_is_withdrawn(partition) || is_in_full_dir(pass, log);
+           partition_is_withdrawn(partition) || is_in_full_dir(pass, partition);
 }
 
 static void check_replica_dir(struct partition *partition, void *arg)

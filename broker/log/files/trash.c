@@ -152,11 +152,25 @@ static void give_up_removal(const struct trash_item *item, int error)
     log_dir_fail(item->dir, text);
 }
 
+/* A full directory cannot wait for its space. Readers that have a file open keep it anyway. */
+static void hasten_full_dirs(struct trash *trash)
+{
+    pthread_mutex_lock(&trash->lock);
+    LIST_FOR_EACH (link, &trash->items) {
+        struct trash_item *item = CONTAINER_OF(link, struct trash_item, link);
+
+        if (item->dir != NULL && log_dir_is_full(item->dir))
+            item->due_us = 0;
+    }
+    pthread_mutex_unlock(&trash->lock);
+}
+
 unsigned trash_step(struct trash *trash, unsigned unlink_max)
 {
     struct trash_item *item;
     unsigned removed = 0;
 
+    hasten_full_dirs(trash);
     while (removed < unlink_max && (item = take_due(trash)) != NULL) {
         int error = 0;
 

@@ -19,6 +19,18 @@ static int64_t now_ms(const struct log_manager *manager)
     return clock_monotonic_us(manager->env.clock) / 1000;
 }
 
+/* Returns whether a directory is full. */
+static bool watch_free_space(const struct log_manager *manager)
+{
+    bool has_full = false;
+
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
+        has_full |= log_dir_is_full(manager->dirs[i].dir);
+    }
+    return has_full;
+}
+
 void log_manager_plan_work(struct log_manager *manager)
 {
     const int64_t intervals[PERIODIC_COUNT] = {
@@ -35,6 +47,7 @@ void log_manager_plan_work(struct log_manager *manager)
                                                   .kind = (enum periodic)i,
                                                   .interval_ms = intervals[i],
                                                   .next_ms = now_ms(manager) + intervals[i]};
+    manager->has_full_dir = watch_free_space(manager);
 }
 
 struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count)
@@ -233,8 +246,7 @@ static void run_periodic(struct worker_job *job)
     switch (work->kind) {
     case PERIODIC_TICK:
         add_removal_job(manager);
-        for (unsigned i = 0; i < manager->dir_count; i++)
-            log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
+        manager->has_full_dir = watch_free_space(manager);
         for_each_log(manager, work->kind);
         atomic_store(&manager->files.tolerated, 0); /* some files may be synced by now */
         log_manager_bound_files(manager);
@@ -275,6 +287,8 @@ int64_t log_manager_tick(struct log_manager *manager)
         struct periodic_work *work = &manager->work[i];
         bool start = false;
 
+        if (i == PERIODIC_RETENTION && manager->has_full_dir && work->next_ms > now + TICK_MS_MAX)
+            work->next_ms = now + TICK_MS_MAX; /* a lowered retention must make room soon */
         if (work->next_ms <= now) {
             pthread_mutex_lock(&manager->mutex);
             start = !work->running;

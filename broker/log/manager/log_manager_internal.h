@@ -107,8 +107,9 @@ struct log_manager {
     unsigned removal_jobs; /* that empty the trash, queued or running; mutex */
     struct files_bound files;
     _Atomic bool stopping;
-    bool has_begun;          /* logs have been opened */
-    struct cleaner *cleaner; /* NULL: compaction is disabled */
+    _Atomic bool has_full_dir; /* at the last tick */
+    bool has_begun;            /* logs have been opened */
+    struct cleaner *cleaner;   /* NULL: compaction is disabled */
 };
 
 #define LOG_NAME_BYTES_MAX 300

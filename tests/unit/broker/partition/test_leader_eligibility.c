@@ -38,7 +38,10 @@ static void a_full_or_damaged_leader_yields_only_to_a_usable_replica_in_sync(voi
     struct metadata_partition *partition;
 
     (void)state;
-    assert_int_equal(replica_mark_wanted(led_by(1, 2), 1, &full), MARK_UNAVAILABLE);
+    assert_int_equal(replica_mark_wanted(led_by(1, 2), 1, &full), MARK_FULL);
+    assert_int_equal(
+        replica_mark_wanted(led_by(1, 2), 1, &(struct replica_condition){.is_full = true, .min_in_sync = 2}),
+        MARK_NONE);
     assert_int_equal(replica_mark_wanted(led_by(1, 2), 1, &damaged), MARK_UNAVAILABLE);
     assert_int_equal(replica_mark_wanted(led_by(1, 1), 1, &full), MARK_NONE);
     partition = led_by(1, 2);
@@ -52,8 +55,11 @@ static void a_full_replica_returns_with_space_or_when_no_other_leads(void **stat
 
     (void)state;
     assert_int_equal(replica_mark_wanted(partition, 1, &full), MARK_NONE);
-    mark(1, MARK_UNAVAILABLE);
-    assert_int_equal(replica_mark_wanted(partition, 1, &full), MARK_UNAVAILABLE);
+    assert_int_equal(
+        replica_mark_wanted(partition, 1, &(struct replica_condition){.is_full = true, .lacks_room = true}),
+        MARK_FULL);
+    mark(1, MARK_FULL);
+    assert_int_equal(replica_mark_wanted(partition, 1, &full), MARK_FULL);
     assert_int_equal(replica_mark_wanted(partition, 1, &(struct replica_condition){0}), MARK_NONE);
     partition->leader = METADATA_NO_LEADER;
     assert_int_equal(replica_mark_wanted(partition, 1, &full), MARK_NONE);
