@@ -17,6 +17,7 @@
 enum replica_mark {
     MARK_NONE,        /* a real directory, or none */
     MARK_UNAVAILABLE, /* the replica must not lead now, but is not known to have lost records */
+    MARK_FULL,        /* its disk is full; the leader keeps it out of the ISR */
     MARK_INCOMPLETE,  /* records are missing at the end of its log; Kafka's directory id LOST */
     MARK_GAPS,        /* records are missing before the end, and fetching does not restore them */
 };
@@ -32,6 +33,8 @@ struct replica_condition {
     enum replica_mark loss; /* MARK_NONE, MARK_INCOMPLETE or MARK_GAPS */
     bool is_unopened;
     bool is_full;
+    bool lacks_room;     /* as a follower, it has refused records because it is full */
+    int32_t min_in_sync; /* min.insync.replicas */
     bool is_damaged;
     bool has_left_isr;   /* this process has seen the replica outside the ISR under MARK_INCOMPLETE */
     bool allows_unclean; /* unclean.leader.election.enable: the controller may elect any replica */
