@@ -31,6 +31,7 @@ struct log_dir {
     _Atomic bool full;    /* written by log_dir_watch_space */
     _Atomic bool ran_out; /* a write has run out of space since log_dir_take_no_space */
     _Atomic bool cordoned;
+    _Atomic bool stalled;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
     pthread_mutex_t syncs_lock;
@@ -343,6 +344,21 @@ void log_dir_set_cordoned(struct log_dir *dir, bool cordoned)
 bool log_dir_is_cordoned(const struct log_dir *dir)
 {
     return atomic_load_explicit(&dir->cordoned, memory_order_relaxed);
+}
+
+void log_dir_set_stalled(struct log_dir *dir, bool stalled)
+{
+    atomic_store(&dir->stalled, stalled);
+}
+
+bool log_dir_is_stalled(const struct log_dir *dir)
+{
+    return dir != NULL && atomic_load_explicit(&dir->stalled, memory_order_relaxed);
+}
+
+const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir)
+{
+    return dir == NULL ? NULL : &dir->stalled;
 }
 
 void log_dir_note_deleted(struct log_dir *dir, enum log_deletion reason, int64_t size_bytes)

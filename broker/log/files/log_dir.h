@@ -72,6 +72,12 @@ bool log_dir_take_no_space(struct log_dir *dir); /* whether that happened since 
 void log_dir_set_cordoned(struct log_dir *dir, bool cordoned);
 bool log_dir_is_cordoned(const struct log_dir *dir);
 
+/* A directory is stalled while its disk does not respond; server/disk_watch.h decides that. Nothing has
+ * failed, so work for the directory waits. `dir` may be NULL when reading. Any thread. */
+void log_dir_set_stalled(struct log_dir *dir, bool stalled);
+bool log_dir_is_stalled(const struct log_dir *dir);
+const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir); /* for worker_job.held_while */
+
 /* Why records were deleted: retention.ms, retention.bytes, or a request to delete records or a topic. */
 enum log_deletion { LOG_DELETED_BY_TIME, LOG_DELETED_BY_SIZE, LOG_DELETED_ON_REQUEST, LOG_DELETION_COUNT };
 /* `dir` may be NULL. Any thread. */
