@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #define DISK_LOW_PERCENT 10
 
@@ -14,6 +16,9 @@ static const struct {
 } checks[CHECK_COUNT] = {
     [CHECK_DIR_FAILED] = {"dir_failed", HEALTH_LEVEL_BAD, "log directory has", "log directories have",
                           "failed: repair the disk and restart the broker"},
+    [CHECK_DIR_STALLED] =
+        {"dir_stalled", HEALTH_LEVEL_BAD, "log directory is", "log directories are",
+         "stalled, so nothing can be written there: check the disk, or thaw its file system"},
     [CHECK_DISK_FULL] = {"disk_full", HEALTH_LEVEL_BAD, "log directory is", "log directories are",
                          "full, so producers are refused: shorten retention or delete topics"},
     [CHECK_NO_CONTROLLER] = {"no_controller", HEALTH_LEVEL_BAD, NULL, NULL,
@@ -25,6 +30,8 @@ static const struct {
     [CHECK_UNDER_MIN_ISR] = {"under_min_insync", HEALTH_LEVEL_BAD, "partition is", "partitions are",
                              "below min.insync.replicas, so producers with acks=all are refused"},
     [CHECK_BROKER_DOWN] = {"broker_down", HEALTH_LEVEL_DEGRADED, "broker is", "brokers are", "down"},
+    [CHECK_BROKER_SILENT] = {"broker_silent", HEALTH_LEVEL_DEGRADED, "broker does", "brokers do",
+                             "not respond: check the process and the network"},
     [CHECK_CONTROLLER_DOWN] = {"controller_down", HEALTH_LEVEL_DEGRADED, "controller is", "controllers are",
                                "down"},
     [CHECK_UNDER_REPLICATED] = {"under_replicated", HEALTH_LEVEL_DEGRADED, "partition is", "partitions are",
@@ -32,6 +39,9 @@ static const struct {
     [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_DEGRADED, NULL, NULL,
                                 "requests have been failing with broker errors for a minute: see the "
                                 "broker's log"},
+    [CHECK_SET_ASIDE] = {"set_aside", HEALTH_LEVEL_AT_RISK, "log directory holds", "log directories hold",
+                         "committed records that were set aside: read them with `penstock dump --export "
+                         "DIR/*.aside-committed-*`, then remove these folders"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_DISK_FILLING] = {"disk_filling", HEALTH_LEVEL_AT_RISK, NULL, NULL,
@@ -42,6 +52,16 @@ void health_report_add(struct health_report *report, enum health_check check)
 {
     if (check != CHECK_PASSED)
         report->counts[check]++;
+}
+
+void health_report_await(struct health_report *report, int32_t broker_id)
+{
+    for (unsigned i = 0; i < report->awaited_count; i++) {
+        if (report->awaited[i] == broker_id)
+            return;
+    }
+    if (report->awaited_count < HEALTH_AWAITED_MAX)
+        report->awaited[report->awaited_count++] = broker_id;
 }
 
 enum health_level health_report_level(const struct health_report *report)
@@ -65,6 +85,15 @@ const char *health_check_name(enum health_check check)
     return checks[check].name;
 }
 
+enum health_check health_check_named(struct str name)
+{
+    enum health_check check = 0;
+
+    while (check < CHECK_COUNT && !str_equal_text(name, checks[check].name))
+        check++;
+    return check;
+}
+
 void health_check_describe(enum health_check check, int64_t count, char to[HEALTH_TEXT_BYTES])
 {
     if (checks[check].one == NULL)
@@ -74,15 +103,52 @@ void health_check_describe(enum health_check check, int64_t count, char to[HEALT
                  count == 1 ? checks[check].one : checks[check].many, checks[check].text);
 }
 
+static void append_health_text(char to[HEALTH_TEXT_BYTES], const char *text)
+{
+    size_t length = strlen(to);
+
+    snprintf(to + length, HEALTH_TEXT_BYTES - length, "%s", text);
+}
+
+void health_report_describe(const struct health_report *report, enum health_check check,
+                            char to[HEALTH_TEXT_BYTES])
+{
+    health_check_describe(check, report->counts[check], to);
+    if (check != CHECK_NO_LEADER)
+        return;
+    if (report->awaited_count > 0)
+        append_health_text(to, report->awaited_count == 1 ? "; waiting for broker" : "; waiting for brokers");
+    for (unsigned i = 0; i < report->awaited_count; i++) {
+        char id[16];
+
+        snprintf(id, sizeof id, "%s %" PRId32, i > 0 ? "," : "", report->awaited[i]);
+        append_health_text(to, id);
+    }
+    if (report->needs_election)
+        append_health_text(to, "; where no broker is absent, `penstock partitions elect` shows the replicas");
+}
+
 enum health_check health_of_disk(const struct disk_facts *disk)
 {
     if (disk->has_failed)
         return CHECK_DIR_FAILED;
+    if (disk->is_stalled)
+        return CHECK_DIR_STALLED;
     if (disk->is_full)
         return CHECK_DISK_FULL;
     if (disk->free_bytes >= 0 && disk->free_bytes < disk->total_bytes / 100 * DISK_LOW_PERCENT)
         return CHECK_DISK_LOW;
     return CHECK_PASSED;
+}
+
+void health_report_add_disk(struct health_report *report, const struct disk_facts *disk)
+{
+    enum health_check check = health_of_disk(disk);
+
+    health_report_add(report, check);
+    report->counts[CHECK_SET_ASIDE] += disk->set_aside_bytes > 0;
+    if (check == CHECK_PASSED && disk->total_bytes < 0)
+        report->is_incomplete = true;
 }
 
 /* A broker reserves at most 1% of the disk, and accepts records again when free space is 10% above the
@@ -102,4 +168,42 @@ enum health_check health_of_partition(const struct isr_facts *partition)
     if (partition->in_sync + partition->adding >= partition->replicas)
         return CHECK_PASSED;
     return partition->in_sync < partition->min_in_sync ? CHECK_UNDER_MIN_ISR : CHECK_UNDER_REPLICATED;
+}
+
+static int compare_problem_partitions(const struct replica_problem *left, const struct replica_problem *right)
+{
+    int order = (int)left->check - (int)right->check;
+
+    if (order == 0)
+        order = str_compare(left->topic, right->topic);
+    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+static int compare_replica_problems(const void *a, const void *b)
+{
+    const struct replica_problem *left = a, *right = b;
+    int order = compare_problem_partitions(left, right);
+
+    return order != 0 ? order : (left->broker > right->broker) - (left->broker < right->broker);
+}
+
+void health_report_add_replicas(struct health_report *report, struct replica_problem *problems, size_t count)
+{
+    if (count > 0)
+        qsort(problems, count, sizeof *problems, compare_replica_problems);
+    for (size_t i = 0; i < count; i++) {
+        if (problems[i].check == CHECK_PASSED) /* a later release has more checks */
+            report->is_incomplete = true;
+        else if (problems[i].check != CHECK_NO_LEADER &&
+                 (i == 0 || compare_problem_partitions(&problems[i - 1], &problems[i]) != 0))
+            health_report_add(report, problems[i].check);
+    }
+}
+
+bool health_leader_is_offline(const struct replica_problem *problems, size_t count, struct str topic,
+                              int32_t partition, int32_t leader)
+{
+    const struct replica_problem wanted = {CHECK_NO_LEADER, topic, partition, leader};
+
+    return count > 0 && bsearch(&wanted, problems, count, sizeof wanted, compare_replica_problems) != NULL;
 }

@@ -4,21 +4,27 @@
 #ifndef PENSTOCK_PROTOCOL_HEALTH_REPORT_H
 #define PENSTOCK_PROTOCOL_HEALTH_REPORT_H
 
+#include "common/str.h"
+
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 /* Ordered from most to least severe. */
 enum health_check {
     CHECK_DIR_FAILED,
+    CHECK_DIR_STALLED,
     CHECK_DISK_FULL,
     CHECK_NO_CONTROLLER,
     CHECK_NO_LEADER,
     CHECK_DAMAGED,
     CHECK_UNDER_MIN_ISR,
     CHECK_BROKER_DOWN,
+    CHECK_BROKER_SILENT,
     CHECK_CONTROLLER_DOWN,
     CHECK_UNDER_REPLICATED,
     CHECK_REQUESTS_FAILING,
+    CHECK_SET_ASIDE,
     CHECK_DISK_LOW,
     CHECK_DISK_FILLING,
     CHECK_COUNT,
@@ -33,35 +39,52 @@ enum health_level {
     HEALTH_LEVEL_BAD,      /* some records cannot be read or written, or no failover is possible */
 };
 
+#define HEALTH_AWAITED_MAX 8u
+
 /* A zeroed report has no problems. */
 struct health_report {
     int64_t counts[CHECK_COUNT]; /* of directories, partitions or nodes that fail each check */
     bool is_incomplete;          /* a check could not be made */
+    /* the first few absent brokers that have a replica of a partition without a leader */
+    int32_t awaited[HEALTH_AWAITED_MAX];
+    unsigned awaited_count;
+    bool needs_election; /* a partition has no leader although none of its brokers is absent */
 };
 
-#define HEALTH_TEXT_BYTES    160
+#define HEALTH_TEXT_BYTES    320
 #define HEALTH_SILENCE_MS    10000                /* a controller that is silent this long is down */
 #define DISK_RESERVE_DEFAULT (INT64_C(100) << 20) /* penstock.log.dirs.reserve.bytes */
 
 /* CHECK_PASSED is not counted. */
 void health_report_add(struct health_report *report, enum health_check check);
+/* Notes that a partition without a leader has a replica on this fenced or unregistered broker. */
+void health_report_await(struct health_report *report, int32_t broker_id);
 enum health_level health_report_level(const struct health_report *report);
 
 enum health_level health_check_level(enum health_check check);
 const char *health_check_name(enum health_check check); /* "disk_full", for programs */
+enum health_check health_check_named(struct str name);  /* CHECK_PASSED if the name is unknown */
 /* Writes a message such as "2 brokers are down", with advice if there is any. */
 void health_check_describe(enum health_check check, int64_t count, char to[HEALTH_TEXT_BYTES]);
+/* Like health_check_describe, and says what the partitions without a leader wait for. */
+void health_report_describe(const struct health_report *report, enum health_check check,
+                            char to[HEALTH_TEXT_BYTES]);
 
 struct disk_facts {
     bool has_failed;
     bool is_full;        /* the broker refuses produce requests */
     int64_t total_bytes; /* -1: not known */
     int64_t free_bytes;
+    bool is_stalled;
+    int64_t set_aside_bytes; /* of committed records */
 };
 
+/* Returns the worst problem of the disk itself; records that were set aside are none. */
 enum health_check health_of_disk(const struct disk_facts *disk);
-/* Returns whether a broker with the default reserve may be refusing produce requests. For clients, which
- * cannot see `is_full`. */
+/* Counts that problem and the records that were set aside, and notes if the free space is unknown. */
+void health_report_add_disk(struct health_report *report, const struct disk_facts *disk);
+/* Returns whether a broker with the default reserve may be refusing produce requests. For brokers that
+ * do not report `is_full`. */
 bool disk_is_within_reserve(int64_t total_bytes, int64_t free_bytes);
 
 struct isr_facts {
@@ -73,5 +96,20 @@ struct isr_facts {
 };
 
 enum health_check health_of_partition(const struct isr_facts *partition);
+
+/* A problem that only the replica's broker can see. */
+struct replica_problem {
+    enum health_check check; /* CHECK_DAMAGED, or CHECK_NO_LEADER for a leader whose log is offline */
+    struct str topic;
+    int32_t partition;
+    int32_t broker;
+};
+
+/* Sorts the problems of all brokers, and counts each damaged partition once. The caller counts offline
+ * leaders through isr_facts.has_leader. */
+void health_report_add_replicas(struct health_report *report, struct replica_problem *problems, size_t count);
+/* Returns whether the sorted problems say that this leader cannot serve the partition. */
+bool health_leader_is_offline(const struct replica_problem *problems, size_t count, struct str topic,
+                              int32_t partition, int32_t leader);
 
 #endif

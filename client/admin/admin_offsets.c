@@ -422,8 +422,8 @@ static bool copy_dir(struct arena *arena, struct pst_log_dir *to,
     return true;
 }
 
-static pst_err_t request_log_dirs(struct pst_client *client, int32_t broker, int64_t deadline_us,
-                                  struct reply *ret, struct pst_error *error)
+static pst_err_t request_log_dirs(struct pst_client *client, int32_t broker, bool lists_replicas,
+                                  int64_t deadline_us, struct reply *ret, struct pst_error *error)
 {
     struct describe_log_dirs_request request;
     struct call call = {.target = CALL_BROKER,
@@ -437,7 +437,7 @@ static pst_err_t request_log_dirs(struct pst_client *client, int32_t broker, int
                         .deadline_us = deadline_us};
 
     message_init(&describe_log_dirs_request_schema, &request);
-    request.topics_count = -1; /* a null array requests all topics */
+    request.topics_count = lists_replicas ? -1 : 0; /* a null array requests all topics */
     return call_send(client, &call, ret, error);
 }
 
@@ -465,7 +465,7 @@ static pst_err_t collect_dirs(struct pst_client *client, const int32_t *brokers,
     for (size_t i = 0; i < broker_count; i++) {
         const struct describe_log_dirs_response *response;
         struct reply reply;
-        pst_err_t code = request_log_dirs(client, brokers[i], deadline_us, &reply, error);
+        pst_err_t code = request_log_dirs(client, brokers[i], true, deadline_us, &reply, error);
 
         if (code != PST_ERR_NONE)
             return code;
@@ -524,4 +524,68 @@ pst_err_t pst_describe_log_dirs(struct pst_client *client, int32_t broker, int64
     }
     *ret = result;
     return PST_ERR_NONE;
+}
+
+/* ---- a broker's health ---- */
+
+/* Returns false if memory runs out. */
+static bool copy_broker_health(struct arena *arena, struct pst_broker_health *to,
+                               const struct describe_log_dirs_response *from)
+{
+    struct pst_dir_health *dirs = arena_array(arena, (size_t)from->results_count, sizeof *dirs);
+    struct pst_replica_problem *problems =
+        arena_array(arena, (size_t)from->replica_problems_count, sizeof *problems);
+    bool fits = dirs != NULL && problems != NULL;
+
+    *to = (struct pst_broker_health){from->reports_health, dirs, (size_t)from->results_count, problems,
+                                     (size_t)from->replica_problems_count};
+    for (size_t i = 0; fits && i < to->dir_count; i++) {
+        const struct describe_log_dirs_response_result *dir = &from->results[i];
+
+        dirs[i] = (struct pst_dir_health){.path = arena_str_dup(arena, dir->log_dir),
+                                          .code = dir->error_code,
+                                          .stalled = dir->is_stalled,
+                                          .full = dir->is_full,
+                                          .total_bytes = dir->total_bytes,
+                                          .usable_bytes = dir->usable_bytes,
+                                          .set_aside_bytes = dir->set_aside_bytes};
+        fits = dirs[i].path != NULL;
+    }
+    for (size_t i = 0; fits && i < to->problem_count; i++) {
+        const struct describe_log_dirs_response_problem *problem = &from->replica_problems[i];
+
+        problems[i] = (struct pst_replica_problem){.check = arena_str_dup(arena, problem->check),
+                                                   .topic = arena_str_dup(arena, problem->topic),
+                                                   .partition = problem->partition_index};
+        fits = problems[i].check != NULL && problems[i].topic != NULL;
+    }
+    return fits;
+}
+
+pst_err_t pst_describe_broker_health(struct pst_client *client, int32_t broker, int64_t timeout_ms,
+                                     const struct pst_broker_health **ret, struct pst_error *error)
+{
+    const struct describe_log_dirs_response *response;
+    struct pst_broker_health *result;
+    struct arena *arena;
+    struct reply reply;
+    pst_err_t code;
+
+    if (client == NULL || ret == NULL || broker < 0)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "client, broker and ret must be given");
+    code = request_log_dirs(client, broker, false, call_deadline_us(client, timeout_ms), &reply, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    response = reply.message;
+    result = result_new(sizeof *result, &arena);
+    if (response->error_code != 0)
+        code = error_set_code(error, response->error_code);
+    else if (result == NULL || !copy_broker_health(arena, result, response))
+        code = error_set_code(error, PST_ERR_NO_MEMORY);
+    reply_free(&reply);
+    if (code == PST_ERR_NONE)
+        *ret = result;
+    else
+        pst_result_free(result);
+    return code;
 }

@@ -1,5 +1,5 @@
 /* penstock doctor: connects step by step as a client would, and reports the step that fails. */
-#include "client/cli/cluster/cluster_status.h"
+#include "client/cli/cluster/broker_health.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -29,7 +29,8 @@ static const char usage[] =
     "  login         the broker accepts the user and password\n"
     "  versions      client and broker have API versions in common\n"
     "  advertised    the brokers are reachable at their advertised addresses\n"
-    "  disk          no log directory is full or has failed (shown only if one is)\n"
+    "  disk          no log directory is full, stalled or has failed (shown only if one is)\n"
+    "  partitions    no partition is offline or damaged (shown only if one is)\n"
     "  permission    the user can see a topic, or each TOPIC that is named\n"
     "\n"
     "It prints one line per step, or with -q only failures, and exits with 1 if a step failed.\n";
@@ -295,17 +296,61 @@ static void try_advertised(struct doctor *doctor, const struct pst_broker_info *
                     broker->port);
 }
 
-static void report_disk_step(void *doctor, const struct pst_log_dir *dir, enum health_check check)
+static void report_disk_step(void *doctor, int32_t broker, const struct pst_dir_health *dir,
+                             enum health_check check)
 {
     char text[HEALTH_TEXT_BYTES];
 
-    if (health_check_level(check) != HEALTH_LEVEL_BAD)
+    if (health_check_level(check) != HEALTH_LEVEL_BAD && check != CHECK_SET_ASIDE)
         return;
     health_check_describe(check, 1, text);
-    report_step(doctor, false, "disk", "broker %d, %s: %s", dir->broker, dir->path, text);
+    report_step(doctor, check == CHECK_SET_ASIDE, "disk", "broker %d, %s: %s", broker, dir->path, text);
 }
 
-/* Once the brokers are known to be reachable, it also checks their disks, if the user may describe them. */
+/* Counts the visible partitions that have no leader. The step `permission` reports a failed request. */
+static void count_leaderless(const struct doctor *doctor, const struct pst_cluster *cluster,
+                             const struct brokers_health *brokers, struct health_report *report)
+{
+    const struct pst_topics *topics;
+
+    if (pst_describe_topics(doctor->cli.client, NULL, 0, CLI_CONNECT_MS, &topics, NULL) != 0)
+        return;
+    for (size_t i = 0; i < topics->count; i++) {
+        const struct pst_topic_info *topic = &topics->topics[i];
+
+        for (size_t k = 0; k < topic->partition_count; k++) {
+            if (brokers_health_has_leader(brokers, topic->name, &topic->partitions[k]))
+                continue;
+            health_report_add(report, CHECK_NO_LEADER);
+            note_leaderless(report, cluster, &topic->partitions[k]);
+        }
+    }
+    pst_result_free(topics);
+}
+
+static void check_disks_and_partitions(struct doctor *doctor, const struct pst_cluster *cluster)
+{
+    static const enum health_check shown[] = {CHECK_NO_LEADER, CHECK_DAMAGED, CHECK_BROKER_SILENT};
+    struct health_report report = {0};
+    struct brokers_health brokers;
+    char text[HEALTH_TEXT_BYTES];
+
+    if (brokers_health_read(&doctor->cli, cluster, &report, &brokers)) {
+        brokers_health_each_disk(&brokers, report_disk_step, doctor);
+        count_leaderless(doctor, cluster, &brokers, &report);
+    } else {
+        report_step(doctor, false, "disk", "out of memory");
+    }
+    brokers_health_free(&brokers);
+    for (size_t i = 0; i < sizeof shown / sizeof shown[0]; i++) {
+        health_report_describe(&report, shown[i], text);
+        if (report.counts[shown[i]] > 0)
+            report_step(doctor, false, "partitions", "%s (details: penstock cluster status)", text);
+    }
+}
+
+/* Once the brokers are known to be reachable, it also checks their disks and partitions, as far as the user
+ * may describe them. */
 static bool check_all_advertised(struct doctor *doctor)
 {
     const struct pst_cluster *cluster;
@@ -321,7 +366,7 @@ static bool check_all_advertised(struct doctor *doctor)
         report_step(doctor, false, "advertised",
                     "the broker advertises no address for this listener: add it to advertised.listeners");
     if (!doctor->failed)
-        cluster_check_disks(&doctor->cli, cluster, &(struct health_report){0}, report_disk_step, doctor);
+        check_disks_and_partitions(doctor, cluster);
     pst_result_free(cluster);
     return !doctor->failed;
 }

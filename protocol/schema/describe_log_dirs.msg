@@ -24,5 +24,15 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         TotalBytes int64 4+ default -1 ignorable
         UsableBytes int64 4+ default -1 ignorable
         IsCordoned bool 5+ default false ignorable
+        IsFull bool 2+ tag 1001 ignorable # the broker refuses producers for lack of space
+        IsStalled bool 2+ tag 1002 ignorable # the disk does not respond
+        SetAsideBytes int64 2+ tag 1003 ignorable # of committed records that replicas had to give up
+    }
+    ReportsHealth bool 2+ tag 1001 ignorable # the broker fills the tags from 1001 to 1019
+    HasController bool 2+ tag 1002 ignorable # an active controller has responded to the broker lately
+    ReplicaProblems []DescribeLogDirsProblem 2+ tag 1003 ignorable { # of all replicas, whatever the request names
+        Check string 2+ # a name from protocol/health_report.c
+        Topic string 2+
+        PartitionIndex int32 2+
     }
 }

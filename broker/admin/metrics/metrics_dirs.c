@@ -61,7 +61,8 @@ static void write_space(const struct log_manager *logs, struct buf *to, const ch
         int64_t total_bytes;
         int64_t free_bytes;
 
-        if (log_dir_space(log_manager_dir(logs, i), &total_bytes, &free_bytes) != PST_OK)
+        if (log_dir_is_stalled(log_manager_dir(logs, i)) ||
+            log_dir_space(log_manager_dir(logs, i), &total_bytes, &free_bytes) != PST_OK)
             continue;
         begin_dir(to, name, log_manager_dir(logs, i));
         metric_value(to, is_free ? free_bytes : total_bytes);
@@ -113,6 +114,16 @@ static void write_data_path(struct buf *to)
                   limits.bytes);
 }
 
+static void write_dir_flag(struct log_manager *logs, struct buf *to, const char *name, const char *help,
+                           bool (*flag_of)(const struct log_dir *dir))
+{
+    metric_family(to, name, "gauge", help);
+    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
+        begin_dir(to, name, log_manager_dir(logs, i));
+        metric_value(to, flag_of(log_manager_dir(logs, i)));
+    }
+}
+
 void metrics_write_dirs(struct log_manager *logs, struct buf *to)
 {
     unsigned count = log_manager_dir_count(logs);
@@ -124,12 +135,12 @@ void metrics_write_dirs(struct log_manager *logs, struct buf *to)
         begin_dir(to, "penstock_log_dir_online", log_manager_dir(logs, i));
         metric_value(to, !log_dir_is_offline(log_manager_dir(logs, i)));
     }
-    metric_family(to, "penstock_log_dir_cordoned", "gauge",
-                  "1 if the log directory gets no new partitions (cordoned.log.dirs).");
-    for (unsigned i = 0; i < count; i++) {
-        begin_dir(to, "penstock_log_dir_cordoned", log_manager_dir(logs, i));
-        metric_value(to, log_dir_is_cordoned(log_manager_dir(logs, i)));
-    }
+    write_dir_flag(logs, to, "penstock_log_dir_cordoned",
+                   "1 if the log directory gets no new partitions (cordoned.log.dirs).", log_dir_is_cordoned);
+    write_dir_flag(logs, to, "penstock_log_dir_full", "1 while producers are refused for lack of space.",
+                   log_dir_is_full);
+    write_dir_flag(logs, to, "penstock_log_dir_stalled", "1 while the directory's disk does not respond.",
+                   log_dir_is_stalled);
     write_space(logs, to, "penstock_log_dir_free_bytes", "Free space of the directory's file system.", true);
     write_space(logs, to, "penstock_log_dir_total_bytes", "Size of the directory's file system.", false);
     metric_family(to, "penstock_log_flush_seconds", "histogram", "Time taken to sync records to disk.");

@@ -61,10 +61,10 @@ static void put_finding(struct http_call *call, const char *level, const char *l
 /* Returns the console page with the details, or NULL. */
 static const char *finding_link(enum health_check check, bool standalone)
 {
-    if (check == CHECK_DIR_FAILED || check == CHECK_DISK_FULL || check == CHECK_DISK_LOW ||
-        check == CHECK_DISK_FILLING)
+    if (check == CHECK_DIR_FAILED || check == CHECK_DIR_STALLED || check == CHECK_DISK_FULL ||
+        check == CHECK_DISK_LOW || check == CHECK_DISK_FILLING)
         return "#/disk";
-    if (check == CHECK_DAMAGED || check == CHECK_REQUESTS_FAILING)
+    if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_REQUESTS_FAILING)
         return NULL;
     return standalone ? "#/topics" : "#/cluster";
 }
@@ -79,16 +79,20 @@ static void put_health(struct http_call *call)
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {
         if (report.counts[check] == 0)
             continue;
-        health_check_describe(check, report.counts[check], text);
+        health_report_describe(&report, check, text);
         put_finding(call, health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
                     finding_link(check, standalone), text);
     }
     if (report.is_incomplete)
-        put_finding(call, "warn", "#/disk", "the free space of a log directory cannot be read");
+        put_finding(
+            call, "warn", standalone ? "#/disk" : "#/cluster",
+            standalone
+                ? "the free space of a log directory cannot be read"
+                : "the disks or replicas of a broker could not be checked: see `penstock cluster status`");
     if (health_report_level(&report) == HEALTH_LEVEL_OK)
         put_finding(call, "ok", NULL,
                     standalone ? "all is well"
-                               : "this broker is healthy, and every partition is fully replicated");
+                               : "all brokers are healthy, and every partition is fully replicated");
     json_close(&call->response_body, ']');
 }
 

@@ -1,80 +1,154 @@
 #include "broker/admin/stats/health_checks.h"
 
 #include "broker/admin/stats/series.h"
-#include "broker/log/files/log_dir.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/log/repair.h"
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/partition/registry.h"
+#include "broker/partition/replica_health.h"
+#include "broker/peers/peer_calls.h"
 #include "broker/request/env.h"
 #include "common/text/prometheus.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
 
-#define FAILING_STEPS 6 /* consecutive samples with failed requests */
+#include "msg/describe_log_dirs.h"
+
+#define FAILING_STEPS       6 /* consecutive samples with failed requests */
+#define HEALTH_DIRS_VERSION 4 /* the first with the free space */
+#define HEALTH_ARENA_BYTES  (64u << 20)
 
 struct health_scan {
     const struct api_env *api;
+    const struct metadata_image *image;
+    struct replica_problems problems; /* of all brokers */
+    bool has_stalled_dir;             /* on this broker */
     struct health_report report;
 };
 
-static void check_dir_health(struct health_scan *scan)
+static void check_own_broker(struct health_scan *scan)
 {
     for (unsigned i = 0; i < log_manager_dir_count(scan->api->logs); i++) {
-        const struct log_dir *dir = log_manager_dir(scan->api->logs, i);
-        struct disk_facts disk = {.has_failed = log_dir_is_offline(dir), .is_full = log_dir_is_full(dir)};
+        struct disk_facts disk = disk_facts_of(log_manager_dir(scan->api->logs, i));
 
-        if (!disk.has_failed && log_dir_space(dir, &disk.total_bytes, &disk.free_bytes) != PST_OK)
-            scan->report.is_incomplete = true;
-        health_report_add(&scan->report, health_of_disk(&disk));
+        scan->has_stalled_dir |= disk.is_stalled;
+        health_report_add_disk(&scan->report, &disk);
+    }
+    replica_problems_find(&scan->problems, scan->api->registry, scan->api->node_id);
+}
+
+static void take_broker_health(struct health_scan *scan, const struct peer_call *call)
+{
+    const struct describe_log_dirs_response *response = call->response;
+
+    scan->report.counts[CHECK_BROKER_SILENT] += call->status == PST_TIMEOUT || call->status == PST_OFFLINE;
+    if (call->status != PST_OK || response->error_code != KAFKA_NONE || !response->reports_health)
+        scan->report.is_incomplete = true;
+    if (call->status != PST_OK)
+        return;
+    for (int32_t i = 0; i < response->results_count; i++) {
+        const struct describe_log_dirs_response_result *dir = &response->results[i];
+        const struct disk_facts disk = {.has_failed = dir->error_code != KAFKA_NONE,
+                                        .is_stalled = dir->is_stalled,
+                                        .is_full = dir->is_full,
+                                        .total_bytes = dir->total_bytes,
+                                        .free_bytes = dir->usable_bytes,
+                                        .set_aside_bytes = dir->set_aside_bytes};
+
+        health_report_add_disk(&scan->report, &disk);
+    }
+    for (int32_t i = 0; i < response->replica_problems_count; i++) {
+        const struct describe_log_dirs_response_problem *from = &response->replica_problems[i];
+
+        replica_problems_add(&scan->problems,
+                             (struct replica_problem){health_check_named(from->check), from->topic,
+                                                      from->partition_index, call->broker_id});
     }
 }
 
-/* Adds the facts that only this broker knows about its replica. */
-static void check_local_replica(struct health_scan *scan, struct partition *partition, bool is_leader,
+static void check_other_brokers(struct health_scan *scan)
+{
+    const struct describe_log_dirs_request no_topics = {0};
+    struct arena *arena = scan->problems.arena;
+    unsigned broker_count = metadata_broker_count(scan->image);
+    struct peer_call *calls = arena_array(arena, broker_count, sizeof *calls);
+    struct describe_log_dirs_response *responses = arena_array(arena, broker_count, sizeof *responses);
+    size_t count = 0;
+
+    if (calls == NULL || responses == NULL) {
+        scan->report.is_incomplete = true;
+        return;
+    }
+    for (unsigned i = 0; i < broker_count; i++) {
+        const struct metadata_broker *broker = metadata_broker_at(scan->image, i);
+
+        scan->report.counts[CHECK_BROKER_DOWN] += broker->fenced;
+        if (!broker->fenced && broker->id != scan->api->node_id)
+            calls[count++] = (struct peer_call){.broker_id = broker->id,
+                                                .api_key = API_DESCRIBE_LOG_DIRS,
+                                                .version = HEALTH_DIRS_VERSION,
+                                                .request = &no_topics,
+                                                .response = &responses[i]};
+    }
+    peer_calls_run(scan->api->peers, calls, count, PEER_CALL_MS, arena);
+    for (size_t i = 0; i < count; i++)
+        take_broker_health(scan, &calls[i]);
+}
+
+/* Adds the facts that only the leader knows. */
+static void check_led_partition(const struct health_scan *scan, struct str topic, int32_t index,
                                 struct isr_facts *facts)
 {
-    bool is_damaged = (atomic_load(&partition->faults) & PARTITION_DAMAGED) != 0;
-    bool is_online = false;
-    unsigned pin;
-    struct log *log = partition_pin_any_log(partition, &pin);
+    struct partition_progress progress;
+    struct partition *partition;
 
-    if (log != NULL) {
-        is_online = !log_is_offline(log);
-        is_damaged = is_damaged || log_has_unchecked_damage(log);
-        partition_unpin_log(partition, pin);
-    }
-    scan->report.counts[CHECK_DAMAGED] += is_damaged;
-    if (is_leader && !is_online)
+    if (registry_find(scan->api->registry, topic, index, &partition) != PST_OK) {
         facts->has_leader = false;
-    if (is_leader && facts->in_sync < facts->replicas) {
-        struct partition_progress progress;
-
+        return;
+    }
+    /* A thread that waits for a stalled disk may hold the partition's lock. */
+    if (facts->in_sync < facts->replicas && !scan->has_stalled_dir) {
         partition_get_progress(partition, &progress);
         facts->min_in_sync = progress.needed;
     }
+    partition_unref(partition);
+}
+
+static void note_awaited_brokers(struct health_scan *scan, const struct metadata_partition *leaderless)
+{
+    bool is_any_absent = false;
+
+    for (int32_t i = 0; i < leaderless->replica_count; i++) {
+        const struct metadata_broker *broker = metadata_broker_find(scan->image, leaderless->replicas[i]);
+
+        if (broker == NULL || broker->fenced) {
+            health_report_await(&scan->report, leaderless->replicas[i]);
+            is_any_absent = true;
+        }
+    }
+    scan->report.needs_election |= !is_any_absent;
 }
 
 static bool check_topic_health(void *arg, const struct metadata_topic *topic)
 {
     struct health_scan *scan = arg;
+    struct str name = metadata_topic_name(topic);
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct metadata_partition *known = topic->partitions[i];
-        bool is_leader = known->leader == scan->api->node_id;
         struct isr_facts facts = {.has_leader = known->leader != METADATA_NO_LEADER,
                                   .replicas = known->replica_count,
                                   .adding = known->adding_count,
                                   .in_sync = known->isr_count,
                                   .min_in_sync = 1};
-        struct partition *partition;
 
-        if (registry_find(scan->api->registry, metadata_topic_name(topic), i, &partition) == PST_OK) {
-            check_local_replica(scan, partition, is_leader, &facts);
-            partition_unref(partition);
-        } else if (is_leader) {
+        if (!facts.has_leader && scan->api->peers != NULL)
+            note_awaited_brokers(scan, known);
+        if (health_leader_is_offline(scan->problems.at, scan->problems.count, name, i, known->leader))
             facts.has_leader = false;
-        }
+        if (known->leader == scan->api->node_id)
+            check_led_partition(scan, name, i, &facts);
         health_report_add(&scan->report, health_of_partition(&facts));
     }
     return true;
@@ -95,19 +169,40 @@ static bool are_requests_failing(struct series *series)
 
 struct health_report health_checks_run(const struct api_env *api, struct series *series)
 {
-    const struct metadata_image *image = metadata_acquire(api->metadata);
-    struct health_scan scan = {.api = api};
+    struct health_scan scan = {.api = api, .problems.arena = arena_new(HEALTH_ARENA_BYTES)};
     int64_t *counts = scan.report.counts;
 
-    check_dir_health(&scan);
-    metadata_topic_each(image, check_topic_health, &scan);
-    for (unsigned i = 0; !metadata_is_standalone(api->metadata) && i < metadata_broker_count(image); i++)
-        counts[CHECK_BROKER_DOWN] += metadata_broker_at(image, i)->fenced;
-    metadata_release(image);
+    if (scan.problems.arena == NULL)
+        return (struct health_report){.is_incomplete = true};
+    scan.image = metadata_acquire(api->metadata);
+    check_own_broker(&scan);
+    if (api->peers != NULL)
+        check_other_brokers(&scan);
+    health_report_add_replicas(&scan.report, scan.problems.at, scan.problems.count);
+    scan.report.is_incomplete |= scan.problems.is_incomplete;
+    metadata_topic_each(scan.image, check_topic_health, &scan);
+    metadata_release(scan.image);
+    arena_free(scan.problems.arena);
     counts[CHECK_NO_CONTROLLER] = quorum_state_of(api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS;
     counts[CHECK_REQUESTS_FAILING] = are_requests_failing(series);
     counts[CHECK_DISK_FILLING] = series_full_in_days(series) < 1;
     return scan.report;
+}
+
+static void write_damaged_replicas(const struct api_env *api, struct buf *to)
+{
+    struct replica_problems own = {.arena = arena_new(HEALTH_ARENA_BYTES)};
+    int64_t count = 0;
+
+    if (own.arena == NULL)
+        return;
+    replica_problems_find(&own, api->registry, api->node_id);
+    for (size_t i = 0; i < own.count; i++)
+        count += own.at[i].check == CHECK_DAMAGED;
+    if (!own.is_incomplete)
+        metric_single(to, "penstock_damaged_replicas", "gauge",
+                      "Replicas on this broker with damaged or missing records.", count);
+    arena_free(own.arena);
 }
 
 void metrics_write_health(const struct api_env *api, struct series *series, struct buf *to)
@@ -115,7 +210,7 @@ void metrics_write_health(const struct api_env *api, struct series *series, stru
     struct health_report report = health_checks_run(api, series);
 
     metric_family(to, "penstock_health_problems", "gauge",
-                  "Log directories, partitions or brokers that fail this health check.");
+                  "Log directories, partitions or brokers of the cluster that fail this health check.");
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {
         if (check == CHECK_CONTROLLER_DOWN) /* a broker cannot tell, so 0 would be a guess */
             continue;
@@ -123,4 +218,8 @@ void metrics_write_health(const struct api_env *api, struct series *series, stru
         metric_label(to, "check", str_of(health_check_name(check)));
         metric_value(to, report.counts[check]);
     }
+    metric_single(to, "penstock_health_complete", "gauge",
+                  "1 if every check could be made; 0 if penstock_health_problems is only a lower bound.",
+                  !report.is_incomplete);
+    write_damaged_replicas(api, to);
 }

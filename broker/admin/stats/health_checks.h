@@ -1,6 +1,6 @@
-/* Gathers what this broker knows about its own health and the cluster's, for the overview and the metrics.
+/* Gathers the health of the whole cluster, for the overview and the metrics.
  *
- * Thread: any that may block briefly. */
+ * Thread: any that may block; another broker may take PEER_CALL_MS to respond. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_HEALTH_CHECKS_H
 #define PENSTOCK_BROKER_ADMIN_STATS_HEALTH_CHECKS_H
 
@@ -10,8 +10,8 @@
 struct api_env;
 struct series;
 
-/* Covers all topics, regardless of the user's permissions. It cannot check the disks and logs of other
- * brokers, or detect a standby controller that is down. */
+/* Covers all topics, regardless of the user's permissions. Asks each unfenced broker about its
+ * disks and replicas. It cannot detect a standby controller that is down. */
 struct health_report health_checks_run(const struct api_env *api, struct series *series);
 void metrics_write_health(const struct api_env *api, struct series *series, struct buf *to);
 

@@ -1,7 +1,10 @@
-/* DescribeLogDirs: the replicas in each log directory, and its free space. Thread: a worker. */
+/* DescribeLogDirs: the replicas in each log directory, its free space, and the broker's health.
+ * Thread: a worker. */
 #include "broker/log/files/log_dir.h"
 #include "broker/log/manager/log_manager.h"
+#include "broker/metadata/quorum_state.h"
 #include "broker/partition/dir_moves.h"
+#include "broker/partition/replica_health.h"
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
 #include "protocol/error_codes.h"
@@ -147,6 +150,45 @@ static bool fill_dir_topics(const struct replica_list *list, const struct log_di
     return true;
 }
 
+static void fill_dir_state(struct log_dir *dir, struct describe_log_dirs_response_result *result)
+{
+    struct disk_facts disk = disk_facts_of(dir);
+
+    message_init(&describe_log_dirs_response_result_schema, result);
+    result->log_dir = str_of(log_dir_path(dir));
+    if (disk.has_failed || (disk.total_bytes < 0 && !disk.is_stalled))
+        result->error_code = KAFKA_KAFKA_STORAGE_ERROR;
+    result->total_bytes = disk.total_bytes;
+    result->usable_bytes = disk.free_bytes;
+    result->is_cordoned = !disk.has_failed && log_dir_is_cordoned(dir);
+    result->is_full = disk.is_full;
+    result->is_stalled = disk.is_stalled;
+    result->set_aside_bytes = disk.set_aside_bytes;
+}
+
+/* Returns false if out of memory. */
+static bool fill_broker_health(const struct call *call, struct describe_log_dirs_response *response)
+{
+    struct replica_problems found = {.arena = call->arena};
+
+    replica_problems_find(&found, call->env->registry, call->env->node_id);
+    response->replica_problems = arena_array(call->arena, found.count, sizeof *response->replica_problems);
+    if (found.is_incomplete || response->replica_problems == NULL)
+        return false;
+    for (size_t i = 0; i < found.count; i++) {
+        struct describe_log_dirs_response_problem *to = &response->replica_problems[i];
+
+        to->check = str_of(health_check_name(found.at[i].check));
+        to->topic = found.at[i].topic;
+        to->partition_index = found.at[i].partition;
+    }
+    response->replica_problems_count = (int32_t)found.count;
+    response->reports_health = true;
+    response->has_controller =
+        quorum_state_of(call->env->metadata).silence_us / 1000 <= HEALTH_SILENCE_MS / 2;
+    return true;
+}
+
 void api_handle_describe_log_dirs(struct call *call)
 {
     struct log_manager *logs = call->env->logs;
@@ -156,25 +198,17 @@ void api_handle_describe_log_dirs(struct call *call)
     CALL_RESPONSE(describe_log_dirs_response, response);
     response.results = arena_array(call->arena, count, sizeof *response.results);
     dir_moves_list(call->env->moves, list_partition, list_move, &list);
-    if (response.results == NULL || list.failed)
+    if (response.results == NULL || list.failed || !fill_broker_health(call, &response))
         goto fail;
     if (list.count > 0)
         qsort(list.replica, list.count, sizeof *list.replica, compare_listed_replicas);
     response.results_count = (int32_t)count;
     for (unsigned i = 0; i < count; i++) {
-        const struct log_dir *dir = log_manager_dir(logs, i);
+        struct log_dir *dir = log_manager_dir(logs, i);
         struct describe_log_dirs_response_result *result = &response.results[i];
 
-        message_init(&describe_log_dirs_response_result_schema, result);
-        result->log_dir = str_of(log_dir_path(dir));
-        if (log_dir_is_offline(dir)) {
-            result->error_code = KAFKA_KAFKA_STORAGE_ERROR;
-            continue;
-        }
-        if (log_dir_space(dir, &result->total_bytes, &result->usable_bytes) != PST_OK)
-            result->error_code = KAFKA_KAFKA_STORAGE_ERROR;
-        result->is_cordoned = log_dir_is_cordoned(dir);
-        if (!fill_dir_topics(&list, dir, result))
+        fill_dir_state(dir, result);
+        if (!log_dir_is_offline(dir) && !fill_dir_topics(&list, dir, result))
             goto fail;
     }
     free(list.replica);

@@ -1,5 +1,6 @@
 #include "client/cli/cluster/cluster_status.h"
 
+#include "client/cli/cluster/broker_health.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "protocol/error_codes.h"
@@ -9,7 +10,6 @@
 #include <string.h>
 
 #define MIN_IN_SYNC   "min.insync.replicas"
-#define DISKS_MS      5000  /* for each broker */
 #define QUORUM_MS     10000 /* long enough for several elections */
 #define NAMED_MAX     10u   /* partitions listed per kind of problem in text output */
 #define CONFIG_TOPICS 1000u /* topics per DescribeConfigs request */
@@ -46,7 +46,7 @@ struct cluster_state {
     uint64_t partitions;
     uint64_t counts[PROBLEM_COUNT];
     struct health_report report;
-    bool are_disks_known;
+    struct brokers_health health;
 };
 
 /* ---- counting ---- */
@@ -196,7 +196,8 @@ static enum problem problem_of(const struct cluster_state *status, size_t topic,
 {
     const struct pst_reassignment *moved =
         find_reassignment(status, status->topics->topics[topic].name, partition->partition);
-    const struct isr_facts facts = {.has_leader = partition->leader >= 0,
+    const struct isr_facts facts = {.has_leader = brokers_health_has_leader(
+                                        &status->health, status->topics->topics[topic].name, partition),
                                     .replicas = (int64_t)partition->replica_count,
                                     .adding = moved == NULL ? 0 : (int64_t)moved->adding_count,
                                     .in_sync = (int64_t)partition->in_sync_count,
@@ -207,40 +208,6 @@ static enum problem problem_of(const struct cluster_state *status, size_t topic,
     while (problem < REASSIGNED && problems[problem].check != check)
         problem++;
     return problem == REASSIGNED && moved == NULL ? PROBLEM_COUNT : problem;
-}
-
-bool cluster_check_disks(struct cli *cli, const struct pst_cluster *cluster, struct health_report *report,
-                         disk_problem_fn fn, void *arg)
-{
-    bool is_complete = true;
-
-    for (size_t i = 0; i < cluster->broker_count; i++) {
-        const struct pst_log_dirs *dirs;
-        struct pst_error error;
-
-        if (pst_describe_log_dirs(cli->client, cluster->brokers[i].id, DISKS_MS, &dirs, &error) != 0) {
-            is_complete = false;
-            continue;
-        }
-        is_complete = is_complete && dirs->count > 0; /* older brokers refuse with an empty list */
-        for (size_t k = 0; k < dirs->count; k++) {
-            const struct pst_log_dir *dir = &dirs->dirs[k];
-            const struct disk_facts facts = {.has_failed = dir->code != 0,
-                                             .is_full =
-                                                 disk_is_within_reserve(dir->total_bytes, dir->usable_bytes),
-                                             .total_bytes = dir->total_bytes,
-                                             .free_bytes = dir->usable_bytes};
-            enum health_check check = health_of_disk(&facts);
-
-            is_complete = is_complete && (facts.has_failed || facts.total_bytes >= 0);
-            health_report_add(report, check);
-            if (check != CHECK_PASSED)
-                fn(arg, dir, check);
-        }
-        pst_result_free(dirs);
-    }
-    report->is_incomplete = report->is_incomplete || !is_complete;
-    return is_complete;
 }
 
 /* ---- printing ---- */
@@ -259,11 +226,23 @@ static void put_node_ids(struct buf *json, const char *name, const int32_t *ids,
     json_close(json, ']');
 }
 
+static void print_what_is_awaited(const struct health_report *waiting)
+{
+    if (waiting->awaited_count > 0) {
+        printf("  waits for broker%s ", waiting->awaited_count > 1 ? "s" : "");
+        print_ids(waiting->awaited, waiting->awaited_count);
+    } else {
+        printf(waiting->needs_election ? "  waits for an election" : "  the leader's log is offline");
+    }
+}
+
 static void print_problem_partition(struct cluster_state *status, const struct pst_topic_info *topic,
                                     const struct pst_partition_info *partition, enum problem problem)
 {
     const struct pst_reassignment *moved = find_reassignment(status, topic->name, partition->partition);
+    struct health_report waiting = {0}; /* of this partition alone */
 
+    note_leaderless(&waiting, status->cluster, partition);
     if (status->cli->json) {
         struct buf *json = json_line_begin();
 
@@ -279,6 +258,7 @@ static void print_problem_partition(struct cluster_state *status, const struct p
                      moved == NULL ? 0 : moved->adding_count);
         put_node_ids(json, "removing", moved == NULL ? NULL : moved->removing,
                      moved == NULL ? 0 : moved->removing_count);
+        put_node_ids(json, "waits_for", waiting.awaited, waiting.awaited_count);
         json_line_end(stdout);
         return;
     }
@@ -292,6 +272,8 @@ static void print_problem_partition(struct cluster_state *status, const struct p
         printf("  copied to ");
         print_ids(moved->adding, moved->adding_count);
     }
+    if (problem == NO_LEADER)
+        print_what_is_awaited(&waiting);
     printf("\n");
 }
 
@@ -310,6 +292,7 @@ static void print_problem_partitions(struct cluster_state *status, enum problem 
             has_heading = true;
             status->counts[problem]++;
             health_report_add(&status->report, problems[problem].check);
+            note_leaderless(&status->report, status->cluster, &topic->partitions[k]);
             print_problem_partition(status, topic, &topic->partitions[k], problem);
         }
     }
@@ -395,7 +378,8 @@ static void print_controllers(struct cluster_state *status)
     }
 }
 
-static void print_disk_problem(void *arg, const struct pst_log_dir *dir, enum health_check check)
+static void print_disk_problem(void *arg, int32_t broker, const struct pst_dir_health *dir,
+                               enum health_check check)
 {
     const struct cli *cli = arg;
 
@@ -403,18 +387,69 @@ static void print_disk_problem(void *arg, const struct pst_log_dir *dir, enum he
         struct buf *json = json_line_begin();
 
         json_put_text(json, "log_dir", str_of(dir->path));
-        json_put_number(json, "node", dir->broker);
+        json_put_number(json, "node", broker);
         json_put_text(json, "state", str_of(health_check_name(check)));
         json_put_known(json, "free_bytes", dir->usable_bytes);
         json_put_known(json, "total_bytes", dir->total_bytes);
+        json_put_number(json, "set_aside_bytes", dir->set_aside_bytes);
         json_line_end(stdout);
-    } else if (check == CHECK_DIR_FAILED) {
-        cli_printf(stdout, "log directory %s of broker %" PRId32 "  FAILED\n", dir->path, dir->broker);
-    } else {
-        cli_printf(stdout, "log directory %s of broker %" PRId32 "  %s  %" PRId64 " of %" PRId64 " MB free\n",
-                   dir->path, dir->broker, check == CHECK_DISK_FULL ? "FULL" : "NEARLY FULL",
-                   dir->usable_bytes / 1000000, dir->total_bytes / 1000000);
+        return;
     }
+    cli_printf(stdout, "log directory %s of broker %" PRId32 "  ", dir->path, broker);
+    if (check == CHECK_DIR_FAILED || check == CHECK_DIR_STALLED)
+        puts(check == CHECK_DIR_FAILED ? "FAILED" : "STALLED");
+    else if (check == CHECK_SET_ASIDE)
+        printf("RECORDS SET ASIDE  %" PRId64 " bytes\n", dir->set_aside_bytes);
+    else
+        printf("%s  %" PRId64 " of %" PRId64 " MB free\n", check == CHECK_DISK_FULL ? "FULL" : "NEARLY FULL",
+               dir->usable_bytes / 1000000, dir->total_bytes / 1000000);
+}
+
+static void print_silent_brokers(const struct cluster_state *status)
+{
+    for (size_t i = 0; i < status->health.count; i++) {
+        const struct broker_answer *answer = &status->health.answers[i];
+
+        if (answer->is_silent && status->cli->json)
+            printf("{\"node\":%" PRId32 ",\"state\":\"%s\"}\n", answer->broker,
+                   health_check_name(CHECK_BROKER_SILENT));
+        else if (answer->is_silent)
+            printf("broker %" PRId32 "  DOES NOT RESPOND\n", answer->broker);
+    }
+}
+
+static void print_damaged_json(const struct replica_problem *replica)
+{
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "topic", replica->topic);
+    json_put_number(json, "partition", replica->partition);
+    json_put_text(json, "problem", str_of(health_check_name(replica->check)));
+    json_put_number(json, "node", replica->broker);
+    json_line_end(stdout);
+}
+
+static void print_damaged_replicas(const struct cluster_state *status)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < status->health.problem_count; i++) {
+        const struct replica_problem *replica = &status->health.problems[i];
+
+        if (replica->check != CHECK_DAMAGED)
+            continue;
+        if (status->cli->json) {
+            print_damaged_json(replica);
+            continue;
+        }
+        if (count == 0)
+            puts("replicas with damaged records:");
+        if (count++ < NAMED_MAX)
+            cli_printf(stdout, "  %.*s %" PRId32 "  on broker %" PRId32 "\n", STR_FORMAT(replica->topic),
+                       replica->partition, replica->broker);
+    }
+    if (count > NAMED_MAX)
+        printf("  and %zu more\n", count - NAMED_MAX);
 }
 
 static void print_health_verdict(const struct cluster_state *status)
@@ -431,11 +466,12 @@ static void print_health_verdict(const struct cluster_state *status)
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {
         if (report->counts[check] == 0)
             continue;
-        health_check_describe(check, report->counts[check], text);
+        health_report_describe(report, check, text);
         printf("%s: %s\n", health_check_level(check) == HEALTH_LEVEL_BAD ? "problem" : "warning", text);
     }
-    if (!status->are_disks_known)
-        puts("not checked: the disks of a broker that did not respond, or refused (DESCRIBE on the cluster)");
+    if (!status->health.is_complete)
+        puts("not checked: the disks or replicas of a broker that did not respond, refused (DESCRIBE on the "
+             "cluster), or is Apache Kafka or an earlier release");
     if (status->quorum == NULL && report->counts[CHECK_NO_CONTROLLER] == 0)
         puts("not checked: the controllers");
     printf("%s: %zu topics, %" PRIu64 " partitions\n", verdicts[health_report_level(report)],
@@ -451,8 +487,9 @@ static int print_cluster_status(struct cluster_state *status)
                    status->cluster->cluster_id != NULL ? status->cluster->cluster_id : "-");
     print_controllers(status);
     print_broker_summaries(status);
-    status->are_disks_known =
-        cluster_check_disks(cli, status->cluster, &status->report, print_disk_problem, cli);
+    print_silent_brokers(status);
+    brokers_health_each_disk(&status->health, print_disk_problem, cli);
+    print_damaged_replicas(status);
     for (enum problem problem = NO_LEADER; problem < PROBLEM_COUNT; problem++)
         print_problem_partitions(status, problem);
     if (!cli->json)
@@ -491,11 +528,13 @@ int cluster_status(struct cli *cli)
         cli_report_error(cli, "status", &error);
     } else {
         describe_controllers(&status);
-        if (!count_brokers(&status))
+        if (!count_brokers(&status) ||
+            !brokers_health_read(cli, status.cluster, &status.report, &status.health))
             cli_error(cli, "out of memory");
         else if (find_minimums(&status))
             code = print_cluster_status(&status);
     }
+    brokers_health_free(&status.health);
     pst_result_free(status.reassignments);
     pst_result_free(status.quorum);
     pst_result_free(status.topics);

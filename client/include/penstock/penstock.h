@@ -960,6 +960,37 @@ struct pst_log_dirs {
 PST_PUBLIC pst_err_t pst_describe_log_dirs(struct pst_client *client, int32_t broker, int64_t timeout_ms,
                                            const struct pst_log_dirs **ret, struct pst_error *error);
 
+struct pst_dir_health {
+    const char *path;
+    pst_err_t code;          /* not 0 if the directory has failed */
+    bool stalled;            /* the disk does not respond */
+    bool full;               /* the broker refuses producers for lack of space */
+    int64_t total_bytes;     /* of the volume; -1 if not reported */
+    int64_t usable_bytes;    /* -1 if not reported */
+    int64_t set_aside_bytes; /* of committed records that replicas had to give up */
+};
+
+struct pst_replica_problem {
+    /* "damaged", or "no_leader" for a leader whose log is offline; later releases may add others */
+    const char *check;
+    const char *topic;
+    int32_t partition;
+};
+
+struct pst_broker_health {
+    /* false for Apache Kafka and earlier releases, which report only the paths, codes and sizes */
+    bool complete;
+    const struct pst_dir_health *dirs;
+    size_t dir_count;
+    const struct pst_replica_problem *problems;
+    size_t problem_count;
+};
+
+/* Asks one broker for the state of its log directories and replicas. Needs DESCRIBE on the cluster. */
+PST_PUBLIC pst_err_t pst_describe_broker_health(struct pst_client *client, int32_t broker, int64_t timeout_ms,
+                                                const struct pst_broker_health **ret,
+                                                struct pst_error *error);
+
 struct pst_producer_state {
     int64_t producer_id;
     int32_t producer_epoch;

@@ -163,6 +163,11 @@ def damage_is_a_problem_until_it_is_deleted():
     assert worst["level"] == "bad" and "1 partition has damaged records" in worst["text"], worst
     assert broker.get("/topics/harmed/records?from=oldest&partition=1")[-1]["end"]["partitions_left_out"] == 1
     assert metric("health_problems", check="damaged") == 2
+    done = cli("cluster", "status")
+    assert done.returncode == 1 and "  harmed 1  on broker 1\n" in done.stdout and "2 partitions have damaged" in done.stdout, done
+    assert {"topic": "harmed", "partition": 0, "problem": "damaged", "node": 1} in map(json.loads, cli("cluster", "status", "-J").stdout.splitlines())
+    done = cli("doctor", "-q")
+    assert done.returncode == 1 and done.stdout.startswith("FAILED partitions"), done
     status, problem = broker.ask("GET", "/topics/harmed/records/0/1")
     assert status == 503 and "damaged" in problem["detail"], problem
     assert broker.ask("DELETE", "/topics/harmed/records", {"before": {"0": 100, "1": 100}})[0] == 200

@@ -113,6 +113,7 @@ def status_and_overview_report_a_full_disk():
     assert done.returncode == 0 and "NEARLY FULL" in done.stdout and "all is well" not in done.stdout, done
     assert [finding["level"] for finding in broker.get("/overview")["health"]] == ["warn"]
     disk.fill()
+    wait_for(lambda: " log.dir.full " in broker.text(), "the broker's own judgement")
     done = status()
     assert done.returncode == 1 and "1 log directory is full" in done.stdout, done
     done = subprocess.run([os.path.join(BUILD, "penstock"), "doctor", "-q", "-b", "127.0.0.1:%d" % broker.port],
