@@ -38,6 +38,7 @@ struct log_dir {
     _Atomic int64_t reserve_bytes;
     _Atomic int64_t room_bytes; /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
     _Atomic bool cordoned;
+    _Atomic bool stalled;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
     struct set_aside_totals set_aside;
@@ -393,6 +394,21 @@ void log_dir_set_cordoned(struct log_dir *dir, bool cordoned)
 bool log_dir_is_cordoned(const struct log_dir *dir)
 {
     return atomic_load_explicit(&dir->cordoned, memory_order_relaxed);
+}
+
+void log_dir_set_stalled(struct log_dir *dir, bool stalled)
+{
+    atomic_store(&dir->stalled, stalled);
+}
+
+bool log_dir_is_stalled(const struct log_dir *dir)
+{
+    return dir != NULL && atomic_load_explicit(&dir->stalled, memory_order_relaxed);
+}
+
+const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir)
+{
+    return dir == NULL ? NULL : &dir->stalled;
 }
 
 void log_dir_note_deleted(struct log_dir *dir, enum log_deletion reason, int64_t size_bytes)
