@@ -7,6 +7,7 @@
 #include "broker/log/files/trash.h"
 #include "broker/log/window_budget.h"
 #include "common/os/logger.h"
+#include "broker/log/log_manifest.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
@@ -96,6 +97,7 @@ static void log_free(struct log *log)
     if (log == NULL)
         return;
     window_close(log->window);
+    log_set_has_reports(log, false);
     for (unsigned i = 0; i < log->segment_count; i++)
         segment_unref(log->segments[i]);
     free(log->segments);
@@ -469,6 +471,13 @@ void log_discard_segments(struct log *log, struct segment **taken, unsigned coun
     free(taken);
 }
 
+void log_discard_front(struct log *log, struct segment **taken, unsigned count)
+{
+    if (taken != NULL && log_save_manifest(log) != PST_OK)
+        log_fail(log, "deleting segments", PST_OFFLINE); /* their files stay */
+    log_discard_segments(log, taken, count);
+}
+
 /* ---- offsets ---- */
 
 /* The order of the loads matters, because later loads may see newer values. A transaction is recorded
@@ -641,7 +650,7 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
     }
     *ret_start = log->start_offset;
     pthread_mutex_unlock(&log->append_lock);
-    log_discard_segments(log, below, count);
+    log_discard_front(log, below, count);
     pthread_mutex_unlock(&log->files_lock);
     return PST_OK;
 }
@@ -700,6 +709,7 @@ enum pst_status log_pause(struct log *log)
     pthread_mutex_unlock(&log->append_lock);
     wait_for_jobs(log);
     window_close(window);
+    log_refresh_manifest(log);
     /* Held until log_resume or log_retire, so that no segment is deleted or replaced. */
     pthread_mutex_lock(&log->files_lock);
     if (log_is_offline(log))
@@ -731,6 +741,8 @@ enum pst_status log_close(struct log *log)
 
     wait_for_jobs(log);
     window_close(window_take(log));
+    if (!log->paused)
+        log_refresh_manifest(log);
     if (log_is_offline(log))
         status = PST_OFFLINE;
     /* An unchanged log writes nothing: thousands of idle logs may close at once. */

@@ -24,7 +24,7 @@ static struct segment *next_with_aborted(struct log *log, int64_t at, int64_t *r
         at = log->plain_until;
     }
     i = log_segment_index(log, at);
-    while (i < log->segment_count && txn_index_count(log->segments[i]->txns) == 0)
+    while (i < log->segment_count && segment_aborted_count(log->segments[i]) == 0)
         i++;
     if (i < log->segment_count) {
         found = log->segments[i];
@@ -45,7 +45,9 @@ static struct segment *next_with_aborted(struct log *log, int64_t at, int64_t *r
 static enum pst_status find_in(struct log *log, const struct segment *segment, int64_t offset,
                                int64_t end_offset, struct txn_index_found *found)
 {
-    enum pst_status status = txn_index_find(segment->txns, offset, end_offset, found);
+    enum pst_status status = txn_index_count(segment->txns) < segment->aborted_expected
+                                 ? PST_NOT_FOUND
+                                 : txn_index_find(segment->txns, offset, end_offset, found);
 
     if (status == PST_NOT_FOUND || status == PST_CORRUPT) {
         LOG_ERROR("log.damaged", "file=%s reason=\"its index of aborted transactions is %s\"", segment->path,

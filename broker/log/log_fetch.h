@@ -12,6 +12,9 @@ struct log_fetch {
     bool names_aborted; /* isolation.level=read_committed */
     /* out */
     struct log_slice slice;
+    /* The slice was appended within the last seconds, and so comes from memory. Any other slice may have been
+     * read from the disk, even if it is in the page cache now; see log_verify_slice. */
+    bool is_recent;
     /* The bytes between the two offsets, even if the slice is shorter. INT64_MAX if the range continues in
      * a later segment. */
     int64_t readable_bytes;

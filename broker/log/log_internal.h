@@ -25,6 +25,9 @@
  * indexes, and reloading them takes a worker a millisecond or two. */
 #define LOG_SEALED_INDEXES_MAX 4u
 
+/* For this many seconds after their append, records are sent without a check (verify.h). */
+#define LOG_RECENT_TICKS 5u
+
 struct tail_batch {
     int64_t base_offset;
     int64_t last_offset;
@@ -49,6 +52,14 @@ struct key_index_progress {
     int64_t retry_us;           /* monotonic; no step before this time */
     uint32_t fields_hash;       /* 0: no index */
     unsigned truncations;
+};
+
+/* The state of the manifest file (log_manifest.h). */
+struct manifest_state {
+    _Atomic bool is_stale; /* the file may lack something */
+    bool exists;           /* files_lock */
+    uint32_t crc;          /* of the file; files_lock */
+    bool lost_end;         /* see log_lost_last_segments; constant */
 };
 
 struct log {
@@ -124,7 +135,8 @@ struct log {
     _Atomic bool truncating; /* a truncation refuses appends; written under append_lock */
     _Atomic unsigned
         truncations; /* counts truncations and repairs, so that a long reader notices stale data */
-    _Atomic uint64_t damage_report; /* suspected damage, encoded by repair.c; 0: none */
+    _Atomic bool had_damage; /* some segment was marked as damaged since the log was opened */
+    _Atomic bool has_damage_reports; /* a segment may have a report; written under state_lock */
     _Atomic bool repaired;          /* a repair has completed since log_take_repaired */
     _Atomic bool deleted;
     _Atomic bool stopping; /* the log is about to be closed or deleted, so long jobs end early */
@@ -146,6 +158,11 @@ struct log {
     unsigned jobs;     /* flush_lock; unfinished jobs other than the flush */
 
     struct key_index_progress keys;
+    struct manifest_state manifest;
+
+    _Atomic int64_t recent_from;           /* the records from here on were appended moments ago */
+    int64_t recent_ends[LOG_RECENT_TICKS]; /* the end offsets at the last calls of log_age_tail */
+    unsigned recent_next;
 };
 
 /* Returns the last segment. The caller holds append_lock or state_lock. */
@@ -189,6 +206,8 @@ struct segment **log_take_front(struct log *log, unsigned count);
  * caller has held files_lock since it took them, but does not hold append_lock, because the disk may be
  * slow. After an error the remaining files stay, so that a truncation leaves no hole. */
 void log_discard_segments(struct log *log, struct segment **taken, unsigned count);
+/* Like log_discard_segments for the result of log_take_front, once the new log start is durable. */
+void log_discard_front(struct log *log, struct segment **taken, unsigned count);
 /* Renames one file of a segment to "….deleted" and hands it to the trash. A missing file is not an error. */
 void log_discard_file(struct log *log, int64_t base_offset, const char *suffix);
 /* Writes the producer state as the snapshot for `offset`. The caller holds append_lock or is the only user
@@ -222,6 +241,18 @@ MUST_CHECK enum pst_status log_find_aborted(struct log *log, int64_t offset, int
                                             struct txn_index_found *found);
 /* Returns the segment's largest timestamp in ms, or the file's modification time if it has none. Blocks. */
 int64_t log_largest_timestamp(struct log *log, const struct segment *segment);
+
+/* Records that reads fail from `offset` up to last_offset, and asks for a repair unless `offset` is -1. Returns false if the
+ * segment is no longer in the log. The caller does not hold state_lock. */
+bool log_mark_damage(struct log *log, struct segment *segment, int64_t offset, int64_t last_offset);
+void log_set_has_reports(struct log *log, bool has_reports);
+/* Returns false, and marks the segment as damaged, if its file is missing or too short. The caller holds
+ * files_lock. */
+bool log_check_file(struct log *log, struct segment *segment);
+/* Says why there is no good batch at `position`, as a static string. Blocks. */
+const char *log_unreadable_reason(const struct segment *segment, int64_t position);
+/* Adds an empty last segment during recovery. */
+MUST_CHECK enum pst_status log_begin_empty(struct log *log, int64_t offset);
 
 /* Call this before opening files: it closes others if too many are open. The caller holds no lock. Blocks. */
 void log_make_room(const struct log *log);

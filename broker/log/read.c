@@ -53,6 +53,23 @@ static void note_consumed(struct log *log, int64_t end_offset)
         log->consumed = end_offset;
 }
 
+/* A read that may not block cannot tell a bad sector or a shortened file from a page that is not cached. The
+ * worker that tried to load the page leaves its result for one read. The caller holds state_lock. */
+static bool take_failure(struct segment *segment, int64_t offset)
+{
+    if (segment->damage.failed_offset != offset)
+        return false;
+    segment->damage.failed_offset = -1;
+    return true;
+}
+
+static void leave_failure(struct log *log, struct segment *segment, int64_t offset)
+{
+    pthread_mutex_lock(&log->state_lock);
+    segment->damage.failed_offset = offset;
+    pthread_mutex_unlock(&log->state_lock);
+}
+
 /* Finds where to scan for a reader that may read up to end_offset. Returns PST_AGAIN if the segment is
  * closed or its indexes are not loaded (see log_read_warm), and PST_OUT_OF_RANGE if it has been deleted. */
 static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t end_offset,
@@ -73,7 +90,7 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
     ret->batch_bytes = 0;
     if (ret->segment->base_offset > offset)
         status = PST_OUT_OF_RANGE; /* the log start was raised after the caller's check */
-    else if (ret->segment->missing)
+    else if ((ret->segment->missing && ret->segment->fd < 0) || take_failure(ret->segment, offset))
         status = PST_CORRUPT;
     else if (ret->segment->fd < 0)
         status = PST_AGAIN;
@@ -91,19 +108,24 @@ static enum pst_status find_scan_start(struct log *log, int64_t offset, int64_t 
     return status;
 }
 
+const char *log_unreadable_reason(const struct segment *segment, int64_t position)
+{
+    if (!old_format_is_at(segment->path, position))
+        return "no intact batch";
+    return "an intact message of format 0 or 1 (before Kafka 0.11), which Penstock cannot read: keep the "
+           "file, and copy the topic with Kafka and MirrorMaker";
+}
+
 /* Only the CRC tells an old message from damage, and checking it may block on the disk. */
 static const char *unreadable_reason(const struct segment *segment, int64_t position, uint8_t magic,
                                      bool wait)
 {
     if (magic >= RECORD_BATCH_MAGIC)
         return "no whole batch";
-    if (!wait)
-        return "damage, or an intact message of format 0 or 1 (before Kafka 0.11), which Penstock cannot "
-               "read: check the file with Kafka's kafka-dump-log.sh before you delete it";
-    if (!old_format_is_at(segment->path, position))
-        return "no whole batch";
-    return "an intact message of format 0 or 1 (before Kafka 0.11), which Penstock cannot read: keep the "
-           "file, and copy the topic with Kafka and MirrorMaker";
+    if (wait)
+        return log_unreadable_reason(segment, position);
+    return "damage, or an intact message of format 0 or 1 (before Kafka 0.11), which Penstock cannot "
+           "read: check the file with Kafka's kafka-dump-log.sh before you delete it";
 }
 
 /* Scans from an index position to the batch that holds `offset`, or to the next batch if the log has a gap
@@ -115,15 +137,21 @@ static enum pst_status scan_to(const struct scan_start *origin, int64_t offset, 
     struct record_batch_info batch = {.last_offset = -1, .magic = RECORD_BATCH_MAGIC};
 
     while (batch.last_offset < offset) {
+        int64_t lowest = batch.last_offset < 0 ? origin->segment->base_offset : batch.last_offset + 1;
         enum pst_status status;
 
         position += batch.size_bytes;
         status = segment_read_header(origin->segment, position, origin->size_bytes, wait, &batch);
-        if (status == PST_CORRUPT) /* the rest of the log stays readable */
+        if (status == PST_OK && batch.base_offset < lowest) /* otherwise the reader would skip the batch */
+            status = PST_CORRUPT;
+        if (status == PST_CORRUPT || status == PST_IO) { /* the rest of the log stays readable */
             LOG_ERROR("log.damaged",
                       "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"",
                       origin->segment->path, position, offset,
-                      unreadable_reason(origin->segment, position, batch.magic, wait));
+                      status == PST_IO ? pst_status_text(status)
+                                       : unreadable_reason(origin->segment, position, batch.magic, wait));
+            return PST_CORRUPT;
+        }
         if (status != PST_OK)
             return status;
     }
@@ -227,6 +255,7 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
     fetch->slice.fd = origin.segment->fd;
     fetch->slice.position_bytes = position;
     fetch->slice.hot = origin.next_offset == INT64_MAX && origin.size_bytes - position <= HOT_TAIL_BYTES;
+    fetch->is_recent = offset >= atomic_load_explicit(&log->recent_from, memory_order_relaxed);
     fetch->slice.segment_base_offset = origin.segment->base_offset;
     fetch->slice.cold_bytes = log_dir_cold_bytes(log->dir);
     return PST_OK;
@@ -236,15 +265,6 @@ done:
         log_report_damage(log, offset, true);
     segment_unref(origin.segment);
     return status;
-}
-
-/* Maps the status of a read. An I/O error takes the log offline. */
-static enum pst_status read_ended(struct log *log, enum pst_status status)
-{
-    if (status != PST_IO)
-        return status;
-    log_fail(log, "reading", status);
-    return PST_OFFLINE;
 }
 
 enum pst_status log_fetch_slice(struct log *log, struct log_fetch *fetch)
@@ -259,7 +279,7 @@ enum pst_status log_fetch_slice(struct log *log, struct log_fetch *fetch)
         return PST_OUT_OF_RANGE;
     if (fetch->offset >= fetch->end_offset)
         return PST_OK;
-    return read_ended(log, read_log_slice(log, fetch->offset, fetch));
+    return read_log_slice(log, fetch->offset, fetch);
 }
 
 enum pst_status log_read(struct log *log, int64_t offset, int64_t end_offset, uint32_t length_max,
@@ -293,7 +313,7 @@ static enum pst_status rebuild_indexes(struct log *log, const struct segment *se
         position += batch.size_bytes;
     }
     /* Batches before the damage can be found; reads of the rest report the damage. */
-    if (status == PST_CORRUPT)
+    if (status == PST_CORRUPT || status == PST_IO)
         return PST_OK;
     if (status != PST_EOF)
         return status;
@@ -351,17 +371,6 @@ enum pst_status log_load_indexes(struct log *log, struct segment *segment)
     return status;
 }
 
-/* Another process removed the file while it was closed. As with damage, only this segment's records are
- * lost. */
-static void note_missing(struct log *log, struct segment *segment)
-{
-    LOG_ERROR("log.damaged", "file=%s reason=\"the file is missing\"", segment->path);
-    pthread_mutex_lock(&log->state_lock);
-    segment->missing = true;
-    pthread_mutex_unlock(&log->state_lock);
-    log_report_damage(log, segment->base_offset, true);
-}
-
 /* Opens the segment for `offset`, loads its indexes and returns it with a reference. Blocks. Returns
  * PST_CORRUPT if its file is missing, PST_NOMEM if memory or descriptors are short for now, or
  * PST_OFFLINE. */
@@ -382,7 +391,7 @@ static enum pst_status warm_segment(struct log *log, int64_t offset, struct segm
     pthread_mutex_unlock(&log->state_lock);
     status = segment_ready(segment);
     if (status == PST_NOT_FOUND) {
-        note_missing(log, segment);
+        log_check_file(log, segment); /* only this segment's records are lost */
         status = PST_CORRUPT;
     }
     txn_index_keep_file(segment->txns); /* a reader of the segment may need it next */
@@ -422,10 +431,11 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
             return;
         status = scan_to(&origin, offset, true, &position, &batch_bytes); /* loads the pages */
         if (status == PST_OK) {
-            enum pst_status end_status; /* ignored: log_read will get the same error */
-
-            last_position_before(log, &origin, end_offset, true, &end_status);
+            last_position_before(log, &origin, end_offset, true, &status);
             readahead(origin.segment->fd, position, 1u << 20);
+        }
+        if (status == PST_CORRUPT) {
+            leave_failure(log, origin.segment, offset);
         } else if (status == PST_EOF &&
                    next_segment_start(log, origin.segment->base_offset, &offset) != PST_OK) {
             status = PST_OK; /* the end of the log */
@@ -511,6 +521,23 @@ static enum pst_status find_time_in(const struct segment *segment, int64_t posit
     }
 }
 
+/* Whether the time index of the unreadable segment that holds `offset` shows that a search can pass it. */
+static bool is_before_time(struct log *log, int64_t offset, int64_t timestamp_ms)
+{
+    struct segment *segment;
+    int64_t newest_ms;
+    bool sealed;
+
+    pthread_mutex_lock(&log->state_lock);
+    segment = log->segments[log_segment_index(log, offset)];
+    segment_ref(segment);
+    sealed = segment->sealed;
+    pthread_mutex_unlock(&log->state_lock);
+    newest_ms = sealed ? segment_stored_timestamp(segment) : NO_TIMESTAMP;
+    segment_unref(segment);
+    return newest_ms != NO_TIMESTAMP && newest_ms < timestamp_ms;
+}
+
 static enum pst_status find_time_from(struct log *log, int64_t segment_offset, int64_t timestamp_ms,
                                       int64_t start_offset, int64_t *ret_offset, int64_t *ret_timestamp_ms,
                                       int32_t *ret_epoch, int64_t *ret_next)
@@ -521,12 +548,12 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
     int64_t max_ms;
     enum pst_status status = warm_segment(log, segment_offset, &segment);
 
-    if (status == PST_CORRUPT) /* this file is missing; go on with the others */
+    if (status == PST_CORRUPT && is_before_time(log, segment_offset, timestamp_ms))
         return next_segment_start(log, segment_offset, ret_next) == PST_OK ? PST_EOF : PST_NOT_FOUND;
     if (status != PST_OK)
         return status;
     pthread_mutex_lock(&log->state_lock);
-    max_ms = segment->max_timestamp_ms;
+    max_ms = segment->incomplete ? INT64_MAX : segment->max_timestamp_ms;
     scan_offset = segment_find_time(segment, timestamp_ms);
     origin.position = segment_find(segment, scan_offset);
     origin.size_bytes = segment->size_bytes;
@@ -535,8 +562,10 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
     if (max_ms >= timestamp_ms)
         status = find_time_in(segment, origin.position, origin.size_bytes, timestamp_ms, start_offset,
                               ret_offset, ret_timestamp_ms, ret_epoch);
-    if (status == PST_CORRUPT)
+    if (status == PST_CORRUPT || status == PST_IO) {
         log_report_damage(log, scan_offset, true);
+        status = is_before_time(log, segment_offset, timestamp_ms) ? PST_EOF : PST_CORRUPT;
+    }
     if (status == PST_EOF && next_segment_start(log, segment->base_offset, ret_next) != PST_OK)
         status = PST_NOT_FOUND;
     segment_unref(segment);
@@ -557,7 +586,7 @@ enum pst_status log_find_time(struct log *log, int64_t timestamp_ms, int64_t end
     while (status == PST_EOF);
     if (status == PST_OK && *ret_offset >= end_offset)
         status = PST_NOT_FOUND;
-    return read_ended(log, status);
+    return status;
 }
 
 enum pst_status log_find_max_time(struct log *log, int64_t *ret_offset, int64_t *ret_timestamp_ms,
@@ -588,5 +617,5 @@ enum pst_status log_find_max_time(struct log *log, int64_t *ret_offset, int64_t 
         return PST_NOT_FOUND;
     status = find_time_from(log, offset, best_ms, log->start_offset, ret_offset, ret_timestamp_ms, ret_epoch,
                             &next);
-    return status == PST_EOF ? PST_NOT_FOUND : read_ended(log, status);
+    return status == PST_EOF ? PST_NOT_FOUND : status;
 }

@@ -6,6 +6,8 @@
 #include "broker/log/log_internal.h"
 #include "broker/log/swap.h"
 #include "common/os/logger.h"
+#include "broker/log/log_manifest.h"
+#include "broker/log/verify.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
@@ -45,6 +47,7 @@ struct scan {
     int32_t stored_epoch; /* the latest epoch in leader-epoch-checkpoint */
     int64_t replay_from;  /* the producer state covers everything below */
     int64_t snapshot_offset;
+    int64_t sealed_end; /* the manifest lists the segments below; damage there truncates nothing */
     _Atomic int64_t *verified_bytes; /* may be NULL */
     int64_t *truncated_bytes;        /* may be NULL */
     bool has_snapshots;
@@ -140,29 +143,12 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
     return status;
 }
 
-/* Whether only preallocated zeros follow `position`. */
-static bool ends_in_zeros(const struct segment *segment, int64_t position)
-{
-    uint8_t bytes[16384];
-
-    while (position < segment->size_bytes) {
-        int64_t left = segment->size_bytes - position;
-        uint32_t size = left < (int64_t)sizeof bytes ? (uint32_t)left : (uint32_t)sizeof bytes;
-
-        if (read_exactly(segment, position, bytes, size) != PST_OK || bytes[0] != 0 ||
-            memcmp(bytes, bytes + 1, size - 1) != 0)
-            return false;
-        position += size;
-    }
-    return true;
-}
-
 /* Truncates the segment to its valid part, before any append or read. The truncation is synced, or a power
  * loss could bring back old bytes after new ones. A tail of zeros is not synced: zeros are harmless if
  * they return, and syncing a busy log's recent writes is slow. */
 static enum pst_status truncate_segment_tail(struct log *log, struct segment *segment, int64_t position)
 {
-    bool durably = !ends_in_zeros(segment, position);
+    bool durably = !segment_ends_in_zeros(segment, position);
 
     if (durably)
         LOG_WARN("log.recovery.cut", "file=%s from_bytes=%" PRId64 " to_bytes=%" PRId64, segment->path,
@@ -290,7 +276,7 @@ static enum pst_status restore_txn_index(struct scan *scan, unsigned index, cons
     if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
         status = PST_IO;
     if (status == PST_OK &&
-        (txn_index_count(segment->txns) > 0 ? files->rename(temporary, path) : files->unlink(path)) != 0)
+        (txn_index_count(segment->txns) > 0 ? files->rename(temporary, path) : files->unlink(path)) != 0 && errno != ENOENT)
         status = pst_status_of_errno(errno);
     return status == PST_OK ? txn_index_renamed(segment->txns, path) : status;
 }
@@ -461,11 +447,12 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
 /* Returns the segment that holds the recovery point. If a segment begins exactly there, the checkpoint may
  * be older than the roll, and the previous segment may not be trimmed yet. A missing snapshot shows that,
  * because a seal writes it last. */
-static unsigned first_to_verify(const struct log *log, int64_t recovery_point)
+static unsigned first_to_verify(const struct scan *scan, int64_t recovery_point)
 {
+    const struct log *log = scan->log;
     unsigned first = log_segment_index(log, recovery_point);
 
-    if (first > 0 && log->segments[first]->base_offset == recovery_point &&
+    if (first > 0 && log->segments[first]->base_offset == recovery_point && recovery_point > scan->sealed_end &&
         !producer_snapshot_exists(log->path, recovery_point))
         first--;
     return first;
@@ -491,7 +478,7 @@ static bool has_old_closed_segment(struct scan *scan, const struct log_opening *
 static enum pst_status recover_segments(struct scan *scan, const struct log_opening *opening)
 {
     struct log *log = scan->log;
-    unsigned first = opening->clean ? log->segment_count - 1 : first_to_verify(log, opening->recovery_point);
+    unsigned first = opening->clean ? log->segment_count - 1 : first_to_verify(scan, opening->recovery_point);
     enum pst_status status = restore_txn_indexes(scan, opening->clean ? log->segment_count : first);
 
     if (status != PST_OK)
@@ -587,7 +574,7 @@ static void sum_sizes(struct log *log)
     atomic_store(&log->size_bytes, sum);
 }
 
-static enum pst_status start_empty(struct log *log, int64_t offset)
+enum pst_status log_begin_empty(struct log *log, int64_t offset)
 {
     struct segment *segment;
     enum pst_status status =
@@ -612,7 +599,7 @@ static void note_first_timestamp(struct segment *segment)
         segment->first_timestamp_ms = batch.max_timestamp_ms;
 }
 
-enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text)
+static enum pst_status recover_files(struct log *log, struct log_opening *opening, char **ret_text)
 {
     struct scan scan = {.log = log,
                         .epoch = NO_EPOCH,
@@ -622,6 +609,7 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
     const char *reason = NULL;
     struct segment_listing listing = {0};
     int64_t start;
+    bool is_new;
     enum pst_status status = epoch_cache_load(log->epochs, log->path, &reason);
 
     if (status == PST_CORRUPT) {
@@ -644,13 +632,16 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
     status = take_segments(log, &listing);
     free(listing.segments);
     scan.has_snapshots = listing.has_snapshots;
-    if (status == PST_OK && listing.count == 0)
-        status = start_empty(log, opening->log_start_checkpoint > 0 ? opening->log_start_checkpoint : 0);
+    if (status == PST_OK)
+        status = log_apply_manifest(log, opening, &scan.sealed_end);
+    is_new = log->segment_count == 0;
+    if (status == PST_OK && is_new)
+        status = log_begin_empty(log, opening->log_start_checkpoint > 0 ? opening->log_start_checkpoint : 0);
     if (status != PST_OK)
         return status;
     atomic_store(&log->cleaned_offset, opening->cleaner_checkpoint);
     scan.next_offset = log->segments[0]->base_offset;
-    if (listing.count > 0)
+    if (!is_new)
         status = has_old_closed_segment(&scan, opening) ? PST_CORRUPT : recover_segments(&scan, opening);
     if (scan.old_magic)
         *ret_text = refusal(scan.segment);
@@ -696,7 +687,24 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
     log_bound_indexes(log);
     sum_sizes(log);
     atomic_store(&log->active_closed, log_active(log)->fd < 0); /* an empty segment was never opened */
-    if (opening->clean)                                         /* thousands of partitions may stay idle */
-        log_close_files(log, UINT64_MAX, UINT_MAX);
     return PST_OK;
+}
+
+enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text)
+{
+    struct log_opening adjusted = *opening;
+    enum pst_status status = recover_files(log, &adjusted, ret_text);
+
+    if (status != PST_OK)
+        return status;
+    atomic_store(&log->recent_from, log->end_offset);
+    log_verify_suspects(log);
+    if (log->manifest.exists) { /* it may name offsets that the log will now use again */
+        pthread_mutex_lock(&log->files_lock);
+        status = log_save_manifest(log);
+        pthread_mutex_unlock(&log->files_lock);
+    }
+    if (opening->clean) /* thousands of partitions may stay idle */
+        log_close_files(log, UINT64_MAX, UINT_MAX);
+    return status;
 }

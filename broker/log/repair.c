@@ -3,6 +3,8 @@
 #include "broker/log/files/listing.h"
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/log_manifest.h"
+#include "broker/log/txn_rebuild.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,6 +13,7 @@
 #include <unistd.h>
 
 #define REPAIR_BUFFER_BYTES (256u << 10)
+#define REPAIR_PAGE_BYTES 4096
 #define REPAIR_FILE_SUFFIX  ".repair.tmp" /* removed at the next start */
 
 struct log_repair {
@@ -28,6 +31,7 @@ struct log_repair {
     struct epoch_cache *epochs;
     bool is_compacted;
     bool is_sealed;
+    bool is_incomplete; /* its file is missing or too short */
 
     struct segment_reader reader;
     int64_t offset;   /* the suspected offset */
@@ -46,52 +50,8 @@ struct log_repair {
     int64_t added_records;
     int64_t next_offset;
     bool added_txns;
+    bool accepts_loss;
 };
-
-/* ---- suspected damage ---- */
-
-static _Atomic unsigned damage_report_count;
-
-bool log_report_damage(struct log *log, int64_t offset, bool is_certain)
-{
-    uint64_t none = 0;
-    uint64_t value = ((uint64_t)offset + 1) << 1 | is_certain;
-
-    /* A standalone broker never clears this; see log_has_unchecked_damage. */
-    if (is_certain)
-        atomic_store(&log->damage_report, value);
-    if (!log->env.replicated)
-        return false;
-    if (!is_certain && !atomic_compare_exchange_strong(&log->damage_report, &none, value))
-        return true;
-    atomic_fetch_add(&damage_report_count, 1);
-    return true;
-}
-
-bool log_has_unchecked_damage(struct log *log)
-{
-    uint64_t value = atomic_load(&log->damage_report);
-
-    return (value & 1) != 0 && (int64_t)(value >> 1) - 1 >= log_offsets(log).start;
-}
-
-unsigned log_damage_report_count(void)
-{
-    return atomic_load(&damage_report_count);
-}
-
-bool log_take_damage_report(struct log *log, struct log_damage_report *ret)
-{
-    uint64_t value = atomic_exchange(&log->damage_report, 0);
-
-    *ret = (struct log_damage_report){.offset = (int64_t)(value >> 1) - 1, .is_certain = (value & 1) != 0};
-    return value != 0;
-}
-
-bool log_take_repaired(struct log *log)
-{
-    return atomic_exchange(&log->repaired, false);
-}
 
 /* ---- lifecycle ---- */
 
@@ -135,7 +95,8 @@ static enum pst_status note_log_state(struct log *log, struct log_repair *repair
     repair->log_start = log->start_offset;
     repair->log_end = log->end_offset;
     repair->cleaned_offset = log->cleaned_offset;
-    repair->is_compacted = log->config.compact;
+    repair->is_compacted = log->config.compact || log->cleaned_offset > repair->source->base_offset;
+    repair->is_incomplete = repair->source->incomplete;
     repair->is_sealed = index + 1 < log->segment_count && repair->source->base_offset < log->unsealed_from;
     for (unsigned i = 0; i < epoch_cache_count(log->epochs) && status == PST_OK; i++) {
         struct epoch_entry entry = epoch_cache_entry(log->epochs, i);
@@ -278,13 +239,36 @@ enum pst_status log_repair_check(struct log_repair *repair, bool is_certain, str
         verify_run(repair, &repair->position, &next_offset, is_certain ? INT64_MAX : repair->offset);
 
     *ret = (struct log_damage){.segment_offset = repair->source->base_offset, .position = repair->position};
-    return status;
+    /* A file that was removed while it was open is still readable, and has to be copied. */
+    return status == PST_OK && repair->is_incomplete ? PST_CORRUPT : status;
+}
+
+enum pst_status log_repair_note_intact(struct log *log, struct log_repair *repair)
+{
+    struct segment_damage *damage = &repair->source->damage;
+
+    pthread_mutex_lock(&log->state_lock);
+    if (damage->last_offset >= repair->offset && !repair->source->incomplete) {
+        damage->last_offset = -1;
+        damage->has_no_copy = false;
+        atomic_store(&log->manifest.is_stale, true);
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return PST_OK;
+}
+
+void log_repair_note_no_copy(struct log *log, const struct log_repair *repair, bool has_no_copy)
+{
+    pthread_mutex_lock(&log->state_lock);
+    repair->source->damage.has_no_copy = has_no_copy;
+    pthread_mutex_unlock(&log->state_lock);
 }
 
 enum pst_status log_repair_prepare(struct log *log, struct log_repair *repair)
 {
     enum pst_status status = PST_OK;
 
+    log_mark_damage(log, repair->source, -1, repair->offset);
     if (repair->is_sealed) {
         status = log_flush(log);
         if (status == PST_OK && log->env.checkpoint != NULL)
@@ -439,6 +423,12 @@ enum pst_status log_repair_add(struct log_repair *repair, const uint8_t *bytes, 
     return write_repaired(repair, bytes, taken, position);
 }
 
+void log_repair_accept_loss(struct log_repair *repair)
+{
+    repair->next_offset = repair->gap.end;
+    repair->accepts_loss = true;
+}
+
 static bool fills_gap_exactly(const struct log_repair *repair)
 {
     return repair->added_bytes == repair->gap_to - repair->gap_from;
@@ -450,7 +440,7 @@ static bool may_replace_damage(const struct log_repair *repair)
 {
     int64_t first = repair->gap.first > repair->log_start ? repair->gap.first : repair->log_start;
 
-    if (fills_gap_exactly(repair))
+    if (fills_gap_exactly(repair) || repair->accepts_loss)
         return true;
     /* Local compaction may have dropped an aborted transaction from the index. Its records must not
      * return. */
@@ -471,7 +461,13 @@ static enum pst_status copy_good_bytes(struct log_repair *repair, int64_t from, 
 
         if (got < 0 && errno == EINTR)
             continue;
-        if (got == 0) { /* the file has lost its end, which is the next gap */
+        if (got < 0 && errno == EIO) { /* another bad sector */
+            size_t rest_of_page = (size_t)(REPAIR_PAGE_BYTES - from % REPAIR_PAGE_BYTES);
+
+            length = length < rest_of_page ? length : rest_of_page;
+            got = 0;
+        }
+        if (got == 0) { /* what cannot be read is the next gap */
             memset(buffer, 0, length);
             got = (ssize_t)length;
         }
@@ -535,13 +531,14 @@ static enum pst_status swap_repaired(struct log *log, struct log_repair *repair,
     enum pst_status status =
         repair->has_indexes && fills_gap_exactly(repair) ? PST_OK : remove_stale_indexes(repair);
 
+    if (status == PST_OK)
+        status = log_save_manifest_for(log, repaired, 1);
     if (status != PST_OK)
         return status;
     if (repair->files->rename(repair->path, source->path) != 0)
         return pst_status_of_errno(errno);
     free(repair->path);
     repair->path = NULL;
-    repaired->fd = atomic_exchange(&repair->fd, FILE_CLOSED);
     repaired->sealed = true;
     segment_ref(repaired);
     pthread_mutex_lock(&log->append_lock);
@@ -559,10 +556,22 @@ static enum pst_status swap_repaired(struct log *log, struct log_repair *repair,
     return repaired->size_bytes > 0 && log_load_indexes(log, repaired) == PST_IO ? PST_IO : PST_OK;
 }
 
-enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)
+/* Creates the segment for the new file. If the transaction index was lost with the records, it is rebuilt:
+ * aborted records would otherwise pass for committed ones. The caller holds files_lock. */
+static enum pst_status new_repaired(struct log *log, struct log_repair *repair, struct segment **ret)
 {
     int64_t size_bytes = repair->size_bytes - (repair->gap_to - repair->gap_from) + repair->added_bytes;
-    unsigned txn_count = txn_index_count(repair->source->txns);
+    unsigned aborted_count = segment_aborted_count(repair->source);
+    enum pst_status status = new_twin(repair, size_bytes, aborted_count > 0, ret);
+
+    if (status != PST_OK)
+        return status;
+    (*ret)->fd = atomic_exchange(&repair->fd, FILE_CLOSED);
+    return txn_index_count((*ret)->txns) == aborted_count ? PST_OK : log_rebuild_txn_index(log, *ret);
+}
+
+enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)
+{
     struct segment *repaired = NULL;
     enum pst_status status = lock_for_repair(log);
 
@@ -573,11 +582,11 @@ enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)
         status = PST_AGAIN;
     pthread_mutex_unlock(&log->state_lock);
     if (status == PST_OK)
-        status = new_twin(repair, size_bytes, txn_count > 0, &repaired);
-    if (status == PST_OK && txn_index_count(repaired->txns) != txn_count)
-        status = PST_INVALID; /* aborted records would pass for committed ones */
+        status = new_repaired(log, repair, &repaired);
     if (status == PST_OK)
         status = swap_repaired(log, repair, repaired);
+    if (status == PST_OK)
+        status = log_save_manifest(log);
     segment_unref(repaired);
     unlock_after_repair(log);
     return status;

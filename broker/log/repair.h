@@ -5,7 +5,7 @@
  * syncs it and renames it over the segment. A crash leaves one of the two files, and the log end does not
  * change.
  *
- * Threads: log_report_damage, log_take_damage_report and log_take_repaired run on any thread and never block.
+ * Threads: the functions up to log_take_repaired (damage.c) run on any thread and never block.
  * The other functions block and run on one worker at a time. The functions without a `log` argument do the
  * long work, and may run while the log is being closed or deleted. */
 #ifndef PENSTOCK_BROKER_LOG_REPAIR_H
@@ -19,13 +19,17 @@ struct log_damage_report {
     bool is_certain;
 };
 
-/* Requests a check for damage. A log holds one report, and a certain one replaces an uncertain one.
+/* Requests a check for damage. A segment holds one report, and a certain one replaces an uncertain one.
  * Returns false on a standalone broker, where no check follows. */
 bool log_report_damage(struct log *log, int64_t offset, bool is_certain);
-/* Whether a read has found damage that is neither being checked nor deleted yet. Any thread. */
+/* Whether records from the log start on are known to be missing or damaged. That is so from the moment that
+ * log_open, a read or the scrub finds them, until they are repaired or deleted. */
 bool log_has_unchecked_damage(struct log *log);
-/* Counts the damage reports of all logs. While the count is unchanged, no log has a new report. */
-unsigned log_damage_report_count(void);
+/* Whether a read from `offset` that has returned PST_CORRUPT may succeed after a repair. */
+bool log_awaits_repair(struct log *log, int64_t offset);
+/* Whether any log may have a report. */
+bool log_damage_is_reported(void);
+/* Returns false if the log has no more reports. */
 bool log_take_damage_report(struct log *log, struct log_damage_report *ret);
 /* Whether a repair has completed since the last call. The cleaner calls this. */
 bool log_take_repaired(struct log *log);
@@ -71,8 +75,14 @@ MUST_CHECK enum pst_status log_repair_add(struct log_repair *repair, const uint8
  * damaged ones, because the other replica lacks some or has compacted less. */
 MUST_CHECK enum pst_status log_repair_finish(struct log_repair *repair);
 /* Replaces the segment with the new file. Returns PST_AGAIN if the segment was replaced meanwhile or the
- * log is being moved, PST_INVALID if the segment's transaction index is damaged too, or PST_IO. */
+ * log is being moved, PST_INVALID if its transaction index is lost and cannot be rebuilt yet, or PST_IO. */
 MUST_CHECK enum pst_status log_repair_commit(struct log *log, struct log_repair *repair);
+/* Records that log_repair_check has found the segment intact after all. Returns PST_OK. */
+MUST_CHECK enum pst_status log_repair_note_intact(struct log *log, struct log_repair *repair);
+/* Records whether all other replicas have answered that they lack the batches; see log_awaits_repair. */
+void log_repair_note_no_copy(struct log *log, const struct log_repair *repair, bool has_no_copy);
+/* Gives up the offsets that are still missing, so that log_repair_finish leaves them out. */
+void log_repair_accept_loss(struct log_repair *repair);
 /* Takes the log directory offline (invariant 6). Call it after PST_IO from any function above. */
 void log_repair_fail(struct log *log);
 

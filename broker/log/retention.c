@@ -62,41 +62,54 @@ int64_t log_newest_time(struct log *log)
     return newest_ms == INT64_MAX ? NO_TIMESTAMP : newest_ms;
 }
 
-/* Returns the base offset of the first segment that has not expired by time, or the log end if all have.
- * Reads the disk. */
+/* Returns the segment at `index` with a reference, or NULL. */
+static struct segment *hold_segment_at(struct log *log, unsigned index, bool *ret_active)
+{
+    struct segment *segment = NULL;
+
+    pthread_mutex_lock(&log->state_lock);
+    *ret_active = index + 1 == log->segment_count;
+    if (index < log->segment_count) {
+        segment = log->segments[index];
+        segment_ref(segment);
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    return segment;
+}
+
+static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_t retention_ms, int64_t now_ms)
+{
+    if (segment_claims_future(segment, newest_ms, now_ms, retention_ms))
+        LOG_WARN("log.retention.future",
+                 "file=%s timestamp_ms=%" PRId64
+                 " reason=\"records with timestamps in the future do not expire before that time\"",
+                 segment->path, newest_ms);
+    return newest_ms <= now_ms && now_ms - newest_ms > retention_ms;
+}
+
+/* Returns the base offset of the first segment that has not expired by time, or the log end if all have. A
+ * closed segment whose records are lost has no time, and expires with the next one. Reads the disk. */
 static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t now_ms)
 {
-    int64_t offset;
-    unsigned index = 0;
+    int64_t offset = -1; /* of the first segment that is not known to have expired */
 
-    for (;;) {
-        struct segment *segment = NULL;
+    for (unsigned index = 0;; index++) {
+        bool active, expired, is_lost;
+        struct segment *segment = hold_segment_at(log, index, &active);
         int64_t newest_ms;
-        bool active;
 
-        pthread_mutex_lock(&log->state_lock);
-        active = index + 1 == log->segment_count;
-        if (index < log->segment_count) {
-            segment = log->segments[index];
-            segment_ref(segment);
-        }
-        pthread_mutex_unlock(&log->state_lock);
         if (segment == NULL)
-            return log->end_offset;
+            return offset < 0 ? log->end_offset : offset;
         newest_ms = log_largest_timestamp(log, segment);
-        offset = segment->base_offset;
-        if ((active && segment->size_bytes == 0) || newest_ms > now_ms ||
-            now_ms - newest_ms <= retention_ms) {
-            if (segment_claims_future(segment, newest_ms, now_ms, retention_ms))
-                LOG_WARN("log.retention.future",
-                         "file=%s timestamp_ms=%" PRId64
-                         " reason=\"records with timestamps in the future do not expire before that time\"",
-                         segment->path, newest_ms);
-            segment_unref(segment);
-            return offset;
-        }
+        is_lost = segment->size_bytes == 0 || newest_ms == INT64_MAX;
+        expired = !(active && is_lost) && has_expired(segment, newest_ms, retention_ms, now_ms);
+        if (offset < 0)
+            offset = segment->base_offset;
         segment_unref(segment);
-        index++;
+        if (expired)
+            offset = -1;
+        else if (active || !is_lost)
+            return offset;
     }
 }
 
@@ -234,7 +247,7 @@ unsigned log_retain(struct log *log)
     }
     pthread_mutex_unlock(&log->append_lock);
     log_deleted_runs(log, &config, old_start, runs);
-    log_discard_segments(log, expired, count);
+    log_discard_front(log, expired, count);
     pthread_mutex_unlock(&log->files_lock);
     log_expire_producers(log);
     return count;

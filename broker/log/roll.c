@@ -2,6 +2,7 @@
  * and writes the indexes and the producer snapshot. */
 #include "broker/log/log_internal.h"
 #include "common/os/logger.h"
+#include "broker/log/log_manifest.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -127,8 +128,11 @@ static void seal(struct worker_job *job)
     else if (status != PST_NOMEM && !log->deleted)
         log_fail(log, "sealing a segment", status);
     pthread_mutex_unlock(&log->seal_lock);
-    if (status == PST_OK)
+    if (status == PST_OK) {
         log_flush_sealed(log, seal_job->snapshot_offset);
+        atomic_store(&log->manifest.is_stale, true);
+        log_refresh_manifest(log);
+    }
     end_seal(seal_job);
 }
 

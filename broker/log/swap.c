@@ -4,6 +4,7 @@
 #include "broker/log/files/trash.h"
 #include "broker/log/log_internal.h"
 #include "common/os/logger.h"
+#include "broker/log/log_manifest.h"
 #include "protocol/record_batch.h"
 
 #include <dirent.h>
@@ -104,6 +105,8 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
     listed = find_sources(log, sources, count, &at);
     pthread_mutex_unlock(&log->state_lock);
     if (listed)
+        status = log_save_manifest_for(log, cleaned, count);
+    if (status == PST_OK)
         status = swap_files(log, sources, count, cleaned, &begun);
     if (status == PST_OK) {
         pthread_mutex_lock(&log->append_lock);
@@ -113,8 +116,10 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
         pthread_mutex_unlock(&log->append_lock);
     }
     pthread_mutex_unlock(&log->files_lock);
-    if (status == PST_OK)
+    if (status == PST_OK) {
+        log_refresh_manifest(log);
         return PST_OK;
+    }
     if (!begun)
         remove_renamed(log, cleaned);
     segment_unref(cleaned);

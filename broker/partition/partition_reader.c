@@ -1,5 +1,8 @@
 #include "broker/partition/partition_reader.h"
 
+#include "broker/log/repair.h"
+#include "broker/log/verify.h"
+
 #include <stdlib.h>
 
 #define WARMINGS_MAX 10
@@ -33,13 +36,44 @@ static void drop_read_records(struct partition_reader *reader)
         drop_part_records(part);
 }
 
-/* Returns false if the partition cannot be read. */
+/* Shortens the part's slice to what may be sent. Returns PST_AGAIN if a worker has to verify it first. */
+static enum pst_status keep_verified(struct reader_part *part)
+{
+    struct log_slice *slice = &part->read.fetch.slice;
+    const struct log_slice *verified = &part->verified;
+    bool is_verified = slice->segment == verified->segment && slice->position_bytes == verified->position_bytes;
+
+    if (slice->length_bytes == 0 || part->read.fetch.is_recent)
+        return PST_OK;
+    if (is_verified && verified->length_bytes > 0) {
+        if (slice->length_bytes > verified->length_bytes)
+            slice->length_bytes = verified->length_bytes;
+        return PST_OK;
+    }
+    drop_part_records(part);
+    return PST_AGAIN;
+}
+
+static bool is_repair_expected(const struct reader_part *part)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(part->partition, &pin);
+    bool is_expected = log != NULL && log_awaits_repair(log, part->offset);
+
+    if (log != NULL)
+        partition_unpin_log(part->partition, pin);
+    return is_expected;
+}
+
+/* Returns false if the partition cannot be read. A reader waits for a repair as it waits for records, so that
+ * its client does not retry in a tight loop. */
 static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
 {
     int64_t length_max = part->bytes_max < room ? part->bytes_max : room;
 
     part->cold = false; /* warming ends if the log start offset has passed the part's offset */
     part->status = PST_OK;
+    part->awaits_repair = false;
     if (part->partition == NULL || (part->reader->may_read != NULL && !part->reader->may_read(part)))
         return false;
     if (part->held)
@@ -49,8 +83,13 @@ static bool check_and_read(struct reader_part *part, int64_t room, bool first_wh
                                           .length_max = length_max > 0 ? (uint32_t)length_max : 0,
                                           .first_whole = first_whole && !part->held};
     part->status = partition_read(part->partition, &part->read);
+    if (part->status == PST_OK)
+        part->status = keep_verified(part);
+    if (part->status == PST_AGAIN && part->is_damaged)
+        part->status = PST_CORRUPT;
+    part->awaits_repair = part->status == PST_CORRUPT && is_repair_expected(part);
     part->cold = part->status == PST_AGAIN && (length_max > 0 || part->read.fetch.first_whole);
-    return part->status == PST_OK || part->status == PST_AGAIN;
+    return part->status == PST_OK || part->status == PST_AGAIN || part->awaits_repair;
 }
 
 /* may_read checks the role without a lock.  If the leader epoch has changed by the end of the read, records
@@ -151,8 +190,11 @@ void partition_reader_cancel(struct partition_reader *reader)
 void partition_reader_release(struct partition_reader *reader)
 {
     drop_read_records(reader);
-    for (struct reader_part *part = reader->first; part != NULL; part = part->next)
+    for (struct reader_part *part = reader->first; part != NULL; part = part->next) {
+        segment_unref(part->verified.segment);
+        part->verified.segment = NULL;
         partition_unref(part->partition);
+    }
     reader->first = reader->last = NULL;
     change_set_unref(reader->changes);
     reader->changes = NULL;
@@ -216,6 +258,47 @@ static void park(struct partition_reader *reader)
 
 /* ---- warming ---- */
 
+static enum pst_status verify_read(struct partition *partition, struct log_fetch *fetch)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    enum pst_status status;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status = log_verify_slice(log, fetch);
+    partition_unpin_log(partition, pin);
+    return status;
+}
+
+/* Loads and verifies what the part's next read will return, but little more than `room` bytes. */
+static void warm_part(struct reader_part *part, int64_t room)
+{
+    int64_t length_max = part->bytes_max < room ? part->bytes_max : room;
+    struct partition_read read = {.view = part->reader->view};
+    const struct log_fetch wanted = {.offset = part->offset,
+                                     .length_max = length_max > 0 ? (uint32_t)length_max : 0,
+                                     .first_whole = true,
+                                     .slice.fd = -1};
+    enum pst_status status;
+
+    read.fetch = wanted;
+    status = partition_read(part->partition, &read);
+    if (status == PST_AGAIN) {
+        partition_warm(part->partition, part->offset, read.view);
+        read.fetch = wanted;
+        status = partition_read(part->partition, &read);
+    }
+    if (status == PST_OK && read.fetch.slice.length_bytes > 0)
+        status = verify_read(part->partition, &read.fetch);
+    free(read.fetch.aborted);
+    segment_unref(part->verified.segment);
+    part->verified = read.fetch.slice;
+    part->is_damaged = status == PST_CORRUPT;
+    if (status != PST_OK)
+        part->verified.length_bytes = 0;
+}
+
 /* Runs on a worker. Loads at most bytes_max, so that of a thousand cold partitions the rest come later. */
 static void warm(struct worker_job *job)
 {
@@ -225,8 +308,8 @@ static void warm(struct worker_job *job)
     for (struct reader_part *part = reader->first; part != NULL; part = part->next) {
         if (!part->cold)
             continue;
-        partition_warm(part->partition, part->offset, reader->view);
-        room -= part->bytes_max;
+        warm_part(part, room);
+        room -= part->verified.length_bytes;
         if (room <= 0)
             break;
     }

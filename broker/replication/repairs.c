@@ -38,7 +38,6 @@ struct repairs {
     struct timer timer;
     struct mail idle;
     struct worker_job job;
-    unsigned seen_suspicions;
     struct list tasks;
     unsigned task_count;
 
@@ -49,6 +48,8 @@ struct repairs {
     int32_t sources[REPLICAS_MAX]; /* the brokers to fetch from, in this order */
     unsigned source_count;
     unsigned source_at;
+    unsigned failed_sources; /* since the last good batch */
+    bool may_have_copy;      /* one of those sources has not said that it lacks the batches */
     const char *refusal; /* why the last source could not help; a static string */
 
     struct peer_request request;
@@ -66,28 +67,33 @@ static bool is_same_replica(const struct repair_task *a, const struct repair_tas
     return a->index == b->index && uuid_equal(&a->topic_id, &b->topic_id);
 }
 
-static void collect_damage_report(struct partition *partition, void *arg)
+static bool add_repair_task(struct repairs *repairs, const struct partition *partition, struct log *log)
+{
+    struct repair_task *task = calloc(1, sizeof *task);
+
+    if (task == NULL || !log_take_damage_report(log, &task->report)) {
+        free(task);
+        return false;
+    }
+    task->topic_id = partition->topic_id;
+    task->index = partition->index;
+    list_push_back(&repairs->tasks, &task->link);
+    repairs->task_count++;
+    return true;
+}
+
+/* The reports that find no room stay in the log. */
+static void collect_damage_reports(struct partition *partition, void *arg)
 {
     struct repairs *repairs = arg;
-    struct log_damage_report report;
-    struct repair_task *task;
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
-    bool is_suspected;
 
     if (log == NULL)
         return;
-    is_suspected = log_take_damage_report(log, &report);
+    while (repairs->task_count < REPAIR_TASKS_MAX && add_repair_task(repairs, partition, log))
+        continue;
     partition_unpin_log(partition, pin);
-    if (!is_suspected || repairs->task_count == REPAIR_TASKS_MAX)
-        return; /* the next read finds the damage again */
-    task = calloc(1, sizeof *task);
-    if (task == NULL)
-        return;
-    *task =
-        (struct repair_task){.topic_id = partition->topic_id, .index = partition->index, .report = report};
-    list_push_back(&repairs->tasks, &task->link);
-    repairs->task_count++;
 }
 
 /* Returns true if another task has confirmed damage in the current task's replica: at `damage`, or
@@ -176,6 +182,8 @@ static enum pst_status confirm_damage(struct repairs *repairs)
     if (status != PST_OK)
         return status;
     status = log_repair_check(repairs->repair, task->report.is_certain, &task->damage);
+    if (status == PST_OK && task->report.is_certain)
+        status = with_log(repairs, log_repair_note_intact);
     if (status != PST_CORRUPT)
         return status == PST_OK ? PST_NOT_FOUND : status;
     if (is_known_damage(repairs, &task->damage))
@@ -191,7 +199,8 @@ static void choose_sources(struct repairs *repairs)
     const struct metadata_image *image = metadata_acquire(repairs->fetching->metadata);
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, &repairs->task->topic_id);
 
-    repairs->source_count = repairs->source_at = 0;
+    repairs->source_count = repairs->source_at = repairs->failed_sources = 0;
+    repairs->may_have_copy = false;
     repairs->refusal = "the partition has no other replica";
     if (topic != NULL && repairs->task->index < topic->partition_count) {
         const struct metadata_partition *partition = topic->partitions[repairs->task->index];
@@ -264,8 +273,8 @@ static void report_repair(const struct repairs *repairs, const struct repaired_r
         LOG_ERROR("replica.repair.failed",
                   "topic=%s partition=%d offset=%" PRId64
                   " reason=\"%s\" effect=\"the log stays as it is, and the "
-                  "broker tries again\" help=\"start a broker that has these records, or delete them with "
-                  "DeleteRecords\"",
+                  "broker tries again\" help=\"start a broker that has these records, or see the guide "
+                  "recovery.md\"",
                   partition->topic, partition->index, repairs->task->report.offset,
                   repair_failure(repairs, status));
 }
@@ -276,14 +285,16 @@ static void end_repair(struct repairs *repairs, enum pst_status status)
     struct repair_task *task = repairs->task;
     struct repaired_replica replica;
 
-    log_repair_free(repairs->repair);
-    repairs->repair = NULL;
     if (pin_repaired_replica(repairs, &replica)) {
         report_repair(repairs, &replica, status);
-        if (status == PST_NOT_FOUND && task->is_confirmed && !is_known_damage(repairs, NULL))
+        if (repairs->repair != NULL && (status == PST_CORRUPT || status == PST_INVALID))
+            log_repair_note_no_copy(replica.log, repairs->repair, !repairs->may_have_copy);
+        if (status == PST_NOT_FOUND && !is_known_damage(repairs, NULL) && !log_has_unchecked_damage(replica.log))
             partition_set_damaged(replica.partition, false);
         unpin_repaired_replica(&replica);
     }
+    log_repair_free(repairs->repair);
+    repairs->repair = NULL;
     repairs->task = NULL;
     if (status == PST_NOT_FOUND) {
         list_remove(&task->link);
@@ -320,7 +331,8 @@ static void fetch_missing(struct repairs *repairs, int64_t offset)
     peers_send(repairs->fetching->peers, repairs->sources[repairs->source_at], &repairs->request);
 }
 
-/* A source is used for as long as it sends good batches; then the next one continues. */
+/* A source is used for as long as it sends good batches; then the next one continues. The first gets
+ * another turn, because the sources may be damaged in different places. */
 static enum pst_status take_repair_response(struct repairs *repairs)
 {
     enum pst_status status = PST_CORRUPT;
@@ -331,9 +343,13 @@ static enum pst_status take_repair_response(struct repairs *repairs)
         frame_ref_drop(repairs->frame);
         repairs->frame = NULL;
     }
-    if (status != PST_CORRUPT)
+    if (status != PST_CORRUPT) {
+        repairs->failed_sources = 0;
+        repairs->may_have_copy = false;
         return status;
-    return ++repairs->source_at < repairs->source_count ? PST_OK : PST_CORRUPT;
+    }
+    repairs->source_at = (repairs->source_at + 1) % repairs->source_count;
+    return ++repairs->failed_sources < repairs->source_count ? PST_OK : PST_CORRUPT;
 }
 
 /* Returns true if a fetch is in flight. The caller then no longer owns `repairs`. */
@@ -359,13 +375,11 @@ static void run_repairs(struct worker_job *job)
 {
     struct repairs *repairs = CONTAINER_OF(job, struct repairs, job);
     const _Atomic bool *stopping = &repairs->fetching->stopping;
-    unsigned suspicions = log_damage_report_count();
 
     if (*stopping || (repairs->task != NULL && continue_repair(repairs, take_repair_response(repairs))))
         return;
-    if (suspicions != repairs->seen_suspicions)
-        registry_each(repairs->fetching->registry, collect_damage_report, repairs);
-    repairs->seen_suspicions = suspicions;
+    if (log_damage_is_reported())
+        registry_each(repairs->fetching->registry, collect_damage_reports, repairs);
     while (!*stopping && (repairs->task = next_due_task(repairs)) != NULL)
         if (continue_repair(repairs, begin_repair(repairs)))
             return;
@@ -380,6 +394,7 @@ static void source_responded(struct peer_request *request, link_err_t error, con
 {
     struct repairs *repairs = CONTAINER_OF(request, struct repairs, request);
     const struct fetch_response *response = body;
+    bool is_damaged_too = false;
 
     (void)text; /* broker/peers logs it */
     repairs->refusal = "the other replica does not respond";
@@ -393,7 +408,9 @@ static void source_responded(struct peer_request *request, link_err_t error, con
             repairs->records = data->records;
             repairs->frame = frame_ref_share(request->frame);
         }
+        is_damaged_too = data->error_code == KAFKA_CORRUPT_MESSAGE;
     }
+    repairs->may_have_copy |= repairs->frame == NULL && !is_damaged_too;
     if (!atomic_load(&repairs->fetching->stopping))
         workers_submit(repairs->fetching->workers, &repairs->job);
 }
@@ -412,7 +429,7 @@ static void poll_for_damage(struct timer *timer)
 
     if (atomic_load(&repairs->fetching->stopping))
         return;
-    if (log_damage_report_count() != repairs->seen_suspicions || next_due_task(repairs) != NULL)
+    if (log_damage_is_reported() || next_due_task(repairs) != NULL)
         workers_submit(repairs->fetching->workers, &repairs->job);
     else
         wait_for_damage(&repairs->idle);

@@ -1,7 +1,6 @@
 /* Fetch. The request or its session selects the partitions, a partition_reader reads them and waits for
  * more records, and the response refers to slices of the segment files. */
 #include "broker/api/data/fetch_session.h"
-#include "broker/log/repair.h"
 #include "broker/options/options.h"
 #include "broker/partition/partition_reader.h"
 #include "broker/replication/limits.h"
@@ -176,9 +175,14 @@ static bool may_read(struct reader_part *reader_part)
     return part->error == KAFKA_NONE && !part->diverging && !redirects_to_replica(part);
 }
 
-static int16_t error_of_read(enum pst_status status)
+static int16_t error_of_read(const struct fetch_part *part)
 {
+    enum pst_status status = part->reader_part.status;
+    bool is_consumer = part->fetch->replica_id < 0 && part->fetch->replica_id != REPAIR_REPLICA_ID;
+
     switch (status) {
+    case PST_CORRUPT: /* consumers give up at CORRUPT_MESSAGE, but retry after a storage error */
+        return is_consumer && part->reader_part.awaits_repair ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_CORRUPT_MESSAGE;
     case PST_NOT_FOUND:
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     case PST_AGAIN: /* the client fetches again */
@@ -301,42 +305,6 @@ static void take_slice(struct log_slice *from, struct response_slice *to)
     from->segment = NULL;
 }
 
-/* Records are sent with sendfile, so only the client can detect a bad CRC. It then fetches the same offset
- * again. The table holds a hash of the offset last sent for each connection and partition; a collision
- * causes one needless check or delays one. */
-static bool is_repeated_fetch(const struct fetch_part *part)
-{
-    enum { SLOT_BITS = 14 };
-    static _Atomic uint32_t last_sent[1 << SLOT_BITS];
-    const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
-    uint64_t reader =
-        ((uintptr_t)part->fetch->call->session * odd + (uintptr_t)part->reader_part.partition) * odd;
-    _Atomic uint32_t *slot = &last_sent[reader >> (64 - SLOT_BITS)];
-    uint32_t sent = (uint32_t)((reader + (uint64_t)part->want->offset) * odd >> 32);
-    bool is_repeated = atomic_load_explicit(slot, memory_order_relaxed) == sent;
-
-    atomic_store_explicit(slot, sent, memory_order_relaxed);
-    return is_repeated;
-}
-
-/* Has the log verify the first batch if the client appears stuck on it, or if a replica is repairing its
- * own damaged copy. */
-static void verify_suspect_batch(const struct fetch_part *part)
-{
-    const struct fetch *fetch = part->fetch;
-    unsigned pin;
-    struct log *log;
-
-    if (fetch->call->env->peers == NULL ||
-        !((fetch->is_from_broker && fetch->replica_id == REPAIR_REPLICA_ID) || is_repeated_fetch(part)))
-        return;
-    log = partition_pin_log(part->reader_part.partition, &pin);
-    if (log == NULL)
-        return;
-    log_report_damage(log, part->want->offset, false);
-    partition_unpin_log(part->reader_part.partition, pin);
-}
-
 static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_partition_data *data,
                                  struct response_slice *slices, unsigned *slice_count)
 {
@@ -360,7 +328,6 @@ static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_
     if (read->fetch.slice.length_bytes > 0) {
         struct response_slice *slice = &slices[(*slice_count)++];
 
-        verify_suspect_batch(part);
         take_slice(&read->fetch.slice, slice);
         data->records = (struct wire_records){NULL, slice->length_bytes, slice};
         if (part->fetch->replica_id >= 0)
@@ -460,7 +427,7 @@ static struct fetch_result fetch_result_of(struct fetch_part *part)
     bool is_replica = part->fetch->context.is_replica;
 
     if (part->error == KAFKA_NONE)
-        part->error = error_of_read(part->reader_part.status);
+        part->error = error_of_read(part);
     return (struct fetch_result){
         .want = part->want,
         .high_watermark = read->offsets.high_watermark,

@@ -3,6 +3,7 @@
 #include "broker/log/files/segment.h"
 #include "broker/log/files/trash.h"
 #include "common/str.h"
+#include "broker/log/files/manifest.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -50,6 +51,8 @@ const char *listing_unfinished_ending(const char *name)
     static const char *const endings[] = {DELETED_FILE_SUFFIX, CLEANED_FILE_SUFFIX, SWAP_FILE_SUFFIX, ".tmp"};
     size_t length = strlen(name);
 
+    if (strcmp(name, MANIFEST_FILE) == 0)
+        return "";
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
         size_t ending_length = strlen(endings[i]);
 

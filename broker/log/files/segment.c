@@ -67,6 +67,7 @@ static struct segment *segment_new(const struct file_ops *files, const char *dir
     segment->max_timestamp_ms = NO_TIMESTAMP;
     segment->max_timestamp_offset = base_offset;
     segment->first_timestamp_ms = NO_TIMESTAMP;
+    segment->damage = (struct segment_damage){.last_offset = -1, .report_offset = -1, .failed_offset = -1};
     segment->ending = ending;
     if (asprintf(&segment->path, "%s/%020" PRId64 ".log%s", dir_path, base_offset, ending) < 0) {
         free(segment);
@@ -375,6 +376,26 @@ enum pst_status segment_trim(struct segment *segment)
     return PST_OK;
 }
 
+bool segment_ends_in_zeros(const struct segment *segment, int64_t position)
+{
+    uint8_t bytes[16384];
+
+    if (segment_ready(segment) != PST_OK)
+        return false;
+    while (position < segment->size_bytes) {
+        int64_t left = segment->size_bytes - position;
+        ssize_t got =
+            pread(segment->fd, bytes, left < (int64_t)sizeof bytes ? (size_t)left : sizeof bytes, position);
+
+        if (got < 0 && errno == EINTR)
+            continue;
+        if (got <= 0 || bytes[0] != 0 || memcmp(bytes, bytes + 1, (size_t)got - 1) != 0)
+            return false;
+        position += got;
+    }
+    return true;
+}
+
 #define INDEX_UNFINISHED_SUFFIX ".tmp"
 
 static enum pst_status make_empty(const struct segment *segment, const char *path)
@@ -487,7 +508,7 @@ static enum pst_status read_index(const struct segment *segment, const char *suf
     status = file_read_all(path, INDEX_BYTES_MAX, &bytes, &length);
     free(path);
     if (status != PST_OK)
-        return status == PST_NOMEM || status == PST_IO ? status : PST_CORRUPT;
+        return status == PST_NOMEM ? status : PST_CORRUPT; /* an index on a bad sector is rebuilt too */
     if (length % entry_bytes != 0) {
         free(bytes);
         return PST_CORRUPT;
@@ -604,7 +625,7 @@ enum pst_status segment_read_header(const struct segment *segment, int64_t posit
         return PST_EOF;
     status = wait ? segment_ready(segment) : PST_OK;
     if (status != PST_OK)
-        return status;
+        return status == PST_NOT_FOUND ? PST_CORRUPT : status;
     if (segment->fd < 0)
         return PST_AGAIN;
     do

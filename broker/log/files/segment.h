@@ -29,6 +29,16 @@ struct time_index_entry {
 };
 static_assert(sizeof(struct time_index_entry) == 12, "on-disk format");
 
+/* What is known about damage in a segment (broker/log/damage.c); state_lock. */
+struct segment_damage {
+    int64_t last_offset;   /* the highest offset that is known to be unreadable; -1: none */
+    int64_t report_offset; /* where the repair has yet to check; -1: nowhere */
+    int64_t failed_offset; /* a worker could not find this offset, and a read has yet to learn that; or -1 */
+    bool report_is_certain;
+    bool has_no_copy; /* all other replicas have answered that they cannot supply the batches */
+    bool was_damaged; /* when the log was last open */
+};
+
 struct segment {
     _Atomic unsigned references;
     const struct file_ops *files;
@@ -45,7 +55,8 @@ struct segment {
     int64_t created_ms;
     int64_t bytes_since_index;
     bool sealed;
-    bool missing;  /* the file was missing when it was needed; state_lock */
+    bool missing;    /* another process has removed the file; state_lock */
+    bool incomplete; /* the file is missing, or shorter than size_bytes; state_lock */
     bool replaced; /* replaced or deleted, so its file names are no longer its own; files_lock */
 
     bool indexes_loaded; /* a sealed segment loads its indexes on first use */
@@ -59,7 +70,17 @@ struct segment {
     uint32_t time_capacity;
     struct txn_index *txns; /* opened with the segment */
     bool txns_damaged;      /* `txns` is empty because its file is damaged; log_recover rebuilds it */
+    unsigned aborted_expected; /* of an incomplete segment: the entries that `txns` should have */
+    struct segment_damage damage;
 };
+
+/* Returns the number of aborted transactions whose markers the segment should hold. */
+static inline unsigned segment_aborted_count(const struct segment *segment)
+{
+    unsigned count = txn_index_count(segment->txns);
+
+    return count > segment->aborted_expected ? count : segment->aborted_expected;
+}
 
 #define SEGMENT_NAME_LENGTH 20
 
@@ -128,6 +149,8 @@ MUST_CHECK enum pst_status segment_trim(struct segment *segment);
 /* Truncates the open file to `size_bytes` without a sync; segment_trim syncs it later. No append may run
  * meanwhile. Returns PST_EOF if the file is shorter. Blocks. */
 MUST_CHECK enum pst_status segment_trim_unsynced(struct segment *segment, int64_t size_bytes);
+/* Whether only preallocated zeros follow `position`. Blocks. */
+bool segment_ends_in_zeros(const struct segment *segment, int64_t position);
 /* Writes both indexes, with a final time entry and no padding. A failure removes both files, because an
  * index from an earlier shutdown would pass for complete. Blocks. */
 MUST_CHECK enum pst_status segment_write_indexes(struct segment *segment);
@@ -144,7 +167,7 @@ void segment_clear_indexes(struct segment *segment);
 
 /* segment_read_header reads the header of the batch at `position`. Without `wait`, it returns PST_AGAIN if
  * the page is not cached or the file is closed. Returns PST_EOF at `end`, and PST_CORRUPT if no whole
- * batch is there. */
+ * batch is there or the file is missing. */
 struct record_batch_info;
 MUST_CHECK enum pst_status segment_read_header(const struct segment *segment, int64_t position, int64_t end,
                                                bool wait, struct record_batch_info *ret);

@@ -68,10 +68,10 @@ static enum pst_status fill_reader(struct segment_reader *reader, size_t length)
 
         if (n < 0 && errno == EINTR)
             continue;
-        if (n < 0)
+        if (n < 0 && errno != EIO)
             return PST_IO;
-        if (n == 0)
-            return PST_CORRUPT; /* the file has shrunk */
+        if (n <= 0)
+            return PST_CORRUPT; /* a bad sector, or the file has shrunk */
         reader->to += (size_t)n;
     }
     return PST_OK;

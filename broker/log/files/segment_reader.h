@@ -25,7 +25,7 @@ void segment_reader_free(struct segment_reader *reader);
 void segment_reader_start(struct segment_reader *reader, const struct segment *segment, int64_t position,
                           int64_t end);
 /* Reads the next batch; *ret_bytes is valid until the next call. Returns PST_EOF at the end, PST_CORRUPT
- * if no whole batch with a matching CRC is at reader->position, or PST_IO or PST_NOMEM. */
+ * if no whole batch with a matching CRC can be read at reader->position, or PST_IO or PST_NOMEM. */
 MUST_CHECK enum pst_status segment_reader_next(struct segment_reader *reader, struct record_batch_info *ret,
                                                const uint8_t **ret_bytes);
 

@@ -139,7 +139,6 @@ static enum pst_status prepare_dir(struct log_manager *manager, struct manager_d
         return status;
     dir->clean = clean_shutdown_exists(log_dir_path(dir->dir));
     dir->broker_epoch = clean_shutdown_epoch(log_dir_path(dir->dir));
-    log_sizes_load(dir);
     resume_deletions(manager, dir);
     return PST_OK;
 }
@@ -152,7 +151,6 @@ void log_manager_begin(struct log_manager *manager)
     for (unsigned i = 0; i < manager->dir_count; i++) {
         struct log_dir *dir = manager->dirs[i].dir;
 
-        log_sizes_keep(manager, &manager->dirs[i]);
         if (!log_dir_is_offline(dir) &&
             clean_shutdown_remove(manager->env.files, log_dir_path(dir)) != PST_OK)
             log_dir_fail(dir, "the clean-shutdown marker cannot be removed");

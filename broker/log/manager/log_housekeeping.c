@@ -4,12 +4,15 @@
 #include "broker/log/files/trash.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager_internal.h"
+#include "broker/log/log_manifest.h"
 
 #include <stdlib.h>
 
 #define UNLINKS_PER_STEP    64u /* then the pool's other jobs get a turn */
 #define TICK_MS_MAX         1000
 #define SYNC_TIMES_MS       60000
+#define MANIFESTS_MS 5000
+#define FILE_CHECK_MS 60000
 
 /* Caps the reserve on a small file system. */
 #define RESERVE_PERCENT_MAX 1u
@@ -17,6 +20,14 @@
 static int64_t now_ms(const struct log_manager *manager)
 {
     return clock_monotonic_us(manager->env.clock) / 1000;
+}
+
+/* A short scrub interval also shortens the time until a removed file is noticed. */
+static int64_t file_check_interval_ms(const struct log_manager *manager)
+{
+    int64_t scrub_ms = manager->settings.scrub_interval_ms;
+
+    return scrub_ms > 0 && scrub_ms < FILE_CHECK_MS ? scrub_ms : FILE_CHECK_MS;
 }
 
 void log_manager_plan_work(struct log_manager *manager)
@@ -28,6 +39,9 @@ void log_manager_plan_work(struct log_manager *manager)
         [PERIODIC_RETENTION] = manager->settings.retention_check_interval_ms,
         [PERIODIC_TICK] = TICK_MS_MAX,
         [PERIODIC_SYNC_TIMES] = SYNC_TIMES_MS,
+        [PERIODIC_MANIFESTS] = MANIFESTS_MS,
+        [PERIODIC_FILE_CHECK] = file_check_interval_ms(manager),
+        [PERIODIC_SCRUB] = TICK_MS_MAX,
     };
 
     for (int i = 0; i < PERIODIC_COUNT; i++)
@@ -35,6 +49,7 @@ void log_manager_plan_work(struct log_manager *manager)
                                                   .kind = (enum periodic)i,
                                                   .interval_ms = intervals[i],
                                                   .next_ms = now_ms(manager) + intervals[i]};
+    manager->work[PERIODIC_SCRUB].next_ms = now_ms(manager) + log_manager_scrub_delay_ms(manager);
 }
 
 struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count)
@@ -171,16 +186,29 @@ void log_manager_rewrite_checkpoints(void *manager)
     log_manager_forget_deleted(manager);
 }
 
+static void work_on_log(const struct log_manager *manager, enum periodic kind, struct log *log)
+{
+    if (kind == PERIODIC_TICK) {
+        log_tick(log);
+        log_age_tail(log);
+    }
+    if (manager->stopping)
+        return;
+    if (kind == PERIODIC_RETENTION)
+        log_retain(log);
+    else if (kind == PERIODIC_MANIFESTS)
+        log_refresh_manifest(log);
+    else if (kind == PERIODIC_FILE_CHECK)
+        log_check_files(log);
+}
+
 static void for_each_log(struct log_manager *manager, enum periodic kind)
 {
     size_t count;
     struct manager_log **entries = log_manager_hold_all(manager, &count);
 
     for (size_t i = 0; entries != NULL && i < count; i++) {
-        if (kind == PERIODIC_RETENTION && !manager->stopping)
-            log_retain(entries[i]->log);
-        else if (kind == PERIODIC_TICK)
-            log_tick(entries[i]->log);
+        work_on_log(manager, kind, entries[i]->log);
         log_manager_release(manager, entries[i]);
     }
     free(entries);
@@ -240,7 +268,12 @@ static void run_periodic(struct worker_job *job)
         log_manager_bound_files(manager);
         break;
     case PERIODIC_RETENTION:
+    case PERIODIC_MANIFESTS:
+    case PERIODIC_FILE_CHECK:
         for_each_log(manager, work->kind);
+        break;
+    case PERIODIC_SCRUB:
+        log_manager_scrub(manager);
         break;
     case PERIODIC_SYNC_TIMES:
         for (unsigned i = 0; i < manager->dir_count; i++)
@@ -277,8 +310,8 @@ int64_t log_manager_tick(struct log_manager *manager)
 
         if (work->next_ms <= now) {
             pthread_mutex_lock(&manager->mutex);
-            start = !work->running;
-            work->running = true;
+            start = !work->running && (work->kind != PERIODIC_SCRUB || log_manager_scrub_is_due(manager));
+            work->running |= start;
             pthread_mutex_unlock(&manager->mutex);
             work->next_ms = now + work->interval_ms;
         }

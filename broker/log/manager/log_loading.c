@@ -6,6 +6,7 @@
 #include "broker/log/files/set_aside.h"
 #include "broker/log/manager/log_manager_internal.h"
 #include "common/os/monotonic_cond.h"
+#include "broker/log/log_manifest.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -72,15 +73,12 @@ static enum pst_status describe_opening(struct load_job *job, struct log_opening
 static enum log_loss find_loss(const struct load_job *job, const struct log_opening *opening,
                                int64_t truncated_bytes)
 {
-    const struct offset_checkpoint *sizes = job->manager->dirs[job->dir].sizes;
+    int64_t end = log_offsets(job->log).end;
 
     if (!job->had_folder)
         return LOG_LOSS_FOLDER;
-    if (sizes != NULL && log_size_bytes(job->log) + truncated_bytes <
-                             offset_checkpoint_find(sizes, job->identity.topic, job->identity.partition))
-        return LOG_LOSS_GAPS;
-    if (opening->high_watermark_checkpoint > log_offsets(job->log).end ||
-        (opening->clean && truncated_bytes > 0))
+    if (opening->high_watermark_checkpoint > end || log_lost_last_segments(job->log) ||
+        (opening->clean && (truncated_bytes > 0 || opening->recovery_point > end)))
         return LOG_LOSS_TAIL;
     return opening->clean && opening->high_watermark_checkpoint < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
 }

@@ -45,7 +45,6 @@ static void manager_free(struct log_manager *manager)
         offset_checkpoint_free(manager->dirs[i].start_offsets);
         offset_checkpoint_free(manager->dirs[i].cleaned_offsets);
         offset_checkpoint_free(manager->dirs[i].high_watermarks);
-        offset_checkpoint_free(manager->dirs[i].sizes);
         log_dir_close(manager->dirs[i].dir);
     }
     trash_free(manager->env.trash);
@@ -362,9 +361,6 @@ static enum pst_status leave_untouched(struct log_manager *manager)
         if (manager->broker_epoch < 0 || manager->broker_epoch == dir->broker_epoch || !dir->clean ||
             log_dir_is_offline(dir->dir))
             continue;
-        if (dir->sizes != NULL)
-            log_sizes_save(manager, dir, dir->sizes);
-        log_sizes_remove(manager, dir);
         if (clean_shutdown_write(manager->env.files, log_dir_path(dir->dir), manager->broker_epoch) != PST_OK)
             status = PST_IO;
     }
@@ -386,7 +382,7 @@ enum pst_status log_manager_close(struct log_manager *manager)
     if (!manager->has_begun)
         return leave_untouched(manager);
     checkpointed = log_manager_checkpoint(manager);
-    log_sizes_record(manager);
+    log_manager_end_scrub(manager);
     log_manager_close_logs(manager);
     for (unsigned i = 0; i < manager->dir_count; i++) {
         const struct manager_dir *dir = &manager->dirs[i];

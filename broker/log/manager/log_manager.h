@@ -36,6 +36,8 @@ struct log_manager_settings {
     int64_t start_offset_interval_ms;   /* log.flush.start.offset.checkpoint.interval.ms */
     int64_t high_watermark_interval_ms; /* replica.high.watermark.checkpoint.interval.ms */
     int64_t reserve_bytes;              /* free space that clients cannot use up; 0: none */
+    int64_t scrub_bytes_per_second; /* in each directory; 0: no scrub */
+    int64_t scrub_interval_ms;      /* from the end of a pass to the next */
     /* syncs many partitions at once; NULL: each syncs its own files */
     sync_all_fn *sync_all;
     const struct cleaner_settings *cleaner; /* used during log_manager_new only; NULL disables compaction */
@@ -158,16 +160,13 @@ bool log_manager_has_room(const struct log_manager *manager, unsigned partition_
 enum log_loss {
     LOG_LOSS_NONE,    /* nothing is known to be missing */
     LOG_LOSS_UNKNOWN, /* the shutdown was clean, but the log has no checkpoint to compare with */
-    /* the log ends below its checkpointed high watermark, or was truncated after a clean shutdown */
+    /* The log ends below its checkpointed high watermark, its manifest, or its end at a clean shutdown. Records
+     * that are missing before the end are damage instead; see log_has_unchecked_damage. */
     LOG_LOSS_TAIL,
-    LOG_LOSS_GAPS,   /* its files have shrunk since a clean shutdown: records may be missing anywhere */
     LOG_LOSS_FOLDER, /* no log directory had the partition: it is new, or entirely lost */
 };
 /* For a log that is not open, returns LOG_LOSS_FOLDER or LOG_LOSS_NONE. Blocks. */
 enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition);
-/* Call this once the controllers know of all losses, so that a later start does not report them again.
- * Blocks. */
-void log_manager_losses_reported(struct log_manager *manager);
 
 /* ---- lookup ---- */
 
@@ -190,6 +189,13 @@ void log_manager_set_cleaner(struct log_manager *manager, const struct cleaner_s
 /* Cordons the directories in `list` ("*" means all). They get new logs only if no other directory is
  * available. Any thread, before log_manager_close. */
 void log_manager_cordon(struct log_manager *manager, struct str list);
+/* What the scrub has done in one directory since the broker started. */
+struct log_scrub_counts {
+    uint64_t read_bytes;
+    uint64_t damaged_segments;
+    int64_t completed_ms; /* wall time at the end of the last pass; 0: unknown */
+};
+struct log_scrub_counts log_manager_scrub_counts(const struct log_manager *manager, unsigned index); /* any thread */
 /* Waits until the periodic work that is running has finished. */
 void log_manager_settle(struct log_manager *manager);
 /* Writes all four offset checkpoints of every online directory now. Blocks. */

@@ -5,6 +5,7 @@
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/manager/log_manager.h"
 #include "common/hashmap.h"
+#include "broker/log/verify.h"
 
 #include <pthread.h>
 
@@ -21,6 +22,21 @@ struct interrupted_move {
     char *path; /* of the partial copy */
 };
 
+#define LOG_NAME_BYTES_MAX 300
+
+/* The scrub of one directory (scrub.c). Its job owns the plain fields. */
+struct dir_scrub {
+    bool is_loaded;                 /* the checkpoint has been read */
+    char topic[LOG_NAME_BYTES_MAX]; /* of the log that the pass has reached; "" between passes */
+    int32_t partition;
+    struct log_scrub place;
+    int64_t credit_bytes; /* what the rate limit allows in this second */
+    int64_t save_at_ms;   /* monotonic */
+    _Atomic uint64_t read_bytes;
+    _Atomic uint64_t damaged_count;
+    _Atomic int64_t completed_ms;
+};
+
 struct manager_dir {
     struct log_dir *dir;
     bool clean;           /* the last shutdown was clean */
@@ -30,8 +46,7 @@ struct manager_dir {
     struct offset_checkpoint *start_offsets;
     struct offset_checkpoint *cleaned_offsets;
     struct offset_checkpoint *high_watermarks;
-    struct offset_checkpoint *sizes; /* log sizes in bytes at the clean shutdown; NULL: unknown */
-    int64_t sizes_epoch;             /* the epoch in the name of the sizes file */
+    struct dir_scrub scrub;
     bool closed;                     /* all its logs are closed and durable */
     struct interrupted_move *moves;
     bool syncs_singly; /* syncfs cannot be trusted here; files_bound's mutex, except at shutdown */
@@ -71,6 +86,9 @@ enum periodic {
     PERIODIC_RETENTION,
     PERIODIC_TICK, /* flush.ms, the windows of quiet logs, and the trash */
     PERIODIC_SYNC_TIMES,
+    PERIODIC_MANIFESTS,
+    PERIODIC_FILE_CHECK,
+    PERIODIC_SCRUB,
     PERIODIC_COUNT,
 };
 
@@ -110,8 +128,6 @@ struct log_manager {
     bool has_begun;          /* logs have been opened */
     struct cleaner *cleaner; /* NULL: compaction is disabled */
 };
-
-#define LOG_NAME_BYTES_MAX 300
 
 /* The part of log_manager_new that opens, locks and reads the directories. */
 MUST_CHECK enum pst_status log_manager_open_dirs(struct log_manager *manager, char **ret_text);
@@ -161,17 +177,15 @@ void log_manager_plan_work(struct log_manager *manager);
 MUST_CHECK enum pst_status log_manager_write_checkpoints(struct log_manager *manager,
                                                          enum checkpoint_kind kind);
 
-/* ---- log_sizes.c; all functions block ---- */
+/* ---- scrub.c ---- */
 
-void log_sizes_load(struct manager_dir *dir); /* needs dir->broker_epoch */
-/* Keeps the file for a start after a kill. Call it before the clean-shutdown marker is removed. */
-void log_sizes_keep(const struct log_manager *manager, struct manager_dir *dir);
-void log_sizes_remove(const struct log_manager *manager,
-                      const struct manager_dir *dir); /* removes the loaded file */
-/* Saves the sizes under the current broker epoch. Reports a failure, or that `sizes` is NULL. */
-void log_sizes_save(const struct log_manager *manager, const struct manager_dir *dir,
-                    const struct offset_checkpoint *sizes);
-/* Saves the sizes of all open logs. Runs at shutdown, when no other thread uses the manager. */
-void log_sizes_record(struct log_manager *manager);
+/* Returns the time from the start of the broker to the first step. */
+int64_t log_manager_scrub_delay_ms(const struct log_manager *manager);
+/* Whether a directory needs a step. Call it while no step is running. */
+bool log_manager_scrub_is_due(const struct log_manager *manager);
+/* Verifies one second's share of each directory. Blocks. */
+void log_manager_scrub(struct log_manager *manager);
+/* Saves how far the passes have come, at shutdown. Blocks. */
+void log_manager_end_scrub(struct log_manager *manager);
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/log/log_internal.h"
 #include "broker/log/manager/log_manager_internal.h"
 #include "common/os/logger.h"
+#include "broker/log/files/manifest.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -545,6 +546,8 @@ static enum pst_status open_copy(struct log_move *move, const struct uuid *topic
                                   .leader_epoch = leader_epoch};
     enum pst_status status = copy_rest(move, log_active(move->log)->base_offset);
 
+    if (status == PST_OK)
+        status = copy_named(move, MANIFEST_FILE, false);
     if (status == PST_OK)
         status = remove_surplus(move);
     if (status == PST_OK)

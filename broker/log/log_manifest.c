@@ -1,0 +1,421 @@
+#include "broker/log/log_manifest.h"
+
+#include "broker/log/files/listing.h"
+#include "broker/log/files/manifest.h"
+#include "broker/log/files/text_file.h"
+#include "broker/log/log_internal.h"
+#include "common/os/logger.h"
+#include "protocol/record_batch.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+/* ---- saving ---- */
+
+static struct manifest_entry entry_of_segment(const struct segment *segment)
+{
+    return (struct manifest_entry){.base_offset = segment->base_offset,
+                                   .size_bytes = segment->size_bytes,
+                                   .aborted_count = segment_aborted_count(segment),
+                                   .damaged_offset = segment->damage.last_offset};
+}
+
+static void lower_entry(struct manifest_entry *entry, const struct segment *replacement)
+{
+    struct manifest_entry other = entry_of_segment(replacement);
+
+    if (other.size_bytes < entry->size_bytes)
+        entry->size_bytes = other.size_bytes;
+    if (other.aborted_count < entry->aborted_count)
+        entry->aborted_count = other.aborted_count;
+}
+
+/* Lists the segments below the recovery point, and the one after them. Returns false if closed segments are
+ * left out. The caller holds state_lock. */
+static bool list_sealed(const struct log *log, const struct segment *replacement, unsigned replaced_count,
+                        struct manifest *to)
+{
+    struct log_offsets offsets = log_offsets(log);
+
+    to->start_offset = offsets.start;
+    for (unsigned i = 0, next;; i = next) {
+        const struct segment *segment = log->segments[i];
+        bool is_replaced = replacement != NULL && segment->base_offset == replacement->base_offset;
+        struct manifest_entry *entry = &to->entries[to->count++];
+
+        next = i + (is_replaced ? replaced_count : 1);
+        if (next >= log->segment_count || log->segments[next]->base_offset > offsets.recovery_point) {
+            *entry = (struct manifest_entry){.base_offset = segment->base_offset,
+                                             .damaged_offset = segment->damage.last_offset};
+            return next >= log->segment_count;
+        }
+        *entry = entry_of_segment(segment);
+        if (is_replaced)
+            lower_entry(entry, replacement);
+    }
+}
+
+static enum pst_status write_manifest(struct log *log, struct manifest *manifest)
+{
+    enum pst_status status;
+    struct buf text;
+    bool is_needed = log->manifest.exists || manifest->count > 1 || manifest->start_offset > 0 ||
+                     manifest->entries[0].damaged_offset >= 0;
+
+    if (!is_needed) /* thousands of small partitions need no file */
+        return PST_OK;
+    manifest_encode(manifest, &text);
+    if (text.status == PST_OK && log->manifest.exists && manifest->crc == log->manifest.crc) {
+        buf_free(&text);
+        return PST_OK;
+    }
+    status = text_file_save(log->env.files, log->path, MANIFEST_FILE, &text);
+    if (status == PST_OK) {
+        log->manifest.exists = true;
+        log->manifest.crc = manifest->crc;
+    }
+    return status;
+}
+
+static enum pst_status try_to_save(struct log *log, const struct segment *replacement, unsigned count)
+{
+    struct manifest manifest = {0};
+    enum pst_status status = PST_NOMEM;
+    bool is_whole = false;
+
+    atomic_store(&log->manifest.is_stale, false);
+    pthread_mutex_lock(&log->state_lock);
+    manifest.entries = malloc(log->segment_count * sizeof *manifest.entries);
+    if (manifest.entries != NULL)
+        is_whole = list_sealed(log, replacement, count, &manifest);
+    pthread_mutex_unlock(&log->state_lock);
+    if (manifest.entries != NULL)
+        status = write_manifest(log, &manifest);
+    free(manifest.entries);
+    if (status != PST_OK || !is_whole || replacement != NULL)
+        atomic_store(&log->manifest.is_stale, true);
+    return status;
+}
+
+enum pst_status log_remove_manifest(struct log *log)
+{
+    enum pst_status status = PST_NOMEM;
+    char *path;
+
+    atomic_store(&log->manifest.is_stale, true);
+    log->manifest.exists = false;
+    if (asprintf(&path, "%s/" MANIFEST_FILE, log->path) >= 0) {
+        if (log->env.files->unlink(path) == 0)
+            status = file_sync_dir(log->env.files, log->path);
+        else
+            status = errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+        free(path);
+    }
+    if (status == PST_OK)
+        return PST_OK;
+    log_fail(log, "removing the manifest", status);
+    return PST_OFFLINE;
+}
+
+enum pst_status log_save_manifest_for(struct log *log, const struct segment *replacement, unsigned count)
+{
+    enum pst_status status = log_is_offline(log) ? PST_OFFLINE : try_to_save(log, replacement, count);
+
+    if (status == PST_OK || status == PST_OFFLINE)
+        return status;
+    if (status != PST_IO)
+        return log_remove_manifest(log);
+    log_fail(log, "saving the manifest", status);
+    return PST_OFFLINE;
+}
+
+enum pst_status log_save_manifest(struct log *log)
+{
+    return log_save_manifest_for(log, NULL, 0);
+}
+
+/* Returns the offset below which all segments are sealed. */
+static int64_t sealed_end_offset(struct log *log)
+{
+    int64_t end;
+
+    pthread_mutex_lock(&log->state_lock);
+    end = log->unsealed_from == INT64_MAX ? log_active(log)->base_offset : log->unsealed_from;
+    pthread_mutex_unlock(&log->state_lock);
+    return end;
+}
+
+void log_refresh_manifest(struct log *log)
+{
+    enum pst_status status;
+
+    if (!log->manifest.is_stale || log->deleted || log_is_offline(log))
+        return;
+    log_flush_sealed(log, sealed_end_offset(log)); /* recovery seals segments without a flush */
+    pthread_mutex_lock(&log->files_lock);
+    status = log_is_offline(log) ? PST_OFFLINE : try_to_save(log, NULL, 0);
+    pthread_mutex_unlock(&log->files_lock);
+    if (status == PST_IO) /* after other errors the old manifest is still true */
+        log_fail(log, "saving the manifest", status);
+}
+
+/* ---- missing and shortened files ---- */
+
+/* `size_bytes` is that of the file, or -1 if there is none. */
+static void note_incomplete(struct log *log, struct segment *segment, int64_t size_bytes)
+{
+    int64_t end_offset = -1;
+
+    pthread_mutex_lock(&log->state_lock);
+    if (!segment->incomplete)
+        end_offset = log_end_of_segment(log, log_segment_index(log, segment->base_offset));
+    segment->incomplete = true;
+    segment->missing = size_bytes < 0;
+    pthread_mutex_unlock(&log->state_lock);
+    if (end_offset < 0)
+        return;
+    LOG_ERROR("log.damaged", "file=%s reason=\"%s\" first_offset=%" PRId64 " end_offset=%" PRId64,
+              segment->path, size_bytes < 0 ? "the file is missing" : "the file has lost its end",
+              segment->base_offset, end_offset);
+    log_mark_damage(log, segment, segment->base_offset,
+                    end_offset > segment->base_offset ? end_offset - 1 : end_offset);
+}
+
+bool log_check_file(struct log *log, struct segment *segment)
+{
+    int64_t size_bytes = segment->size_bytes; /* first, because the active segment grows */
+    struct stat info;
+
+    if (stat(segment->path, &info) != 0) {
+        if (errno != ENOENT)
+            return true;
+        info.st_size = -1;
+    }
+    if (info.st_size < size_bytes)
+        note_incomplete(log, segment, info.st_size);
+    return info.st_size >= size_bytes;
+}
+
+void log_check_files(struct log *log)
+{
+    bool has_more = true;
+
+    for (unsigned i = 0; has_more && !log->stopping && !log_is_offline(log); i++) {
+        struct segment *segment;
+
+        pthread_mutex_lock(&log->files_lock); /* keeps the segment in the list */
+        pthread_mutex_lock(&log->state_lock);
+        has_more = i < log->segment_count;
+        segment = has_more ? log->segments[i] : NULL;
+        pthread_mutex_unlock(&log->state_lock);
+        if (segment != NULL && segment->size_bytes > 0)
+            log_check_file(log, segment);
+        pthread_mutex_unlock(&log->files_lock);
+    }
+}
+
+/* ---- opening ---- */
+
+/* Whether the segment's batches reach `end_offset`. A copy of a running broker's directory can have a
+ * segment that was compacted after the manifest was copied. */
+static bool reaches_offset(struct segment *segment, int64_t end_offset)
+{
+    struct record_batch_info batch = {.last_offset = -1};
+    int64_t position = 0;
+
+    if (segment->incomplete)
+        return false;
+    while (position < segment->size_bytes &&
+           segment_read_header(segment, position, segment->size_bytes, true, &batch) == PST_OK)
+        position += batch.size_bytes;
+    segment_close_files(segment);
+    return position == segment->size_bytes && batch.last_offset >= end_offset - 1;
+}
+
+/* Adds a segment without a file, in its place in the list. */
+static enum pst_status insert_missing(struct log *log, int64_t base_offset, struct segment **ret)
+{
+    struct listed_segment listed = {.base_offset = base_offset, .has_txns = true};
+    enum pst_status status =
+        segment_new_listed(log->env.files, log->path, &listed, clock_wall_ms(log->env.clock), ret);
+
+    if (status != PST_OK)
+        return status;
+    status = log_add_segment(log, *ret);
+    if (status != PST_OK) {
+        segment_unref(*ret);
+        return status;
+    }
+    for (unsigned i = log->segment_count - 1; i > 0 && log->segments[i - 1]->base_offset > base_offset; i--) {
+        log->segments[i] = log->segments[i - 1];
+        log->segments[i - 1] = *ret;
+    }
+    (*ret)->sealed = true;
+    return PST_OK;
+}
+
+/* Gives the segment the size that it should have, so that reads fail where bytes are missing. */
+static void expect_bytes(struct log *log, struct segment *segment, const struct manifest_entry *entry,
+                         int64_t file_bytes)
+{
+    /* The size of a segment that was not sealed is unknown. */
+    atomic_store(&segment->size_bytes, entry->size_bytes > 0 ? entry->size_bytes : 1);
+    segment->indexes_loaded = false;
+    segment->txns_damaged = false; /* the repair rebuilds the index, once it has the markers */
+    segment->aborted_expected = (unsigned)entry->aborted_count;
+    note_incomplete(log, segment, file_bytes);
+}
+
+/* Handles a file that has all its bytes. A copy of a running broker's directory may have the file from before
+ * its seal. */
+static enum pst_status settle_whole(struct segment *segment, const struct manifest_entry *entry)
+{
+    enum pst_status status = PST_OK;
+
+    if (segment->size_bytes > entry->size_bytes && segment_ends_in_zeros(segment, entry->size_bytes)) {
+        atomic_store(&segment->size_bytes, entry->size_bytes);
+        status = segment_trim(segment);
+    }
+    if (status == PST_OK && txn_index_count(segment->txns) < entry->aborted_count) {
+        segment->txns_damaged = true;
+        status = txn_index_clear(segment->txns);
+    }
+    segment_close_files(segment);
+    return status;
+}
+
+/* Compares a segment before the last file with its entry. The segment should end at end_offset. */
+static enum pst_status expect_segment(struct log *log, const struct manifest_entry *entry, bool is_sealed,
+                                      int64_t end_offset)
+{
+    struct segment *segment = log->segments[log_segment_index(log, entry->base_offset)];
+    bool is_listed = segment->base_offset == entry->base_offset;
+    enum pst_status status;
+
+    if (is_listed && segment->size_bytes >= entry->size_bytes)
+        return is_sealed ? settle_whole(segment, entry) : PST_OK;
+    if (segment->base_offset <= entry->base_offset && reaches_offset(segment, end_offset))
+        return PST_OK;
+    if (is_listed) {
+        expect_bytes(log, segment, entry, segment->size_bytes);
+        return PST_OK;
+    }
+    if (is_sealed && entry->size_bytes == 0) /* it had no records */
+        return PST_OK;
+    status = insert_missing(log, entry->base_offset, &segment);
+    if (status == PST_OK)
+        expect_bytes(log, segment, entry, -1);
+    return status;
+}
+
+/* Returns the base offset of the first segment above `offset`, which must exist. */
+static int64_t next_base_offset(const struct log *log, int64_t offset)
+{
+    unsigned index = log_segment_index(log, offset);
+
+    return log->segments[index + (log->segments[index]->base_offset <= offset)]->base_offset;
+}
+
+static enum pst_status expect_segments(struct log *log, const struct manifest *manifest, int64_t start_offset,
+                                       int64_t *ret_sealed_end)
+{
+    int64_t active_offset = log_active(log)->base_offset;
+    enum pst_status status = PST_OK;
+
+    for (unsigned i = 0; i < manifest->count && status == PST_OK; i++) {
+        const struct manifest_entry *entry = &manifest->entries[i];
+        bool is_sealed = i + 1 < manifest->count;
+        unsigned count = log->segment_count;
+        int64_t end_offset;
+
+        if (entry->base_offset >= active_offset)
+            break;
+        end_offset = is_sealed ? entry[1].base_offset : next_base_offset(log, entry->base_offset);
+        if (end_offset > start_offset)
+            status = expect_segment(log, entry, is_sealed, end_offset);
+        if (is_sealed || log->segment_count > count)
+            *ret_sealed_end = end_offset;
+    }
+    return status;
+}
+
+/* Handles a log whose last files are gone. A replica fetches them again, and a copy of a running broker's
+ * directory may just be older than its manifest; in both cases the log ends earlier. Otherwise a new segment
+ * begins after the missing ones, so that their offsets are not used again. */
+static enum pst_status settle_lost_end(struct log *log, const struct log_opening *opening,
+                                       int64_t last_offset)
+{
+    if (!log->env.replicated && (opening->clean || log->segment_count == 0)) {
+        if (log->segment_count > 0)
+            log_active(log)->sealed = true;
+        return log_begin_empty(log, opening->recovery_point > last_offset ? opening->recovery_point
+                                                                          : last_offset);
+    }
+    log->manifest.lost_end = true;
+    LOG_ERROR("log.end.missing", "path=%s reason=\"the segment at offset %" PRId64 " is missing\"", log->path,
+              last_offset);
+    return PST_OK;
+}
+
+/* Damage that was known before is looked at again once the log is open. */
+static void note_suspects(struct log *log, const struct manifest *manifest)
+{
+    for (unsigned i = 0; i < manifest->count; i++) {
+        const struct manifest_entry *entry = &manifest->entries[i];
+        struct segment *segment = log->segments[log_segment_index(log, entry->base_offset)];
+
+        if (segment->base_offset == entry->base_offset && !segment->incomplete)
+            segment->damage.was_damaged = entry->damaged_offset >= 0;
+    }
+}
+
+static enum pst_status apply_loaded(struct log *log, const struct manifest *manifest,
+                                    struct log_opening *opening, int64_t *ret_sealed_end)
+{
+    int64_t last_offset = manifest->entries[manifest->count - 1].base_offset;
+    enum pst_status status = PST_OK;
+
+    if (manifest->start_offset > opening->log_start_checkpoint)
+        opening->log_start_checkpoint = manifest->start_offset;
+    if (log->segment_count == 0 || log_active(log)->base_offset < last_offset)
+        status = settle_lost_end(log, opening, last_offset);
+    if (status != PST_OK || log->segment_count == 0)
+        return status;
+    status = expect_segments(log, manifest, opening->log_start_checkpoint, ret_sealed_end);
+    if (*ret_sealed_end > opening->recovery_point)
+        opening->recovery_point = *ret_sealed_end;
+    note_suspects(log, manifest);
+    return status;
+}
+
+enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening, int64_t *ret_sealed_end)
+{
+    struct manifest manifest;
+    enum pst_status status = manifest_load(log->path, &manifest);
+
+    *ret_sealed_end = -1;
+    atomic_store(&log->manifest.is_stale, log->segment_count > 1);
+    if (status == PST_NOT_FOUND)
+        return PST_OK;
+    if (status == PST_NOMEM)
+        return status;
+    log->manifest.exists = true;
+    if (status != PST_OK) {
+        LOG_WARN("log.manifest.corrupt",
+                 "path=%s reason=\"%s\" effect=\"the segments that are there now count as complete\"", log->path,
+                 pst_status_text(status));
+        return PST_OK;
+    }
+    log->manifest.crc = manifest.crc;
+    status = apply_loaded(log, &manifest, opening, ret_sealed_end);
+    free(manifest.entries);
+    return status;
+}
+
+bool log_lost_last_segments(const struct log *log)
+{
+    return log->manifest.lost_end;
+}

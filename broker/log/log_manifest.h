@@ -1,0 +1,37 @@
+/* Keeps a log's manifest (files/manifest.h) true, and compares the directory with it.
+ *
+ * The manifest may list less than the directory has, but never more. So it is saved before a segment is
+ * deleted, shortened or replaced, and after a segment is sealed. If it cannot be written because the disk is
+ * full, it is removed, which needs no space, and log_refresh_manifest writes it later.
+ *
+ * Threads: all functions block. Saving returns PST_OK, or PST_OFFLINE after it has taken the log offline. */
+#ifndef PENSTOCK_BROKER_LOG_LOG_MANIFEST_H
+#define PENSTOCK_BROKER_LOG_LOG_MANIFEST_H
+
+#include "broker/log/log.h"
+
+/* Saves the segments that the log has in memory. The caller holds files_lock, but not append_lock. */
+MUST_CHECK enum pst_status log_save_manifest(struct log *log);
+/* Saves a manifest that is true before and after `replacement` takes the place of `count` segments, from the
+ * one with its base offset on. The caller holds files_lock, but not append_lock. */
+MUST_CHECK enum pst_status log_save_manifest_for(struct log *log, const struct segment *replacement,
+                                                 unsigned count);
+/* Removes the manifest, before all segments are deleted. The caller holds files_lock. */
+MUST_CHECK enum pst_status log_remove_manifest(struct log *log);
+/* Saves the manifest if it lacks something. Cheap otherwise. The caller holds no lock. */
+void log_refresh_manifest(struct log *log);
+
+/* Recovery calls this once the listed segments, if any, are in the log. Segments that are missing or too
+ * short get their expected size and are marked as damaged. Raises the log start and the recovery point in
+ * *opening to those of the manifest. *ret_sealed_end is the offset below which recovery must truncate
+ * nothing. Fails with PST_NOMEM, PST_NOSPACE or PST_IO. */
+MUST_CHECK enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
+                                              int64_t *ret_sealed_end);
+/* Whether the manifest named segments beyond the last file when the log was opened. Any thread. */
+bool log_lost_last_segments(const struct log *log);
+
+/* Marks the segments as damaged whose files another process has removed or shortened. The caller holds no
+ * lock. */
+void log_check_files(struct log *log);
+
+#endif
