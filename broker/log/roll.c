@@ -1,6 +1,7 @@
 /* Rolls to a new segment. A syncer then seals the old one: it trims the file to its last batch, syncs it,
  * and writes the indexes and the producer snapshot. */
 #include "broker/log/log_internal.h"
+#include "broker/log/log_manifest.h"
 #include "common/os/logger.h"
 
 #include <limits.h>
@@ -127,8 +128,11 @@ static void seal(struct worker_job *job)
     else if (status != PST_NOMEM && !log->deleted)
         log_fail(log, "sealing a segment", status);
     pthread_mutex_unlock(&log->seal_lock);
-    if (status == PST_OK)
+    if (status == PST_OK) {
         log_flush_sealed(log, seal_job->snapshot_offset);
+        atomic_store(&log->manifest.is_stale, true);
+        log_refresh_manifest(log);
+    }
     end_seal(seal_job);
 }
 
