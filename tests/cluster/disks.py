@@ -1,8 +1,11 @@
 """Changes to the log directories of a broker while it is down."""
 import glob
+import itertools
 import os
+import random
 import shutil
 import struct
+from collections.abc import Iterator
 
 HEADER_BYTES = 61
 
@@ -12,17 +15,41 @@ def partition_folders(disks: list[str], pattern: str = "*") -> list[str]:
     return [folder for folder in folders if "__cluster_metadata" not in folder]
 
 
+def segments(folder: str) -> list[str]:
+    return sorted(glob.glob(os.path.join(folder, "*.log")))
+
+
+def base_offset(segment: str) -> int:
+    return int(os.path.basename(segment)[:20])
+
+
+def content(path: str) -> bytes:
+    with open(path, "rb") as f:
+        return f.read()
+
+
+def split_batches(data: bytes) -> Iterator[bytes]:
+    """Yields the whole batches at the start of the data. A killed broker may leave zeros after them."""
+    start = 0
+    while start + HEADER_BYTES <= len(data):
+        end = start + 12 + struct.unpack_from(">i", data, start + 8)[0]
+        if not start + HEADER_BYTES <= end <= len(data):
+            return
+        yield data[start:end]
+        start = end
+
+
 def batch_positions(segment: str) -> list[int]:
-    """Returns where each batch starts and where the last one ends. A killed broker may leave zeros after that."""
-    with open(segment, "rb") as f:
-        data = f.read()
-    positions = [0]
-    while positions[-1] + HEADER_BYTES <= len(data):
-        end = positions[-1] + 12 + struct.unpack_from(">i", data, positions[-1] + 8)[0]
-        if not positions[-1] + HEADER_BYTES <= end <= len(data):
-            break
-        positions.append(end)
-    return positions
+    """Returns where each batch starts and where the last one ends."""
+    return [0, *itertools.accumulate(map(len, split_batches(content(segment))))]
+
+
+def recovery_point(folder: str) -> int:
+    """Returns the offset below which the broker has recorded that the partition is synced."""
+    disk, name = os.path.split(folder)
+    checkpoint = os.path.join(disk, "recovery-point-offset-checkpoint")
+    rows = [line.split() for line in content(checkpoint).decode().splitlines()] if os.path.exists(checkpoint) else []
+    return next((int(row[2]) for row in rows if len(row) == 3 and "-".join(row[:2]) == name), 0)
 
 
 def overwrite(path: str, position: int, data: bytes) -> None:
@@ -53,13 +80,33 @@ def restore(disks: list[str]) -> None:
 def lose_tails(disks: list[str], zeros: bool) -> None:
     """Zeroes the second half of every active segment, or truncates it exactly between two batches."""
     for folder in partition_folders(disks):
-        for segment in sorted(glob.glob(os.path.join(folder, "*.log")))[-1:]:
+        for segment in segments(folder)[-1:]:
             positions = batch_positions(segment)
             middle = positions[(len(positions) - 1) // 2]
             if zeros:
                 overwrite(segment, middle, bytes(positions[-1] - middle))
             else:
                 os.truncate(segment, middle)
+
+
+def lose_unsynced_tail(folder: str, chance: random.Random) -> None:
+    """Truncates the active segment at any byte above the recovery point."""
+    for segment in segments(folder)[-1:]:
+        batches, synced = list(split_batches(content(segment))), recovery_point(folder)
+        safe = sum(len(batch) for batch in batches if struct.unpack_from(">q", batch)[0] < synced)
+        os.truncate(segment, chance.randint(safe, sum(map(len, batches))))
+
+
+def spoil_segment(segment: str, how: str) -> None:
+    """how: "missing" removes the segment with its indexes, "empty" leaves no byte, and "damaged" changes a batch in the middle."""
+    if how == "missing":
+        for path in glob.glob(segment.removesuffix("log") + "*"):
+            os.remove(path)
+    elif how == "empty":
+        os.truncate(segment, 0)
+    else:
+        positions = batch_positions(segment)
+        overwrite(segment, positions[len(positions) // 2] - 4, b"\xff" * 4)
 
 
 def remove_partitions(disks: list[str], topic: str) -> None:
@@ -76,7 +123,7 @@ def garble_batches(disks: list[str], topic: str) -> dict[int, int]:
     """Changes the last bytes of a batch in the middle of each partition's first segment. Returns its offset by partition."""
     offsets = {}
     for folder in partition_folders(disks, topic):
-        segment = min(glob.glob(os.path.join(folder, "*.log")))
+        segment = segments(folder)[0]
         positions = batch_positions(segment)
         middle = len(positions) // 2
         if middle > 1:

@@ -114,9 +114,13 @@ class Testbed:
             if not apache:
                 daemon.settings += security + self.listeners(daemon, secured)
             daemon.settings += self.settings + (self.combined_settings(secured) if self.is_combined else [])
+            self.prepare(daemon)
         self.start(*self.daemons, seconds=600)
         if apache:
             self.cluster.add_apache(3, SETTINGS)
+
+    def prepare(self, daemon: Daemon) -> None:
+        """Runs before the daemon's first start."""
 
     def combined_settings(self, secured: bool) -> list[str]:
         return ["process.roles=broker,controller", "penstock.cluster.id=" + nodes.CLUSTER_ID, "min.insync.replicas=2",

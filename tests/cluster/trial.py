@@ -17,6 +17,7 @@ class Trial:
         self.options = options
         self.bed = Testbed(0 if options.combined else options.controllers, options.patience)
         self.faults = Faults(self.bed, options.seed)
+        self.injected = self.faults.injected
         cluster = self.bed.cluster
         self.writers = [Writer(cluster, "plain", partition) for partition in range(PARTITIONS)]
         self.transactions = [Transactions(cluster, "txn", PARTITIONS, number, number % 2 == 0) for number in range(2)]

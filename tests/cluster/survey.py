@@ -1,0 +1,104 @@
+"""Reads the disks of the nodes without any code of the broker, to learn which records have survived an accident."""
+import functools
+import os
+import struct
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import disks
+from accident_load import Record
+from penstock import crc32c, parse_batches
+
+TRANSACTIONAL, CONTROL = 0x10, 0x20
+COMMIT_KEY = struct.pack(">hh", 0, 1)
+
+
+class Batch(NamedTuple):
+    offset: int
+    end: int  # the next offset
+    epoch: int  # of the leader
+    attributes: int
+    producer: int
+    records: tuple[tuple[int, Record], ...]  # with their offsets
+
+
+@functools.lru_cache(maxsize=1 << 16)
+def decode(data: bytes) -> Batch | None:
+    """Returns None for a damaged batch."""
+    offset, _, epoch, _, crc, attributes, last_delta, _, _, producer = struct.unpack_from(">qiibIhiqqq", data)
+    if crc != crc32c(data[21:]):
+        return None
+    return Batch(offset, offset + last_delta + 1, epoch, attributes, producer,
+                 tuple((at, (key, value)) for at, key, value in parse_batches(data, False)))
+
+
+def intact_batches(segment: str) -> list[Batch]:
+    return list(filter(None, map(decode, disks.split_batches(disks.content(segment)))))
+
+
+def read_log(folder: str, lost_power: bool = False) -> list[Batch]:
+    """Returns the intact batches. After a power loss the log ends at the first hole in its unsynced part, whatever follows that."""
+    synced = disks.recovery_point(folder)
+    is_compacted = os.path.basename(folder).startswith(("table", "__"))
+    log: list[Batch] = []
+    for segment in disks.segments(folder):
+        for index, batch in enumerate(intact_batches(segment)):
+            end = log[-1].end if log else 0
+            follows = (disks.base_offset(segment) <= end or index > 0) if is_compacted else batch.offset == end
+            if lost_power and not follows and batch.offset > synced:
+                return log
+            log.append(batch)
+    return log
+
+
+def without_diverged_tails(logs: dict[int, list[Batch]]) -> dict[int, list[Batch]]:
+    """A former leader may have batches at offsets that a later leader has used again. Those copies were never acknowledged."""
+    starts: dict[int, int] = {}
+    for log in logs.values():
+        for batch in log:
+            starts[batch.epoch] = min(batch.offset, starts.get(batch.epoch, batch.offset))
+    ends = {epoch: min((start for later, start in starts.items() if later > epoch), default=1 << 63) for epoch in starts}
+    return {node_id: [batch for batch in log if batch.offset < ends[batch.epoch]] for node_id, log in logs.items()}
+
+
+def records_of(batches: Iterable[Batch]) -> list[tuple[int, Record]]:
+    return [pair for batch in batches if not batch.attributes & CONTROL for pair in batch.records]
+
+
+def outcomes(log: list[Batch]) -> dict[Record, bool]:
+    """Returns whether the marker that follows it commits, for each record of a transaction that has one."""
+    found, undecided = {}, {}
+    for batch in log:
+        if batch.attributes & CONTROL and batch.records:
+            _, (key, _) = batch.records[0]
+            found.update(dict.fromkeys(undecided.pop(batch.producer, []), key == COMMIT_KEY))
+        elif batch.attributes & TRANSACTIONAL:
+            undecided.setdefault(batch.producer, []).extend(record for _, record in batch.records)
+    return found
+
+
+def group_of(record: Record) -> bytes:
+    """Returns the group of a record of __consumer_offsets."""
+    key = record[0]
+    return key[4:4 + struct.unpack_from(">h", key, 2)[0]]
+
+
+class Survey:
+    """The logs of some topics on all disks. Reading the disk of a running node can raise FileNotFoundError; try again then."""
+
+    def __init__(self, folders: dict[int, list[str]], topics: Iterable[str], lost_power: Iterable[int]) -> None:
+        """folders: the log directories of each node."""
+        found: dict[str, dict[int, list[Batch]]] = {}
+        for node_id, directories in folders.items():
+            for folder in (folder for topic in topics for folder in disks.partition_folders(directories, topic)):
+                found.setdefault(os.path.basename(folder), {})[node_id] = read_log(folder, node_id in lost_power)
+        self.logs = {partition: without_diverged_tails(logs) for partition, logs in found.items()}
+
+    def held(self, partition: str, without: int | None = None) -> set[tuple[int, Record]]:
+        """Returns the records that any disk holds, with their offsets. partition: TOPIC-N. without: a node whose disk does not count."""
+        return {pair for node_id, log in self.logs.get(partition, {}).items() if node_id != without for pair in records_of(log)}
+
+    def describe(self, partition: str) -> str:
+        ends = ["node %d to offset %d in epoch %d" % (node_id, log[-1].end, log[-1].epoch) if log else "node %d nothing" % node_id
+                for node_id, log in self.logs.get(partition, {}).items()]
+        return "after the accident the disks held: " + (", ".join(ends) or "nothing")
