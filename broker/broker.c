@@ -125,6 +125,7 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
         .sync_all = sync_all,
         .cleaner = options->log_cleaner_enable ? &cleaner : NULL,
         .reserve_bytes = options->log_dirs_reserve_bytes,
+        .set_aside_retention_ms = options->set_aside_days < 0 ? -1 : options->set_aside_days * 86400000,
         .report = report_dir,
         .find_cluster_id = broker->cluster.peers == NULL ? NULL : cluster_find_id,
         .find_cluster_id_arg = &broker->cluster,
@@ -422,6 +423,7 @@ enum pst_status broker_stop(struct broker *broker)
     acl_authorizer_free(broker->authorizer);
     quotas_free(broker->api.quotas);
     logins_free(broker->api.logins);
+    logged_producers_free(broker->logged_producers);
     producer_ids_free(broker->api.producer_ids);
     http_server_stop(broker->http);
     bookmarks_free(broker->admin.bookmarks);

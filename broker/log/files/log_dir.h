@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 struct log_dir;
+struct set_aside_totals;
 
 /* Creates the directory and its parents if they are missing, locks ".lock" and reads meta.properties.
  * Errors:
@@ -62,6 +63,8 @@ bool log_dir_can_map(const struct log_dir *dir);
  * change is logged. Runs on one worker at a time; blocks. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
 bool log_dir_is_full(const struct log_dir *dir);
+/* Returns the free space beyond the reserve at the last check, which may be negative. Any thread. */
+int64_t log_dir_room_bytes(const struct log_dir *dir);
 /* Records that a write failed for lack of space, which a quota or a lack of inodes can cause while bytes
  * are still free. `dir` may be NULL. Any thread. */
 void log_dir_note_no_space(struct log_dir *dir);
@@ -81,6 +84,9 @@ uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reas
 
 /* Returns the counter of bytes that had to be read from disk for consumers. Valid as long as `dir`. */
 _Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir); /* returns NULL for NULL */
+
+/* Returns the sizes of the records that are set aside here (set_aside.h). Valid as long as `dir`. */
+struct set_aside_totals *log_dir_set_aside(struct log_dir *dir);
 
 /* Records how long a sync of records took. Any thread. */
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us);
