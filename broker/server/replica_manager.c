@@ -148,7 +148,6 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
 {
     static const char *const reasons[] = {
         [LOG_LOSS_TAIL] = "its log lacks records at its end that it once had",
-        [LOG_LOSS_GAPS] = "a segment is missing, or shorter than at the last shutdown",
         [LOG_LOSS_FOLDER] = "no log directory has its folder",
     };
     enum log_loss loss = log_manager_loss(replicas->env->logs, topic, partition->index);
@@ -162,12 +161,12 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
         return is_eligible && !log_manager_was_closed(replicas->env->logs) ? PARTITION_INCOMPLETE : 0;
     /* A missing folder alone proves no loss, because a topic created while this broker was down has none
      * either. But then the broker is in neither its ISR nor its ELR. */
-    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || loss == LOG_LOSS_GAPS || is_eligible;
+    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || is_eligible;
     if (loss == LOG_LOSS_UNKNOWN)
         return 0;
     LOG_WARN("partition.incomplete", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(topic),
              partition->index, reasons[loss]);
-    return loss == LOG_LOSS_GAPS ? PARTITION_HAS_GAPS : PARTITION_INCOMPLETE;
+    return PARTITION_INCOMPLETE;
 }
 
 /* The mark of a replica outside the ISR depends on the partition's state. */
