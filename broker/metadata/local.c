@@ -2,6 +2,7 @@
 
 #include "broker/metadata/image/replay.h"
 #include "broker/metadata/incarnation.h"
+#include "broker/metadata/unused_producer_id.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
@@ -521,9 +522,29 @@ static void local_note_cordoned_directories(struct metadata *md, const struct uu
 
 /* ---- producer ids ---- */
 
+static int64_t first_free_producer_id(const struct local_metadata *local)
+{
+    int64_t next = metadata_next_producer_id(local->md.image);
+
+    return next > local->producer_id_min ? next : local->producer_id_min;
+}
+
+void metadata_skip_producer_ids(struct metadata *md, int64_t highest_logged)
+{
+    struct local_metadata *local;
+
+    if (!metadata_is_standalone(md))
+        return;
+    local = local_metadata_of(md);
+    local->producer_id_min = highest_logged + 1;
+    if (local->epoch > 1) /* every start but the very first may be that of a restored backup */
+        local->producer_id_min =
+            unused_producer_id(first_free_producer_id(local), clock_wall_ms(md->settings.clock));
+}
+
 static void local_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_op *op)
 {
-    int64_t first = metadata_next_producer_id(md->image);
+    int64_t first = first_free_producer_id(local_metadata_of(md));
     struct producer_ids_record record;
     struct local_write write;
 
