@@ -149,16 +149,17 @@ static bool query_broker_usage(struct du *du)
     return whole;
 }
 
-/* Parses "orders-12", "orders-12.<32 hex>-delete" and the same with "-stray". */
+/* Parses "orders-12", "orders-12.<32 hex>-delete" and "orders-12.ID-stray". */
 static bool parse_du_dir(const char *name, struct str *ret_topic, int32_t *ret_partition)
 {
     size_t length = strlen(name);
+    const char *dot = strrchr(name, '.');
     const char *dash;
     int64_t number;
 
-    if (length > 40 &&
+    if (length > 40 && dot != NULL &&
         (strcmp(name + length - 7, "-delete") == 0 || strcmp(name + length - 6, "-stray") == 0))
-        length -= (name[length - 1] == 'e' ? 7u : 6u) + 33u;
+        length = (size_t)(dot - name);
     dash = memrchr(name, '-', length);
     if (dash == NULL || dash == name ||
         !str_parse_i64(str_of_bytes(dash + 1, length - (size_t)(dash + 1 - name)), &number) || number < 0 ||
