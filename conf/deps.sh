@@ -9,7 +9,7 @@ set -eu
 build='build-essential pkg-config libevent-dev libjansson-dev libssl-dev zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libxxhash-dev'
 tests='libcmocka-dev curl jq openssl python3'
 develop='abigail-tools busybox-static clang clang-format cmake cppcheck git kcat libclang-rt-14-dev librdkafka-dev lintian mold python3-venv rpm
-    python3-confluent-kafka python3-kafka python3-yaml shellcheck btrfs-progs xfsprogs iproute2 mandoc zsh'
+    python3-confluent-kafka python3-kafka python3-yaml shellcheck btrfs-progs xfsprogs e2fsprogs rsync iproute2 mandoc zsh'
 browser=chromium
 command -v npm >/dev/null || browser="$browser nodejs npm"
 cluster=

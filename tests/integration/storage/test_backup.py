@@ -1,50 +1,248 @@
-"""A copy of a running broker's directory holds every record that was acknowledged before the copy began, without gaps."""
-import os, subprocess, threading
+"""Backups of a running broker, made and restored as the manual says.  Each holds what was acknowledged before the copy began, exactly
+once, and the restored broker stores new records.  The snapshot needs root."""
+import itertools, shutil, threading
 
-from penstock import TMP, Broker, batch, run, wait_for
+from file_systems import Disk, Unavailable, command, enter_mount_namespace
+from groups import GroupClient
+from transactions import *
 
-ROUNDS = 3
+ROUNDS = int(os.environ.get("BACKUP_ROUNDS", 2))
+KEYS = 20
+SETTINGS = ["penstock.http.listener=", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "log.cleaner.backoff.ms=0",
+            "log.retention.check.interval.ms=300", "log.segment.delete.delay.ms=0", "log.flush.offset.checkpoint.interval.ms=100"]
+SMALL_SEGMENTS = ("internal.segment.bytes", "6000")
+TOPICS = {"orders": [("internal.segment.bytes", "30000")], "ledger": [("internal.segment.bytes", "30000")],
+          "recent": [SMALL_SEGMENTS, ("retention.bytes", "12000")],
+          "state": [SMALL_SEGMENTS, ("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01"), ("index.interval.bytes", "500")]}
+
+try:
+    enter_mount_namespace()
+    no_mounts = None
+except Unavailable as why:
+    no_mounts = why
+
+
+def start(name, directory):
+    broker = Broker(name, SETTINGS)
+    broker.dir = directory
+    return broker.start()
+
+
+def penstock(broker, *words):
+    return command(os.path.join(BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % broker.port)
 
 
 def value(number):
-    return b"%010d" % number * 20
+    return b"%010d" % number * 10
 
 
-def a_copy_under_load_is_a_prefix_of_the_log():
-    broker = Broker("live", ["penstock.http.listener=", "penstock.log.append.mode=mmap"]).start()
-    done, acknowledged, floors = threading.Event(), [], []
+class Idempotent:
+    def __init__(self, client):
+        self.client, self.identity, self.sequences = client, client.init_producer_id(), {}
 
-    def produce():
-        client = broker.client()
-        while not done.is_set():
-            number = len(acknowledged)
-            assert client.produce("orders", batch([value(number)])) == (0, number)
-            acknowledged.append(number)
+    def send(self, topic, data, key=b"k"):
+        sequence = self.sequences[topic] = self.sequences.get(topic, -1) + 1
+        error, offset = self.client.produce(topic, batch([data], keys=[key], producer=(*self.identity, sequence)))
+        assert error == 0, (topic, error)
+        return offset
 
-    producer = threading.Thread(target=produce)
-    try:
-        assert broker.client().create_topic("orders")[0] == 0
-        producer.start()
-        for number in range(ROUNDS):
-            goal = len(acknowledged) + 200
-            wait_for(lambda: len(acknowledged) >= goal, "more records")
-            floors.append(len(acknowledged))
-            # The manual says to repeat a copy that fails because a file has vanished.
-            wait_for(lambda: subprocess.run(["cp", "-aT", broker.dir, os.path.join(TMP, "copy%d" % number)]).returncode == 0, "a copy")
-    finally:
-        done.set()
-        if producer.is_alive():
-            producer.join()
-        broker.kill()
-    for number, floor in enumerate(floors):
-        restored = Broker("copy%d" % number, ["penstock.http.listener="]).start()
+
+class Load(threading.Thread):
+    """Step N writes value(N) to every topic and commits the offset N.  Every third transaction is aborted."""
+
+    def __init__(self, broker):
+        super().__init__()
+        self.client, self.steps, self.is_done, self.error = GroupClient(broker.port, 120), 0, False, None
+        for topic, configs in TOPICS.items():
+            assert self.client.create_topic(topic, 1, configs)[0] == 0
+        self.client.find_coordinator("readers")
+        self.transactional = [Producer(self.client, "new-protocol"), Producer(self.client, "old-protocol", epochs=False)]
+
+    def run(self):
         try:
-            values = restored.client().read_all("orders")
-            assert len(values) >= floor and values == list(map(value, range(len(values)))), (floor, len(values))
-            assert restored.client().produce("orders", batch([b"next"])) == (0, len(values))
-            restored.stop()
+            while not self.is_done:
+                if self.steps % 10 == 0:
+                    producer = Idempotent(self.client)
+                self.step(producer, self.steps)
+                self.steps += 1
+                time.sleep(0.003)  # keeps the logs small on a fast machine
+        except Exception as error:
+            self.error = error
+
+    def step(self, producer, number):
+        for topic in ("orders", "recent", "state"):
+            assert producer.send(topic, value(number), b"%d" % (number % KEYS)) == number
+        in_turn = self.transactional[number % 2]
+        assert patient(lambda: in_turn.send("ledger", [value(number)]), "a transaction")[0] == 0
+        assert in_turn.end(commit=number % 3 != 0) == 0
+        assert self.client.commit("readers", {("orders", 0): number}) == 0
+
+    def await_steps(self, count):
+        goal = self.steps + count
+        wait_for(lambda: self.steps >= goal or self.error, "more records", 120)
+        assert self.error is None, repr(self.error)
+
+
+# ---- the manual's commands; each returns whether the copy is good ----
+
+def with_cp(source, target):
+    shutil.rmtree(target, ignore_errors=True)
+    return subprocess.run(["cp", "-a", source, target], capture_output=True).returncode == 0
+
+
+def with_tar(source, target):
+    if subprocess.run(["tar", "--sort=name", "--warning=no-file-changed", "-C", source, "-cf", target + ".tar", "."], capture_output=True).stderr:
+        return False
+    os.mkdir(target)
+    command("tar", "-C", target, "-xf", target + ".tar")
+    return True
+
+
+def with_rsync(source, target):
+    mirror = os.path.join(TMP, "mirror")  # the same one each time
+    if subprocess.run(["rsync", "-a", "--checksum", "--delete", source + "/", mirror], capture_output=True).returncode != 0:
+        return False
+    return with_cp(mirror, target)
+
+
+# ---- the judge ----
+
+def read_from_start(client, topic):
+    """Returns (offset, key, value) for all records, and allows the gaps of compaction."""
+    records, offset = [], client.list_offset(topic, -2)[2]
+    while True:
+        error, end, data = client.fetch(topic, offset, max_bytes=2000)  # small, so that the indexes are used
+        assert error == 0, (topic, offset, error)
+        if offset == end:
+            return records
+        records += [record for record in parse_batches(data) if record[0] >= offset]
+        at, before = 0, offset
+        while at + 61 <= len(data) and at + 12 + struct.unpack_from(">i", data, at + 8)[0] <= len(data):
+            base, length = struct.unpack_from(">qi", data, at)
+            offset, at = base + struct.unpack_from(">i", data, at + 23)[0] + 1, at + 12 + length
+        assert offset > before, (topic, offset)
+
+
+def expect_records(client, steps):
+    for topic in ("orders", "recent", "state"):
+        records = read_from_start(client, topic)
+        offsets = [offset for offset, _, _ in records]
+        assert all(data == value(offset) for offset, _, data in records) and offsets == sorted(set(offsets)), topic
+        assert offsets[-1] >= steps - 1, (topic, offsets[-1], steps)
+        first = {"orders": 0, "recent": offsets[0], "state": offsets[-1] + 1 - KEYS}[topic]
+        assert [offset for offset in offsets if offset >= first] == list(range(first, offsets[-1] + 1)), (topic, offsets)
+    committed = [data for data in read_committed(client, "ledger") if data < value(steps)]
+    assert committed == [value(number) for number in range(steps) if number % 3 != 0]
+    assert client.committed("readers")["orders", 0][0] >= steps - 1
+
+
+def restore_and_judge(directory, steps):
+    broker = start(os.path.basename(directory), directory)
+    try:
+        client = GroupClient(broker.port)
+        patient(lambda: (ask(client, "ListTransactions", 0, {})["errorCode"],), "the transaction coordinator")
+        penstock(broker, "transactions", "hanging", "--older-than", "0s", "--execute")
+        transactional = [Producer(client, "new-protocol"), Producer(client, "old-protocol", epochs=False)]
+        expect_records(client, steps)
+        for producer in transactional:
+            assert patient(lambda: producer.send("ledger", [b"new"]), "a transaction")[0] == 0 and producer.end() == 0
+        wait_for(lambda: read_committed(client, "ledger").count(b"new") == 2, "the new transactions")
+        end = client.list_offset("orders", -1)[2]
+        assert [Idempotent(client).send("orders", b"new") for _ in range(3)] == [end, end + 1, end + 2]
+        broker.stop()
+        assert " ERROR " not in broker.text(), broker.text()
+    finally:
+        broker.kill()
+
+
+def back_up_under_load(name, directory, methods):
+    broker, backups = start(name, directory), []
+    load = Load(broker)
+    load.start()
+    try:
+        wait_for(lambda: "log.compacted" in broker.text() or load.error, "a compaction", 120)
+        for number, method in itertools.product(range(ROUNDS), methods):
+            load.await_steps(40)
+            backups.append((os.path.join(TMP, "%s-%d" % (method.__name__, number)), load.steps))
+            wait_for(lambda: method(directory, backups[-1][0]), "a good copy", 120)
+        load.await_steps(1)
+    finally:
+        load.is_done = True
+        load.join()
+        broker.kill()
+    for backup in backups:
+        restore_and_judge(*backup)
+
+
+# ---- the tests ----
+
+def copies_file_by_file():
+    methods = [with_cp, with_tar]
+    if shutil.which("rsync"):
+        methods.append(with_rsync)
+    else:
+        left_out("rsync is not installed")
+    back_up_under_load("copied", os.path.join(TMP, "copied"), methods)
+
+
+def snapshots_of_a_frozen_file_system():
+    try:
+        if no_mounts:
+            raise no_mounts
+        disk, clone = Disk("disk", 64, "ext4"), Disk("clone", 64, "ext4")
+    except Unavailable as why:
+        print("left out: %s" % why)
+        return
+
+    def with_snapshot(source, target):
+        clone.unmount()
+        command("fsfreeze", "--freeze", disk.path)
+        try:
+            command("cp", "--sparse=always", disk.image, target + ".img")
         finally:
-            restored.kill()
+            command("fsfreeze", "--unfreeze", disk.path)
+        clone.image = target + ".img"
+        clone.mount()
+        return with_cp(source.replace(disk.path, clone.path), target)
+
+    back_up_under_load("frozen", disk.path + "/data", [with_snapshot])
 
 
-run(a_copy_under_load_is_a_prefix_of_the_log)
+def the_partitions_are_much_newer_than_the_metadata():
+    """The internal topics are copied first, as in alphabetical order, and a lot happens before the others are."""
+    directory, backup = os.path.join(TMP, "slow"), os.path.join(TMP, "slow-backup")
+    broker = start("slow", directory)
+    try:
+        client = broker.client()
+        assert client.create_topic("orders")[0] == 0 and client.create_topic("ledger")[0] == 0
+        transactional = Producer(client, "t")
+        command("cp", "-a", directory, backup)
+        ids = [client.init_producer_id()[0] for _ in range(1100)]  # into the next block of ids
+        Idempotent(client).send("orders", b"old")
+        for _ in range(3):
+            assert transactional.send("ledger", [b"old"])[0] == 0 and transactional.end() == 0
+        assert client.create_topic("late")[0] == 0 and client.produce("late", batch([b"old"])) == (0, 0)
+        for partition in ("orders-0", "ledger-0", "late-0"):
+            command("cp", "-aT", os.path.join(directory, partition), os.path.join(backup, partition))
+        ids += [client.init_producer_id()[0] for _ in range(1100)]  # these producers are in no file of the backup
+    finally:
+        broker.kill()
+    for name in ("restored", "restored-again"):
+        assert with_cp(backup, os.path.join(TMP, name))
+        broker = start(name, os.path.join(TMP, name))
+        try:
+            client = broker.client()
+            producer = Idempotent(client)
+            assert producer.identity[0] > max(ids) and producer.send("orders", b"new") == 1
+            ids.append(producer.identity[0])
+            transactional = Producer(client, "t")
+            assert transactional.send("ledger", [b"new"])[0] == 0 and transactional.end() == 0
+            wait_for(lambda: read_committed(client, "ledger") == [b"old"] * 3 + [b"new"], "the new transaction")
+            assert [name for name in os.listdir(broker.dir) if name.startswith("late-0")][0].endswith("-stray")
+            assert client.create_topic("late")[0] == 0 and client.produce("late", batch([b"new"])) == (0, 0)
+            broker.stop()
+        finally:
+            broker.kill()
+
+
+run(the_partitions_are_much_newer_than_the_metadata, copies_file_by_file, snapshots_of_a_frozen_file_system)
