@@ -1,5 +1,6 @@
 /* Which batch may be a producer's first, which retries a log recognizes, and how many producers it tracks. */
 #include "broker/log/files/producer_state.h"
+#include "broker/log/log_internal.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
 #include "tests/support/log_fixture.h"
@@ -67,6 +68,27 @@ static void a_later_batch_does_not_overtake_a_refused_one(void **state)
     assert_int_equal(append_first(&fixture, 2, 9, false, 0), APPEND_OK);
     assert_int_equal(append_first(&fixture, 1, 6, false, 0), APPEND_OK);
     assert_int_equal(append_first(&fixture, 1, 9, false, 0), APPEND_OK);
+    log_fixture_free(&fixture);
+}
+
+static void a_batch_that_had_to_wait_can_be_appended_again(void **state)
+{
+    struct batch_spec spec = {.count = 1, .value_bytes = 10, .timestamp_ms = FIXTURE_NOW_MS};
+    struct log_append append = {.origin = APPEND_FROM_CLIENT};
+    struct log_fixture fixture;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    fixture.config.log_append_time = true;
+    log_fixture_open(&fixture, true, 0);
+    append.bytes = batch_make(&spec, &append.size_bytes);
+    fixture.log->truncating = true; /* like a pause that begins after the batch was checked */
+    log_append(fixture.log, &append, 1);
+    assert_int_equal(append.outcome, APPEND_MOVING);
+    fixture.log->truncating = false;
+    log_append(fixture.log, &append, 1);
+    assert_int_equal(append.outcome, APPEND_OK);
+    free(append.bytes);
     log_fixture_free(&fixture);
 }
 
@@ -236,6 +258,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_transaction_begins_with_sequence_0),
         cmocka_unit_test(a_later_batch_does_not_overtake_a_refused_one),
+        cmocka_unit_test(a_batch_that_had_to_wait_can_be_appended_again),
         cmocka_unit_test(five_retries_are_recognized_after_any_load),
         cmocka_unit_test(a_snapshot_remembers_batches_that_were_deleted),
         cmocka_unit_test(many_producers_are_known_until_they_expire),

@@ -255,11 +255,46 @@ static void a_truncation_lets_the_copy_begin_again(void **state)
     end(&two);
 }
 
+static void retries_and_markers_are_known_after_a_move(void **state)
+{
+    struct batch_spec spec = {
+        .count = 1, .value_bytes = 10, .timestamp_ms = FIXTURE_NOW_MS, .producer_id = 9};
+    struct two_dirs two;
+    struct log *log = begin(&two);
+    struct log_append marker = {.origin = APPEND_FROM_COORDINATOR};
+    struct log_move *move;
+    uint32_t guard, size;
+    uint8_t *oldest;
+    char *text;
+
+    (void)state;
+    oldest = batch_make(&spec, &size);
+    two.fixture.log = log;
+    for (; spec.sequence < 5; spec.sequence++)
+        log_fixture_append(&two.fixture, &spec);
+    marker.bytes = marker_make(8, 0, false, &marker.size_bytes);
+    log_append(log, &marker, 1);
+    assert_int_equal(marker.outcome, APPEND_OK);
+    guard = log_txn_guard(log, 8);
+    assert_int_equal(log_move_new(two.manager, log, 1, &move), PST_OK);
+    assert_int_equal(log_move_copy(move, NULL, NULL), PST_OK);
+    assert_int_equal(log_move_finish(move, &topic_id, 0, &two.fixture.log, &text), PST_OK);
+    log_move_remove_source(move);
+    log_move_free(move, false);
+    assert_int_equal(log_fixture_append_bytes(&two.fixture, oldest, size).outcome, APPEND_DUPLICATE);
+    assert_int_equal(log_txn_guard(two.fixture.log, 8), guard);
+    two.fixture.log = NULL;
+    free(oldest);
+    free(marker.bytes);
+    end(&two);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_truncation_lets_the_copy_begin_again),
         cmocka_unit_test(what_is_appended_meanwhile_moves_along),
+        cmocka_unit_test(retries_and_markers_are_known_after_a_move),
         cmocka_unit_test(without_room_it_stays_where_it_is),
         cmocka_unit_test(a_stopped_move_leaves_a_copy_for_the_next_start),
         cmocka_unit_test(a_crash_at_the_switch_leaves_one_whole_log),
