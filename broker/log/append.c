@@ -281,15 +281,26 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
     return true;
 }
 
+/* Refuses batches that the caller will append again. The later ones of a call must not overtake the first,
+ * and their checks must pass a second time, so the broker's timestamp is taken back. */
+static void postpone_batches(const struct append_batch *batches, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        struct log_append *append = batches[i].append;
+
+        if (append->origin == APPEND_FROM_CLIENT && append->append_time_ms >= 0)
+            record_batch_set_max_timestamp(append->bytes, append->size_bytes, append->append_time_ms);
+        append_refuse(append, APPEND_MOVING, NULL);
+    }
+}
+
 /* Checks the batch against the log's state. Returns false, with the outcome set, if it is not to be
  * appended. */
 static bool check_state(struct log *log, struct append_batch *batch)
 {
     struct log_append *append = batch->append;
 
-    if (log->paused || log->truncating || log->gap_sealing) {
-        append_refuse(append, APPEND_MOVING, NULL);
-    } else if (log->offline || log->deleted) {
+    if (log->offline || log->deleted) {
         append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
     } else if (log->role == LOG_FOLLOWER ||
                (log->role == LOG_LEADER && append->leader_epoch != log->leader_epoch)) {
@@ -345,6 +356,10 @@ static unsigned append_next(struct log *log, struct append_batch *batches, unsig
     bool from_client = first->append->origin == APPEND_FROM_CLIENT;
     enum pst_status status;
 
+    if (log->paused || log->truncating || log->gap_sealing) {
+        postpone_batches(batches, count);
+        return count;
+    }
     if (!check_state(log, first))
         return 1;
     if (make_segment_room(log, first, log->end_offset)) {

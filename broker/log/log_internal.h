@@ -189,9 +189,9 @@ static inline int64_t log_segment_ms(const struct log_config *config)
 /* Lets the last stable offset pass the transactions whose marker is below the high watermark. The caller
  * holds append_lock. */
 void log_settle_txns(struct log *log);
-/* Copies the role and the high watermark from the paused log that this log replaces. Call it before the
- * log is shared. */
-void log_inherit_role(struct log *log, const struct log *before);
+/* Copies the role, the high watermark and the transactions' guards from the paused log that this log
+ * replaces. Call it before the log is shared. */
+void log_inherit_role(struct log *log, struct log *before);
 /* Starts a new segment at the end offset and has the old one sealed. The caller holds append_lock. */
 MUST_CHECK enum pst_status log_roll(struct log *log);
 /* Like log_roll, but the new segment starts at `base_offset`, and the log end moves up to it. */

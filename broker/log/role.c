@@ -57,8 +57,11 @@ void log_set_high_watermark(struct log *log, int64_t offset)
     pthread_mutex_unlock(&log->append_lock);
 }
 
-void log_inherit_role(struct log *log, const struct log *before)
+void log_inherit_role(struct log *log, struct log *before)
 {
+    pthread_mutex_lock(&before->append_lock);
+    producer_state_inherit_guards(log->producers, before->producers);
+    pthread_mutex_unlock(&before->append_lock);
     log->role = before->role;
     log->leader_epoch = before->leader_epoch;
     log->last_high_watermark = before->last_high_watermark;

@@ -41,6 +41,7 @@ bool produce_round_join(struct api_loop *api_loop, struct produce *produce)
 static void append_group(struct produce_round *round, struct batch_group *group)
 {
     unsigned count = group->count;
+    bool defers = false;
 
     if (count == 0)
         return;
@@ -52,10 +53,10 @@ static void append_group(struct produce_round *round, struct batch_group *group)
 
         if (round->deferred)
             append->outcome = APPEND_BLOCKS;
+        defers |= append->outcome == APPEND_BLOCKS || append->outcome == APPEND_MOVING;
         produce_take_outcome(group->from[i], group->partition, append, group->responses[i]);
     }
-    round->deferred |= group->appends[count - 1].outcome == APPEND_BLOCKS ||
-                       group->appends[count - 1].outcome == APPEND_MOVING;
+    round->deferred |= defers;
 }
 
 void produce_round_add(struct api_loop *api_loop, struct produce *produce, struct partition *partition,

@@ -68,8 +68,8 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     log = partition_pin_log(partition, &pin);
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;
-    if (call->version < VERSION_OF_ADDING &&
-        call->env->peers != NULL) /* a marker may overtake the coordinator's response */
+    /* A marker may overtake a remote coordinator's response, or a batch that waits for a move. */
+    if (call->version < VERSION_OF_ADDING)
         append->txn_guard = log_txn_guard(log, batch.producer_id);
     state = log_txn_of(log, batch.producer_id, batch.producer_epoch);
     partition_unpin_log(partition, pin);

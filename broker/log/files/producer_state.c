@@ -391,6 +391,15 @@ uint32_t producer_state_guard(const struct producer_state *state, int64_t produc
     return producer == NULL ? 1 : producer->markers + 1;
 }
 
+void producer_state_inherit_guards(struct producer_state *state, const struct producer_state *before)
+{
+    LIST_FOR_EACH (link, &state->producers) {
+        struct producer *producer = CONTAINER_OF(link, struct producer, link);
+
+        producer->markers = producer_state_guard(before, producer->id) - 1;
+    }
+}
+
 enum producer_verdict producer_state_check(struct producer_state *state,
                                            const struct record_batch_info *batch, enum append_origin origin,
                                            bool txn_verified, int16_t txn_version,

@@ -59,6 +59,8 @@ void producer_state_clear(struct producer_state *state);
 enum log_txn_state producer_state_txn(const struct producer_state *state, int64_t producer_id, int16_t epoch);
 /* Returns a value that grows with each marker of the producer; 1 if it has none or is unknown. */
 uint32_t producer_state_guard(const struct producer_state *state, int64_t producer_id);
+/* Takes over the guards of the same log before it was opened again. A snapshot does not hold them. */
+void producer_state_inherit_guards(struct producer_state *state, const struct producer_state *before);
 /* Checks a data batch that has a producer id; the offsets in `batch` are ignored. Only APPEND_FROM_CLIENT
  * batches have their sequences checked, and need txn_verified to open a transaction, which from
  * txn_version 2 on begins with sequence 0. Batches from a leader are never refused. *ret_duplicate is set
