@@ -7,13 +7,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum worker_activity { WORKER_IDLE, WORKER_BUSY, WORKER_BUSY_AT_LAST_CHECK };
+
 struct workers {
     pthread_mutex_t lock;
     pthread_cond_t work;
-    pthread_cond_t idle; /* signalled when the backlog reaches 0 */
+    pthread_cond_t needed; /* for the surplus threads */
+    pthread_cond_t idle;   /* signalled when the backlog reaches 0 */
     struct list queue;
     uint64_t running_keys[WORKERS_MAX]; /* per thread: the running job's ordering key, or 0 */
-    unsigned thread_count;              /* threads from this index on take no jobs */
+    uint8_t activity[WORKERS_MAX];      /* per thread: enum worker_activity */
+    unsigned thread_count;
+    unsigned replaced; /* threads from thread_count + replaced on take no jobs */
     unsigned started;
     _Atomic unsigned backlog;
     bool stopping;
@@ -35,25 +40,39 @@ static bool ordering_key_is_busy(const struct workers *workers, uint64_t orderin
     return false;
 }
 
+static struct worker_job *oldest_job_of(struct workers *workers, struct worker_job *job)
+{
+    LIST_FOR_EACH (link, &workers->queue) {
+        struct worker_job *older = CONTAINER_OF(link, struct worker_job, link);
+
+        if (job->ordering_key != 0 && older->ordering_key == job->ordering_key)
+            return older;
+    }
+    return job;
+}
+
 /* Returns the oldest job whose ordering key is free. Scanning from the oldest keeps the jobs of each key
  * in order. */
 static struct worker_job *next_job(struct workers *workers)
 {
+    bool has_skipped = false; /* a flag may be cleared during the scan, after it has held an older job */
+
     LIST_FOR_EACH (link, &workers->queue) {
         struct worker_job *job = CONTAINER_OF(link, struct worker_job, link);
 
-        if (!ordering_key_is_busy(workers, job->ordering_key))
-            return job;
+        if (job->held_while != NULL && *job->held_while)
+            has_skipped = true;
+        else if (!ordering_key_is_busy(workers, job->ordering_key))
+            return has_skipped ? oldest_job_of(workers, job) : job;
     }
     return NULL;
 }
 
-static void wake_one(struct workers *workers)
+/* Call it when the number of active threads changes, so that each thread waits on the right condition. */
+static void wake_all(struct workers *workers)
 {
-    if (workers->started > workers->thread_count)
-        pthread_cond_broadcast(&workers->work); /* a single signal might wake a surplus thread */
-    else
-        pthread_cond_signal(&workers->work);
+    pthread_cond_broadcast(&workers->work);
+    pthread_cond_broadcast(&workers->needed);
 }
 
 static void *worker_main(void *arg)
@@ -65,20 +84,22 @@ static void *worker_main(void *arg)
     free(arg);
     pthread_mutex_lock(&workers->lock);
     for (;;) {
-        struct worker_job *job = start.index < workers->thread_count ? next_job(workers) : NULL;
+        bool is_active = start.index < workers->thread_count + workers->replaced;
+        struct worker_job *job = is_active ? next_job(workers) : NULL;
 
         if (job != NULL) {
             list_remove(&job->link);
             workers->running_keys[start.index] = job->ordering_key;
+            workers->activity[start.index] = WORKER_BUSY;
         }
         /* Usually this thread has just taken the job that waited for the freed key. */
         if (has_freed_key && next_job(workers) != NULL)
-            wake_one(workers);
+            pthread_cond_signal(&workers->work);
         has_freed_key = false;
         if (job == NULL) {
-            if (workers->stopping && (list_is_empty(&workers->queue) || start.index >= workers->thread_count))
+            if (workers->stopping && (list_is_empty(&workers->queue) || !is_active))
                 break;
-            pthread_cond_wait(&workers->work, &workers->lock);
+            pthread_cond_wait(is_active ? &workers->work : &workers->needed, &workers->lock);
             continue;
         }
         pthread_mutex_unlock(&workers->lock);
@@ -88,6 +109,7 @@ static void *worker_main(void *arg)
             pthread_cond_broadcast(&workers->idle);
         has_freed_key = workers->running_keys[start.index] != 0;
         workers->running_keys[start.index] = 0;
+        workers->activity[start.index] = WORKER_IDLE;
     }
     pthread_cond_broadcast(&workers->work);
     pthread_mutex_unlock(&workers->lock);
@@ -121,6 +143,7 @@ enum pst_status workers_new(const char *name, unsigned thread_count, struct work
         return PST_NOMEM;
     pthread_mutex_init(&workers->lock, NULL);
     pthread_cond_init(&workers->work, NULL);
+    pthread_cond_init(&workers->needed, NULL);
     pthread_cond_init(&workers->idle, NULL);
     list_init(&workers->queue);
     snprintf(workers->name, sizeof workers->name, "%s", name);
@@ -142,9 +165,36 @@ enum pst_status workers_resize(struct workers *workers, unsigned thread_count)
     while (workers->started < thread_count && status == PST_OK)
         status = start_worker(workers);
     workers->thread_count = thread_count < workers->started ? thread_count : workers->started;
-    pthread_cond_broadcast(&workers->work); /* threads that were surplus may have jobs now */
+    wake_all(workers);
     pthread_mutex_unlock(&workers->lock);
     return status;
+}
+
+void workers_replace_stuck(struct workers *workers)
+{
+    unsigned stuck = 0;
+
+    pthread_mutex_lock(&workers->lock);
+    for (unsigned i = 0; i < workers->started; i++) {
+        stuck += workers->activity[i] == WORKER_BUSY_AT_LAST_CHECK;
+        if (workers->activity[i] == WORKER_BUSY)
+            workers->activity[i] = WORKER_BUSY_AT_LAST_CHECK;
+    }
+    while (workers->started < workers->thread_count + stuck && workers->started < WORKERS_MAX) {
+        if (start_worker(workers) != PST_OK)
+            break; /* the next call tries again */
+    }
+    workers->replaced = stuck;
+    wake_all(workers);
+    pthread_mutex_unlock(&workers->lock);
+}
+
+void workers_resume(struct workers *workers)
+{
+    pthread_mutex_lock(&workers->lock);
+    workers->replaced = 0;
+    wake_all(workers);
+    pthread_mutex_unlock(&workers->lock);
 }
 
 void workers_free(struct workers *workers)
@@ -153,11 +203,12 @@ void workers_free(struct workers *workers)
         return;
     pthread_mutex_lock(&workers->lock);
     workers->stopping = true;
-    pthread_cond_broadcast(&workers->work);
+    wake_all(workers);
     pthread_mutex_unlock(&workers->lock);
     for (unsigned i = 0; i < workers->started; i++)
         pthread_join(workers->threads[i], NULL);
     pthread_cond_destroy(&workers->idle);
+    pthread_cond_destroy(&workers->needed);
     pthread_cond_destroy(&workers->work);
     pthread_mutex_destroy(&workers->lock);
     free(workers);
@@ -168,7 +219,7 @@ void workers_submit(struct workers *workers, struct worker_job *job)
     pthread_mutex_lock(&workers->lock);
     list_push_back(&workers->queue, &job->link);
     workers->backlog++;
-    wake_one(workers);
+    pthread_cond_signal(&workers->work);
     pthread_mutex_unlock(&workers->lock);
 }
 

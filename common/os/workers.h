@@ -9,6 +9,7 @@
 #include "common/list.h"
 #include "common/status.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct workers;
@@ -16,7 +17,10 @@ struct workers;
 struct worker_job {
     void (*run)(struct worker_job *job); /* runs on a worker; may free the job as its last step */
     uint64_t ordering_key;               /* 0: any order */
-    struct list link;                    /* used by the pool while the job is queued */
+    /* The job does not start while this flag is set, as for a stalled disk. May be NULL. Jobs with one
+     * ordering key have the same flag. Whoever clears it calls workers_resume. */
+    const _Atomic bool *held_while;
+    struct list link; /* used by the pool while the job is queued */
 };
 
 /* Starts threads named "NAME-0" and so on. Returns PST_NOMEM or PST_IO if not all of them could be
@@ -27,7 +31,12 @@ MUST_CHECK enum pst_status workers_new(const char *name, unsigned thread_count, 
 /* Sets the number of active threads (1 to WORKERS_MAX); surplus threads sleep. Returns PST_IO or PST_NOMEM
  * if fewer could be started. Any thread. */
 MUST_CHECK enum pst_status workers_resize(struct workers *workers, unsigned thread_count);
-/* Returns the number of active threads. Any thread. */
+/* Activates an additional thread for each that has been in one job since the previous call, up to WORKERS_MAX
+ * in all. Call it periodically while a disk does not respond. Any thread. */
+void workers_replace_stuck(struct workers *workers);
+/* Sends the additional threads to sleep, and starts the jobs that are no longer held. Any thread. */
+void workers_resume(struct workers *workers);
+/* Returns the number of active threads, without the additional ones. Any thread. */
 unsigned workers_thread_count(struct workers *workers);
 /* Runs all queued jobs, then joins the threads. No job may be submitted after the call starts. Accepts
  * NULL. */
