@@ -41,6 +41,7 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
     list_init(&conn->close_link);
     list_init(&conn->starved_link);
     list_init(&conn->coalescing_link);
+    loop_add_socket(loop, &conn->socket, transport.fd);
     list_push_back(&loop->conns, &conn->lru_link);
     list_push_back(&loop->by_age, &conn->age_link);
     event_assign(&conn->read_event, loop->base, transport.fd, EV_READ | EV_PERSIST, conn_on_readable, conn);
@@ -100,6 +101,7 @@ static void close_now(struct conn *conn)
     conn->context->owner->on_close(conn);
     if (conn->pause == CONN_LEAVING)
         conn_discard_input(conn);
+    loop_remove_socket(conn->loop, &conn->socket);
     transport_close(&conn->transport);
     leave_gate(conn);
     conn_drop_pending(conn);

@@ -5,6 +5,7 @@
 #include "broker/net/coalescing_policy.h"
 #include "broker/net/conn.h"
 #include "broker/net/listener.h"
+#include "broker/net/loop_internal.h"
 #include "common/list.h"
 #include "common/os/transport.h"
 
@@ -55,6 +56,7 @@ enum conn_pause {
 struct conn {
     struct loop *loop;
     struct transport transport;
+    struct loop_socket socket;
     const struct conn_context *context;
     void *data;
     struct event read_event;

@@ -18,6 +18,7 @@
 struct listener {
     struct conn_context context;
     struct conn_context internal; /* for internal connections */
+    struct loop *acceptor;
     struct loop *const *loops;
     _Atomic unsigned loop_count; /* storing it publishes `loops` */
     struct gate gate;
@@ -50,6 +51,7 @@ struct arrival {
     const struct conn_context *context;
     void *data; /* the connection's conn_data */
     struct transport transport;
+    struct loop_socket socket;
     struct sockaddr_storage peer;
     struct tls_context *tls; /* a reference, until `transport` takes it over */
     struct handshake handshake;
@@ -66,6 +68,7 @@ static void arrive(struct mail *mail)
 {
     struct arrival *arrival = CONTAINER_OF(mail, struct arrival, mail);
 
+    loop_remove_socket(arrival->loop, &arrival->socket);
     if (arrival->loop->stopping) {
         refuse_arrival(arrival);
         return;
@@ -76,6 +79,11 @@ static void arrive(struct mail *mail)
 
 static void send_to_loop(struct arrival *arrival)
 {
+    struct loop *substitute = arrival->loop->substitute;
+
+    if (substitute != NULL)
+        arrival->loop = substitute;
+    loop_add_socket(arrival->loop, &arrival->socket, arrival->transport.fd);
     if (loop_is_current(arrival->loop))
         arrive(&arrival->mail);
     else
@@ -132,7 +140,7 @@ static void hold_unserved(struct listener *listener, int fd, int32_t hold_ms)
     rejected->fd = fd;
     list_push_back(&listener->rejected, &rejected->link);
     loop_timer_init(&rejected->timer, rejected_conn_expired);
-    loop_timer_start(listener->loops[0], &rejected->timer, hold_ms);
+    loop_timer_start(listener->acceptor, &rejected->timer, hold_ms);
 }
 
 /* Counts the connection. Returns false if it was rejected, and is closed or will be. */
@@ -204,7 +212,7 @@ enum pst_status listener_connect_internal(struct listener *listener, int fd, voi
     arrival->data = data;
     arrival->transport = transport_plain(fd);
     arrival->loop = choose_loop(listener);
-    loop_post(arrival->loop, &arrival->mail);
+    send_to_loop(arrival);
     return PST_OK;
 }
 
@@ -224,7 +232,7 @@ static void accept_off(struct listener *listener)
 static void pause_accepting(struct listener *listener, int64_t pause_ms)
 {
     accept_off(listener);
-    loop_timer_start(listener->loops[0], &listener->pause_timer, pause_ms);
+    loop_timer_start(listener->acceptor, &listener->pause_timer, pause_ms);
 }
 
 static void pause_over(struct loop_timer *timer)
@@ -234,7 +242,7 @@ static void pause_over(struct loop_timer *timer)
 
 static bool listener_is_full(struct listener *listener)
 {
-    int64_t now_us = clock_monotonic_us(listener->loops[0]->clock);
+    int64_t now_us = clock_monotonic_us(listener->acceptor->clock);
     bool crowded = listener->tls != NULL && handshakes_are_full(listener->handshakes);
 
     if (!crowded && gate_has_room(&listener->gate))
@@ -340,6 +348,7 @@ enum pst_status listener_open(const struct listener_settings *settings, struct l
     listener->admit = settings->admit;
     listener->admit_arg = settings->admit_arg;
     listener->descriptor_max = descriptor_max();
+    listener->acceptor = settings->acceptor != NULL ? settings->acceptor : loops[0];
     listener->loops = loops;
     listener->tls = settings->tls;
     listener->handshakes = settings->handshakes;
@@ -357,11 +366,11 @@ enum pst_status listener_open(const struct listener_settings *settings, struct l
     listener->internal.limits.sasl_frame_bytes_max = 0;
     loop_timer_init(&listener->pause_timer, pause_over);
     for (unsigned i = 0; i < listener->sockets.count; i++)
-        event_assign(&listener->accept_events[i], loops[0]->base, listener->sockets.fds[i],
+        event_assign(&listener->accept_events[i], listener->acceptor->base, listener->sockets.fds[i],
                      EV_READ | EV_PERSIST, on_acceptable, listener);
     start->mail.deliver = start_accepting;
     start->listener = listener;
-    loop_post(loops[0], &start->mail);
+    loop_post(listener->acceptor, &start->mail);
     *ret = listener;
     return PST_OK;
 
@@ -395,7 +404,7 @@ void listener_close(struct listener *listener)
     while (!list_is_empty(&listener->rejected)) {
         struct rejected_conn *rejected = CONTAINER_OF(listener->rejected.next, struct rejected_conn, link);
 
-        loop_timer_stop(listener->loops[0], &rejected->timer);
+        loop_timer_stop(listener->acceptor, &rejected->timer);
         close_rejected_conn(rejected);
     }
     gate_close(&listener->gate);

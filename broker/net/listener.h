@@ -1,6 +1,6 @@
 /* Accepts connections on one address and spreads them over the event loops.
  *
- * The first loop accepts each connection and mails it to its loop. At connections_max, new connections
+ * The acceptor accepts each connection and mails it to its loop. At connections_max, new connections
  * wait in the kernel's queue until one is closed. Connections may use seven eighths of the file
  * descriptors. If the process runs out of descriptors, accepting pauses briefly. */
 #ifndef PENSTOCK_BROKER_NET_LISTENER_H
@@ -33,6 +33,7 @@ struct listener_settings {
     const struct conn_owner *owner;
     void *data;              /* returned by conn_listener_data */
     unsigned number;         /* below LOOP_LISTENERS_MAX, for loop_traffic */
+    struct loop *acceptor;   /* accepts the connections; NULL: the first loop does */
     struct workers *workers; /* they read response data that is not in the page cache */
     /* Returns a reference to the TLS context for a new connection. Runs on any loop. NULL for a plaintext
      * listener. */
@@ -44,7 +45,7 @@ struct listener_settings {
  * PST_DENIED, PST_NOT_FOUND (the host is unknown or not local) or PST_IO. */
 MUST_CHECK enum pst_status listener_open(const struct listener_settings *settings, struct loop *const *loops,
                                          unsigned loop_count, struct listener **ret);
-/* Call it before the first loop starts. Returns PST_BUSY if another process has started listening
+/* Call it before the acceptor starts. Returns PST_BUSY if another process has started listening
  * meanwhile. */
 MUST_CHECK enum pst_status listener_listen(struct listener *listener);
 /* Sets the limits, and sends new connections to the first loop_count loops. Any thread. */
@@ -55,7 +56,7 @@ void listener_adjust(struct listener *listener, unsigned loop_count, uint32_t co
  * thread. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status listener_connect_internal(struct listener *listener, int fd, void *data);
 uint16_t listener_port(const struct listener *listener); /* the actual port, also if the kernel chose it */
-/* Call it after loop_stop of all loops (the first loop first) and before any loop_free. */
+/* Call it after loop_stop of all loops (the acceptor first) and before any loop_free. */
 void listener_close(struct listener *listener);
 uint32_t listener_connections(const struct listener *listener);
 /* Totals since the listener was opened, without connections that were rejected at once. Any thread. */

@@ -64,6 +64,8 @@ enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop 
     loop->index = index;
     loop->clock = clock;
     loop->coalescing_fd = -1;
+    pthread_mutex_init(&loop->sockets_lock, NULL);
+    list_init(&loop->sockets);
     loop_conns_init(loop);
     loop->read_buffer = aligned_alloc(LOOP_READ_ALIGNMENT, LOOP_READ_BYTES);
     loop->base = event_base_new();
@@ -116,7 +118,7 @@ enum pst_status loop_start(struct loop *loop)
         return PST_IO;
     loop->started = true;
     snprintf(name, sizeof name, "loop-%u", loop->index % 1000);
-    pthread_setname_np(loop->thread, name);
+    pthread_setname_np(loop->thread, loop->index == LOOP_ACCEPTOR ? "acceptor" : name);
     return PST_OK;
 }
 
@@ -180,6 +182,7 @@ void loop_free(struct loop *loop)
     heap_free(&loop->timers);
     if (loop->base != NULL)
         event_base_free(loop->base);
+    pthread_mutex_destroy(&loop->sockets_lock);
     free(loop->read_buffer);
     free(loop);
 }

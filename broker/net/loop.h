@@ -2,7 +2,7 @@
  * share.
  *
  * Only the loop's thread touches its connections, timers and buffers; other threads post mail. A loop
- * never blocks: no fsync, no read from disk, no lock held across I/O. */
+ * does not sync or read from disk, but an append gets stuck if its disk stalls (invariant 4). */
 #ifndef PENSTOCK_BROKER_NET_LOOP_H
 #define PENSTOCK_BROKER_NET_LOOP_H
 
@@ -11,13 +11,15 @@
 #include "common/os/mailbox.h"
 #include "common/status.h"
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 struct loop;
 
 MUST_CHECK enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop **ret);
-/* Starts the thread, named "loop-N". */
+/* Starts the thread, named "loop-N", or "acceptor" if the index is LOOP_ACCEPTOR. */
+#define LOOP_ACCEPTOR UINT_MAX
 MUST_CHECK enum pst_status loop_start(struct loop *loop);
 /* Closes the connections and ends the thread, then delivers the remaining mail on the caller's thread.
  * Also works for a loop that never started. Call it from any other thread. */
@@ -30,6 +32,17 @@ void loop_free(struct loop *loop);
 unsigned loop_index(const struct loop *loop);
 bool loop_is_current(const struct loop *loop);        /* true on the loop's own thread */
 void loop_post(struct loop *loop, struct mail *mail); /* any thread */
+
+/* ---- a loop that is stuck; call these from one other thread ---- */
+
+/* Asks the loop for a sign of life. Returns how many calls in a row have found the last request unanswered.
+ */
+unsigned loop_ping(struct loop *loop);
+/* Sends the connections that listeners would give to `loop` to `substitute`. NULL ends that. */
+void loop_divert(struct loop *loop, struct loop *substitute);
+/* Resets the sockets of the loop's connections, so that their clients connect again and reach another loop.
+ * The loop frees the connections once it runs again. Returns their number. */
+unsigned loop_reset_sockets(struct loop *loop);
 
 /* Totals since the loop started. Any thread may read them until loop_stop. */
 struct loop_counts {

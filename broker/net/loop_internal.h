@@ -16,6 +16,12 @@
  * malloc puts large blocks (AMD EPYC: 0.13 against 0.4 CPU seconds per GB). */
 #define LOOP_READ_ALIGNMENT 4096u
 
+/* A connection's socket, from when it is mailed to the loop until just before it is closed. */
+struct loop_socket {
+    struct list link;
+    int fd;
+};
+
 struct loop {
     unsigned index;
     const struct clock *clock;
@@ -29,6 +35,13 @@ struct loop {
     _Atomic bool stopping;
     void (*turn_end)(void *arg);
     void *turn_end_arg;
+
+    /* for other threads, while the loop is stuck */
+    struct mail ping;
+    _Atomic unsigned pings; /* calls of loop_ping since `ping` was posted; 0: it is not in the mailbox */
+    struct loop *_Atomic substitute;
+    pthread_mutex_t sockets_lock; /* a leaf lock */
+    struct list sockets;
 
     /* totals, including closed connections; read by other threads */
     _Atomic uint64_t frames;
@@ -61,6 +74,10 @@ static inline void loop_count(_Atomic uint64_t *counter, uint64_t more)
     atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + more,
                           memory_order_relaxed);
 }
+
+/* Any thread. */
+void loop_add_socket(struct loop *loop, struct loop_socket *socket, int fd);
+void loop_remove_socket(struct loop *loop, struct loop_socket *socket);
 
 /* Does the work that connections deferred to the end of the turn. Returns true if some is left for the
  * next turn. */

@@ -12,6 +12,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#define SPARE_LOOPS_MAX    32u
+#define PINGS_BEFORE_RESET 4u
+
 static void turn_end(void *arg)
 {
     struct api_loop *api_loop = arg;
@@ -133,6 +136,7 @@ static enum pst_status open_listener(struct socket_server *network, unsigned ind
         .owner = &api_conn_owner,
         .data = &network->contexts[index],
         .number = index,
+        .acceptor = network->acceptor,
         .workers = network->api->workers,
         .tls = listener_encrypts(address) ? give_context : NULL,
         .handshakes = network->handshakes,
@@ -235,6 +239,8 @@ enum pst_status socket_server_open(struct socket_server *network, struct api_env
     api->loops = network->api_loops;
     pthread_mutex_init(&network->lock, NULL);
     status = parse_addresses(network, messages);
+    if (status == PST_OK)
+        status = loop_new(LOOP_ACCEPTOR, api->clock, &network->acceptor);
     while (status == PST_OK && network->loop_count < loops_wanted(api->options))
         status = add_loop(network);
     if (status == PST_OK)
@@ -271,6 +277,8 @@ enum pst_status socket_server_start(struct socket_server *network)
     pthread_mutex_lock(&network->lock);
     status = start_loops(network);
     pthread_mutex_unlock(&network->lock);
+    if (status == PST_OK)
+        status = loop_start(network->acceptor);
     if (status == PST_OK)
         heap_trim_start(&network->heap_trim, network->loops[0], network->api->workers, network->api->clock);
     return status;
@@ -357,6 +365,47 @@ void socket_server_adjust(struct socket_server *network)
     buf_free(&reason);
 }
 
+/* Returns NULL if no further loop can be started. */
+static struct loop *start_spare_loop(struct socket_server *network)
+{
+    struct loop *spare = NULL;
+
+    pthread_mutex_lock(&network->lock);
+    if (!network->stopping && network->spare_loops < SPARE_LOOPS_MAX && network->loop_count < LOOPS_MAX) {
+        network->spare_loops++;
+        if (add_loop(network) == PST_OK && start_loops(network) == PST_OK)
+            spare = network->loops[network->loop_count - 1];
+    }
+    pthread_mutex_unlock(&network->lock);
+    return spare;
+}
+
+struct stuck_loops socket_server_avoid_stuck_loops(struct socket_server *network, bool resets)
+{
+    unsigned count = socket_server_loops(network);
+    unsigned unanswered[LOOPS_MAX];
+    struct loop *running[LOOPS_MAX];
+    unsigned running_count = 0;
+    struct stuck_loops stuck = {0};
+
+    for (unsigned i = 0; i < count; i++) {
+        unanswered[i] = loop_ping(network->loops[i]);
+        if (unanswered[i] == 0)
+            running[running_count++] = network->loops[i];
+    }
+    if (running_count == 0 && (running[0] = start_spare_loop(network)) != NULL)
+        running_count = 1;
+    for (unsigned i = 0; i < count; i++) {
+        bool is_replaced = unanswered[i] > 0 && running_count > 0;
+
+        loop_divert(network->loops[i], is_replaced ? running[stuck.count % running_count] : NULL);
+        stuck.count += unanswered[i] > 0;
+        if (is_replaced && resets && unanswered[i] >= PINGS_BEFORE_RESET)
+            stuck.reset_connections += loop_reset_sockets(network->loops[i]);
+    }
+    return stuck;
+}
+
 void socket_server_stop(struct socket_server *network)
 {
     if (network->api == NULL)
@@ -364,6 +413,8 @@ void socket_server_stop(struct socket_server *network)
     pthread_mutex_lock(&network->lock);
     network->stopping = true;
     pthread_mutex_unlock(&network->lock);
+    if (network->acceptor != NULL)
+        loop_stop(network->acceptor);
     for (unsigned i = 0; i < network->loop_count; i++)
         loop_stop(network->loops[i]);
     handshakes_stop(network->handshakes);
@@ -373,10 +424,13 @@ void socket_server_close(struct socket_server *network)
 {
     if (network->api == NULL)
         return;
+    if (network->acceptor != NULL)
+        loop_deliver_late(network->acceptor);
     for (unsigned i = 0; i < network->loop_count; i++)
         loop_deliver_late(network->loops[i]); /* after a failed start, the mail refers to the listeners */
     for (unsigned i = 0; i < network->listen.count; i++)
         listener_close(network->listeners[i]); /* while the loops' event bases exist */
+    loop_free(network->acceptor);
     for (unsigned i = 0; i < network->loop_count; i++)
         loop_free(network->loops[i]); /* ends calls whose responses arrived late */
     for (unsigned i = 0; i < network->loop_count; i++)

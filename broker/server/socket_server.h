@@ -29,10 +29,12 @@ struct socket_server {
     struct handshakes *handshakes; /* NULL: no listener uses TLS */
     struct frame_memory frame_memory;
     struct heap_trim heap_trim;
+    struct loop *acceptor; /* has no connections, so no disk can stop it */
     struct loop *loops[LOOPS_MAX];
     struct api_loop *api_loops[LOOPS_MAX];
     unsigned loop_count;
     unsigned loops_started;
+    unsigned spare_loops; /* started because all others were stuck */
     pthread_mutex_t lock; /* guards loops_started and stopping after the start */
     bool stopping;
 };
@@ -60,6 +62,15 @@ int64_t socket_server_connections(const struct socket_server *network);
 /* Applies num.network.threads and the connection limits. If there are now too many threads, the surplus
  * ones keep their connections but get no new ones. */
 void socket_server_adjust(struct socket_server *network);
+/* Checks which loops have made no progress since the previous call, and sends their share of new connections
+ * to another loop, which it starts if necessary. With `resets`, also resets the connections of a loop that
+ * has been stuck for several calls. Call it again until no loop is stuck. Call it from one thread, after
+ * socket_server_start. */
+struct stuck_loops {
+    unsigned count;
+    unsigned reset_connections;
+};
+struct stuck_loops socket_server_avoid_stuck_loops(struct socket_server *network, bool resets);
 /* Closes the connections and ends the loops. Mail may still be posted to them. */
 void socket_server_stop(struct socket_server *network);
 /* Frees everything. No thread may post mail to the loops any more. */
