@@ -216,7 +216,7 @@ void log_flush_wait(struct log *log, struct log_flush_waiter *waiter)
     pthread_mutex_unlock(&log->flush_lock);
     if (!start)
         return;
-    log->flush_job = (struct worker_job){.run = flush_job};
+    log->flush_job = (struct worker_job){.run = flush_job, .held_while = log_dir_stalled_flag(log->dir)};
     workers_submit(log->env.syncers, &log->flush_job);
 }
 

@@ -1,5 +1,6 @@
 /* Rolls to a new segment. A syncer then seals the old one: it trims the file to its last batch, syncs it,
  * and writes the indexes and the producer snapshot. */
+#include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
 #include "common/os/logger.h"
 
@@ -182,7 +183,9 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
         atomic_store(&log->gap_sealing, true);
         atomic_store(&log->unsealed_gap_end, base_offset);
     }
-    job->job = (struct worker_job){.run = close_window_and_seal, .ordering_key = log->ordering_key};
+    job->job = (struct worker_job){.run = close_window_and_seal,
+                                   .ordering_key = log->ordering_key,
+                                   .held_while = log_dir_stalled_flag(log->dir)};
     job->log = log;
     job->segment = old;
     job->window = window_take(log);

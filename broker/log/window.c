@@ -339,7 +339,8 @@ static void submit_window(struct window *window, void (*run)(struct worker_job *
     struct log *log = window->log;
 
     atomic_store(&window->busy, true);
-    window->job = (struct worker_job){.run = run, .ordering_key = log->ordering_key};
+    window->job = (struct worker_job){
+        .run = run, .ordering_key = log->ordering_key, .held_while = log_dir_stalled_flag(log->dir)};
     log_job_started(log);
     workers_submit(log->env.workers, &window->job);
 }

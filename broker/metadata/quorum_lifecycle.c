@@ -52,7 +52,8 @@ struct broker_lifecycle {
     int64_t epoch;
     bool is_caught_up; /* the controllers know that this broker has seen its own registration */
     bool wants_unfence;
-    bool is_unfenced; /* according to the last heartbeat response */
+    _Atomic bool wants_fence; /* overrides wants_unfence; any thread */
+    bool is_unfenced;         /* according to the last heartbeat response */
     bool is_leaving;
     bool is_faulty; /* on_fault was called */
     int64_t leave_by_us;
@@ -277,7 +278,7 @@ static void note_refused_heartbeat(struct broker_lifecycle *lifecycle, int16_t e
 
 static void note_fencing(struct broker_lifecycle *lifecycle, bool is_fenced)
 {
-    if (lifecycle->is_unfenced && is_fenced && lifecycle->wants_unfence && !lifecycle->is_leaving)
+    if (lifecycle->is_unfenced && is_fenced && !lifecycle->heartbeat.want_fence && !lifecycle->is_leaving)
         LOG_WARN("cluster.fenced",
                  "node=%" PRId32 " reason=\"the controllers received no heartbeat in time\"",
                  lifecycle->settings.node_id);
@@ -368,7 +369,7 @@ static void send_heartbeat(struct broker_lifecycle *lifecycle)
     body->broker_id = lifecycle->settings.node_id;
     body->broker_epoch = lifecycle->epoch;
     body->current_metadata_offset = lifecycle->settings.applied_offset(lifecycle->settings.arg);
-    body->want_fence = !lifecycle->wants_unfence;
+    body->want_fence = !lifecycle->wants_unfence || lifecycle->wants_fence;
     body->want_shut_down = lifecycle->is_leaving;
     body->offline_log_dirs = lifecycle->offline;
     body->offline_log_dirs_count = (int32_t)lifecycle->offline_count;
@@ -445,6 +446,11 @@ static void end_serving(void *arg)
 void lifecycle_fence(struct broker_lifecycle *lifecycle)
 {
     reactor_run(reactor_of(lifecycle), end_serving, lifecycle);
+}
+
+void lifecycle_want_fence(struct broker_lifecycle *lifecycle, bool wanted)
+{
+    lifecycle->wants_fence = wanted;
 }
 
 static void begin_leaving(void *arg)

@@ -57,6 +57,8 @@ void lifecycle_register(struct broker_lifecycle *lifecycle, const struct metadat
 void lifecycle_unfence(struct broker_lifecycle *lifecycle);
 /* Gives up all leaderships at once. All further heartbeats ask to be fenced. */
 void lifecycle_fence(struct broker_lifecycle *lifecycle);
+/* Like lifecycle_fence, but only while `wanted`, and from the next heartbeat on. Never blocks. */
+void lifecycle_want_fence(struct broker_lifecycle *lifecycle, bool wanted);
 /* Controlled shutdown: the controllers move the leaderships away, and fence this broker once all other
  * brokers have seen that. */
 void lifecycle_leave(struct broker_lifecycle *lifecycle, int64_t timeout_ms);

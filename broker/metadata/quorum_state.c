@@ -18,3 +18,8 @@ const char *quorum_failure(struct metadata *md)
 {
     return !metadata_is_standalone(md) && metadata_is_offline(md) ? quorum_metadata_of(md)->text : NULL;
 }
+
+void quorum_want_fence(struct metadata *md, bool wanted)
+{
+    lifecycle_want_fence(quorum_metadata_of(md)->lifecycle, wanted);
+}

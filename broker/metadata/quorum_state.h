@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_STATE_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_STATE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct metadata;
@@ -16,5 +17,8 @@ struct quorum_state quorum_state_of(struct metadata *md);
 /* Returns why the broker can no longer follow its controllers. The string lives as long as `md`. Returns
  * NULL if the broker can follow them or is standalone. */
 const char *quorum_failure(struct metadata *md);
+/* While `wanted`, the heartbeats ask the controllers to fence this broker. Never blocks; only in a cluster.
+ */
+void quorum_want_fence(struct metadata *md, bool wanted);
 
 #endif

@@ -1,5 +1,6 @@
 #include "broker/partition/partition_internal.h"
 
+#include "broker/log/files/log_dir.h"
 #include "broker/metadata/image/image.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
@@ -186,6 +187,8 @@ static void append_to_log(struct partition *partition, struct log_append *append
             appends[i].leader_epoch = partition_leader_epoch(partition);
     if (log != NULL && !partition_is_led(partition)) {
         refusal = APPEND_STALE_LEADER;
+    } else if (log != NULL && log_dir_is_stalled(log_dir_of(log)) && !atomic_load(&partition->deleted)) {
+        refusal = APPEND_MOVING;
     } else if (log != NULL && !atomic_load_explicit(&partition->deleted, memory_order_acquire)) {
         refusal = APPEND_BLOCKS;
         taken = may_block ? count : count_ready(log, appends, count);
@@ -231,6 +234,10 @@ void partition_append_across_move(struct partition *partition, struct log_append
 {
     append_to_log(partition, append, 1, true);
     while (append->outcome == APPEND_MOVING) {
+        if (partition_is_stalled(partition)) { /* the thread also serves other partitions */
+            append->outcome = APPEND_NO_SPACE;
+            return;
+        }
         usleep(500);
         append_to_log(partition, append, 1, true);
     }
@@ -244,7 +251,19 @@ bool partition_is_moving(struct partition *partition)
 
     if (log != NULL)
         partition_unpin_log(partition, pin);
-    return moving;
+    return moving || (partition_is_led(partition) && !atomic_load(&partition->deleted) &&
+                      partition_is_stalled(partition));
+}
+
+bool partition_is_stalled(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    bool stalled = log != NULL && log_dir_is_stalled(log_dir_of(log));
+
+    if (log != NULL)
+        partition_unpin_log(partition, pin);
+    return stalled;
 }
 
 /* ---- reading ---- */

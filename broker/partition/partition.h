@@ -180,9 +180,15 @@ void partition_append(struct partition *partition, struct log_append *appends, u
  * may succeed. */
 void partition_append_blocking(struct partition *partition, struct log_append *append);
 /* Like partition_append_blocking, but also waits for a moving log. No job of a log may depend on the
- * calling thread. */
+ * calling thread. It does not wait for a stalled directory, whose outcome is APPEND_NO_SPACE. */
 void partition_append_across_move(struct partition *partition, struct log_append *append);
+/* Returns whether an append would end with APPEND_MOVING, which includes a stalled log directory. */
 bool partition_is_moving(struct partition *partition);
+/* While the log's directory is stalled, a thread that waits for the disk may hold the log's locks. An event
+ * loop then must not call the log's functions that take append_lock. */
+bool partition_is_stalled(struct partition *partition);
+/* Applies an assignment that was deferred while the directory was stalled. Blocks. */
+void partition_resume(struct partition *partition);
 
 /* An acknowledgement that waits until appended records are synced, replicated, or both. */
 struct pending_ack {

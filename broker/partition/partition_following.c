@@ -1,4 +1,5 @@
 /* The follower's side of a partition: applies the leader's responses to the log. */
+#include "broker/log/files/log_dir.h"
 #include "broker/partition/partition_internal.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -34,7 +35,8 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
     pthread_mutex_lock(&partition->lock);
     is_following = partition->replication.role == REPLICA_FOLLOWER;
     offsets = log_offsets(log);
-    *ret = (struct follow_position){.deferred = partition->deferred != NULL,
+    *ret = (struct follow_position){.deferred =
+                                        partition->deferred != NULL || log_dir_is_stalled(log_dir_of(log)),
                                     .leader = partition->replication.leader,
                                     .leader_epoch = partition->replication.leader_epoch,
                                     .offset = offsets.end,

@@ -239,6 +239,35 @@ static bool defer_assignment(struct partition *partition, const struct metadata_
     return true;
 }
 
+/* Stops serving at once, and leaves the change of the log's role to partition_resume. The caller holds
+ * `lock`. */
+static bool resign_if_stalled(struct partition *partition, const struct metadata_partition *assigned,
+                              int32_t min_in_sync, struct list *ended)
+{
+    if (assigned->leader == partition->env->replicas.node_id || !partition_is_stalled(partition) ||
+        !defer_assignment(partition, assigned, min_in_sync))
+        return false;
+    partition_fail_acks(partition, ended);
+    atomic_store(&partition->is_led, false);
+    atomic_store(&partition->has_followers, false);
+    atomic_store(&partition->leader, assigned->leader);
+    atomic_store(&partition->leader_epoch, assigned->leader_epoch);
+    return true;
+}
+
+void partition_resume(struct partition *partition)
+{
+    bool is_deferred;
+
+    pthread_mutex_lock(&partition->lock);
+    is_deferred = partition->deferred != NULL;
+    pthread_mutex_unlock(&partition->lock);
+    if (!is_deferred)
+        return;
+    partition_begin_applying(partition);
+    partition_end_applying(partition);
+}
+
 void partition_assign(struct partition *partition, const struct metadata_partition *assigned,
                       int32_t min_in_sync)
 {
@@ -252,6 +281,12 @@ void partition_assign(struct partition *partition, const struct metadata_partiti
     }
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
+    if (resign_if_stalled(partition, assigned, min_in_sync, &ended)) {
+        pthread_mutex_unlock(&partition->lock);
+        partition_run_ack_callbacks(&ended);
+        partition_notify(partition);
+        return;
+    }
     waits = partition->is_applying;
     if (waits && !partition->internal && defer_assignment(partition, assigned, min_in_sync)) {
         pthread_mutex_unlock(&partition->lock);
@@ -262,6 +297,8 @@ void partition_assign(struct partition *partition, const struct metadata_partiti
         pthread_mutex_lock(&partition->following);
         pthread_mutex_lock(&partition->lock);
     }
+    free(partition->deferred); /* from a stall; this assignment is newer */
+    partition->deferred = NULL;
     event = assign_role(partition, assigned, min_in_sync, &ended);
     pthread_mutex_unlock(&partition->lock);
     if (waits)

@@ -1,5 +1,6 @@
 #include "broker/partition/partition_reader.h"
 
+#include "common/os/page_cache.h"
 #include <stdlib.h>
 
 #define WARMINGS_MAX 10
@@ -33,6 +34,17 @@ static void drop_read_records(struct partition_reader *reader)
         drop_part_records(part);
 }
 
+/* A read from a stalled disk would keep a worker until the disk responds. */
+static bool needs_stalled_disk(const struct reader_part *part)
+{
+    const struct log_slice *slice = &part->read.fetch.slice;
+    bool may_be_cold = part->status == PST_OK && slice->length_bytes > 0 && !slice->hot;
+
+    if ((part->status != PST_AGAIN && !may_be_cold) || !partition_is_stalled(part->partition))
+        return false;
+    return !may_be_cold || !page_cache_holds(slice->fd, slice->position_bytes, slice->length_bytes);
+}
+
 /* Returns false if the partition cannot be read. */
 static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
 {
@@ -49,6 +61,11 @@ static bool check_and_read(struct reader_part *part, int64_t room, bool first_wh
                                           .length_max = length_max > 0 ? (uint32_t)length_max : 0,
                                           .first_whole = first_whole && !part->held};
     part->status = partition_read(part->partition, &part->read);
+    if (needs_stalled_disk(part)) { /* the reader waits, as if there were no records yet */
+        drop_part_records(part);
+        part->status = PST_AGAIN;
+        return true;
+    }
     part->cold = part->status == PST_AGAIN && (length_max > 0 || part->read.fetch.first_whole);
     return part->status == PST_OK || part->status == PST_AGAIN;
 }

@@ -35,7 +35,7 @@ static void find_full_dirs(struct dirs_pass *pass)
 
         if (log_dir_take_no_space(dir))
             dirs->full_until_us[i] = now_us + FULL_AFTER_ERROR_US;
-        if (log_dir_is_full(dir) || now_us < dirs->full_until_us[i])
+        if (log_dir_is_full(dir) || log_dir_is_stalled(dir) || now_us < dirs->full_until_us[i])
             pass->full[pass->full_count++] = dir;
     }
 }
@@ -80,7 +80,7 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
                  "topic=%s partition=%d reason=\"%s\" effect=\"another replica becomes the leader\"",
                  partition->topic, partition->index,
                  condition->is_unopened ? "its log cannot be opened"
-                 : condition->is_full   ? "its log directory is full"
+                 : condition->is_full   ? "its log directory is full or stalled"
                                         : "its log is damaged");
     else
         LOG_WARN("partition.withdrawn",
@@ -100,7 +100,9 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
     enum replica_mark before = replica_mark_of(known, node_id), mark;
     struct replica_condition condition = {.is_unopened = partition_log(partition) == NULL,
                                           .is_full = is_in_full_dir(pass, partition_log(partition)),
-                                          .is_damaged = (faults & PARTITION_DAMAGED) != 0};
+                                          /* a stalled follower leaves the ISR at once, like a damaged one */
+                                          .is_damaged = (faults & PARTITION_DAMAGED) != 0 ||
+                                                        partition_is_stalled(partition)};
 
     if ((faults & (PARTITION_INCOMPLETE | PARTITION_HAS_GAPS)) != 0) {
         condition.loss = (faults & PARTITION_HAS_GAPS) != 0 ? MARK_GAPS : MARK_INCOMPLETE;

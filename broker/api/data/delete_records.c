@@ -41,7 +41,7 @@ static int16_t delete_from(struct call *call, struct str topic,
     log = partition_pin_log(partition, &pin);
     if (partition->internal)
         error = KAFKA_INVALID_TOPIC_EXCEPTION;
-    else if (log == NULL)
+    else if (log == NULL || partition_is_stalled(partition))
         error = KAFKA_KAFKA_STORAGE_ERROR;
     else if (!partition_is_led(partition))
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;

@@ -70,7 +70,7 @@ static void fill_partition_producers(struct call *call, struct str topic, int32_
         explain_no_partition(call, topic, ret);
         return;
     }
-    log = partition_pin_log(partition, &pin);
+    log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
     ret->error_code = log == NULL ? KAFKA_KAFKA_STORAGE_ERROR : list_producers(call, log, ret);
     if (log != NULL)
         partition_unpin_log(partition, pin);

@@ -8,7 +8,7 @@
  * - a batch whose append may block, because the topic requires another codec or the log's file is closed;
  *   a worker appends it while the connection's next request waits;
  * - a batch that opens a transaction (produce_txn.c);
- * - a batch whose partition is moving to another log directory. */
+ * - a batch whose partition is moving to another log directory, or whose directory is stalled. */
 #include "broker/api/data/produce.h"
 #include "broker/api/data/produce_outcome.h"
 #include "broker/api/data/produce_round.h"
@@ -171,10 +171,34 @@ static void append_delayed(struct call *call)
     produce_continue(produce);
 }
 
+static void drop_delayed(struct produce_delayed **list)
+{
+    for (struct produce_delayed *d = *list; d != NULL; d = d->next)
+        partition_unref(d->partition);
+    *list = NULL;
+}
+
+/* Frees the batches of a client that has stopped waiting. The connection is closed and its later requests
+ * are dropped too, because their batches must not overtake the retry. */
+static void abandon_produces(struct produce *first)
+{
+    for (struct produce *produce = first; produce != NULL; produce = produce->next) {
+        drop_delayed(&produce->unverified);
+        drop_delayed(&produce->delayed);
+        drop_delayed(&produce->moving);
+        produce->failed = produce->is_abandoned = true;
+        produce->acks = 0;
+    }
+}
+
 static void append_moved(struct call *call)
 {
     struct produce *produce = call->state;
+    struct partition *awaited = produce->moving->partition;
+    int64_t waited_ms = (clock_monotonic_us(call->env->clock) - call->begun_us) / 1000;
 
+    if (waited_ms > produce->timeout_ms && partition_is_led(awaited) && partition_is_stalled(awaited))
+        abandon_produces(produce);
     produce->delayed = produce->moving;
     produce->moving = NULL;
     produce_continue(produce);
@@ -334,6 +358,8 @@ static void finish_produce(struct call *call)
         if (!call->has_no_errors)
             produce_name_leaders(call, &produce->response);
         call_respond(call, &produce->response);
+    } else if (produce->is_abandoned) {
+        call_fail(call, "a Produce request timed out because its log directory is stalled");
     } else if (produce->failed || !call->has_no_errors) {
         call_note_errors(call, &produce->response);
         call_fail(call,

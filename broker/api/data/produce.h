@@ -27,7 +27,8 @@ struct produce {
     struct str txn_id;
     int32_t timeout_ms; /* how long to wait for replication */
     int16_t acks;
-    bool failed; /* memory ran out, so the response is incomplete and the call fails */
+    bool failed;       /* memory ran out, so the response is incomplete and the call fails */
+    bool is_abandoned; /* it failed instead because a log directory stayed stalled */
 };
 
 /* A batch whose append is left to another thread. */

@@ -65,7 +65,7 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     /* The guard counts markers in this leader's log. After a truncation, the same count could mean
      * different markers. */
     append->leader_epoch = partition_leader_epoch(partition);
-    log = partition_pin_log(partition, &pin);
+    log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (call->version < VERSION_OF_ADDING &&

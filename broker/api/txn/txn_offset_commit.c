@@ -225,6 +225,20 @@ static bool begin_guard(struct txn_commit *commit)
     return is_open;
 }
 
+/* begin_guard would then wait for the log's lock, on the event loop. */
+static bool is_offsets_log_stalled(const struct txn_commit *commit)
+{
+    struct partition *partition;
+    bool is_stalled;
+
+    if (registry_find(commit->call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition,
+                      &partition) != PST_OK)
+        return false;
+    is_stalled = partition_is_stalled(partition);
+    partition_unref(partition);
+    return is_stalled;
+}
+
 static void verify_commit(struct txn_commit *commit)
 {
     struct call *call = commit->call;
@@ -244,6 +258,10 @@ static void verify_commit(struct txn_commit *commit)
     if (commit->txn_request.wanted.verify_only &&
         !OPTION_NOW(call->env->options, transaction_partition_verification_enable)) {
         commit_txn_offsets(commit);
+        return;
+    }
+    if (is_offsets_log_stalled(commit)) {
+        refuse_txn_commit(commit, KAFKA_NOT_COORDINATOR);
         return;
     }
     if (begin_guard(commit)) {

@@ -177,7 +177,8 @@ static void for_each_log(struct log_manager *manager, enum periodic kind)
     struct manager_log **entries = log_manager_hold_all(manager, &count);
 
     for (size_t i = 0; entries != NULL && i < count; i++) {
-        if (kind == PERIODIC_RETENTION && !manager->stopping)
+        if (kind == PERIODIC_RETENTION && !manager->stopping &&
+            !log_dir_is_stalled(log_dir_of(entries[i]->log)))
             log_retain(entries[i]->log);
         else if (kind == PERIODIC_TICK)
             log_tick(entries[i]->log);

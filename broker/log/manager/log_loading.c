@@ -464,6 +464,8 @@ static void run_open(struct worker_job *job)
 /* Whether `a` is a better directory than `b` for a new log. */
 static bool is_better_dir(const struct manager_dir *a, const struct manager_dir *b)
 {
+    if (log_dir_is_stalled(a->dir) != log_dir_is_stalled(b->dir))
+        return log_dir_is_stalled(b->dir);
     if (log_dir_is_cordoned(a->dir) != log_dir_is_cordoned(b->dir))
         return log_dir_is_cordoned(b->dir);
     return a->partitions < b->partitions;
