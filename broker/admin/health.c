@@ -23,6 +23,8 @@ static const char *const memberships[] = {
     [MEMBERSHIP_FULL] = "ok\n",
     [MEMBERSHIP_CATCHING_UP] = "catching up: some replicas have not joined the ISR since the start\n",
     [MEMBERSHIP_CONTROLLER_BEHIND] = "catching up: this node's controller is not an up-to-date voter yet\n",
+    [MEMBERSHIP_CONTROLLER_DOWN] = "this node's controller is down or has fallen behind\n",
+    [MEMBERSHIP_CUT_OFF] = "cut off: this node does not reach the rest of the cluster\n",
     [MEMBERSHIP_FENCED] = "fenced by the controllers\n",
     [MEMBERSHIP_UNREGISTERED] = "unregistered, or replaced by another broker with this node.id\n",
 };
@@ -31,6 +33,8 @@ void handle_get_health(struct http_call *call)
 {
     int state = call->health->state;
     int membership = call->health->membership;
+    bool is_stalled = call->health->has_stalled_dir;
+    bool is_ready = state == HEALTH_SERVING && membership == MEMBERSHIP_FULL && !is_stalled;
 
     switch ((enum health_state)state) {
     case HEALTH_STARTING:
@@ -40,7 +44,9 @@ void handle_get_health(struct http_call *call)
         describe_recovery(call->health, &call->response_body);
         break;
     case HEALTH_SERVING:
-        buf_append_text(&call->response_body, memberships[membership]);
+        buf_append_text(&call->response_body, is_stalled
+                                                  ? "stalled: the disk of a log directory does not respond\n"
+                                                  : memberships[membership]);
         break;
     case HEALTH_FAILED:
         buf_append_text(&call->response_body, "every log directory has failed\n");
@@ -49,5 +55,5 @@ void handle_get_health(struct http_call *call)
         buf_append_text(&call->response_body, "stopping\n");
         break;
     }
-    http_respond(call, state == HEALTH_SERVING && membership == MEMBERSHIP_FULL ? 200 : 503, PLAIN_TEXT);
+    http_respond(call, is_ready ? 200 : 503, PLAIN_TEXT);
 }

@@ -20,6 +20,8 @@ enum health_membership {
     MEMBERSHIP_FULL, /* also for a standalone broker */
     MEMBERSHIP_CATCHING_UP,
     MEMBERSHIP_CONTROLLER_BEHIND,
+    MEMBERSHIP_CONTROLLER_DOWN,
+    MEMBERSHIP_CUT_OFF,
     MEMBERSHIP_FENCED,
     MEMBERSHIP_UNREGISTERED,
 };
@@ -28,6 +30,7 @@ enum health_membership {
 struct voters {
     _Atomic bool is_asking;
     _Atomic bool has_own_caught_up; /* this node's controller, as a voter, at some time since the start */
+    _Atomic bool is_own_behind;     /* at counted_us */
     _Atomic int current;
     _Atomic int behind;
     _Atomic int64_t counted_us; /* monotonic; 0: never */
@@ -36,7 +39,20 @@ struct voters {
     bool was_denied;
 };
 
+/* Why no controller responds, as isolation.h finds out. */
+enum isolation_verdict { ISOLATION_NONE, ISOLATION_QUORUM_LOST, ISOLATION_CUT_OFF };
+
+struct isolation {
+    _Atomic unsigned pending;      /* requests of the current round, plus 1 while they are being sent */
+    _Atomic unsigned answers;      /* of the current round; private to isolation.c */
+    _Atomic int found;             /* enum isolation_verdict of the last round */
+    enum isolation_verdict logged; /* this and the next belong to the caller of isolation_watch */
+    int64_t asked_us;
+};
+
 struct health {
+    struct isolation isolation;
+    _Atomic bool has_stalled_dir; /* written by disk_watch.h */
     struct voters voters;
     _Atomic int membership;         /* enum health_membership, while serving */
     bool was_in_sync;               /* at some time since the start; private to readiness.c */

@@ -1,11 +1,15 @@
 #include "broker/server/readiness.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/quorum_state.h"
 #include "broker/options/cluster_options.h"
 #include "broker/partition/partition.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
+#include "broker/server/isolation.h"
 #include "broker/server/voters.h"
+
+#define QUORUM_ALIVE_US 2000000 /* an active controller responds twice a second */
 
 struct sync_search {
     const struct api_env *api;
@@ -50,6 +54,8 @@ static enum health_membership find_membership(const struct api_env *api, const s
     const struct metadata_broker *self = metadata_broker_find(image, api->node_id);
     struct sync_search search = {.api = api};
 
+    if (isolation_watch(api, image, &health->isolation) == ISOLATION_CUT_OFF)
+        return MEMBERSHIP_CUT_OFF;
     if (self == NULL || self->epoch != metadata_broker_epoch(api->metadata))
         return MEMBERSHIP_UNREGISTERED;
     if (self->fenced)
@@ -62,6 +68,9 @@ static enum health_membership find_membership(const struct api_env *api, const s
     /* nor is a later loss of the quorum, which would take all nodes out of service at once */
     if (options_run_controller(api->options) && !health->voters.has_own_caught_up)
         return MEMBERSHIP_CONTROLLER_BEHIND;
+    /* While a quorum exists, only a minority of the nodes can be in this state. */
+    if (health->voters.is_own_behind && quorum_state_of(api->metadata).silence_us < QUORUM_ALIVE_US)
+        return MEMBERSHIP_CONTROLLER_DOWN;
     return MEMBERSHIP_FULL;
 }
 

@@ -61,8 +61,12 @@ static void note_quorum(const struct api_env *api, const quorum_description *quo
     }
     for (int32_t i = 0; i < quorum->current_voters_count; i++) {
         const struct describe_quorum_response_replica_state *voter = &quorum->current_voters[i];
+        bool is_behind = voter->last_caught_up_timestamp < now_ms - BEHIND_MS;
 
-        behind += voter->last_caught_up_timestamp < now_ms - BEHIND_MS;
+        behind += is_behind;
+        if (voter->replica_id == api->node_id) /* a new leader has not heard from any voter yet */
+            voters->is_own_behind =
+                is_behind && (voters->is_own_behind || now_ms - voters->epoch_seen_ms > BEHIND_MS);
         if (voter->replica_id == api->node_id && voter->last_caught_up_timestamp >= voters->epoch_seen_ms)
             voters->has_own_caught_up = true;
     }

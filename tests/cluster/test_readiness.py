@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""/health/ready lets a rolling update go on only when a node's controller has caught up, and other nodes' failures do not change it."""
+"""/health/ready lets a rolling update go on only when a node's controller has caught up, and tells a cut-off node from a lost quorum."""
 import os
 import signal
 
-from combined import START_SECONDS, CombinedCluster, CombinedNode, controller_pid, describe_quorum
+from combined import START_SECONDS, CombinedCluster, CombinedNode, controller_pid, describe_quorum, signal_node
 from http_api import HttpBroker
 from metrics import scrape
 from nodes import eventually
@@ -44,11 +44,33 @@ def a_node_is_not_ready_before_its_controller_has_caught_up() -> None:
     node.wait_until_healthy()
 
 
+def a_node_whose_controller_hangs_is_not_ready() -> None:
+    node = cluster.brokers[describe_quorum(Routes(cluster))["leaderId"] % 3 + 1]
+    pid = controller_pid(node)
+    os.kill(pid, signal.SIGSTOP)
+    eventually(lambda: "controller is down" in node.readiness()[1], 120)
+    os.kill(pid, signal.SIGCONT)
+    node.wait_until_healthy()
+
+
+def a_node_that_hears_nobody_is_not_ready() -> None:
+    """To the third node, two that are stopped look like a network that drops packets."""
+    for node_id in (1, 2):
+        signal_node(cluster.brokers[node_id], signal.SIGSTOP)
+    eventually(lambda: "cut off" in cluster.brokers[3].readiness()[1], 120)
+    assert " cluster.cut_off " in cluster.brokers[3].text()
+    for node_id in (1, 2):
+        signal_node(cluster.brokers[node_id], signal.SIGCONT)
+    all_nodes_become_ready()
+    assert " log.dir.stalled " not in cluster.brokers[1].text(), "a stopped process is no stalled disk"
+
+
 def the_last_node_stays_ready_and_reports_the_lost_quorum() -> None:
     cluster.brokers[1].kill()
     cluster.brokers[2].kill()
     last = cluster.brokers[3]
-    eventually(lambda: scrape(last)["penstock_controller_silence_seconds"] > 5, START_SECONDS)
+    last.wait_for_event(" cluster.no_quorum ")
+    assert scrape(last)["penstock_controller_silence_seconds"] > 5
     assert last.readiness() == (200, "ok\n")
 
 
@@ -57,4 +79,4 @@ if __name__ == "__main__":
     cluster.brokers = {node_id: Node(cluster, node_id, ["penstock.http.listener=http://127.0.0.1:0"]) for node_id in cluster.ports}
     with cluster:
         run(all_nodes_become_ready, a_node_is_not_ready_before_its_controller_has_caught_up,
-            the_last_node_stays_ready_and_reports_the_lost_quorum)
+            a_node_whose_controller_hangs_is_not_ready, a_node_that_hears_nobody_is_not_ready, the_last_node_stays_ready_and_reports_the_lost_quorum)

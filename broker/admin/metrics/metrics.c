@@ -20,6 +20,7 @@
 #include "broker/request/env.h"
 #include "broker/request/request_errors.h"
 #include "broker/request/session.h"
+#include "broker/server/health.h"
 #include "broker/server/socket_server.h"
 #include "broker/txn/txn_snapshot.h"
 #include "common/text/prometheus.h"
@@ -275,17 +276,30 @@ static void write_quotas(const struct quotas *quotas, struct buf *to)
 
 /* ---- handlers ---- */
 
+/* These figures come from threads, or from under locks, that a stalled disk can block. */
+static void write_blocking_metrics(const struct admin *admin, struct buf *to)
+{
+    struct lag_snapshot *groups = lag_snapshot_new(admin->api);
+
+    metrics_write_replicas(admin->api, to);
+    metrics_write_relay(admin->api, to);
+    if (groups != NULL)
+        metrics_write_groups(groups, to);
+    metrics_write_shares(admin->api->shares, to);
+    write_transactions(admin, to);
+    write_coordinators(admin->api, to);
+    lag_snapshot_free(groups);
+}
+
 void handle_get_metrics(struct http_call *call)
 {
     const struct admin *admin = call->admin;
     struct buf *to = &call->response_body;
     struct partition_snapshot *partitions;
-    struct lag_snapshot *groups;
 
     if (!api_require_cluster(call, ACL_DESCRIBE))
         return;
     partitions = partition_snapshot_new(admin);
-    groups = lag_snapshot_new(admin->api);
     write_process(series_started_ms(call->series), to);
     write_network(admin, to);
     write_requests(admin, to);
@@ -296,21 +310,15 @@ void handle_get_metrics(struct http_call *call)
         metrics_write_topics(partitions, to);
         metrics_write_partitions(partitions, to);
     }
-    metrics_write_replicas(admin->api, to);
     metrics_write_quorum(admin->api, to);
-    metrics_write_relay(admin->api, to);
     metrics_write_health(admin->api, call->series, to);
-    if (groups != NULL)
-        metrics_write_groups(groups, to);
-    metrics_write_shares(admin->api->shares, to);
-    write_transactions(admin, to);
-    write_coordinators(admin->api, to);
+    if (!call->health->has_stalled_dir)
+        write_blocking_metrics(admin, to);
     write_quotas(admin->api->quotas, to);
     http_write_metrics(call);
     metric_single(to, "penstock_http_search_read_bytes_total", "counter", "Bytes read by record searches.",
                   (int64_t)search_read_bytes());
     partition_snapshot_free(partitions);
-    lag_snapshot_free(groups);
     http_respond(call, 200, CONTENT_TYPE);
 }
 
@@ -322,7 +330,7 @@ void handle_get_partition_metrics(struct http_call *call)
     if (!api_require_cluster(call, ACL_DESCRIBE))
         return;
     partitions = partition_snapshot_new(call->admin);
-    groups = lag_snapshot_new(call->admin->api);
+    groups = call->health->has_stalled_dir ? NULL : lag_snapshot_new(call->admin->api);
     if (partitions != NULL)
         metrics_write_partitions(partitions, &call->response_body);
     metrics_write_leaders(call->admin->api, &call->response_body);

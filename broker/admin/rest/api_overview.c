@@ -15,6 +15,7 @@
 #include "broker/options/options.h"
 #include "broker/request/env.h"
 #include "broker/security/authorizer.h"
+#include "broker/server/health.h"
 #include "broker/server/socket_server.h"
 #include "common/text/json_writer.h"
 #include "protocol/api.h"
@@ -104,6 +105,8 @@ static int64_t count_listed_groups(struct http_call *call)
     struct list_groups_request request;
     struct list_groups_response response;
 
+    if (call->health->has_stalled_dir) /* the coordinator's thread may be stuck */
+        return -1;
     message_init(&list_groups_request_schema, &request);
     if (local_client_send(call, API_LIST_GROUPS, 4, &request, &response) != PST_OK ||
         response.error_code != 0 || call->lacks_groups)

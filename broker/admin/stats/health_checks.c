@@ -9,6 +9,7 @@
 #include "broker/partition/replica_health.h"
 #include "broker/peers/peer_calls.h"
 #include "broker/request/env.h"
+#include "broker/server/health.h"
 #include "common/text/prometheus.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -23,7 +24,6 @@ struct health_scan {
     const struct api_env *api;
     const struct metadata_image *image;
     struct replica_problems problems; /* of all brokers */
-    bool has_stalled_dir;             /* on this broker */
     struct health_report report;
 };
 
@@ -32,7 +32,6 @@ static void check_own_broker(struct health_scan *scan)
     for (unsigned i = 0; i < log_manager_dir_count(scan->api->logs); i++) {
         struct disk_facts disk = disk_facts_of(log_manager_dir(scan->api->logs, i));
 
-        scan->has_stalled_dir |= disk.is_stalled;
         health_report_add_disk(&scan->report, &disk);
     }
     replica_problems_find(&scan->problems, scan->api->registry, scan->api->node_id);
@@ -108,7 +107,7 @@ static void check_led_partition(const struct health_scan *scan, struct str topic
         return;
     }
     /* A thread that waits for a stalled disk may hold the partition's lock. */
-    if (facts->in_sync < facts->replicas && !scan->has_stalled_dir) {
+    if (facts->in_sync < facts->replicas && !scan->api->health->has_stalled_dir) {
         partition_get_progress(partition, &progress);
         facts->min_in_sync = progress.needed;
     }

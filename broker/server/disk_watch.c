@@ -1,0 +1,291 @@
+#include "broker/server/disk_watch.h"
+
+#include "broker/log/files/log_dir.h"
+#include "broker/log/manager/log_manager.h"
+#include "broker/metadata/quorum_state.h"
+#include "broker/partition/registry.h"
+#include "broker/server/disk_probe.h"
+#include "broker/server/health.h"
+#include "broker/server/replica_dirs.h"
+#include "broker/server/socket_server.h"
+#include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
+#include "common/os/thread.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define WATCH_TICK_MS    500
+#define SILENT_DISK_MS   1000 /* then the pools replace threads */
+#define CONTROL_STUCK_MS 3000
+
+struct watched_dir {
+    struct disk_probe probe;
+    bool is_logged; /* as stalled; `follow_up` only */
+};
+
+/* The plain fields belong to the watch's thread. */
+struct disk_watch {
+    struct disk_watch_settings settings;
+    struct workers *probers; /* a thread for each directory */
+    pthread_t thread;
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    bool stopping; /* lock */
+
+    bool has_stuck_loops;
+    bool has_replaced_workers;
+    struct worker_job control_ping;
+    _Atomic bool is_control_pinged;
+    int64_t control_silent_ms;
+    _Atomic bool wants_fence;
+
+    /* A worker does whatever may block: logging, and all that takes a partition's lock. */
+    struct worker_job follow_up;
+    _Atomic bool is_following_up;
+    _Atomic bool has_changed;           /* a stall has begun or ended since the last follow-up began */
+    _Atomic unsigned reset_connections; /* not logged yet */
+    bool is_fence_logged;               /* `follow_up` only */
+
+    unsigned dir_count;
+    struct watched_dir dirs[];
+};
+
+/* ---- on a worker ---- */
+
+static void wake_stalled_partition(struct partition *partition, void *arg)
+{
+    (void)arg;
+    if (partition_is_stalled(partition))
+        partition_notify(partition); /* a waiting Produce request checks its timeout */
+}
+
+static void resume_partition(struct partition *partition, void *arg)
+{
+    (void)arg;
+    if (!partition_is_stalled(partition))
+        partition_resume(partition);
+    partition_notify(partition);
+}
+
+static void log_stall(struct watched_dir *watched)
+{
+    const struct log_dir *dir = watched->probe.dir;
+
+    if (watched->is_logged == log_dir_is_stalled(dir))
+        return;
+    watched->is_logged = !watched->is_logged;
+    if (watched->is_logged)
+        LOG_ERROR(
+            "log.dir.stalled",
+            "dir=%s reason=\"a write has not ended within penstock.log.dirs.stall.ms\" effect=\"the broker "
+            "is not ready, and the directory's producers wait or move to other replicas\" help=\"check "
+            "the disk, or thaw its file system; no restart is needed\"",
+            log_dir_path(dir));
+    else
+        LOG_INFO("log.dir.responds", "dir=%s", log_dir_path(dir));
+}
+
+static void log_watch_events(struct disk_watch *watch)
+{
+    unsigned reset_connections = atomic_exchange(&watch->reset_connections, 0);
+    bool wants_fence = watch->wants_fence;
+
+    for (unsigned i = 0; i < watch->dir_count; i++)
+        log_stall(&watch->dirs[i]);
+    if (reset_connections > 0)
+        LOG_WARN(
+            "network.stuck",
+            "connections=%u reason=\"their event loop waits for a stalled disk\" effect=\"they are reset, "
+            "so that the clients connect to another loop\"",
+            reset_connections);
+    if (wants_fence && !watch->is_fence_logged)
+        LOG_ERROR("cluster.stalled",
+                  "reason=\"the control thread waits for a stalled disk\" effect=\"the broker "
+                  "asks to be fenced until the disk responds\"");
+    watch->is_fence_logged = wants_fence;
+}
+
+static void run_follow_up(struct worker_job *job)
+{
+    struct disk_watch *watch = CONTAINER_OF(job, struct disk_watch, follow_up);
+    bool has_changed = atomic_exchange(&watch->has_changed, false);
+
+    log_watch_events(watch);
+    registry_each(watch->settings.api->registry, has_changed ? resume_partition : wake_stalled_partition,
+                  NULL);
+    atomic_store(&watch->is_following_up, false);
+}
+
+/* ---- on the watch's thread ---- */
+
+static void answer_control_ping(struct worker_job *job)
+{
+    atomic_store(&CONTAINER_OF(job, struct disk_watch, control_ping)->is_control_pinged, false);
+}
+
+/* The broker stays fenced until the stall ends, so that the leaderships move only once. */
+static void hand_over_leaderships(struct disk_watch *watch, bool is_stalled)
+{
+    const struct api_env *api = watch->settings.api;
+
+    if (is_stalled && atomic_exchange(&watch->is_control_pinged, true)) {
+        watch->control_silent_ms += WATCH_TICK_MS;
+    } else {
+        watch->control_silent_ms = 0;
+        if (is_stalled)
+            workers_submit(api->control, &watch->control_ping);
+    }
+    if (is_stalled) /* the thread that normally does this may be stuck */
+        replica_dirs_tick(watch->settings.replica_dirs);
+    watch->wants_fence = is_stalled && (watch->wants_fence || watch->control_silent_ms >= CONTROL_STUCK_MS);
+    quorum_want_fence(api->metadata, watch->wants_fence);
+}
+
+static void keep_pools_running(struct disk_watch *watch, bool is_disk_silent, bool has_changed)
+{
+    struct workers *pools[] = {watch->settings.api->workers, watch->settings.api->syncers};
+
+    for (size_t i = 0; i < sizeof pools / sizeof pools[0]; i++) {
+        if (is_disk_silent)
+            workers_replace_stuck(pools[i]);
+        else if (watch->has_replaced_workers || has_changed)
+            workers_resume(pools[i]);
+    }
+    watch->has_replaced_workers = is_disk_silent;
+}
+
+/* What the probes say about the worst disk. */
+struct disks_state {
+    bool is_late;
+    bool is_silent;
+    bool is_stalled;
+    bool has_changed;
+};
+
+static struct disks_state probe_disks(struct disk_watch *watch)
+{
+    int64_t threshold_ms = OPTION_NOW(watch->settings.api->options, log_dirs_stall_ms);
+    struct disks_state state = {0};
+
+    for (unsigned i = 0; i < watch->dir_count; i++) {
+        struct disk_probe *probe = &watch->dirs[i].probe;
+        bool is_stalled = false;
+
+        if (threshold_ms > 0) {
+            disk_probe_tick(probe, watch->probers, WATCH_TICK_MS);
+            is_stalled = disk_probe_is_stalled(probe, threshold_ms);
+            state.is_late |= probe->waited_ms > 0;
+            state.is_silent |= is_stalled || probe->silent_ms >= SILENT_DISK_MS;
+        }
+        state.is_stalled |= is_stalled;
+        state.has_changed |= is_stalled != log_dir_is_stalled(probe->dir);
+        log_dir_set_stalled(probe->dir, is_stalled);
+    }
+    return state;
+}
+
+static void run_watch_tick(struct disk_watch *watch)
+{
+    const struct api_env *api = watch->settings.api;
+    struct disks_state state = probe_disks(watch);
+
+    api->health->has_stalled_dir = state.is_stalled;
+    if (state.is_late || watch->has_stuck_loops) {
+        struct stuck_loops stuck = socket_server_avoid_stuck_loops(watch->settings.network, state.is_stalled);
+
+        watch->has_stuck_loops = stuck.count > 0;
+        watch->reset_connections += stuck.reset_connections;
+    }
+    keep_pools_running(watch, state.is_silent, state.has_changed);
+    if (api->peers != NULL)
+        hand_over_leaderships(watch, state.is_stalled);
+    if (state.has_changed)
+        watch->has_changed = true;
+    if ((state.is_stalled || watch->has_changed) && !atomic_exchange(&watch->is_following_up, true))
+        workers_submit(api->workers, &watch->follow_up);
+}
+
+static void *watch_main(void *arg)
+{
+    struct disk_watch *watch = arg;
+
+    pthread_mutex_lock(&watch->lock);
+    while (!watch->stopping) {
+        int64_t due_us = clock_monotonic_us(&real_clock) + WATCH_TICK_MS * 1000;
+
+        while (!watch->stopping && clock_monotonic_us(&real_clock) < due_us)
+            monotonic_cond_wait(&watch->wake, &watch->lock, due_us);
+        if (!watch->stopping)
+            run_watch_tick(watch);
+    }
+    pthread_mutex_unlock(&watch->lock);
+    return NULL;
+}
+
+/* ---- lifecycle ---- */
+
+enum pst_status disk_watch_start(const struct disk_watch_settings *settings, struct disk_watch **ret)
+{
+    unsigned count = log_manager_dir_count(settings->api->logs);
+    struct disk_watch *watch = calloc(1, sizeof *watch + (count + 1) * sizeof watch->dirs[0]);
+    enum pst_status status;
+
+    if (watch == NULL)
+        return PST_NOMEM;
+    watch->settings = *settings;
+    watch->control_ping.run = answer_control_ping;
+    watch->follow_up.run = run_follow_up;
+    pthread_mutex_init(&watch->lock, NULL);
+    monotonic_cond_init(&watch->wake);
+    watch->dir_count = count + (settings->metadata_dir != NULL);
+    for (unsigned i = 0; i < watch->dir_count; i++)
+        disk_probe_open(&watch->dirs[i].probe,
+                        i < count ? log_manager_dir(settings->api->logs, i) : settings->metadata_dir,
+                        settings->files);
+    status = workers_new("probe", watch->dir_count, &watch->probers);
+    if (status == PST_OK && !thread_start_without_signals(&watch->thread, watch_main, watch))
+        status = PST_IO;
+    if (status != PST_OK) {
+        disk_watch_free(watch);
+        return status;
+    }
+    pthread_setname_np(watch->thread, "disk-watch");
+    *ret = watch;
+    return PST_OK;
+}
+
+void disk_watch_stop(struct disk_watch *watch)
+{
+    bool was_stalled = false;
+
+    if (watch == NULL)
+        return;
+    pthread_mutex_lock(&watch->lock);
+    watch->stopping = true;
+    pthread_cond_signal(&watch->wake);
+    pthread_mutex_unlock(&watch->lock);
+    pthread_join(watch->thread, NULL);
+    workers_drain(watch->probers);
+    for (unsigned i = 0; i < watch->dir_count; i++) {
+        was_stalled |= log_dir_is_stalled(watch->dirs[i].probe.dir);
+        log_dir_set_stalled(watch->dirs[i].probe.dir, false);
+    }
+    keep_pools_running(watch, false, was_stalled);
+    while (atomic_load(&watch->is_following_up))
+        usleep(200);
+    if (was_stalled || watch->has_changed)
+        registry_each(watch->settings.api->registry, resume_partition, NULL);
+}
+
+void disk_watch_free(struct disk_watch *watch)
+{
+    if (watch == NULL)
+        return;
+    workers_free(watch->probers);
+    for (unsigned i = 0; i < watch->dir_count; i++)
+        disk_probe_close(&watch->dirs[i].probe);
+    pthread_cond_destroy(&watch->wake);
+    pthread_mutex_destroy(&watch->lock);
+    free(watch);
+}

@@ -1,0 +1,145 @@
+"""A stalled disk is noticed, stops only its own partitions, and loses nothing.
+
+The broker has one event loop, one worker and one syncer, so one thread that hangs would stop all. The file operations
+of penstockd-faults hang for any user; fsfreeze needs root."""
+import contextlib, subprocess
+from faults import *
+from file_systems import Disk, Unavailable, command, enter_mount_namespace
+from http_api import HttpBroker
+from mapping import produce_until_mapped
+from metrics import scrape
+
+PRODUCE, INCREMENTAL_ALTER_CONFIGS, BROKER_RESOURCE = 0, 44, 4
+STALL_MS = 1000
+PARTITIONS = 300  # more than a pool can have threads
+
+
+class Node(FaultyBroker):
+    http_port, send, ask, get = HttpBroker.http_port, HttpBroker.send, HttpBroker.ask, HttpBroker.get
+    login = None
+
+    def __init__(self, name, slow_dir, *settings):
+        super().__init__(name, ["penstock.http.listener=http://127.0.0.1:0", "num.network.threads=1", "num.io.threads=1",
+                                "background.threads=1", "penstock.log.dirs.stall.ms=%d" % STALL_MS, *settings])
+        self.slow_dir, self.good_dir = slow_dir, self.dir
+        self.dir = "%s,%s" % (self.good_dir, slow_dir)
+
+    def readiness(self):
+        with self.send("/health/ready") as response:
+            return response.status, response.read().decode()
+
+    def cli(self, *words):
+        return subprocess.run([os.path.join(BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % self.port], capture_output=True, text=True,
+                              timeout=60)
+
+    def create(self, topic, where, partitions=1, configs=()):
+        other = self.good_dir if where == self.slow_dir else self.slow_dir
+        body = array([struct.pack(">b", BROKER_RESOURCE) + string("1") + array([string("cordoned.log.dirs") + b"\0" + string(other)])])
+        assert self.client().call(INCREMENTAL_ALTER_CONFIGS, 0, body + b"\0").take("iih")[2] == 0
+        assert self.client().create_topic(topic, partitions, configs)[0] == 0
+        assert os.path.isdir("%s/%s-0" % (where, topic))
+
+
+def start_producing(client, topic, value, timeout_ms=600000, **more):
+    """Does not wait for the response."""
+    body = client.produce_body(topic, batch([value], **more))
+    client.send(PRODUCE, 3, body[:4] + struct.pack(">i", timeout_ms) + body[8:])
+    return client
+
+
+def outcome(client):
+    """Returns the error, or None if the broker has closed the connection."""
+    try:
+        return client.read_produce(client.receive()[1])[0]
+    except (Closed, ConnectionError):
+        return None
+
+
+def only_the_stalled_directory_waits(broker, stall):
+    broker.start()
+    broker.create("good", broker.good_dir, configs=[("flush.messages", "1")])
+    broker.create("many", broker.slow_dir, PARTITIONS, [("flush.ms", "500")])
+    for topic in "abcd":
+        broker.create(topic, broker.slow_dir)
+    sent = []
+    if "penstock.log.append.mode=write" not in broker.settings:
+        produce_until_mapped(broker, broker.client(), "a", sent)
+    early = [broker.client() for _ in range(3)]
+    for partition in range(PARTITIONS):  # each leaves a sync for later
+        assert early[0].produce("many", batch([b"v"]), partition)[0] == 0
+
+    with stall():
+        early = [start_producing(client, topic, b"early", timeout_ms=1) for client, topic in zip(early, "abc")]
+        wait_for(lambda: " log.dir.stalled " in broker.text(), "the stall", 60)
+        assert broker.readiness()[0] == 503 and "stalled" in broker.readiness()[1]
+        assert [outcome(client) for client in early] == [None] * 3, "the clients of a stuck loop are told to connect again"
+        late = [start_producing(broker.client(), "d", b"late", producer=(7 + i, 0, 0)) for i in range(8)]
+        client = broker.client()
+        assert client.produce("good", batch([b"meanwhile"])) == (0, 0) and client.read_all("good") == [b"meanwhile"]
+        assert client.read_all("a") == sent, "the cached tail is still served"
+        status = broker.cli("cluster", "status")
+        assert status.returncode == 1 and "%s of broker 1  STALLED" % broker.slow_dir in status.stdout, status
+        assert "stalled" in broker.cli("doctor", "-q").stdout and "stalled" in broker.get("/overview")["health"][0]["text"]
+        metrics = scrape(broker)
+        assert metrics['penstock_health_problems{check="dir_stalled"}'] == metrics['penstock_log_dir_stalled{dir="%s"}' % broker.slow_dir] == 1
+        assert outcome(start_producing(broker.client(), "d", b"given up", timeout_ms=1)) is None
+
+    assert [outcome(client) for client in late] == [0] * 8
+    wait_for(lambda: broker.readiness() == (200, "ok\n") and " log.dir.responds " in broker.text(), "readiness")
+    client = broker.client()
+    assert client.produce("a", batch([b"after"]))[0] == 0
+    client = broker.restart().client()
+    assert [value for value in client.read_all("a") if value != b"early"] == [*sent, b"after"]
+    assert client.read_all("d") == [b"late"] * 8
+    assert "offline" not in broker.text()
+    broker.stop()
+
+
+@contextlib.contextmanager
+def holding(broker):
+    broker.fail("*", broker.slow_dir, "HOLD")
+    try:
+        yield
+    finally:
+        broker.work()
+
+
+def calls_that_hang():
+    broker = Node("held", os.path.join(TMP, "slow"), "penstock.log.append.mode=write")
+    only_the_stalled_directory_waits(broker, lambda: holding(broker))
+
+
+def a_frozen_file_system():
+    if no_mounts:
+        return left_out(no_mounts)
+    try:
+        disk = Disk("frozen", 128, "ext4")
+    except Unavailable as why:
+        return left_out(why)
+
+    @contextlib.contextmanager
+    def frozen():
+        command("fsfreeze", "-f", disk.path)
+        try:
+            yield
+        finally:
+            command("fsfreeze", "-u", disk.path)
+
+    only_the_stalled_directory_waits(Node("beside", disk.path + "/data"), frozen)
+
+
+def an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards():
+    broker = Node("idle", os.path.join(TMP, "unused")).start()
+    with holding(broker):
+        wait_for(lambda: broker.readiness()[0] == 503, "the stall", 60)
+        broker.process.terminate()
+        wait_for(lambda: " daemon.stopping " in broker.text(), "the stop")
+    assert broker.process.wait(60) == 0
+
+
+no_mounts = None
+try:
+    enter_mount_namespace()
+except Unavailable as why:
+    no_mounts = str(why)
+run(calls_that_hang, a_frozen_file_system, an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards)
