@@ -204,6 +204,17 @@ static enum pst_status make_security(struct broker *broker, struct buf *messages
 
 /* ---- lifecycle ---- */
 
+static enum pst_status watch_disks(struct broker *broker)
+{
+    const struct disk_watch_settings settings = {.api = &broker->api,
+                                                 .files = broker->log_env.files,
+                                                 .network = &broker->network,
+                                                 .replica_dirs = &broker->replicas.dirs,
+                                                 .metadata_dir = broker->metadata_home.separate};
+
+    return disk_watch_start(&settings, &broker->disk_watch);
+}
+
 static enum pst_status start_parts(struct broker *broker, struct buf *messages)
 {
     enum pst_status status = start_http(broker, messages);
@@ -245,6 +256,8 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
         status = broker_join(broker, messages);
     if (status == PST_OK)
         status = socket_server_start(&broker->network);
+    if (status == PST_OK)
+        status = watch_disks(broker);
     if (status != PST_OK)
         return status;
     readiness_update(&broker->api, &broker->health);
@@ -367,6 +380,7 @@ enum pst_status broker_stop(struct broker *broker)
      * handlers use the other parts and send requests to the loops. */
     if (broker->api.logs != NULL)
         log_manager_begin_shutdown(broker->api.logs);
+    disk_watch_stop(broker->disk_watch);
     key_indexer_stop(&broker->key_indexer);
     http_server_shut(broker->http);
     series_stop(broker->admin.series);
@@ -414,6 +428,7 @@ enum pst_status broker_stop(struct broker *broker)
     cluster_close(&broker->cluster);
 
     /* 7. Free the rest.  The HTTP server goes late, so that health checks get a response until the end. */
+    disk_watch_free(broker->disk_watch);
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);
     registry_free(broker->api.registry);

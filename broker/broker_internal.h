@@ -8,6 +8,7 @@
 #include "broker/reconfig/extra_sweep.h"
 #include "broker/security/acl/acl_authorizer.h"
 #include "broker/server/cluster.h"
+#include "broker/server/disk_watch.h"
 #include "broker/server/health.h"
 #include "broker/server/key_indexer.h"
 #include "broker/server/metadata_home.h"
@@ -30,6 +31,7 @@ struct broker {
     struct extra_sweep extra_sweep;
     struct key_indexer key_indexer;
     struct health health;
+    struct disk_watch *disk_watch;
     struct admin admin;
     struct http_server *http; /* NULL: not configured */
     bool has_unreported_loss; /* the logs have lost records, and the controllers may not know */
