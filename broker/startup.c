@@ -189,6 +189,7 @@ static enum pst_status start_coordinators(struct broker *broker)
                                                    .peers = broker->api.peers,
                                                    .node_id = broker->api.node_id,
                                                    .producer_ids = broker->api.producer_ids,
+                                                   .logged = broker->logged_producers,
                                                    .txns = broker->api.txns,
                                                    .groups = broker->api.groups,
                                                    .groups_topic = OFFSETS_TOPIC,
@@ -305,6 +306,9 @@ static enum pst_status begin_replication(struct broker *broker)
     return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
 }
 
+static void replicas_reported(void *arg, const char *error);
+
+/* The registration has ended the eligibility of all replicas, so some need a mark now. */
 static void registered_as_unclean(struct metadata_op *op)
 {
     struct metadata_start *start = CONTAINER_OF(op, struct metadata_start, op);
@@ -314,8 +318,7 @@ static void registered_as_unclean(struct metadata_op *op)
         end_metadata_start(start, status_of_metadata_op(start->broker, op));
         return;
     }
-    start->broker->has_unreported_loss = false;
-    epochs_settled(start);
+    replica_dirs_settle(&start->broker->replicas.dirs, replicas_reported, start);
 }
 
 /* Logs can be opened only with current metadata, and therefore only after a registration. That
@@ -382,6 +385,11 @@ static void broker_registered(struct metadata_op *op)
         status = replica_manager_load(&broker->replicas);
         broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
     }
+    if (status == PST_OK)
+        status = logged_producers_read(broker->api.registry, &broker->logged_producers);
+    if (status == PST_OK)
+        metadata_skip_producer_ids(broker->api.metadata,
+                                   logged_producers_highest_id(broker->logged_producers));
     if (status == PST_OK && broker->api.peers != NULL)
         status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
     if (status == PST_OK)

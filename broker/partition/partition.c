@@ -30,6 +30,9 @@ struct partition *partition_new(const struct partition_env *env, struct str topi
     partition->internal = metadata_name_is_internal(topic);
     atomic_init(&partition->references, 1);
     atomic_init(&partition->leader, METADATA_NO_LEADER);
+    atomic_init(&partition->waiting_epoch, -1);
+    atomic_init(&partition->forced_epoch, -1);
+    partition->verdict_epoch = -1;
     atomic_init(&partition->is_led, env == NULL);
     pthread_mutex_init(&partition->following, NULL);
     pthread_mutex_init(&partition->lock, NULL);
@@ -67,6 +70,16 @@ void partition_wait_unused(struct partition *partition)
     partition_notify(partition);
     while (atomic_load_explicit(&partition->references, memory_order_acquire) > 1)
         usleep(200); /* requests hold references for microseconds, and parked fetches were just woken */
+}
+
+int32_t partition_min_in_sync(struct partition *partition)
+{
+    int32_t count;
+
+    pthread_mutex_lock(&partition->lock);
+    count = partition->replication.min_in_sync;
+    pthread_mutex_unlock(&partition->lock);
+    return count;
 }
 
 struct str partition_topic(const struct partition *partition)

@@ -8,8 +8,6 @@
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
-#include <strings.h>
-
 #define DIRECTORIES_SINCE   17       /* metadata.version 3.7-IV2 */
 #define FULL_AFTER_ERROR_US 10000000 /* how long a directory counts as full after a write found no space */
 #define COPIES_AT_ONCE      64u
@@ -20,6 +18,7 @@ struct dirs_pass {
     bool checks_all; /* otherwise only the replicas that have or had a fault */
     bool is_clustered;
     const struct log_dir *full[LOG_DIRS_MAX];
+    bool has_run_out[LOG_DIRS_MAX]; /* as `full`: not even the reserve is left */
     unsigned full_count;
     struct metadata_directory_assignment with_gaps[COPIES_AT_ONCE];
     unsigned gaps_count;
@@ -35,39 +34,22 @@ static void find_full_dirs(struct dirs_pass *pass)
 
         if (log_dir_take_no_space(dir))
             dirs->full_until_us[i] = now_us + FULL_AFTER_ERROR_US;
-        if (log_dir_is_full(dir) || log_dir_is_stalled(dir) || now_us < dirs->full_until_us[i])
+        pass->has_run_out[pass->full_count] = now_us < dirs->full_until_us[i];
+        if (log_dir_is_full(dir) || pass->has_run_out[pass->full_count])
             pass->full[pass->full_count++] = dir;
     }
 }
 
-static bool is_in_full_dir(const struct dirs_pass *pass, const struct log *log)
+/* The coordinators' topics go on in the reserve. */
+static bool is_in_full_dir(const struct dirs_pass *pass, const struct partition *partition)
 {
+    const struct log *log = partition_log(partition);
+
     for (unsigned i = 0; i < pass->full_count && log != NULL; i++) {
         if (pass->full[i] == log_dir_of(log))
-            return true;
+            return !partition->internal || pass->has_run_out[i];
     }
     return false;
-}
-
-static bool accepts_loss(const struct dirs_pass *pass, const struct partition *partition,
-                         const struct metadata_partition *known)
-{
-    const struct metadata_configs *configs =
-        metadata_configs_find(pass->image, METADATA_RESOURCE_TOPIC, partition_topic(partition));
-    struct str unclean = configs == NULL
-                             ? str_null()
-                             : metadata_config_get(configs, STR_LITERAL("unclean.leader.election.enable"));
-
-    if (unclean.length != 4 || strncasecmp(unclean.at, "true", 4) != 0)
-        return false;
-    for (int32_t i = 0; i < known->replica_count; i++) {
-        const struct metadata_broker *broker = metadata_broker_find(pass->image, known->replicas[i]);
-
-        if (broker != NULL && !broker->fenced && broker->id != pass->dirs->env->node_id &&
-            replica_mark_of(known, broker->id) == MARK_NONE)
-            return false;
-    }
-    return true;
 }
 
 static void log_mark(const struct partition *partition, enum replica_mark mark,
@@ -75,19 +57,36 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
 {
     if (mark == MARK_NONE)
         LOG_INFO("partition.electable", "topic=%s partition=%d", partition->topic, partition->index);
+    else if (mark == MARK_UNAVAILABLE && !condition->is_unopened && !condition->is_damaged)
+        LOG_INFO("partition.withdrawn",
+                 "topic=%s partition=%d reason=\"another replica may have more records\"", partition->topic,
+                 partition->index);
+    else if (mark == MARK_FULL)
+        LOG_WARN(
+            "partition.withdrawn",
+            "topic=%s partition=%d reason=\"its log directory is full\" effect=\"the replica leaves the ISR "
+            "until there is room\"",
+            partition->topic, partition->index);
     else if (mark == MARK_UNAVAILABLE)
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"%s\" effect=\"another replica becomes the leader\"",
                  partition->topic, partition->index,
                  condition->is_unopened ? "its log cannot be opened"
-                 : condition->is_full   ? "its log directory is full or stalled"
-                                        : "its log is damaged");
+                                        : "its log is damaged, or its disk is stalled");
     else
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"records may be missing from its log\" effect=\"it cannot "
-                 "become the leader until it has caught up with another replica\" help=\"if the partition "
-                 "stays without a leader, see Disk problems in the guide clusters.md\"",
+                 "become the leader until it has caught up, or has proved to be the most complete replica\"",
                  partition->topic, partition->index);
+}
+
+/* No assignment is in flight during a pass, so a mark that is in the metadata and still wanted will stay. */
+static void note_waiting(struct dirs_pass *pass, struct partition *partition,
+                         const struct metadata_partition *known, bool is_waiting)
+{
+    atomic_store(&partition->waiting_epoch, is_waiting ? known->leader_epoch : -1);
+    if (is_waiting)
+        elections_want(&pass->dirs->elections);
 }
 
 /* Returns the mark that the replica should have in the metadata. Also clears a data loss that has been
@@ -99,17 +98,22 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
     unsigned faults = atomic_load(&partition->faults);
     enum replica_mark before = replica_mark_of(known, node_id), mark;
     struct replica_condition condition = {.is_unopened = partition_log(partition) == NULL,
-                                          .is_full = is_in_full_dir(pass, partition_log(partition)),
-                                          /* a stalled follower leaves the ISR at once, like a damaged one */
-                                          .is_damaged = (faults & PARTITION_DAMAGED) != 0 ||
-                                                        partition_is_stalled(partition)};
+                                          .is_full = is_in_full_dir(pass, partition),
+                                          .lacks_room = partition->lacks_room,
+                                          .min_in_sync = partition_min_in_sync(partition),
+                                          .is_damaged = (faults & PARTITION_DAMAGED) != 0};
 
+    condition.is_damaged |= partition_is_stalled(partition); /* both must leave the ISR, if others can lead */
+    if (!metadata_ids_have(known->isr, known->isr_count, node_id))
+        condition.allows_unclean =
+            topic_allows_unclean_election(pass->dirs->env, pass->image, partition_topic(partition));
+    if (partition->verdict_epoch == known->leader_epoch)
+        condition.verdict = (enum replica_verdict)partition->verdict;
     if ((faults & (PARTITION_INCOMPLETE | PARTITION_HAS_GAPS)) != 0) {
         condition.loss = (faults & PARTITION_HAS_GAPS) != 0 ? MARK_GAPS : MARK_INCOMPLETE;
         partition->has_left_isr |=
             before == MARK_INCOMPLETE && !metadata_ids_have(known->isr, known->isr_count, node_id);
         condition.has_left_isr = partition->has_left_isr;
-        condition.accepts_loss = accepts_loss(pass, partition, known);
         if (replica_loss_is_over(known, node_id, &condition)) {
             atomic_fetch_and(&partition->faults, PARTITION_DAMAGED);
             partition->has_left_isr = false;
@@ -118,6 +122,7 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
     }
     mark = replica_mark_wanted(known, node_id, &condition);
     atomic_store(&partition->is_withdrawn, before != MARK_NONE);
+    note_waiting(pass, partition, known, replica_is_waiting(known, node_id, mark));
     if (mark != before && pass->dirs->last_error == KAFKA_NONE)
         log_mark(partition, mark, &condition);
     if (mark == MARK_GAPS && before == MARK_GAPS && known->leader != METADATA_NO_LEADER &&
@@ -132,7 +137,8 @@ static bool needs_check(const struct dirs_pass *pass, const struct partition *pa
     const struct log *log = partition_log(partition);
 
     return pass->checks_all || log == NULL || atomic_load(&partition->faults) != 0 ||
-           partition_is_withdrawn(partition) || is_in_full_dir(pass, log);
+           partition_is_withdrawn(partition) || log_dir_is_stalled(log_dir_of(log)) ||
+           is_in_full_dir(pass, partition);
 }
 
 static void check_replica_dir(struct partition *partition, void *arg)
@@ -239,9 +245,15 @@ static void dirs_assigned(struct metadata_op *op)
         queue_dirs_pass(dirs);
 }
 
+static void report_verdicts(struct elections *elections)
+{
+    replica_dirs_changed(CONTAINER_OF(elections, struct replica_dirs, elections));
+}
+
 void replica_dirs_init(struct replica_dirs *dirs, const struct api_env *env)
 {
     *dirs = (struct replica_dirs){.env = env, .job.run = run_dirs_job, .op.done = dirs_assigned};
+    elections_init(&dirs->elections, env, report_verdicts);
 }
 
 void replica_dirs_changed(struct replica_dirs *dirs)
@@ -259,6 +271,7 @@ void replica_dirs_settle(struct replica_dirs *dirs, void (*settled)(void *arg, c
 
 void replica_dirs_tick(struct replica_dirs *dirs)
 {
+    elections_tick(&dirs->elections);
     if (dirs->env->peers != NULL || atomic_load(&dirs->is_due))
         queue_dirs_pass(dirs);
 }

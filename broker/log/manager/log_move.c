@@ -2,6 +2,7 @@
 
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/key_index.h"
+#include "broker/log/files/manifest.h"
 #include "broker/log/files/trash.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/manager/log_manager_internal.h"
@@ -545,6 +546,8 @@ static enum pst_status open_copy(struct log_move *move, const struct uuid *topic
                                   .leader_epoch = leader_epoch};
     enum pst_status status = copy_rest(move, log_active(move->log)->base_offset);
 
+    if (status == PST_OK)
+        status = copy_named(move, MANIFEST_FILE, false);
     if (status == PST_OK)
         status = remove_surplus(move);
     if (status == PST_OK)

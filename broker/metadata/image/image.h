@@ -39,6 +39,7 @@ struct metadata_partition {
     int32_t leader_epoch;
     int32_t partition_epoch;
     int8_t recovery_state; /* 0: recovered, 1: recovering from an unclean election */
+    int32_t unclean_epoch; /* the last leader epoch that was seen recovering; 0: none. Not in snapshots */
     int32_t replica_count;
     int32_t isr_count;
     int32_t removing_count;
@@ -185,6 +186,8 @@ unsigned metadata_broker_count(const struct metadata_image *image);
 const struct metadata_broker *metadata_broker_at(const struct metadata_image *image,
                                                  unsigned index); /* sorted by id */
 const struct metadata_broker *metadata_broker_find(const struct metadata_image *image, int32_t id);
+/* Returns true if the broker is registered, not fenced and not shutting down, so that it can be elected. */
+bool metadata_broker_is_active(const struct metadata_image *image, int32_t id);
 /* Returns NULL if the broker has no listener of this name. */
 const struct metadata_endpoint *metadata_broker_endpoint(const struct metadata_broker *broker,
                                                          struct str listener);
