@@ -1,6 +1,7 @@
 #include "broker/partition/replica_health.h"
 
 #include "broker/log/files/log_dir.h"
+#include "broker/log/files/set_aside.h"
 #include "broker/log/repair.h"
 #include "broker/partition/registry.h"
 
@@ -67,7 +68,8 @@ struct disk_facts disk_facts_of(struct log_dir *dir)
 {
     struct disk_facts disk = {.has_failed = log_dir_is_offline(dir),
                               .is_stalled = log_dir_is_stalled(dir),
-                              .is_full = log_dir_is_full(dir)};
+                              .is_full = log_dir_is_full(dir),
+                              .set_aside_bytes = set_aside_committed_bytes(dir)};
 
     if (disk.has_failed || disk.is_stalled ||
         log_dir_space(dir, &disk.total_bytes, &disk.free_bytes) != PST_OK)

@@ -23,7 +23,9 @@ class Node(Broker):
 
 
 def state(topic: str) -> dict:
-    return routes.ask(2, "Metadata", 9, {"topics": [{"name": topic}], "allowAutoTopicCreation": False})["topics"][0]["partitions"][0]
+    found = routes.ask(2, "Metadata", 9, {"topics": [{"name": topic}], "allowAutoTopicCreation": False})["topics"][0]
+    assert found["partitions"], found
+    return found["partitions"][0]
 
 
 def create(topic: str, *replicas: int) -> None:
@@ -34,7 +36,7 @@ def create(topic: str, *replicas: int) -> None:
 
 
 def write(topic: str, value: bytes) -> None:
-    eventually(lambda: cluster.brokers[state(topic)["leaderId"]].client().produce(topic, batch([value]))[0] == 0, 60)
+    eventually(lambda: (leader := state(topic)["leaderId"]) > 0 and cluster.brokers[leader].client().produce(topic, batch([value]))[0] == 0, 60)
 
 
 def create_in(folder: str, topic: str, *replicas: int) -> None:

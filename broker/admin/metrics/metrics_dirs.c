@@ -1,6 +1,7 @@
 #include "broker/admin/metrics/metrics_dirs.h"
 
 #include "broker/log/files/log_dir.h"
+#include "broker/log/files/set_aside.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/log/window_budget.h"
@@ -141,6 +142,12 @@ void metrics_write_dirs(struct log_manager *logs, struct buf *to)
                    log_dir_is_full);
     write_dir_flag(logs, to, "penstock_log_dir_stalled", "1 while the directory's disk does not respond.",
                    log_dir_is_stalled);
+    metric_family(to, "penstock_log_dir_set_aside_bytes", "gauge",
+                  "Committed records that replicas had to give up, and that the directory still keeps.");
+    for (unsigned i = 0; i < count; i++) {
+        begin_dir(to, "penstock_log_dir_set_aside_bytes", log_manager_dir(logs, i));
+        metric_value(to, set_aside_committed_bytes(log_manager_dir(logs, i)));
+    }
     write_space(logs, to, "penstock_log_dir_free_bytes", "Free space of the directory's file system.", true);
     write_space(logs, to, "penstock_log_dir_total_bytes", "Size of the directory's file system.", false);
     metric_family(to, "penstock_log_flush_seconds", "histogram", "Time taken to sync records to disk.");

@@ -1,4 +1,5 @@
 """The command line, the JSON API and the metrics agree on lag, resets and health, and claim nothing they do not know."""
+import shutil
 import subprocess
 
 from consumer_protocol import ConsumerClient, Member, settle
@@ -174,6 +175,22 @@ def damage_is_a_problem_until_it_is_deleted():
     assert metric("health_problems", check="damaged") == 0
 
 
+def records_that_were_set_aside_are_a_warning_until_they_are_removed():
+    global client
+    broker.stop()
+    folder = "%s/fresh-0.aside-committed-%s-0123abcd-stray" % (broker.dir, time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()))
+    os.mkdir(folder)
+    size = os.path.getsize(shutil.copy("%s/fresh-0/%020d.log" % (broker.dir, 0), folder))
+    client = broker.start().client()
+    assert metric("health_problems", check="set_aside") == 1 and metric("log_dir_set_aside_bytes", dir=broker.dir) == size
+    assert any(one["level"] == "warn" and "set aside" in one["text"] for one in broker.get("/overview")["health"])
+    done = cli("cluster", "status")
+    assert done.returncode == 0 and "RECORDS SET ASIDE  %d bytes" % size in done.stdout and "all is well" not in done.stdout, done
+    assert "dump --export" in cli("doctor").stdout
+    shutil.rmtree(folder)
+    wait_for(lambda: metric("health_problems", check="set_aside") == 0, "the end of the warning")
+
+
 def hidden_data_is_neither_shown_nor_reported_as_healthy():
     global broker, client
     broker.stop()
@@ -198,4 +215,4 @@ run(a_group_without_commits_is_not_keeping_up, a_transaction_marker_is_no_lag, l
     a_partial_lag_is_marked_as_a_lower_bound,
     deleted_records_are_no_lag, resets_follow_one_rule, offset_files_of_kafka_and_of_spreadsheets_are_read,
     names_cannot_control_the_terminal, partitions_report_their_leader, damage_is_a_problem_until_it_is_deleted,
-    hidden_data_is_neither_shown_nor_reported_as_healthy)
+    records_that_were_set_aside_are_a_warning_until_they_are_removed, hidden_data_is_neither_shown_nor_reported_as_healthy)
