@@ -5,9 +5,9 @@
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/files/set_aside.h"
 #include "broker/log/files/trash.h"
+#include "broker/log/log_manifest.h"
 #include "broker/log/window_budget.h"
 #include "common/os/logger.h"
-#include "broker/log/log_manifest.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>

@@ -26,7 +26,7 @@
 #define LOG_SEALED_INDEXES_MAX 4u
 
 /* For this many seconds after their append, records are sent without a check (verify.h). */
-#define LOG_RECENT_TICKS 5u
+#define LOG_RECENT_TICKS       5u
 
 struct tail_batch {
     int64_t base_offset;
@@ -134,10 +134,10 @@ struct log {
     _Atomic bool paused;     /* a move refuses appends for a few milliseconds; written under append_lock */
     _Atomic bool truncating; /* a truncation refuses appends; written under append_lock */
     _Atomic unsigned
-        truncations; /* counts truncations and repairs, so that a long reader notices stale data */
+        truncations;         /* counts truncations and repairs, so that a long reader notices stale data */
     _Atomic bool had_damage; /* some segment was marked as damaged since the log was opened */
     _Atomic bool has_damage_reports; /* a segment may have a report; written under state_lock */
-    _Atomic bool repaired;          /* a repair has completed since log_take_repaired */
+    _Atomic bool repaired;           /* a repair has completed since log_take_repaired */
     _Atomic bool deleted;
     _Atomic bool stopping; /* the log is about to be closed or deleted, so long jobs end early */
 
@@ -242,8 +242,8 @@ MUST_CHECK enum pst_status log_find_aborted(struct log *log, int64_t offset, int
 /* Returns the segment's largest timestamp in ms, or the file's modification time if it has none. Blocks. */
 int64_t log_largest_timestamp(struct log *log, const struct segment *segment);
 
-/* Records that reads fail from `offset` up to last_offset, and asks for a repair unless `offset` is -1. Returns false if the
- * segment is no longer in the log. The caller does not hold state_lock. */
+/* Records that reads fail from `offset` up to last_offset, and asks for a repair unless `offset` is -1.
+ * Returns false if the segment is no longer in the log. The caller does not hold state_lock. */
 bool log_mark_damage(struct log *log, struct segment *segment, int64_t offset, int64_t last_offset);
 void log_set_has_reports(struct log *log, bool has_reports);
 /* Returns false, and marks the segment as damaged, if its file is missing or too short. The caller holds

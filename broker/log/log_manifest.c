@@ -351,8 +351,8 @@ static enum pst_status settle_lost_end(struct log *log, const struct log_opening
     if (!log->env.replicated && (opening->clean || log->segment_count == 0)) {
         if (log->segment_count > 0)
             log_active(log)->sealed = true;
-        return log_begin_empty(log, opening->recovery_point > last_offset ? opening->recovery_point
-                                                                          : last_offset);
+        return log_begin_empty(log,
+                               opening->recovery_point > last_offset ? opening->recovery_point : last_offset);
     }
     log->manifest.lost_end = true;
     LOG_ERROR("log.end.missing", "path=%s reason=\"the segment at offset %" PRId64 " is missing\"", log->path,
@@ -405,8 +405,8 @@ enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
     log->manifest.exists = true;
     if (status != PST_OK) {
         LOG_WARN("log.manifest.corrupt",
-                 "path=%s reason=\"%s\" effect=\"the segments that are there now count as complete\"", log->path,
-                 pst_status_text(status));
+                 "path=%s reason=\"%s\" effect=\"the segments that are there now count as complete\"",
+                 log->path, pst_status_text(status));
         return PST_OK;
     }
     log->manifest.crc = manifest.crc;

@@ -4,10 +4,10 @@
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/old_format.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/swap.h"
-#include "common/os/logger.h"
 #include "broker/log/log_manifest.h"
+#include "broker/log/swap.h"
 #include "broker/log/verify.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
@@ -276,7 +276,8 @@ static enum pst_status restore_txn_index(struct scan *scan, unsigned index, cons
     if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
         status = PST_IO;
     if (status == PST_OK &&
-        (txn_index_count(segment->txns) > 0 ? files->rename(temporary, path) : files->unlink(path)) != 0 && errno != ENOENT)
+        (txn_index_count(segment->txns) > 0 ? files->rename(temporary, path) : files->unlink(path)) != 0 &&
+        errno != ENOENT)
         status = pst_status_of_errno(errno);
     return status == PST_OK ? txn_index_renamed(segment->txns, path) : status;
 }
@@ -452,8 +453,8 @@ static unsigned first_to_verify(const struct scan *scan, int64_t recovery_point)
     const struct log *log = scan->log;
     unsigned first = log_segment_index(log, recovery_point);
 
-    if (first > 0 && log->segments[first]->base_offset == recovery_point && recovery_point > scan->sealed_end &&
-        !producer_snapshot_exists(log->path, recovery_point))
+    if (first > 0 && log->segments[first]->base_offset == recovery_point &&
+        recovery_point > scan->sealed_end && !producer_snapshot_exists(log->path, recovery_point))
         first--;
     return first;
 }

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define REPAIR_BUFFER_BYTES (256u << 10)
-#define REPAIR_PAGE_BYTES 4096
+#define REPAIR_PAGE_BYTES   4096
 #define REPAIR_FILE_SUFFIX  ".repair.tmp" /* removed at the next start */
 
 struct log_repair {

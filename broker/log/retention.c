@@ -77,7 +77,8 @@ static struct segment *hold_segment_at(struct log *log, unsigned index, bool *re
     return segment;
 }
 
-static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_t retention_ms, int64_t now_ms)
+static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_t retention_ms,
+                        int64_t now_ms)
 {
     if (segment_claims_future(segment, newest_ms, now_ms, retention_ms))
         LOG_WARN("log.retention.future",

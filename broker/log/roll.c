@@ -1,8 +1,8 @@
 /* Rolls to a new segment. A syncer then seals the old one: it trims the file to its last batch, syncs it,
  * and writes the indexes and the producer snapshot. */
 #include "broker/log/log_internal.h"
-#include "common/os/logger.h"
 #include "broker/log/log_manifest.h"
+#include "common/os/logger.h"
 
 #include <limits.h>
 #include <stdlib.h>

@@ -3,8 +3,8 @@
 #include "broker/log/files/listing.h"
 #include "broker/log/files/trash.h"
 #include "broker/log/log_internal.h"
-#include "common/os/logger.h"
 #include "broker/log/log_manifest.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <dirent.h>

@@ -86,7 +86,8 @@ static enum pst_status replay_up_to(struct log *log, struct txn_replay *replay, 
 
 static enum pst_status fill_txn_index(struct log *log, const struct segment *segment, struct txn_index *txns)
 {
-    struct txn_replay replay = {.producers = producer_state_new(log_config_of(log).producer_id_expiration_ms)};
+    struct txn_replay replay = {.producers =
+                                    producer_state_new(log_config_of(log).producer_id_expiration_ms)};
     enum pst_status status = replay.producers == NULL ? PST_NOMEM : PST_OK;
 
     segment_reader_init(&replay.reader, REBUILD_BUFFER_BYTES);

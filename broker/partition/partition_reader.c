@@ -41,7 +41,8 @@ static enum pst_status keep_verified(struct reader_part *part)
 {
     struct log_slice *slice = &part->read.fetch.slice;
     const struct log_slice *verified = &part->verified;
-    bool is_verified = slice->segment == verified->segment && slice->position_bytes == verified->position_bytes;
+    bool is_verified =
+        slice->segment == verified->segment && slice->position_bytes == verified->position_bytes;
 
     if (slice->length_bytes == 0 || part->read.fetch.is_recent)
         return PST_OK;

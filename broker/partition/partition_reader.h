@@ -1,11 +1,11 @@
 /* Reads from several partitions, and waits until there is enough to read.
  *
  * A reader reads its partitions in the order in which they were added. If there is too little, it parks on
- * its event loop until an append wakes it. A worker loads cold data, so the loop never blocks. The worker also verifies
- * all batches but those of the last seconds, so that a client gets no damaged batch from the disk. The reader
- * ends when it has enough bytes, when a partition cannot be read, when it times out, or when it is
- * cancelled. With a change set it also waits for all partitions of the set, but reads only those that its
- * owner adds.
+ * its event loop until an append wakes it. A worker loads cold data, so the loop never blocks. The worker
+ * also verifies all batches but those of the last seconds, so that a client gets no damaged batch from the
+ * disk. The reader ends when it has enough bytes, when a partition cannot be read, when it times out, or when
+ * it is cancelled. With a change set it also waits for all partitions of the set, but reads only those that
+ * its owner adds.
  *
  * Threads: all functions and callbacks run on the owner's loop. The owner embeds the reader and its parts;
  * the reader allocates nothing. Mail and workers may refer to them until done() is called, but not
@@ -34,12 +34,12 @@ struct reader_part {
     /* out */
     enum pst_status status;     /* from partition_read; PST_AGAIN if still cold and nothing was read */
     struct partition_read read; /* to keep the slice, the owner sets slice.segment to NULL */
-    bool awaits_repair; /* the status is PST_CORRUPT, but another replica may have the batch */
+    bool awaits_repair;         /* the status is PST_CORRUPT, but another replica may have the batch */
     /* private */
     struct partition_reader *reader;
     struct reader_part *next;
     struct partition_waiter waiter;
-    bool cold; /* a worker should load its data */
+    bool cold;                 /* a worker should load its data */
     struct log_slice verified; /* what the worker has found intact; referenced if `segment` is set */
     bool is_damaged;           /* the worker has found that the first batch is not */
 };

@@ -50,7 +50,7 @@ struct repairs {
     unsigned source_at;
     unsigned failed_sources; /* since the last good batch */
     bool may_have_copy;      /* one of those sources has not said that it lacks the batches */
-    const char *refusal; /* why the last source could not help; a static string */
+    const char *refusal;     /* why the last source could not help; a static string */
 
     struct peer_request request;
     struct fetch_request fetch;
@@ -82,6 +82,17 @@ static bool add_repair_task(struct repairs *repairs, const struct partition *par
     return true;
 }
 
+static bool has_repair_task(const struct repairs *repairs, const struct partition *partition)
+{
+    LIST_FOR_EACH (link, &repairs->tasks) {
+        const struct repair_task *task = CONTAINER_OF(link, const struct repair_task, link);
+
+        if (task->index == partition->index && uuid_equal(&task->topic_id, &partition->topic_id))
+            return true;
+    }
+    return false;
+}
+
 /* The reports that find no room stay in the log. */
 static void collect_damage_reports(struct partition *partition, void *arg)
 {
@@ -93,6 +104,10 @@ static void collect_damage_reports(struct partition *partition, void *arg)
         return;
     while (repairs->task_count < REPAIR_TASKS_MAX && add_repair_task(repairs, partition, log))
         continue;
+    /* The damaged segment may have been deleted before its report was taken. */
+    if ((atomic_load(&partition->faults) & PARTITION_DAMAGED) != 0 && !log_has_unchecked_damage(log) &&
+        !has_repair_task(repairs, partition))
+        partition_set_damaged(partition, false);
     partition_unpin_log(partition, pin);
 }
 
@@ -289,7 +304,8 @@ static void end_repair(struct repairs *repairs, enum pst_status status)
         report_repair(repairs, &replica, status);
         if (repairs->repair != NULL && (status == PST_CORRUPT || status == PST_INVALID))
             log_repair_note_no_copy(replica.log, repairs->repair, !repairs->may_have_copy);
-        if (status == PST_NOT_FOUND && !is_known_damage(repairs, NULL) && !log_has_unchecked_damage(replica.log))
+        if (status == PST_NOT_FOUND && !is_known_damage(repairs, NULL) &&
+            !log_has_unchecked_damage(replica.log))
             partition_set_damaged(replica.partition, false);
         unpin_repaired_replica(&replica);
     }

@@ -182,7 +182,8 @@ static int16_t error_of_read(const struct fetch_part *part)
 
     switch (status) {
     case PST_CORRUPT: /* consumers give up at CORRUPT_MESSAGE, but retry after a storage error */
-        return is_consumer && part->reader_part.awaits_repair ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_CORRUPT_MESSAGE;
+        return is_consumer && part->reader_part.awaits_repair ? KAFKA_KAFKA_STORAGE_ERROR
+                                                              : KAFKA_CORRUPT_MESSAGE;
     case PST_NOT_FOUND:
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     case PST_AGAIN: /* the client fetches again */

@@ -1,9 +1,9 @@
 #include "broker/log/files/listing.h"
 
+#include "broker/log/files/manifest.h"
 #include "broker/log/files/segment.h"
 #include "broker/log/files/trash.h"
 #include "common/str.h"
-#include "broker/log/files/manifest.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -63,7 +63,8 @@ enum pst_status manifest_load(const char *dir_path, struct manifest *ret)
 {
     char *text;
     size_t length;
-    enum pst_status status = text_file_load(dir_path, MANIFEST_FILE, MANIFEST_BYTES_MAX, &text, &length, NULL);
+    enum pst_status status =
+        text_file_load(dir_path, MANIFEST_FILE, MANIFEST_BYTES_MAX, &text, &length, NULL);
 
     if (status != PST_OK)
         return status;

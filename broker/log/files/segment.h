@@ -57,7 +57,7 @@ struct segment {
     bool sealed;
     bool missing;    /* another process has removed the file; state_lock */
     bool incomplete; /* the file is missing, or shorter than size_bytes; state_lock */
-    bool replaced; /* replaced or deleted, so its file names are no longer its own; files_lock */
+    bool replaced;   /* replaced or deleted, so its file names are no longer its own; files_lock */
 
     bool indexes_loaded; /* a sealed segment loads its indexes on first use */
     bool indexes_saved;  /* the index files are current, so the memory may be freed */
@@ -68,8 +68,8 @@ struct segment {
     struct time_index_entry *times;
     uint32_t time_count;
     uint32_t time_capacity;
-    struct txn_index *txns; /* opened with the segment */
-    bool txns_damaged;      /* `txns` is empty because its file is damaged; log_recover rebuilds it */
+    struct txn_index *txns;    /* opened with the segment */
+    bool txns_damaged;         /* `txns` is empty because its file is damaged; log_recover rebuilds it */
     unsigned aborted_expected; /* of an incomplete segment: the entries that `txns` should have */
     struct segment_damage damage;
 };

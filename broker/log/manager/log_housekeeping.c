@@ -2,17 +2,17 @@
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/trash.h"
+#include "broker/log/log_manifest.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager_internal.h"
-#include "broker/log/log_manifest.h"
 
 #include <stdlib.h>
 
 #define UNLINKS_PER_STEP    64u /* then the pool's other jobs get a turn */
 #define TICK_MS_MAX         1000
 #define SYNC_TIMES_MS       60000
-#define MANIFESTS_MS 5000
-#define FILE_CHECK_MS 60000
+#define MANIFESTS_MS        5000
+#define FILE_CHECK_MS       60000
 
 /* Caps the reserve on a small file system. */
 #define RESERVE_PERCENT_MAX 1u

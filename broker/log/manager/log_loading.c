@@ -4,9 +4,9 @@
 #include "broker/log/files/partition_dirs.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/files/set_aside.h"
+#include "broker/log/log_manifest.h"
 #include "broker/log/manager/log_manager_internal.h"
 #include "common/os/monotonic_cond.h"
-#include "broker/log/log_manifest.h"
 
 #include <dirent.h>
 #include <errno.h>

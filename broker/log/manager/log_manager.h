@@ -36,8 +36,8 @@ struct log_manager_settings {
     int64_t start_offset_interval_ms;   /* log.flush.start.offset.checkpoint.interval.ms */
     int64_t high_watermark_interval_ms; /* replica.high.watermark.checkpoint.interval.ms */
     int64_t reserve_bytes;              /* free space that clients cannot use up; 0: none */
-    int64_t scrub_bytes_per_second; /* in each directory; 0: no scrub */
-    int64_t scrub_interval_ms;      /* from the end of a pass to the next */
+    int64_t scrub_bytes_per_second;     /* in each directory; 0: no scrub */
+    int64_t scrub_interval_ms;          /* from the end of a pass to the next */
     /* syncs many partitions at once; NULL: each syncs its own files */
     sync_all_fn *sync_all;
     const struct cleaner_settings *cleaner; /* used during log_manager_new only; NULL disables compaction */
@@ -160,8 +160,8 @@ bool log_manager_has_room(const struct log_manager *manager, unsigned partition_
 enum log_loss {
     LOG_LOSS_NONE,    /* nothing is known to be missing */
     LOG_LOSS_UNKNOWN, /* the shutdown was clean, but the log has no checkpoint to compare with */
-    /* The log ends below its checkpointed high watermark, its manifest, or its end at a clean shutdown. Records
-     * that are missing before the end are damage instead; see log_has_unchecked_damage. */
+    /* The log ends below its checkpointed high watermark, its manifest, or its end at a clean shutdown.
+     * Records that are missing before the end are damage instead; see log_has_unchecked_damage. */
     LOG_LOSS_TAIL,
     LOG_LOSS_FOLDER, /* no log directory had the partition: it is new, or entirely lost */
 };
@@ -195,7 +195,8 @@ struct log_scrub_counts {
     uint64_t damaged_segments;
     int64_t completed_ms; /* wall time at the end of the last pass; 0: unknown */
 };
-struct log_scrub_counts log_manager_scrub_counts(const struct log_manager *manager, unsigned index); /* any thread */
+struct log_scrub_counts log_manager_scrub_counts(const struct log_manager *manager,
+                                                 unsigned index); /* any thread */
 /* Waits until the periodic work that is running has finished. */
 void log_manager_settle(struct log_manager *manager);
 /* Writes all four offset checkpoints of every online directory now. Blocks. */

@@ -4,8 +4,8 @@
 
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/manager/log_manager.h"
-#include "common/hashmap.h"
 #include "broker/log/verify.h"
+#include "common/hashmap.h"
 
 #include <pthread.h>
 
@@ -47,7 +47,7 @@ struct manager_dir {
     struct offset_checkpoint *cleaned_offsets;
     struct offset_checkpoint *high_watermarks;
     struct dir_scrub scrub;
-    bool closed;                     /* all its logs are closed and durable */
+    bool closed; /* all its logs are closed and durable */
     struct interrupted_move *moves;
     bool syncs_singly; /* syncfs cannot be trusted here; files_bound's mutex, except at shutdown */
 };

@@ -2,11 +2,11 @@
 
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/key_index.h"
+#include "broker/log/files/manifest.h"
 #include "broker/log/files/trash.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/manager/log_manager_internal.h"
 #include "common/os/logger.h"
-#include "broker/log/files/manifest.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* The scrub: verifies the sealed segments of each log directory, at a limited rate.
  *
- * A pass goes through a directory's logs in the order of their names. The checkpoint file holds the place that
- * it has reached, so that a pass continues after a restart. Between passes the file has no entry, and its
- * modification time is the end of the last pass. */
+ * A pass goes through a directory's logs in the order of their names. The checkpoint file holds the place
+ * that it has reached, so that a pass continues after a restart. Between passes the file has no entry, and
+ * its modification time is the end of the last pass. */
 #include "broker/log/files/segment.h"
 #include "broker/log/manager/log_manager_internal.h"
 #include "common/os/logger.h"
@@ -69,7 +69,8 @@ static void save_scrub(const struct log_manager *manager, struct manager_dir *di
     enum pst_status status = checkpoint == NULL ? PST_NOMEM : PST_OK;
 
     if (status == PST_OK && scrub->topic[0] != '\0')
-        status = offset_checkpoint_add(checkpoint, str_of(scrub->topic), scrub->partition, scrub->place.offset);
+        status =
+            offset_checkpoint_add(checkpoint, str_of(scrub->topic), scrub->partition, scrub->place.offset);
     if (status == PST_OK)
         status = offset_checkpoint_save(checkpoint, manager->env.files, log_dir_path(dir->dir),
                                         SCRUB_CHECKPOINT_FILE);
