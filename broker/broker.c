@@ -125,6 +125,8 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
         .sync_all = sync_all,
         .cleaner = options->log_cleaner_enable ? &cleaner : NULL,
         .reserve_bytes = options->log_dirs_reserve_bytes,
+        .scrub_bytes_per_second = options->log_scrub_bytes_per_second,
+        .scrub_interval_ms = options->log_scrub_interval_ms,
         .report = report_dir,
         .find_cluster_id = broker->cluster.peers == NULL ? NULL : cluster_find_id,
         .find_cluster_id_arg = &broker->cluster,

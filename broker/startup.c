@@ -344,7 +344,6 @@ static void replicas_reported(void *arg, const char *error)
         end_metadata_start(start, PST_CLOSED);
         return;
     }
-    log_manager_losses_reported(start->broker->api.logs);
     if (start->broker->has_unreported_loss && start->registration.previous_broker_epoch >= 0) {
         register_as_unclean(start);
         return;

@@ -178,8 +178,10 @@ static enum pst_status change_files(struct truncation_plan *plan, bool restart,
     struct segment *kept = plan->kept;
     bool seal_later = may_seal_later(log, plan, recovery_point);
     bool renames = plan->log_copy != NULL || plan->txns_copy != NULL;
-    enum pst_status status = restart ? log_save_epochs(log) : PST_OK;
+    enum pst_status status = restart ? log_remove_manifest(log) : log_save_manifest(log);
 
+    if (status == PST_OK && restart)
+        status = log_save_epochs(log);
     /* the next flush saves the epochs */
     if (status == PST_OK || status == PST_NOSPACE || status == PST_NOMEM)
         status = remove_files(plan, restart, removed);

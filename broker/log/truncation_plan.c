@@ -139,6 +139,16 @@ static enum pst_status keep_segment(struct truncation_plan *plan, int64_t offset
     return status;
 }
 
+/* A segment whose file is missing or too short is replaced with an empty one. */
+static enum pst_status keep_nothing(struct truncation_plan *plan)
+{
+    enum pst_status status = new_kept(plan, plan->from->base_offset, plan->from->created_ms);
+
+    if (status == PST_OK)
+        status = copy_kept_txns(plan->from, plan);
+    return status == PST_OK ? truncation_plan_copy_log(plan) : status;
+}
+
 /* ---- producers ---- */
 
 static enum pst_status replay_kept_marker(struct producer_state *producers, const struct segment *segment,
@@ -234,7 +244,8 @@ enum pst_status truncation_plan_init(struct log *log, int64_t offset, struct tru
     *ret = (struct truncation_plan){.log = log, .index = index, .from = log->segments[index]};
     ret->end = ret->from->base_offset;
     segment_ref(ret->from);
-    status = keep_segment(ret, offset);
+    status = ret->from->size_bytes == 0 || log_check_file(log, ret->from) ? keep_segment(ret, offset)
+                                                                          : keep_nothing(ret);
     return status == PST_OK ? restore_producers(ret) : status;
 }
 

@@ -3,6 +3,7 @@
 #define PENSTOCK_BROKER_LOG_TRUNCATION_PLAN_H
 
 #include "broker/log/log_internal.h"
+#include "broker/log/log_manifest.h"
 
 struct truncation_plan {
     struct log *log;

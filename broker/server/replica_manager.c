@@ -1,6 +1,7 @@
 #include "broker/server/replica_manager.h"
 
 #include "broker/log/manager/log_manager.h"
+#include "broker/log/repair.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/dir_moves.h"
@@ -148,7 +149,6 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
 {
     static const char *const reasons[] = {
         [LOG_LOSS_TAIL] = "its log lacks records at its end that it once had",
-        [LOG_LOSS_GAPS] = "a segment is missing, or shorter than at the last shutdown",
         [LOG_LOSS_FOLDER] = "no log directory has its folder",
     };
     enum log_loss loss = log_manager_loss(replicas->env->logs, topic, partition->index);
@@ -162,12 +162,12 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
         return is_eligible && !log_manager_was_closed(replicas->env->logs) ? PARTITION_INCOMPLETE : 0;
     /* A missing folder alone proves no loss, because a topic created while this broker was down has none
      * either. But then the broker is in neither its ISR nor its ELR. */
-    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || loss == LOG_LOSS_GAPS || is_eligible;
+    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || is_eligible;
     if (loss == LOG_LOSS_UNKNOWN)
         return 0;
     LOG_WARN("partition.incomplete", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(topic),
              partition->index, reasons[loss]);
-    return loss == LOG_LOSS_GAPS ? PARTITION_HAS_GAPS : PARTITION_INCOMPLETE;
+    return PARTITION_INCOMPLETE;
 }
 
 /* The mark of a replica outside the ISR depends on the partition's state. */
@@ -194,6 +194,8 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
         atomic_store(&partition->faults,
                      reported_faults(replicas, topic->partitions[index]) |
                          (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
+    if (replicas->partitions != NULL && log != NULL && log_has_unchecked_damage(log))
+        partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);
     note_eligibility(replicas, partition, topic->partitions[index]);

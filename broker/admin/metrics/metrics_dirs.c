@@ -113,6 +113,29 @@ static void write_data_path(struct buf *to)
                   limits.bytes);
 }
 
+static void write_scrub(struct log_manager *logs, struct buf *to)
+{
+    unsigned count = log_manager_dir_count(logs);
+
+    metric_family(to, "penstock_log_scrub_read_bytes_total", "counter", "Bytes that the scrub has verified.");
+    for (unsigned i = 0; i < count; i++) {
+        begin_dir(to, "penstock_log_scrub_read_bytes_total", log_manager_dir(logs, i));
+        metric_value(to, (int64_t)log_manager_scrub_counts(logs, i).read_bytes);
+    }
+    metric_family(to, "penstock_log_scrub_damaged_segments_total", "counter",
+                  "Segments that the scrub has found damaged or missing.");
+    for (unsigned i = 0; i < count; i++) {
+        begin_dir(to, "penstock_log_scrub_damaged_segments_total", log_manager_dir(logs, i));
+        metric_value(to, (int64_t)log_manager_scrub_counts(logs, i).damaged_segments);
+    }
+    metric_family(to, "penstock_log_scrub_completed_timestamp_seconds", "gauge",
+                  "When the scrub last completed a pass through the log directory; 0 if that is unknown.");
+    for (unsigned i = 0; i < count; i++) {
+        begin_dir(to, "penstock_log_scrub_completed_timestamp_seconds", log_manager_dir(logs, i));
+        metric_value(to, log_manager_scrub_counts(logs, i).completed_ms / 1000);
+    }
+}
+
 void metrics_write_dirs(struct log_manager *logs, struct buf *to)
 {
     unsigned count = log_manager_dir_count(logs);
@@ -146,6 +169,7 @@ void metrics_write_dirs(struct log_manager *logs, struct buf *to)
         begin_dir(to, "penstock_log_cold_read_bytes_total", log_manager_dir(logs, i));
         metric_value(to, (int64_t)*log_dir_cold_bytes(log_manager_dir(logs, i)));
     }
+    write_scrub(logs, to);
     write_data_path(to);
     write_compaction(logs, to);
 }
