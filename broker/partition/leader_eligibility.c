@@ -3,6 +3,7 @@
 /* The controllers store these ids, so they must never change. */
 static const struct uuid mark_ids[] = {
     [MARK_UNAVAILABLE] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 0, 0, 0, 1}},
+    [MARK_FULL] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 'f', 'u', 'l', 'l'}},
     [MARK_INCOMPLETE] = {{[15] = 2}},
     [MARK_GAPS] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 0, 0, 0, 3}},
 };
@@ -50,17 +51,21 @@ static bool has_replica_in_state(const struct metadata_partition *partition,
     return false;
 }
 
+static bool is_marked_for_loss(const struct metadata_partition *partition, int32_t broker_id)
+{
+    enum replica_mark mark = replica_mark_of(partition, broker_id);
+
+    return mark == MARK_INCOMPLETE || mark == MARK_GAPS;
+}
+
 /* Without a comparison, a forced election takes a replica that lost records only as the last resort. */
 static bool is_worse_by_mark(const struct metadata_partition *partition, int32_t broker_id,
                              const struct replica_report *reports)
 {
-    if (replica_mark_of(partition, broker_id) == MARK_UNAVAILABLE)
+    if (!is_marked_for_loss(partition, broker_id))
         return false;
     for (int32_t i = 0; i < partition->replica_count; i++) {
-        enum replica_mark mark = replica_mark_of(partition, partition->replicas[i]);
-
-        if (partition->replicas[i] != broker_id && reports[i].state != REPLICA_ABSENT &&
-            (mark == MARK_NONE || mark == MARK_UNAVAILABLE))
+        if (reports[i].state != REPLICA_ABSENT && !is_marked_for_loss(partition, partition->replicas[i]))
             return true;
     }
     return false;
@@ -129,6 +134,15 @@ static bool awaits_comparison(const struct metadata_partition *partition, int32_
     return condition->verdict == VERDICT_WAIT;
 }
 
+/* A full replica leaves the ISR only where that lets writes go on. Transaction markers still need the ISR. */
+static bool must_leave_when_full(const struct metadata_partition *partition, int32_t broker_id,
+                                 const struct replica_condition *condition)
+{
+    if (partition->leader == broker_id)
+        return partition->isr_count > condition->min_in_sync && has_electable_follower(partition, broker_id);
+    return condition->lacks_room || replica_mark_of(partition, broker_id) != MARK_NONE;
+}
+
 enum replica_mark replica_mark_wanted(const struct metadata_partition *partition, int32_t broker_id,
                                       const struct replica_condition *condition)
 {
@@ -141,9 +155,19 @@ enum replica_mark replica_mark_wanted(const struct metadata_partition *partition
     /* A full or damaged replica still serves most reads, which is better than no leader. */
     if ((!condition->is_full && !condition->is_damaged) || partition->leader == METADATA_NO_LEADER)
         return MARK_NONE;
-    if (partition->leader == broker_id)
-        return has_electable_follower(partition, broker_id) ? MARK_UNAVAILABLE : MARK_NONE;
-    /* A full follower is not marked before it is elected: that would shrink the ISR for nothing. */
-    return condition->is_damaged || replica_mark_of(partition, broker_id) != MARK_NONE ? MARK_UNAVAILABLE
-                                                                                       : MARK_NONE;
+    if (condition->is_full && must_leave_when_full(partition, broker_id, condition))
+        return MARK_FULL;
+    if (condition->is_damaged &&
+        (partition->leader != broker_id || has_electable_follower(partition, broker_id)))
+        return MARK_UNAVAILABLE;
+    return MARK_NONE;
+}
+
+bool replica_is_waiting(const struct metadata_partition *partition, int32_t broker_id,
+                        enum replica_mark wanted)
+{
+    if (partition->leader != METADATA_NO_LEADER || replica_mark_of(partition, broker_id) != wanted)
+        return false;
+    /* A sole replica needs an election if the last leader has been reassigned away. */
+    return partition->replica_count == 1 ? !replica_is_eligible(partition, broker_id) : wanted != MARK_NONE;
 }

@@ -1,6 +1,7 @@
 /* Periodic work on all logs: checkpoints, retention, flushes by time and the removal of files. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/log_dir.h"
+#include "broker/log/files/set_aside.h"
 #include "broker/log/files/trash.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/manager/cleaner.h"
@@ -10,6 +11,7 @@
 
 #define UNLINKS_PER_STEP    64u /* then the pool's other jobs get a turn */
 #define TICK_MS_MAX         1000
+#define SET_ASIDE_MS        3000
 #define SYNC_TIMES_MS       60000
 #define MANIFESTS_MS        5000
 #define FILE_CHECK_MS       60000
@@ -20,6 +22,18 @@
 static int64_t now_ms(const struct log_manager *manager)
 {
     return clock_monotonic_us(manager->env.clock) / 1000;
+}
+
+/* Returns whether a directory is full. */
+static bool watch_free_space(const struct log_manager *manager)
+{
+    bool has_full = false;
+
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
+        has_full |= log_dir_is_full(manager->dirs[i].dir);
+    }
+    return has_full;
 }
 
 /* A short scrub interval also shortens the time until a removed file is noticed. */
@@ -37,6 +51,7 @@ void log_manager_plan_work(struct log_manager *manager)
         [PERIODIC_START_OFFSET] = manager->settings.start_offset_interval_ms,
         [PERIODIC_HIGH_WATERMARK] = manager->settings.high_watermark_interval_ms,
         [PERIODIC_RETENTION] = manager->settings.retention_check_interval_ms,
+        [PERIODIC_SET_ASIDE] = SET_ASIDE_MS,
         [PERIODIC_TICK] = TICK_MS_MAX,
         [PERIODIC_SYNC_TIMES] = SYNC_TIMES_MS,
         [PERIODIC_MANIFESTS] = MANIFESTS_MS,
@@ -49,6 +64,7 @@ void log_manager_plan_work(struct log_manager *manager)
                                                   .kind = (enum periodic)i,
                                                   .interval_ms = intervals[i],
                                                   .next_ms = now_ms(manager) + intervals[i]};
+    manager->has_full_dir = watch_free_space(manager);
     manager->work[PERIODIC_SCRUB].next_ms = now_ms(manager) + log_manager_scrub_delay_ms(manager);
 }
 
@@ -214,6 +230,14 @@ static void for_each_log(struct log_manager *manager, enum periodic kind)
     free(entries);
 }
 
+void log_manager_sweep_set_aside(struct log_manager *manager, bool all)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (all || set_aside_any(manager->dirs[i].dir))
+            set_aside_sweep(manager->dirs[i].dir, manager->env.trash,
+                            manager->settings.set_aside_retention_ms, clock_wall_ms(manager->env.clock));
+}
+
 struct removal_job {
     struct worker_job job;
     struct log_manager *manager;
@@ -261,8 +285,7 @@ static void run_periodic(struct worker_job *job)
     switch (work->kind) {
     case PERIODIC_TICK:
         add_removal_job(manager);
-        for (unsigned i = 0; i < manager->dir_count; i++)
-            log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
+        manager->has_full_dir = watch_free_space(manager);
         for_each_log(manager, work->kind);
         atomic_store(&manager->files.tolerated, 0); /* some files may be synced by now */
         log_manager_bound_files(manager);
@@ -271,6 +294,9 @@ static void run_periodic(struct worker_job *job)
     case PERIODIC_MANIFESTS:
     case PERIODIC_FILE_CHECK:
         for_each_log(manager, work->kind);
+        break;
+    case PERIODIC_SET_ASIDE:
+        log_manager_sweep_set_aside(manager, false);
         break;
     case PERIODIC_SCRUB:
         log_manager_scrub(manager);
@@ -308,6 +334,8 @@ int64_t log_manager_tick(struct log_manager *manager)
         struct periodic_work *work = &manager->work[i];
         bool start = false;
 
+        if (i == PERIODIC_RETENTION && manager->has_full_dir && work->next_ms > now + TICK_MS_MAX)
+            work->next_ms = now + TICK_MS_MAX; /* a lowered retention must make room soon */
         if (work->next_ms <= now) {
             pthread_mutex_lock(&manager->mutex);
             start = !work->running && (work->kind != PERIODIC_SCRUB || log_manager_scrub_is_due(manager));

@@ -36,6 +36,7 @@ struct log_manager_settings {
     int64_t start_offset_interval_ms;   /* log.flush.start.offset.checkpoint.interval.ms */
     int64_t high_watermark_interval_ms; /* replica.high.watermark.checkpoint.interval.ms */
     int64_t reserve_bytes;              /* free space that clients cannot use up; 0: none */
+    int64_t set_aside_retention_ms;     /* see set_aside_sweep */
     int64_t scrub_bytes_per_second;     /* in each directory; 0: no scrub */
     int64_t scrub_interval_ms;          /* from the end of a pass to the next */
     /* syncs many partitions at once; NULL: each syncs its own files */

@@ -84,6 +84,7 @@ enum periodic {
     PERIODIC_START_OFFSET = CHECKPOINT_START_OFFSET,
     PERIODIC_HIGH_WATERMARK = CHECKPOINT_HIGH_WATERMARK,
     PERIODIC_RETENTION,
+    PERIODIC_SET_ASIDE,
     PERIODIC_TICK, /* flush.ms, the windows of quiet logs, and the trash */
     PERIODIC_SYNC_TIMES,
     PERIODIC_MANIFESTS,
@@ -125,8 +126,9 @@ struct log_manager {
     unsigned removal_jobs; /* that empty the trash, queued or running; mutex */
     struct files_bound files;
     _Atomic bool stopping;
-    bool has_begun;          /* logs have been opened */
-    struct cleaner *cleaner; /* NULL: compaction is disabled */
+    _Atomic bool has_full_dir; /* at the last tick */
+    bool has_begun;            /* logs have been opened */
+    struct cleaner *cleaner;   /* NULL: compaction is disabled */
 };
 
 /* The part of log_manager_new that opens, locks and reads the directories. */
@@ -170,6 +172,8 @@ void log_manager_release(struct log_manager *manager, struct manager_log *entry)
 /* Closes all logs and frees their entries; manager_dir.closed says which directories had no error. No
  * other thread or job may use a log any more. */
 void log_manager_close_logs(struct log_manager *manager);
+/* Measures and expires the folders of set_aside.h: in all directories, or in those known to have some. */
+void log_manager_sweep_set_aside(struct log_manager *manager, bool all);
 /* Schedules the first run of each kind of periodic work. */
 void log_manager_plan_work(struct log_manager *manager);
 
