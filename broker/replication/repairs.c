@@ -82,6 +82,17 @@ static bool add_repair_task(struct repairs *repairs, const struct partition *par
     return true;
 }
 
+static bool has_repair_task(const struct repairs *repairs, const struct partition *partition)
+{
+    LIST_FOR_EACH (link, &repairs->tasks) {
+        const struct repair_task *task = CONTAINER_OF(link, const struct repair_task, link);
+
+        if (task->index == partition->index && uuid_equal(&task->topic_id, &partition->topic_id))
+            return true;
+    }
+    return false;
+}
+
 /* The reports that find no room stay in the log. */
 static void collect_damage_reports(struct partition *partition, void *arg)
 {
@@ -93,6 +104,10 @@ static void collect_damage_reports(struct partition *partition, void *arg)
         return;
     while (repairs->task_count < REPAIR_TASKS_MAX && add_repair_task(repairs, partition, log))
         continue;
+    /* The damaged segment may have been deleted before its report was taken. */
+    if ((atomic_load(&partition->faults) & PARTITION_DAMAGED) != 0 && !log_has_unchecked_damage(log) &&
+        !has_repair_task(repairs, partition))
+        partition_set_damaged(partition, false);
     partition_unpin_log(partition, pin);
 }
 
