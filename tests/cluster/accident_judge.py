@@ -134,6 +134,12 @@ def check_surviving_transactions(routes: Routes, workers: list[SlowTransactions]
     return []
 
 
+def check_controllers(bed: Testbed) -> list[str]:
+    """Kafka erases a metadata log whose recovery fails, as it does on a full disk. No accident here damages that log."""
+    return ["erased: the controller of node %d has erased its log" % node_id
+            for node_id, daemon in bed.daemons.items() if "Deleting the corrupt segment" in daemon.text()]
+
+
 def command(bed: Testbed, *words: str, seconds: float = 60) -> subprocess.CompletedProcess:
     """Runs `penstock` against the running nodes. A command that takes too long has the status 124."""
     line = [os.path.join(penstock.BUILD, "penstock"), *words]

@@ -259,7 +259,8 @@ class AccidentTrial:
 
     def change_metadata(self) -> None:
         """Makes the controllers' logs need new blocks. The changes may fail."""
-        for number in range(3):
+        for number in range(self.chance.randint(4, 8)):
+            time.sleep(0.5)
             value = ",".join("%d:%d" % (self.round + number, 1000 + index) for index in range(500))
             with contextlib.suppress(*TRANSIENT):
                 self.bed.routes.ask_any("IncrementalAlterConfigs", 1, {"resources": [{"resourceType": 2, "resourceName": self.writers[0].topic, "configs": [
@@ -272,7 +273,6 @@ class AccidentTrial:
         for node_id in accident.full:
             self.bed.drives[node_id].fill()
         self.change_metadata()
-        time.sleep(self.chance.uniform(2, 4))
         if len({*accident.full, *accident.away}) == 1:
             self.serving("while only the disk of node %d is full" % accident.full)
         if accident.room == "delete":
@@ -459,7 +459,7 @@ class AccidentTrial:
         if self.is_forced:
             self.excuse_set_aside()
         checks = [lambda writer=writer: judge.check_records(routes, writer, survey) for writer in self.writers]
-        checks.append(lambda: judge.check_commits(routes, self.commits[0]))
+        checks += [lambda: judge.check_commits(routes, self.commits[0]), lambda: judge.check_controllers(bed)]
         found = next(filter(None, map(bed.verdict, checks)), []) or self.check_transactions(survey)
         if found:
             return found
