@@ -29,7 +29,7 @@ from testbed import BROKERS, Daemon, Testbed, Violation, sanitizer_reports
 ROUNDS_PER_TOPIC = 4  # then new topics take over, so that a long run does not slow down
 BULK_BATCHES = 24  # of almost 1 MB each, in the topic that the operator deletes on a full cluster
 SETTINGS = ["replica.high.watermark.checkpoint.interval.ms=500", "log.flush.offset.checkpoint.interval.ms=1000", "log.cleaner.backoff.ms=500",
-            "log.cleaner.dedupe.buffer.size=4194304", "log.segment.delete.delay.ms=500", "log.roll.ms=20000",
+            "log.cleaner.dedupe.buffer.size=4194304", "log.segment.delete.delay.ms=500", "log.roll.ms=20000", "penstock.log.scrub.interval.ms=3000",
             "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"]
 
 
