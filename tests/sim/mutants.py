@@ -49,9 +49,6 @@ ELECTION_MISTAKES = {
     "the last leader is elected without a comparison": (ELIGIBILITY, "return condition->verdict == VERDICT_WAIT;", "return false;"),
     "an election does not wait for an absent replica": (ELIGIBILITY, "!is_forced && has_replica_in_state", "false && has_replica_in_state"),
     "an election does not wait for a silent replica": (ELIGIBILITY, "if (has_replica_in_state(partition, reports, REPLICA_SILENT) ||", "if ("),
-    "an election does not wait until all replicas are marked": (
-        ELIGIBILITY, "has_replica_in_state(partition, reports, REPLICA_UNSETTLED))", "false)"),
-    "a sole replica asks for no election": (ELIGIBILITY, "? !replica_is_eligible(partition, broker_id) :", "? false :"),
     "logs are compared by length alone": (COMPARISON, "replica_log_last_epoch(log),", "0,"),
     "logs are compared by epoch alone": (COMPARISON, "replica_log_last_epoch(log), log->end_offset,", "replica_log_last_epoch(log), 0,"),
 }

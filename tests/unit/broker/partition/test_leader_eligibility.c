@@ -74,6 +74,10 @@ static void a_sole_replica_is_never_marked(void **state)
     partition->replica_count = 1;
     assert_int_equal(replica_mark_wanted(partition, 1, &unopened), MARK_NONE);
     assert_true(replica_loss_is_over(partition, 1, &incomplete));
+    partition->leader = METADATA_NO_LEADER;
+    assert_false(replica_is_waiting(partition, 1, MARK_NONE));
+    partition->isr_count = 0; /* the last leader was reassigned away */
+    assert_true(replica_is_waiting(partition, 1, MARK_NONE));
 }
 
 static void a_loss_is_over_after_rejoining_the_isr_under_the_mark(void **state)
