@@ -71,7 +71,8 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"%s\" effect=\"another replica becomes the leader\"",
                  partition->topic, partition->index,
-                 condition->is_unopened ? "its log cannot be opened" : "its log is damaged");
+                 condition->is_unopened ? "its log cannot be opened"
+                                        : "its log is damaged, or its disk is stalled");
     else
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"records may be missing from its log\" effect=\"it cannot "
@@ -102,6 +103,7 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
                                           .min_in_sync = partition_min_in_sync(partition),
                                           .is_damaged = (faults & PARTITION_DAMAGED) != 0};
 
+    condition.is_damaged |= partition_is_stalled(partition); /* both must leave the ISR, if others can lead */
     if (!metadata_ids_have(known->isr, known->isr_count, node_id))
         condition.allows_unclean =
             topic_allows_unclean_election(pass->dirs->env, pass->image, partition_topic(partition));
@@ -135,7 +137,8 @@ static bool needs_check(const struct dirs_pass *pass, const struct partition *pa
     const struct log *log = partition_log(partition);
 
     return pass->checks_all || log == NULL || atomic_load(&partition->faults) != 0 ||
-           partition_is_withdrawn(partition) || is_in_full_dir(pass, partition);
+           partition_is_withdrawn(partition) || log_dir_is_stalled(log_dir_of(log)) ||
+           is_in_full_dir(pass, partition);
 }
 
 static void check_replica_dir(struct partition *partition, void *arg)

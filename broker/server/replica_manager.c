@@ -1,6 +1,7 @@
 #include "broker/server/replica_manager.h"
 
 #include "broker/log/manager/log_manager.h"
+#include "broker/log/repair.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/dir_moves.h"
@@ -193,6 +194,8 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
         atomic_store(&partition->faults,
                      reported_faults(replicas, topic->partitions[index]) |
                          (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
+    if (replicas->partitions != NULL && log != NULL && log_has_unchecked_damage(log))
+        partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);
     note_eligibility(replicas, partition, topic->partitions[index]);
