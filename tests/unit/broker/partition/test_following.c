@@ -36,6 +36,7 @@ static struct partition_env envs[REPLICAS];
 static int32_t ids[REPLICAS] = {A, B};
 static int32_t isr[REPLICAS];
 static struct metadata_partition assigned;
+static int64_t merged_bytes; /* segment.bytes during a compaction; each segment keeps its last batch */
 
 static int64_t now_ms(void)
 {
@@ -107,6 +108,7 @@ static void set_up_with(bool compact)
     assigned = (struct metadata_partition){
         .leader = A, .replica_count = REPLICAS, .isr_count = REPLICAS, .replicas = ids, .isr = isr};
     memcpy(isr, ids, sizeof isr);
+    merged_bytes = BYTES_MAX;
     for (int i = 0; i < REPLICAS; i++) {
         char *text = NULL;
 
@@ -120,7 +122,7 @@ static void set_up_with(bool compact)
         logs[i].config.delete_expired = !compact;
         logs[i].config.delete_retention_ms = DAY_MS;
         logs[i].config.timestamp_after_max_ms = HOUR_MS;
-        logs[i].config.producer_id_expiration_ms = DAY_MS;
+        logs[i].config.producer_id_expiration_ms = HOUR_MS;
         assert_int_equal(log_dir_open(&posix_files, logs[i].root, &dirs[i], &text), PST_OK);
         envs[i] = (struct partition_env){
             .replicas = {.node_id = i, .lag_max_ms = INT32_MAX, .find_broker = all_fenced},
@@ -552,7 +554,7 @@ static void a_folder_name_fits_and_is_parsed(void **state)
 
 /* ---- tombstones and markers ---- */
 
-static void compact(int node)
+static void compact_below(int node, int64_t end)
 {
     static const struct compaction_settings settings = {
         .key_map_bytes = 1 << 16, .key_map_load = 0.9, .io_buffer_bytes = 1 << 16};
@@ -560,13 +562,19 @@ static void compact(int node)
     struct log_dirty_range range;
     struct log_config merging = logs[node].config;
 
-    merging.segment_bytes = BYTES_MAX; /* otherwise each segment keeps an empty batch */
+    merging.segment_bytes = merged_bytes;
     log_set_config(logs[node].log, &merging);
     workers_drain(logs[node].workers);
     log_expire_producers(logs[node].log);
     log_measure_dirty_range(logs[node].log, &range);
+    range.end = end < range.end ? end : range.end;
     assert_int_equal(log_compact(logs[node].log, &range, &settings, &result), PST_OK);
     log_set_config(logs[node].log, &logs[node].config);
+}
+
+static void compact(int node)
+{
+    compact_below(node, INT64_MAX);
 }
 
 /* The leader removes the records, then notes a horizon for the marker, and then removes that too. */
@@ -633,6 +641,15 @@ static void a_replica_that_missed_a_tombstone_copies_the_log_again(void **state)
     restart(B, 2);
     expect_b_without_alice();
     assert_string_equal(saved(B, "obsolete"), "0 1");
+}
+
+static void an_emptied_batch_shows_compaction_as_a_gap_does(void **state)
+{
+    (void)state;
+    merged_bytes = 1;
+    delete_while_b_is_away();
+    compact_leader_for(LONG_MS);
+    expect_b_without_alice();
 }
 
 static void a_member_of_the_isr_keeps_its_log(void **state)
@@ -715,6 +732,38 @@ static void a_horizon_from_another_replica_begins_again(void **state)
     assert_string_equal(value_of(B, "alice"), "none");
 }
 
+static bool has_marker_at(int node, int64_t offset)
+{
+    static uint8_t bytes[BYTES_MAX];
+    struct record_batch_info batch;
+
+    assert_int_equal(record_batch_read_header(bytes, read_batch(node, offset, bytes), &batch), PST_OK);
+    return batch.base_offset == offset && batch.record_count == 1;
+}
+
+static void a_marker_outlives_its_records_on_each_replica(void **state)
+{
+    (void)state;
+    write_record("alice", "first", true);
+    catch_up();
+    assign(A, false);
+    end_txn(true);
+    put("bob", "1");
+    put("alice", "second");
+    pass_time(HOUR_MS);
+    compact_leader_for(0);
+    catch_up();
+    assign(A, true);
+    compact_below(B, 3);
+    pass_time(2 * DAY_MS);
+    compact(B);
+    compact(B);
+    assert_true(has_marker_at(B, 1));
+    pass_time(DAY_MS);
+    compact(B);
+    assert_false(has_marker_at(B, 1));
+}
+
 static void miss_marker(bool commit)
 {
     struct log_offsets offsets;
@@ -786,6 +835,8 @@ int main(void)
         COMPACTED(a_tombstone_waits_for_an_absent_replica_but_not_for_ever),
         COMPACTED(a_follower_keeps_a_tombstone_until_all_are_in_sync),
         COMPACTED(a_replica_that_missed_a_tombstone_copies_the_log_again),
+        COMPACTED(an_emptied_batch_shows_compaction_as_a_gap_does),
+        COMPACTED(a_marker_outlives_its_records_on_each_replica),
         COMPACTED(a_member_of_the_isr_keeps_its_log),
         COMPACTED(a_short_absence_needs_no_copy),
         COMPACTED(a_slow_copy_gets_the_tombstone),
