@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""After an outage the most complete replica leads, with and without the controllers' eligible leader replicas.
+
+Brokers 1 to 3 have the replicas, and broker 4 has none. Broker 1 is the last leader, which Kafka would elect."""
+import glob
+import json
+import os
+import subprocess
+
+import disks
+from nodes import Cluster, eventually
+from penstock import BUILD, TMP, batch, run
+from routes import Routes
+
+SECONDS = 120
+VALUES = [b"%03d" % i for i in range(30)]
+CLI = os.path.join(BUILD, "penstock")
+
+
+def command(*words: str) -> str:
+    return subprocess.run([CLI, *words, "-b", "127.0.0.1:%d" % cluster.brokers[4].port], capture_output=True, text=True).stdout
+
+
+def state(topic: str, asked: int = 4) -> dict:
+    found = routes.ask(asked, "Metadata", 9, {"topics": [{"name": topic}], "allowAutoTopicCreation": False})["topics"][0]
+    assert found["partitions"], found
+    return found["partitions"][0]
+
+
+def wait_for_state(topic: str, leader: int, in_sync: int | None = None) -> None:
+    def is_reached() -> bool:
+        found = state(topic)
+        assert found["leaderId"] == leader and in_sync in (None, len(found["isrNodes"])), found
+        return True
+    eventually(is_reached, SECONDS, "the leader of " + topic)
+
+
+def create(topic: str, configs: dict[str, str] | None = None) -> None:
+    response = routes.ask(4, "CreateTopics", 5, {"timeoutMs": 30000, "topics": [{
+        "name": topic, "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": [1, 3, 2]}],
+        "configs": [{"name": name, "value": value} for name, value in {"min.insync.replicas": "1", **(configs or {})}.items()]}]})
+    assert response["topics"][0]["errorCode"] == 0, response
+    wait_for_state(topic, 1, 3)
+
+
+def write(topic: str, values: list[bytes]) -> None:
+    for value in values:
+        eventually(lambda value=value: routes.to(1).produce(topic, batch([value]))[0] == 0, SECONDS)
+
+
+def kill_followers_then_leader(topic: str) -> None:
+    running = [node_id for node_id in (2, 3) if cluster.brokers[node_id].is_alive()]
+    for node_id in running:
+        cluster.brokers[node_id].kill()
+    wait_for_state(topic, 1, 1)
+    cluster.brokers[1].kill()
+    wait_for_state(topic, -1)
+
+
+def keep_records(node_id: int, topic: str, count: int) -> None:
+    (segment,) = disks.segments(os.path.join(cluster.brokers[node_id].dir, topic + "-0"))
+    os.truncate(segment, disks.batch_positions(segment)[count])
+
+
+def start(*node_ids: int) -> None:
+    routes.forget()
+    for node_id in node_ids:
+        cluster.brokers[node_id].start()
+
+
+def has_records(topic: str, leader: int, values: list[bytes]) -> None:
+    wait_for_state(topic, leader, 3)
+    eventually(lambda: routes.to(leader).read_all(topic) == values, SECONDS, "the records of " + topic)
+
+
+def a_power_cut_elects_neither_the_last_leader_nor_a_stale_replica() -> None:
+    create("cut")
+    create("unclean", {"unclean.leader.election.enable": "true"})
+    write("cut", VALUES[:5])
+    cluster.brokers[3].stop()
+    write("cut", VALUES[5:])
+    write("unclean", VALUES)
+    kill_followers_then_leader("cut")
+    keep_records(1, "cut", 20)
+    keep_records(2, "cut", 25)
+    keep_records(1, "unclean", 0)
+    start(3, 1, 2)
+    has_records("cut", 2, VALUES[:25])
+    has_records("unclean", 2, VALUES)
+
+
+def an_empty_disk_is_not_elected() -> None:
+    create("empty")
+    write("empty", VALUES)
+    kill_followers_then_leader("empty")
+    keep_records(3, "empty", 29)
+    disks.wipe([cluster.brokers[1].dir])
+    start(1, 3, 2)
+    has_records("empty", 2, VALUES)
+
+
+def a_partition_waits_for_an_absent_replica_until_an_election_is_forced() -> None:
+    create("forced")
+    write("forced", VALUES)
+    eventually(lambda: all(b"forced 0 30\n" in disks.content(path) for path in glob.glob(os.path.join(
+        cluster.brokers[1].dir, "replication-offset-checkpoint"))), SECONDS, "the leader's checkpoint")
+    kill_followers_then_leader("forced")
+    keep_records(2, "forced", 20)
+    keep_records(3, "forced", 10)
+    waits = cluster.brokers[2].text().count(" partition.waits ")
+    start(3, 2)
+    eventually(lambda: cluster.brokers[2].text().count(" partition.waits ") > waits, SECONDS, "the warning")
+    plan = json.loads(command("partitions", "elect", "forced", "--unclean", "-J"))
+    assert plan["new_leader"] == 2, plan
+    assert [(one["state"], one.get("end_offset")) for one in plan["replicas"]] == [("absent", None), ("present", 10), ("present", 20)], plan
+    assert "records that it has from offset 20 on" in command("partitions", "elect")
+    assert state("forced")["leaderId"] == -1
+    response = routes.ask(4, "ElectLeaders", 2, {"electionType": 1, "timeoutMs": 60000, "topicPartitions": [{"topic": "forced", "partitions": [0]}]})
+    assert response["replicaElectionResults"][0]["partitionResult"][0]["errorCode"] == 0, response
+    assert state("cut")["leaderId"] == -1  # it was not named
+    start(1)
+    has_records("forced", 2, VALUES[:20])
+    saved = subprocess.check_output([CLI, "dump", "--export", *glob.glob(os.path.join(cluster.brokers[1].dir, "forced-0.aside-committed-*"))])
+    assert [json.loads(line)["payload"].encode() for line in saved.splitlines()] == VALUES[20:], saved
+
+
+for level in (1, 0):
+    with Cluster(os.path.join(TMP, "cluster%d" % level), features=["eligible.leader.replicas.version=%d" % level]) as cluster:
+        for node_id in (1, 2, 3, 4):
+            broker = cluster.add(node_id, ["replica.high.watermark.checkpoint.interval.ms=200"])
+            broker.dir += "-%d" % level
+            broker.start()
+        routes = Routes(cluster)
+        run(a_power_cut_elects_neither_the_last_leader_nor_a_stale_replica, an_empty_disk_is_not_elected,
+            a_partition_waits_for_an_absent_replica_until_an_election_is_forced)
