@@ -1,6 +1,6 @@
 #include "broker/log/files/log_dir.h"
 
-#include "broker/log/files/set_aside.h"
+#include "broker/log/files/log_types.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 

@@ -38,6 +38,21 @@ struct log_producer {
     int64_t txn_first_offset; /* -1: no open transaction */
 };
 
+/* What is known about records that are set aside (set_aside.h), from the least valuable kind to the most
+ * valuable. */
+enum set_aside_kind {
+    SET_ASIDE_NOTHING = -1, /* no folder: they were never acknowledged to a producer with acks=all */
+    SET_ASIDE_OBSOLETE,     /* the leader has deleted them, or the replica is copied again */
+    SET_ASIDE_UNCERTAIN,    /* nothing shows that they were acknowledged, but they may have been */
+    SET_ASIDE_COMMITTED,    /* they were below the high watermark, or an unclean election dropped them */
+    SET_ASIDE_KIND_COUNT,
+};
+
+/* The sizes of the segment files that are set aside in one log directory, which owns this struct. */
+struct set_aside_totals {
+    _Atomic int64_t bytes[SET_ASIDE_KIND_COUNT];
+};
+
 /* A segment's files stay open and readable until its last reference is released. Any thread. */
 struct segment;
 void segment_ref(struct segment *segment);

@@ -184,7 +184,7 @@ struct sweep {
     int64_t bytes[SET_ASIDE_KIND_COUNT];
 };
 
-static bool has_expired(const struct sweep *sweep, enum set_aside_kind kind, int64_t time_ms)
+static bool folder_has_expired(const struct sweep *sweep, enum set_aside_kind kind, int64_t time_ms)
 {
     int64_t age_ms = sweep->now_ms - time_ms;
 
@@ -209,7 +209,7 @@ static void sweep_folder(struct sweep *sweep, const char *name)
         return;
     bytes = folder_bytes(path);
     sweep->bytes[kind] += bytes;
-    if (!has_expired(sweep, kind, time_ms) || trash_add(sweep->trash, NULL, path, 0) != PST_OK)
+    if (!folder_has_expired(sweep, kind, time_ms) || trash_add(sweep->trash, NULL, path, 0) != PST_OK)
         return;
     if (kind == SET_ASIDE_COMMITTED)
         LOG_WARN("log.set_aside.expired", "path=%s bytes=%" PRId64, path, bytes);

@@ -9,9 +9,9 @@
 #ifndef PENSTOCK_BROKER_LOG_FILES_SET_ASIDE_H
 #define PENSTOCK_BROKER_LOG_FILES_SET_ASIDE_H
 
+#include "broker/log/files/log_types.h"
 #include "common/os/file_ops.h"
 
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -23,22 +23,8 @@ struct trash;
  * after a crash still sees that the rest belongs to the old topic. */
 int set_aside_rename(const struct file_ops *files, const char *from, const char *to);
 
-/* What is known about the records, from the least valuable kind to the most valuable. */
-enum set_aside_kind {
-    SET_ASIDE_NOTHING = -1, /* no folder: they were never acknowledged to a producer with acks=all */
-    SET_ASIDE_OBSOLETE,     /* the leader has deleted them, or the replica is copied again */
-    SET_ASIDE_UNCERTAIN,    /* nothing shows that they were acknowledged, but they may have been */
-    SET_ASIDE_COMMITTED,    /* they were below the high watermark, or an unclean election dropped them */
-    SET_ASIDE_KIND_COUNT,
-};
-
 /* The kinds other than SET_ASIDE_COMMITTED are kept for at most this long. */
 #define SET_ASIDE_BRIEFLY_MS ((int64_t)24 * 3600 * 1000)
-
-/* The sizes of the segment files that are set aside in one log directory, which owns this struct. */
-struct set_aside_totals {
-    _Atomic int64_t bytes[SET_ASIDE_KIND_COUNT];
-};
 
 /* Returns the bytes of committed records that are set aside in `dir`, or 0 if there are none. The value
  * falls within seconds of their removal. Never blocks, and takes no lock. */
