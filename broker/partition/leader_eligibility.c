@@ -134,6 +134,8 @@ static bool awaits_comparison(const struct metadata_partition *partition, int32_
 static bool must_leave_when_full(const struct metadata_partition *partition, int32_t broker_id,
                                  const struct replica_condition *condition)
 {
+    if (partition->leader == METADATA_NO_LEADER) /* it still serves reads and retention */
+        return false;
     if (partition->leader == broker_id)
         return partition->isr_count > condition->min_in_sync && has_electable_follower(partition, broker_id);
     return condition->lacks_room || replica_mark_of(partition, broker_id) != MARK_NONE;
@@ -146,15 +148,14 @@ enum replica_mark replica_mark_wanted(const struct metadata_partition *partition
         return MARK_NONE;
     if (condition->loss != MARK_NONE)
         return condition->loss;
-    if (condition->is_unopened || awaits_comparison(partition, broker_id, condition))
-        return MARK_UNAVAILABLE;
-    /* A full or damaged replica still serves most reads, which is better than no leader. */
-    if ((!condition->is_full && !condition->is_damaged) || partition->leader == METADATA_NO_LEADER)
-        return MARK_NONE;
     if (condition->is_full && must_leave_when_full(partition, broker_id, condition))
         return MARK_FULL;
-    if (condition->is_damaged &&
-        (partition->leader != broker_id || has_electable_follower(partition, broker_id)))
+    if (condition->is_unopened || awaits_comparison(partition, broker_id, condition))
         return MARK_UNAVAILABLE;
-    return MARK_NONE;
+    /* A damaged replica still serves most reads, which is better than no leader. */
+    if (!condition->is_damaged || partition->leader == METADATA_NO_LEADER)
+        return MARK_NONE;
+    if (partition->leader == broker_id)
+        return has_electable_follower(partition, broker_id) ? MARK_UNAVAILABLE : MARK_NONE;
+    return MARK_UNAVAILABLE;
 }
