@@ -1,6 +1,8 @@
 /* Rolls to a new segment. A syncer then seals the old one: it trims the file to its last batch, syncs it,
  * and writes the indexes and the producer snapshot. */
+#include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/log_manifest.h"
 #include "common/os/logger.h"
 
 #include <limits.h>
@@ -127,8 +129,11 @@ static void seal(struct worker_job *job)
     else if (status != PST_NOMEM && !log->deleted)
         log_fail(log, "sealing a segment", status);
     pthread_mutex_unlock(&log->seal_lock);
-    if (status == PST_OK)
+    if (status == PST_OK) {
         log_flush_sealed(log, seal_job->snapshot_offset);
+        atomic_store(&log->manifest.is_stale, true);
+        log_refresh_manifest(log);
+    }
     end_seal(seal_job);
 }
 
@@ -182,7 +187,9 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
         atomic_store(&log->gap_sealing, true);
         atomic_store(&log->unsealed_gap_end, base_offset);
     }
-    job->job = (struct worker_job){.run = close_window_and_seal, .ordering_key = log->ordering_key};
+    job->job = (struct worker_job){.run = close_window_and_seal,
+                                   .ordering_key = log->ordering_key,
+                                   .held_while = log_dir_stalled_flag(log->dir)};
     job->log = log;
     job->segment = old;
     job->window = window_take(log);

@@ -1,6 +1,7 @@
 #include "broker/log/truncation_plan.h"
 
 #include "broker/log/files/listing.h"
+#include "broker/log/producer_history.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -139,6 +140,16 @@ static enum pst_status keep_segment(struct truncation_plan *plan, int64_t offset
     return status;
 }
 
+/* A segment whose file is missing or too short is replaced with an empty one. */
+static enum pst_status keep_nothing(struct truncation_plan *plan)
+{
+    enum pst_status status = new_kept(plan, plan->from->base_offset, plan->from->created_ms);
+
+    if (status == PST_OK)
+        status = copy_kept_txns(plan->from, plan);
+    return status == PST_OK ? truncation_plan_copy_log(plan) : status;
+}
+
 /* ---- producers ---- */
 
 static enum pst_status replay_kept_marker(struct producer_state *producers, const struct segment *segment,
@@ -212,6 +223,8 @@ static enum pst_status restore_producers(struct truncation_plan *plan)
     if (plan->producers == NULL)
         return PST_NOMEM;
     status = load_snapshot(plan, &from);
+    if (status == PST_OK)
+        status = producer_history_complete(log, plan->producers, from);
     if (from <= 0)
         from = log->segments[0]->base_offset;
     for (unsigned i = log_segment_index(log, from); i <= plan->index && status == PST_OK; i++) {
@@ -234,16 +247,17 @@ enum pst_status truncation_plan_init(struct log *log, int64_t offset, struct tru
     *ret = (struct truncation_plan){.log = log, .index = index, .from = log->segments[index]};
     ret->end = ret->from->base_offset;
     segment_ref(ret->from);
-    status = keep_segment(ret, offset);
+    status = ret->from->size_bytes == 0 || log_check_file(log, ret->from) ? keep_segment(ret, offset)
+                                                                          : keep_nothing(ret);
     return status == PST_OK ? restore_producers(ret) : status;
 }
 
-static enum pst_status copy_prefix(const struct file_ops *files, const struct segment *from, int to,
-                                   int64_t end)
+enum pst_status truncation_copy_bytes(const struct file_ops *files, const struct segment *from, int64_t begin,
+                                      int64_t end, int to)
 {
     uint8_t *buffer = malloc(COPIED_AT_ONCE);
     enum pst_status status = buffer == NULL ? PST_NOMEM : PST_OK;
-    int64_t at = 0;
+    int64_t at = begin;
 
     while (status == PST_OK && at < end) {
         size_t length = end - at < (int64_t)COPIED_AT_ONCE ? (size_t)(end - at) : COPIED_AT_ONCE;
@@ -251,7 +265,7 @@ static enum pst_status copy_prefix(const struct file_ops *files, const struct se
 
         if (got < 0 && errno == EINTR)
             continue;
-        status = got <= 0 ? PST_IO : file_write_all(files, to, buffer, (size_t)got, at);
+        status = got <= 0 ? PST_IO : file_write_all(files, to, buffer, (size_t)got, at - begin);
         at += got;
     }
     free(buffer);
@@ -272,7 +286,7 @@ enum pst_status truncation_plan_copy_log(struct truncation_plan *plan)
     log->env.files->unlink(plan->log_copy);
     if (open_files_get(log->env.files, plan->log_copy, O_CREAT, &kept->fd) < 0)
         return pst_status_of_errno(errno);
-    return copy_prefix(log->env.files, plan->from, kept->fd, kept->size_bytes);
+    return truncation_copy_bytes(log->env.files, plan->from, 0, kept->size_bytes, kept->fd);
 }
 
 enum pst_status truncation_plan_init_restart(struct log *log, int64_t offset, struct truncation_plan *ret)

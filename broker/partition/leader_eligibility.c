@@ -51,17 +51,21 @@ static bool has_replica_in_state(const struct metadata_partition *partition,
     return false;
 }
 
+static bool is_marked_for_loss(const struct metadata_partition *partition, int32_t broker_id)
+{
+    enum replica_mark mark = replica_mark_of(partition, broker_id);
+
+    return mark == MARK_INCOMPLETE || mark == MARK_GAPS;
+}
+
 /* Without a comparison, a forced election takes a replica that lost records only as the last resort. */
 static bool is_worse_by_mark(const struct metadata_partition *partition, int32_t broker_id,
                              const struct replica_report *reports)
 {
-    if (replica_mark_of(partition, broker_id) == MARK_UNAVAILABLE)
+    if (!is_marked_for_loss(partition, broker_id))
         return false;
     for (int32_t i = 0; i < partition->replica_count; i++) {
-        enum replica_mark mark = replica_mark_of(partition, partition->replicas[i]);
-
-        if (partition->replicas[i] != broker_id && reports[i].state != REPLICA_ABSENT &&
-            (mark == MARK_NONE || mark == MARK_UNAVAILABLE))
+        if (reports[i].state != REPLICA_ABSENT && !is_marked_for_loss(partition, partition->replicas[i]))
             return true;
     }
     return false;
@@ -158,4 +162,13 @@ enum replica_mark replica_mark_wanted(const struct metadata_partition *partition
     if (partition->leader == broker_id)
         return has_electable_follower(partition, broker_id) ? MARK_UNAVAILABLE : MARK_NONE;
     return MARK_UNAVAILABLE;
+}
+
+bool replica_is_waiting(const struct metadata_partition *partition, int32_t broker_id,
+                        enum replica_mark wanted)
+{
+    if (partition->leader != METADATA_NO_LEADER || replica_mark_of(partition, broker_id) != wanted)
+        return false;
+    /* A sole replica needs an election if the last leader has been reassigned away. */
+    return partition->replica_count == 1 ? !replica_is_eligible(partition, broker_id) : wanted != MARK_NONE;
 }

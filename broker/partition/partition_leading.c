@@ -1,4 +1,5 @@
 /* Leadership changes of a partition, and the leader's view of its followers. */
+#include "broker/log/compaction/compaction.h"
 #include "broker/partition/isr_counts.h"
 #include "broker/partition/partition_internal.h"
 #include "common/os/logger.h"
@@ -168,6 +169,17 @@ static void apply_role_to_log(struct partition *partition, enum role_change role
         log_become_follower(log);
 }
 
+/* The caller holds `lock`, and has called isr_assign. */
+static void note_assignment(struct partition *partition, const struct metadata_partition *assigned,
+                            struct log *log)
+{
+    if (assigned->partition_epoch < partition->replication.partition_epoch)
+        return;
+    replica_history_assign(&partition->history, assigned, partition->env->replicas.node_id);
+    if (log != NULL)
+        log_set_all_in_sync(log, assigned->isr_count == assigned->replica_count);
+}
+
 /* Moves finished acks to `ended`, and returns which waiters to wake. Followers are not woken if the leader
  * stays the same, because thousands of partitions may change their ISR at once. The caller holds `lock`. */
 static enum partition_event assign_role(struct partition *partition,
@@ -190,6 +202,7 @@ static enum partition_event assign_role(struct partition *partition,
     if (role_change != ROLE_UNCHANGED)
         partition->owner = NULL;
     apply_role_to_log(partition, role_change, log);
+    note_assignment(partition, assigned, log);
     if (log != NULL) {
         set_assigned_high_watermark(replication, log, was_sole);
         if (!advance_high_watermark_locked(partition, log, ended))
@@ -206,7 +219,7 @@ static enum partition_event assign_role(struct partition *partition,
 
 /* An assignment that is deferred until a worker has applied the leader's response. */
 struct deferred_assignment {
-    struct metadata_partition assigned; /* only the fields that isr_assign reads */
+    struct metadata_partition assigned; /* only the fields that assign_role reads */
     int32_t min_in_sync;
     int32_t ids[]; /* the replicas, then the ISR */
 };
@@ -230,6 +243,7 @@ static bool defer_assignment(struct partition *partition, const struct metadata_
     deferred->assigned = (struct metadata_partition){.leader = assigned->leader,
                                                      .leader_epoch = assigned->leader_epoch,
                                                      .partition_epoch = assigned->partition_epoch,
+                                                     .unclean_epoch = assigned->unclean_epoch,
                                                      .replica_count = assigned->replica_count,
                                                      .isr_count = assigned->isr_count,
                                                      .replicas = deferred->ids,
@@ -237,6 +251,35 @@ static bool defer_assignment(struct partition *partition, const struct metadata_
     free(partition->deferred);
     partition->deferred = deferred;
     return true;
+}
+
+/* Stops serving at once, and leaves the change of the log's role to partition_resume. The caller holds
+ * `lock`. */
+static bool resign_if_stalled(struct partition *partition, const struct metadata_partition *assigned,
+                              int32_t min_in_sync, struct list *ended)
+{
+    if (assigned->leader == partition->env->replicas.node_id || !partition_is_stalled(partition) ||
+        !defer_assignment(partition, assigned, min_in_sync))
+        return false;
+    partition_fail_acks(partition, ended);
+    atomic_store(&partition->is_led, false);
+    atomic_store(&partition->has_followers, false);
+    atomic_store(&partition->leader, assigned->leader);
+    atomic_store(&partition->leader_epoch, assigned->leader_epoch);
+    return true;
+}
+
+void partition_resume(struct partition *partition)
+{
+    bool is_deferred;
+
+    pthread_mutex_lock(&partition->lock);
+    is_deferred = partition->deferred != NULL;
+    pthread_mutex_unlock(&partition->lock);
+    if (!is_deferred)
+        return;
+    partition_begin_applying(partition);
+    partition_end_applying(partition);
 }
 
 void partition_assign(struct partition *partition, const struct metadata_partition *assigned,
@@ -252,6 +295,12 @@ void partition_assign(struct partition *partition, const struct metadata_partiti
     }
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
+    if (resign_if_stalled(partition, assigned, min_in_sync, &ended)) {
+        pthread_mutex_unlock(&partition->lock);
+        partition_run_ack_callbacks(&ended);
+        partition_notify(partition);
+        return;
+    }
     waits = partition->is_applying;
     if (waits && !partition->internal && defer_assignment(partition, assigned, min_in_sync)) {
         pthread_mutex_unlock(&partition->lock);
@@ -262,6 +311,8 @@ void partition_assign(struct partition *partition, const struct metadata_partiti
         pthread_mutex_lock(&partition->following);
         pthread_mutex_lock(&partition->lock);
     }
+    free(partition->deferred); /* from a stall; this assignment is newer */
+    partition->deferred = NULL;
     event = assign_role(partition, assigned, min_in_sync, &ended);
     pthread_mutex_unlock(&partition->lock);
     if (waits)

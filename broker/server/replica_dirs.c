@@ -57,21 +57,22 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
 {
     if (mark == MARK_NONE)
         LOG_INFO("partition.electable", "topic=%s partition=%d", partition->topic, partition->index);
+    else if (mark == MARK_UNAVAILABLE && !condition->is_unopened && !condition->is_damaged)
+        LOG_INFO("partition.withdrawn",
+                 "topic=%s partition=%d reason=\"another replica may have more records\"", partition->topic,
+                 partition->index);
     else if (mark == MARK_FULL)
         LOG_WARN(
             "partition.withdrawn",
             "topic=%s partition=%d reason=\"its log directory is full\" effect=\"the replica leaves the ISR "
             "until there is room\"",
             partition->topic, partition->index);
-    else if (mark == MARK_UNAVAILABLE && !condition->is_unopened && !condition->is_damaged)
-        LOG_INFO("partition.withdrawn",
-                 "topic=%s partition=%d reason=\"another replica may have more records\"", partition->topic,
-                 partition->index);
     else if (mark == MARK_UNAVAILABLE)
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"%s\" effect=\"another replica becomes the leader\"",
                  partition->topic, partition->index,
-                 condition->is_unopened ? "its log cannot be opened" : "its log is damaged");
+                 condition->is_unopened ? "its log cannot be opened"
+                                        : "its log is damaged, or its disk is stalled");
     else
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"records may be missing from its log\" effect=\"it cannot "
@@ -81,12 +82,10 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
 
 /* No assignment is in flight during a pass, so a mark that is in the metadata and still wanted will stay. */
 static void note_waiting(struct dirs_pass *pass, struct partition *partition,
-                         const struct metadata_partition *known, bool is_marked)
+                         const struct metadata_partition *known, bool is_waiting)
 {
-    bool is_leaderless = known->leader == METADATA_NO_LEADER;
-
-    atomic_store(&partition->waiting_epoch, is_leaderless && is_marked ? known->leader_epoch : -1);
-    if (is_leaderless && (is_marked || partition->verdict_epoch == known->leader_epoch))
+    atomic_store(&partition->waiting_epoch, is_waiting ? known->leader_epoch : -1);
+    if (is_waiting)
         elections_want(&pass->dirs->elections);
 }
 
@@ -104,6 +103,7 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
                                           .min_in_sync = partition_min_in_sync(partition),
                                           .is_damaged = (faults & PARTITION_DAMAGED) != 0};
 
+    condition.is_damaged |= partition_is_stalled(partition); /* both must leave the ISR, if others can lead */
     if (!metadata_ids_have(known->isr, known->isr_count, node_id))
         condition.allows_unclean =
             topic_allows_unclean_election(pass->dirs->env, pass->image, partition_topic(partition));
@@ -122,7 +122,7 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
     }
     mark = replica_mark_wanted(known, node_id, &condition);
     atomic_store(&partition->is_withdrawn, before != MARK_NONE);
-    note_waiting(pass, partition, known, mark != MARK_NONE && before == mark);
+    note_waiting(pass, partition, known, replica_is_waiting(known, node_id, mark));
     if (mark != before && pass->dirs->last_error == KAFKA_NONE)
         log_mark(partition, mark, &condition);
     if (mark == MARK_GAPS && before == MARK_GAPS && known->leader != METADATA_NO_LEADER &&
@@ -137,7 +137,8 @@ static bool needs_check(const struct dirs_pass *pass, const struct partition *pa
     const struct log *log = partition_log(partition);
 
     return pass->checks_all || log == NULL || atomic_load(&partition->faults) != 0 ||
-           partition_is_withdrawn(partition) || is_in_full_dir(pass, partition);
+           partition_is_withdrawn(partition) || log_dir_is_stalled(log_dir_of(log)) ||
+           is_in_full_dir(pass, partition);
 }
 
 static void check_replica_dir(struct partition *partition, void *arg)

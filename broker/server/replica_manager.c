@@ -1,6 +1,7 @@
 #include "broker/server/replica_manager.h"
 
 #include "broker/log/manager/log_manager.h"
+#include "broker/log/repair.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/dir_moves.h"
@@ -148,7 +149,6 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
 {
     static const char *const reasons[] = {
         [LOG_LOSS_TAIL] = "its log lacks records at its end that it once had",
-        [LOG_LOSS_GAPS] = "a segment is missing, or shorter than at the last shutdown",
         [LOG_LOSS_FOLDER] = "no log directory has its folder",
     };
     enum log_loss loss = log_manager_loss(replicas->env->logs, topic, partition->index);
@@ -162,12 +162,12 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
         return is_eligible && !log_manager_was_closed(replicas->env->logs) ? PARTITION_INCOMPLETE : 0;
     /* A missing folder alone proves no loss, because a topic created while this broker was down has none
      * either. But then the broker is in neither its ISR nor its ELR. */
-    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || loss == LOG_LOSS_GAPS || is_eligible;
+    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || is_eligible;
     if (loss == LOG_LOSS_UNKNOWN)
         return 0;
     LOG_WARN("partition.incomplete", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(topic),
              partition->index, reasons[loss]);
-    return loss == LOG_LOSS_GAPS ? PARTITION_HAS_GAPS : PARTITION_INCOMPLETE;
+    return PARTITION_INCOMPLETE;
 }
 
 /* The mark of a replica outside the ISR depends on the partition's state. */
@@ -194,6 +194,8 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
         atomic_store(&partition->faults,
                      reported_faults(replicas, topic->partitions[index]) |
                          (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
+    if (replicas->partitions != NULL && log != NULL && log_has_unchecked_damage(log))
+        partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);
     note_eligibility(replicas, partition, topic->partitions[index]);
@@ -486,6 +488,19 @@ static void drop_partition(struct partition *partition, void *arg)
     partition_unref(partition);
 }
 
+/* Returns false if the log has to stay, because it could not be set aside. */
+static bool save_replica(const struct replica_manager *replicas, const struct uuid *topic_id, int32_t index)
+{
+    struct partition *partition;
+    enum pst_status status = registry_find_by_id(replicas->env->registry, topic_id, index, &partition);
+
+    if (status != PST_OK)
+        return false;
+    status = partition_save_log(partition, false);
+    partition_unref(partition);
+    return status == PST_OK;
+}
+
 /* The empty log counts as incomplete until it has caught up. If the broker crashes in between, the
  * metadata still has the mark that caused the copy. */
 static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t index)
@@ -493,12 +508,13 @@ static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *top
     struct replica_manager *replicas = CONTAINER_OF(dirs, struct replica_manager, dirs);
     const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
-    struct partition *partition =
-        topic == NULL ? NULL : registry_take(replicas->env->registry, topic_id, index);
+    struct partition *partition = topic == NULL || !save_replica(replicas, topic_id, index)
+                                      ? NULL
+                                      : registry_take(replicas->env->registry, topic_id, index);
 
     if (partition != NULL) {
         LOG_WARN("partition.recopy",
-                 "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is deleted "
+                 "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is set aside "
                  "and copied from the leader\"",
                  partition->topic, index);
         drop_partition(partition, replicas);
@@ -576,6 +592,10 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
         resolved = true;
         partition_assign(partition, now, min_in_sync);
         note_eligibility(replicas, partition, now);
+        if (!has_replica(replicas, now) && partition_save_log(partition, true) != PST_OK) {
+            partition_unref(partition);
+            continue; /* the replica stays idle, and the next start renames its folder to -stray */
+        }
         partition_unref(partition);
         if (has_replica(replicas, now))
             continue;

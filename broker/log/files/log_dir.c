@@ -1,5 +1,6 @@
 #include "broker/log/files/log_dir.h"
 
+#include "broker/log/files/set_aside.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 
@@ -37,8 +38,10 @@ struct log_dir {
     _Atomic int64_t reserve_bytes;
     _Atomic int64_t room_bytes; /* free beyond the reserve, or AMPLE_ROOM; negative inside the reserve */
     _Atomic bool cordoned;
+    _Atomic bool stalled;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
+    struct set_aside_totals set_aside;
     pthread_mutex_t syncs_lock;
     struct histogram syncs;     /* since log_dir_report_syncs; syncs_lock */
     struct histogram all_syncs; /* syncs_lock */
@@ -163,6 +166,7 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     }
     dir->has_meta = status == PST_OK;
     detect_file_system(dir);
+    log_dir_watch_space(dir, 0, 0);
     *ret = dir;
     return PST_OK;
 
@@ -372,6 +376,11 @@ bool log_dir_take_no_space(struct log_dir *dir)
     return atomic_exchange(&dir->ran_out, false);
 }
 
+int64_t log_dir_room_bytes(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->room_bytes, memory_order_relaxed);
+}
+
 bool log_dir_is_full(const struct log_dir *dir)
 {
     return atomic_load_explicit(&dir->full, memory_order_relaxed);
@@ -385,6 +394,21 @@ void log_dir_set_cordoned(struct log_dir *dir, bool cordoned)
 bool log_dir_is_cordoned(const struct log_dir *dir)
 {
     return atomic_load_explicit(&dir->cordoned, memory_order_relaxed);
+}
+
+void log_dir_set_stalled(struct log_dir *dir, bool stalled)
+{
+    atomic_store(&dir->stalled, stalled);
+}
+
+bool log_dir_is_stalled(const struct log_dir *dir)
+{
+    return dir != NULL && atomic_load_explicit(&dir->stalled, memory_order_relaxed);
+}
+
+const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir)
+{
+    return dir == NULL ? NULL : &dir->stalled;
 }
 
 void log_dir_note_deleted(struct log_dir *dir, enum log_deletion reason, int64_t size_bytes)
@@ -401,6 +425,11 @@ uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reas
 _Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir)
 {
     return dir == NULL ? NULL : &dir->cold_bytes;
+}
+
+struct set_aside_totals *log_dir_set_aside(struct log_dir *dir)
+{
+    return &dir->set_aside;
 }
 
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us)

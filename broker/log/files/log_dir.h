@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 struct log_dir;
+struct set_aside_totals;
 
 /* Creates the directory and its parents if they are missing, locks ".lock" and reads meta.properties.
  * Errors:
@@ -62,6 +63,8 @@ bool log_dir_can_map(const struct log_dir *dir);
  * change is logged. Runs on one worker at a time; blocks. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
 bool log_dir_is_full(const struct log_dir *dir);
+/* Returns the free space beyond the reserve at the last check, which may be negative. Any thread. */
+int64_t log_dir_room_bytes(const struct log_dir *dir);
 
 #define LOG_DIR_FULL_TEXT "the log directory is full: only its reserved space is left"
 
@@ -85,6 +88,12 @@ bool log_dir_take_no_space(struct log_dir *dir); /* whether that happened since 
 void log_dir_set_cordoned(struct log_dir *dir, bool cordoned);
 bool log_dir_is_cordoned(const struct log_dir *dir);
 
+/* A directory is stalled while its disk does not respond; server/disk_watch.h decides that. Nothing has
+ * failed, so work for the directory waits. `dir` may be NULL when reading. Any thread. */
+void log_dir_set_stalled(struct log_dir *dir, bool stalled);
+bool log_dir_is_stalled(const struct log_dir *dir);
+const _Atomic bool *log_dir_stalled_flag(const struct log_dir *dir); /* for worker_job.held_while */
+
 /* Why records were deleted: retention.ms, retention.bytes, or a request to delete records or a topic. */
 enum log_deletion { LOG_DELETED_BY_TIME, LOG_DELETED_BY_SIZE, LOG_DELETED_ON_REQUEST, LOG_DELETION_COUNT };
 /* `dir` may be NULL. Any thread. */
@@ -94,6 +103,9 @@ uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reas
 
 /* Returns the counter of bytes that had to be read from disk for consumers. Valid as long as `dir`. */
 _Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir); /* returns NULL for NULL */
+
+/* Returns the sizes of the records that are set aside here (set_aside.h). Valid as long as `dir`. */
+struct set_aside_totals *log_dir_set_aside(struct log_dir *dir);
 
 /* Records how long a sync of records took. Any thread. */
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us);

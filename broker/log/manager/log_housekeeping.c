@@ -1,7 +1,9 @@
 /* Periodic work on all logs: checkpoints, retention, flushes by time and the removal of files. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/log_dir.h"
+#include "broker/log/files/set_aside.h"
 #include "broker/log/files/trash.h"
+#include "broker/log/log_manifest.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager_internal.h"
 
@@ -9,7 +11,10 @@
 
 #define UNLINKS_PER_STEP    64u /* then the pool's other jobs get a turn */
 #define TICK_MS_MAX         1000
+#define SET_ASIDE_MS        3000
 #define SYNC_TIMES_MS       60000
+#define MANIFESTS_MS        5000
+#define FILE_CHECK_MS       60000
 
 /* Caps the reserve on a small file system. */
 #define RESERVE_PERCENT_MAX 1u
@@ -31,6 +36,14 @@ static bool watch_free_space(const struct log_manager *manager)
     return has_full;
 }
 
+/* A short scrub interval also shortens the time until a removed file is noticed. */
+static int64_t file_check_interval_ms(const struct log_manager *manager)
+{
+    int64_t scrub_ms = manager->settings.scrub_interval_ms;
+
+    return scrub_ms > 0 && scrub_ms < FILE_CHECK_MS ? scrub_ms : FILE_CHECK_MS;
+}
+
 void log_manager_plan_work(struct log_manager *manager)
 {
     const int64_t intervals[PERIODIC_COUNT] = {
@@ -38,8 +51,12 @@ void log_manager_plan_work(struct log_manager *manager)
         [PERIODIC_START_OFFSET] = manager->settings.start_offset_interval_ms,
         [PERIODIC_HIGH_WATERMARK] = manager->settings.high_watermark_interval_ms,
         [PERIODIC_RETENTION] = manager->settings.retention_check_interval_ms,
+        [PERIODIC_SET_ASIDE] = SET_ASIDE_MS,
         [PERIODIC_TICK] = TICK_MS_MAX,
         [PERIODIC_SYNC_TIMES] = SYNC_TIMES_MS,
+        [PERIODIC_MANIFESTS] = MANIFESTS_MS,
+        [PERIODIC_FILE_CHECK] = file_check_interval_ms(manager),
+        [PERIODIC_SCRUB] = TICK_MS_MAX,
     };
 
     for (int i = 0; i < PERIODIC_COUNT; i++)
@@ -48,6 +65,7 @@ void log_manager_plan_work(struct log_manager *manager)
                                                   .interval_ms = intervals[i],
                                                   .next_ms = now_ms(manager) + intervals[i]};
     manager->has_full_dir = watch_free_space(manager);
+    manager->work[PERIODIC_SCRUB].next_ms = now_ms(manager) + log_manager_scrub_delay_ms(manager);
 }
 
 struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count)
@@ -184,19 +202,40 @@ void log_manager_rewrite_checkpoints(void *manager)
     log_manager_forget_deleted(manager);
 }
 
+static void work_on_log(const struct log_manager *manager, enum periodic kind, struct log *log)
+{
+    if (kind == PERIODIC_TICK) {
+        log_tick(log);
+        log_age_tail(log);
+    }
+    if (manager->stopping || log_dir_is_stalled(log_dir_of(log)))
+        return;
+    if (kind == PERIODIC_RETENTION)
+        log_retain(log);
+    else if (kind == PERIODIC_MANIFESTS)
+        log_refresh_manifest(log);
+    else if (kind == PERIODIC_FILE_CHECK)
+        log_check_files(log);
+}
+
 static void for_each_log(struct log_manager *manager, enum periodic kind)
 {
     size_t count;
     struct manager_log **entries = log_manager_hold_all(manager, &count);
 
     for (size_t i = 0; entries != NULL && i < count; i++) {
-        if (kind == PERIODIC_RETENTION && !manager->stopping)
-            log_retain(entries[i]->log);
-        else if (kind == PERIODIC_TICK)
-            log_tick(entries[i]->log);
+        work_on_log(manager, kind, entries[i]->log);
         log_manager_release(manager, entries[i]);
     }
     free(entries);
+}
+
+void log_manager_sweep_set_aside(struct log_manager *manager, bool all)
+{
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        if (all || set_aside_any(manager->dirs[i].dir))
+            set_aside_sweep(manager->dirs[i].dir, manager->env.trash,
+                            manager->settings.set_aside_retention_ms, clock_wall_ms(manager->env.clock));
 }
 
 struct removal_job {
@@ -252,7 +291,15 @@ static void run_periodic(struct worker_job *job)
         log_manager_bound_files(manager);
         break;
     case PERIODIC_RETENTION:
+    case PERIODIC_MANIFESTS:
+    case PERIODIC_FILE_CHECK:
         for_each_log(manager, work->kind);
+        break;
+    case PERIODIC_SET_ASIDE:
+        log_manager_sweep_set_aside(manager, false);
+        break;
+    case PERIODIC_SCRUB:
+        log_manager_scrub(manager);
         break;
     case PERIODIC_SYNC_TIMES:
         for (unsigned i = 0; i < manager->dir_count; i++)
@@ -291,8 +338,8 @@ int64_t log_manager_tick(struct log_manager *manager)
             work->next_ms = now + TICK_MS_MAX; /* a lowered retention must make room soon */
         if (work->next_ms <= now) {
             pthread_mutex_lock(&manager->mutex);
-            start = !work->running;
-            work->running = true;
+            start = !work->running && (work->kind != PERIODIC_SCRUB || log_manager_scrub_is_due(manager));
+            work->running |= start;
             pthread_mutex_unlock(&manager->mutex);
             work->next_ms = now + work->interval_ms;
         }
