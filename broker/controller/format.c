@@ -85,11 +85,11 @@ static enum pst_status add_first_records(struct image_change *change, const void
 
 enum pst_status format_bootstrap(const struct broker_options *options, struct buf *out)
 {
-    return metadata_export_new(add_first_records, options, str_null(), out);
+    return metadata_export_new(NULL, add_first_records, options, str_null(), out);
 }
 
-enum pst_status format_voters(const struct first_voter *voters, unsigned count, const char *listener,
-                              struct buf *out)
+enum pst_status format_voters(const struct metadata_image *image, const struct first_voter *voters,
+                              unsigned count, const char *listener, struct buf *out)
 {
     struct voters_record_endpoint endpoints[CONTROLLERS_MAX];
     struct voters_record_voter entries[CONTROLLERS_MAX];
@@ -113,7 +113,7 @@ enum pst_status format_voters(const struct first_voter *voters, unsigned count, 
     buf_init(&encoded, RECORD_BYTES_MAX);
     status = message_encode(&voters_record_schema, 0, &record, &encoded);
     if (status == PST_OK)
-        status = metadata_export_new(NULL, NULL, buf_view(&encoded), out);
+        status = metadata_export_new(image, NULL, NULL, buf_view(&encoded), out);
     buf_free(&encoded);
     return status;
 }

@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_BROKER_CONTROLLER_FORMAT_H
 #define PENSTOCK_BROKER_CONTROLLER_FORMAT_H
 
+#include "broker/metadata/image/image.h"
 #include "broker/options/cluster_options.h"
 #include "common/uuid.h"
 
@@ -17,8 +18,8 @@ struct first_voter {
 /* Encodes bootstrap.checkpoint, with which the first leader begins the log: the features, and the users of
  * penstock.scram.initial.users. */
 MUST_CHECK enum pst_status format_bootstrap(const struct broker_options *options, struct buf *out);
-/* Encodes the snapshot at offset 0, which names the voters of a dynamic quorum. */
-MUST_CHECK enum pst_status format_voters(const struct first_voter *voters, unsigned count,
-                                         const char *listener, struct buf *out);
+/* Encodes the first snapshot of a dynamic quorum, which names its voters. `image` is its content, or NULL. */
+MUST_CHECK enum pst_status format_voters(const struct metadata_image *image, const struct first_voter *voters,
+                                         unsigned count, const char *listener, struct buf *out);
 
 #endif

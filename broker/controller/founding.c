@@ -1,6 +1,7 @@
 #include "broker/controller/founding.h"
 
 #include "broker/controller/format.h"
+#include "broker/controller/new_quorum.h"
 #include "broker/controller/survey.h"
 #include "common/crc32c.h"
 #include "common/os/clock.h"
@@ -16,19 +17,24 @@
 #define SLOW_PAUSE_MS      500
 #define FAST_US            10000000 /* nodes that start together meet within this time */
 #define LINGER_MS          200      /* the others learn of the founding without waiting for the JVM */
+#define QUICK_TIMEOUT_MS   300      /* for the survey that delays every start of a voter */
+#define ABSENT_US          30000000 /* how long a new quorum waits for a minority, which may have newer metadata */
 #define LOG_FIRST_US       1000000
 #define LOG_EVERY_US       30000000
 #define SNAPSHOT_BYTES_MAX (1u << 20)
 
-enum founding_step { FOUNDING_WAIT, FOUNDING_JOIN, FOUNDING_FOUND };
+enum founding_step { FOUNDING_WAIT, FOUNDING_JOIN, FOUNDING_FOUND, FOUNDING_YIELD };
 
 struct founding {
     struct controller_addresses controllers;
     struct controller_listeners listeners;
     struct node_state self;
+    const char *dir;
+    bool is_alone; /* as in struct new_quorum_request */
+    int64_t began_us;
     enum survey_result results[CONTROLLERS_MAX];
     struct node_state states[CONTROLLERS_MAX];
-    char reason[512]; /* for the wait */
+    char reason[1024]; /* for the wait */
 };
 
 /* Nodes may spell the addresses differently, so only the ids count, in any order. */
@@ -64,11 +70,24 @@ static bool is_own_state(const struct founding *founding, unsigned i)
            uuid_equal(&founding->states[i].directory, &founding->self.directory);
 }
 
+/* Whether the listed node belongs to this cluster and has responded with that state. */
+static bool has_past(const struct founding *founding, unsigned i, enum node_past past)
+{
+    return founding->results[i] == SURVEY_NODE && founding->states[i].past == past &&
+           founding->states[i].quorum == founding->self.quorum;
+}
+
+static bool has_quorum_at(const struct founding *founding, unsigned i)
+{
+    return founding->results[i] == SURVEY_CONTROLLER || has_past(founding, i, NODE_VOTER);
+}
+
 /* A node that is known by its id need not be able to reach its own address. */
 static void survey_all_nodes(struct founding *founding)
 {
     for (unsigned i = 0; i < founding->controllers.count; i++) {
-        founding->results[i] = survey_query(&founding->controllers.at[i], &founding->states[i]);
+        founding->results[i] =
+            survey_query(&founding->controllers.at[i], SURVEY_TIMEOUT_MS, &founding->states[i]);
         if (founding->results[i] == SURVEY_SILENT && founding->controllers.at[i].id == founding->self.id) {
             founding->results[i] = SURVEY_NODE;
             founding->states[i] = founding->self;
@@ -113,6 +132,10 @@ static enum founding_step judge_founder(struct founding *founding)
     unsigned founder = 0;
 
     for (unsigned i = 0; i < founding->controllers.count; i++) {
+        if (has_past(founding, i, NODE_RECOVERED))
+            return wait_because(founding, i, "has yet to found the new quorum; its log says why");
+    }
+    for (unsigned i = 0; i < founding->controllers.count; i++) {
         if (judge_listed_node(founding, i) == FOUNDING_WAIT)
             return FOUNDING_WAIT;
         if (states[i].past == NODE_PROMOTED ||
@@ -122,6 +145,63 @@ static enum founding_step judge_founder(struct founding *founding)
     return is_own_state(founding, founder) ? FOUNDING_FOUND
                                            : wait_because(founding, founder, "has yet to found the cluster");
 }
+
+/* ---- a new quorum in place of a lost one ---- */
+
+static bool has_newer_metadata(const struct node_state *a, const struct node_state *b)
+{
+    return raft_log_is_behind(b->source, a->source) ||
+           (!raft_log_is_behind(a->source, b->source) && a->id < b->id);
+}
+
+/* Returns FOUNDING_FOUND if the listed node is silent, or has given up its part in the old quorum. */
+static enum founding_step judge_other_survivor(struct founding *founding, unsigned i)
+{
+    if (has_quorum_at(founding, i))
+        return wait_because(
+            founding, i,
+            "runs a controller, so no new quorum is founded; stop all other nodes and then start them, or "
+            "if their quorum works, delete %s/" NEW_QUORUM_DIR " and restart this node",
+            founding->dir);
+    if (founding->results[i] == SURVEY_NODE && founding->states[i].quorum != founding->self.quorum)
+        return wait_because(founding, i,
+                            "has another cluster id or another list of controllers; make them equal");
+    if (has_past(founding, i, NODE_RECOVERED))
+        return has_newer_metadata(&founding->states[i], &founding->self)
+                   ? FOUNDING_YIELD
+                   : wait_because(founding, i, "has yet to give up its older metadata");
+    return FOUNDING_FOUND;
+}
+
+/* Once a majority has given up its logs, the rest cannot elect a leader of the old quorum. */
+static enum founding_step judge_recovery(struct founding *founding)
+{
+    unsigned count = founding->controllers.count, silent_count = 0, silent = 0;
+    bool is_listed = false;
+
+    for (unsigned i = 0; i < count; i++) {
+        enum founding_step step =
+            is_own_state(founding, i) ? FOUNDING_FOUND : judge_other_survivor(founding, i);
+
+        if (step != FOUNDING_FOUND)
+            return step;
+        is_listed |= is_own_state(founding, i);
+        if (founding->results[i] == SURVEY_SILENT) {
+            silent = i;
+            silent_count++;
+        }
+    }
+    if (!is_listed)
+        return wait_because(founding, silent, "is not this node, and neither is any other listed address");
+    if (silent_count == 0 || founding->is_alone ||
+        (2 * silent_count < count && clock_monotonic_us(&real_clock) >= founding->began_us + ABSENT_US))
+        return FOUNDING_FOUND;
+    return wait_because(founding, silent,
+                        "does not respond; a new quorum waits 30 seconds for all controllers, and then for a "
+                        "majority, unless recover-quorum has had --alone");
+}
+
+/* ---- deciding ---- */
 
 static enum founding_step judge_survey(struct founding *founding)
 {
@@ -134,10 +214,10 @@ static enum founding_step judge_survey(struct founding *founding)
                                 "is the address of node %" PRId32 ", but another process responds "
                                 "there; give each node its own node.id",
                                 founding->self.id);
-        exists |= founding->results[i] == SURVEY_CONTROLLER ||
-                  (founding->results[i] == SURVEY_NODE && founding->states[i].past == NODE_VOTER &&
-                   founding->states[i].quorum == founding->self.quorum);
+        exists |= has_quorum_at(founding, i);
     }
+    if (founding->self.past == NODE_RECOVERED)
+        return judge_recovery(founding);
     return exists ? FOUNDING_JOIN : judge_founder(founding);
 }
 
@@ -155,7 +235,8 @@ static enum founding_step decide_founding(struct founding *founding)
     survey_all_nodes(founding);
     step = judge_survey(founding);
     for (unsigned i = 0; i < founding->controllers.count && step == FOUNDING_FOUND; i++) {
-        if (!uuid_equal(&first[i].directory, &founding->states[i].directory))
+        if (founding->results[i] == SURVEY_NODE &&
+            !uuid_equal(&first[i].directory, &founding->states[i].directory))
             step = wait_because(founding, i, "has just been emptied");
     }
     return step;
@@ -165,20 +246,25 @@ static enum founding_step decide_founding(struct founding *founding)
  */
 static enum pst_status found_quorum(const struct founding *founding, struct controller_storage *storage)
 {
-    struct first_voter voters[CONTROLLERS_MAX];
+    const char *listener = founding->listeners.bound.at[0].name;
+    struct first_voter voters[CONTROLLERS_MAX] = {0};
     unsigned count = 0;
     struct buf snapshot;
     enum pst_status status;
 
     for (unsigned i = 0; i < founding->controllers.count; i++) {
-        if (founding->self.past != NODE_PROMOTED || is_own_state(founding, i))
+        if (founding->self.past == NODE_NEW || is_own_state(founding, i))
             voters[count++] = (struct first_voter){founding->states[i].id, founding->states[i].directory,
                                                    &founding->controllers.at[i]};
     }
     buf_init(&snapshot, SNAPSHOT_BYTES_MAX);
-    status = format_voters(voters, count, founding->listeners.bound.at[0].name, &snapshot);
-    if (status == PST_OK)
-        status = controller_storage_found(storage, buf_view(&snapshot));
+    if (founding->self.past == NODE_RECOVERED) {
+        status = new_quorum_found(storage, voters[0].address, listener);
+    } else {
+        status = format_voters(NULL, voters, count, listener, &snapshot);
+        if (status == PST_OK)
+            status = controller_storage_found(storage, buf_view(&snapshot));
+    }
     if (status == PST_OK)
         LOG_INFO("controller.founded", "cluster=%s voters=%u", storage->meta.cluster_id, count);
     buf_free(&snapshot);
@@ -193,8 +279,7 @@ static bool founding_is_stopped(int stop_fd, int pause_ms)
 /* Returns FOUNDING_WAIT if the daemon stops. */
 static enum founding_step await_founding_step(struct founding *founding, int stop_fd)
 {
-    int64_t began_us = clock_monotonic_us(&real_clock);
-    int64_t log_at_us = began_us + LOG_FIRST_US;
+    int64_t log_at_us = founding->began_us + LOG_FIRST_US;
     char logged[sizeof founding->reason] = "";
     enum founding_step step;
 
@@ -206,10 +291,22 @@ static enum founding_step await_founding_step(struct founding *founding, int sto
             LOG_WARN("controller.waits", "reason=\"%s\"", founding->reason);
             log_at_us = now_us + LOG_EVERY_US;
         }
-        if (founding_is_stopped(stop_fd, now_us < began_us + FAST_US ? FAST_PAUSE_MS : SLOW_PAUSE_MS))
+        if (founding_is_stopped(stop_fd,
+                                now_us < founding->began_us + FAST_US ? FAST_PAUSE_MS : SLOW_PAUSE_MS))
             break;
     }
     return step;
+}
+
+/* Returns PST_AGAIN if the node is now ready to join. */
+static enum pst_status give_up_request(struct controller_storage *storage)
+{
+    enum pst_status status =
+        controller_storage_renew(storage, LOGGER_INFO, "another node has newer metadata");
+
+    if (status == PST_OK)
+        status = new_quorum_cancel(storage->files, storage->dir);
+    return status == PST_OK ? PST_AGAIN : status;
 }
 
 static enum pst_status found_or_join(struct founding *founding, struct controller_storage *storage,
@@ -222,9 +319,12 @@ static enum pst_status found_or_join(struct founding *founding, struct controlle
     if (responder == NULL)
         return PST_NOMEM;
     step = await_founding_step(founding, stop_fd);
-    status = step == FOUNDING_WAIT   ? PST_CLOSED
-             : step == FOUNDING_JOIN ? PST_OK
-                                     : found_quorum(founding, storage);
+    if (step == FOUNDING_FOUND)
+        status = found_quorum(founding, storage);
+    else if (step == FOUNDING_YIELD)
+        status = give_up_request(storage);
+    else
+        status = step == FOUNDING_JOIN ? PST_OK : PST_CLOSED;
     if (step == FOUNDING_JOIN)
         LOG_INFO("controller.joins", "cluster=%s", storage->meta.cluster_id);
     if (step == FOUNDING_FOUND && status == PST_OK) {
@@ -235,24 +335,75 @@ static enum pst_status found_or_join(struct founding *founding, struct controlle
     return status;
 }
 
-enum pst_status founding_await(struct controller_storage *storage, const struct broker_options *options,
-                               int listen_fd, int stop_fd)
+static enum pst_status begin_founding(struct founding *founding, const struct controller_storage *storage,
+                                      const struct broker_options *options)
 {
-    struct founding *founding = calloc(1, sizeof *founding);
+    struct new_quorum_request request;
     struct buf ignored;
     enum pst_status status;
 
-    if (founding == NULL)
-        return PST_NOMEM;
     buf_init(&ignored, 0); /* options_check has reported any error */
     status = options_controllers(options, &founding->controllers, &ignored);
     if (status == PST_OK)
         status = options_controller_listeners(options, &founding->listeners, &ignored);
-    founding->self = (struct node_state){quorum_checksum(storage->meta.cluster_id, &founding->controllers),
-                                         storage->meta.node_id, storage->meta.directory_id, storage->past};
-    if (status == PST_OK)
-        status = found_or_join(founding, storage, listen_fd, stop_fd);
     buf_free(&ignored);
+    if (status != PST_OK)
+        return status;
+    founding->dir = storage->dir;
+    founding->began_us = clock_monotonic_us(&real_clock);
+    founding->self =
+        (struct node_state){.quorum = quorum_checksum(storage->meta.cluster_id, &founding->controllers),
+                            .id = storage->meta.node_id,
+                            .directory = storage->meta.directory_id,
+                            .past = storage->past};
+    status = new_quorum_find(storage->dir, &request);
+    if (status == PST_OK) {
+        founding->self.past = NODE_RECOVERED;
+        founding->self.source = request.source;
+        founding->is_alone = request.is_alone;
+    }
+    return status == PST_NOT_FOUND ? PST_OK : status;
+}
+
+enum pst_status founding_await(struct controller_storage *storage, const struct broker_options *options,
+                               int listen_fd, int stop_fd)
+{
+    struct founding *founding = calloc(1, sizeof *founding);
+    enum pst_status status = founding == NULL ? PST_NOMEM : PST_AGAIN;
+
+    while (status == PST_AGAIN) {
+        status = begin_founding(founding, storage, options);
+        if (status == PST_OK)
+            status = found_or_join(founding, storage, listen_fd, stop_fd);
+    }
+    free(founding);
+    return status;
+}
+
+/* Whether a node waits to found a new quorum, and no controller runs. */
+static bool is_new_quorum_due(struct founding *founding, int timeout_ms)
+{
+    bool is_due = false;
+
+    for (unsigned i = 0; i < founding->controllers.count; i++) {
+        if (founding->controllers.at[i].id == founding->self.id)
+            continue;
+        founding->results[i] = survey_query(&founding->controllers.at[i], timeout_ms, &founding->states[i]);
+        if (has_quorum_at(founding, i))
+            return false;
+        is_due |= has_past(founding, i, NODE_RECOVERED);
+    }
+    return is_due;
+}
+
+enum pst_status founding_yield(struct controller_storage *storage, const struct broker_options *options)
+{
+    struct founding *founding = calloc(1, sizeof *founding);
+    enum pst_status status = founding == NULL ? PST_NOMEM : begin_founding(founding, storage, options);
+
+    if (status == PST_OK && is_new_quorum_due(founding, QUICK_TIMEOUT_MS) &&
+        is_new_quorum_due(founding, SURVEY_TIMEOUT_MS))
+        status = controller_storage_renew(storage, LOGGER_WARN, "another node founds a new quorum");
     free(founding);
     return status;
 }

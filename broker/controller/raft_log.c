@@ -11,6 +11,19 @@
 
 #define BATCH_BYTES_MAX (16u << 20) /* twice Kafka's limit */
 
+bool raft_log_parse_end(struct str *text, struct snapshot_id *ret)
+{
+    struct str offset, epoch;
+    int64_t number;
+
+    if (!str_next_part(text, ' ', &offset) || !str_next_part(text, ' ', &epoch) ||
+        !str_parse_i64(offset, &ret->offset) || ret->offset < 0 || !str_parse_i64(epoch, &number) ||
+        number < 0 || number > INT32_MAX)
+        return false;
+    ret->epoch = (int32_t)number;
+    return true;
+}
+
 /* ---- one file ---- */
 
 struct batch_file {

@@ -36,6 +36,9 @@ static inline bool raft_log_is_behind(struct snapshot_id a, struct snapshot_id b
     return a.epoch < b.epoch || (a.epoch == b.epoch && a.offset < b.offset);
 }
 
+/* Takes "OFFSET EPOCH" and a following space from the start of `text`. */
+bool raft_log_parse_end(struct str *text, struct snapshot_id *ret);
+
 /* A position in a log that is being written. Begins zeroed. */
 struct raft_log_cursor {
     char segment[PATH_MAX]; /* the path of the active segment, or "" */

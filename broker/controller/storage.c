@@ -401,15 +401,13 @@ static struct snapshot_id load_log_end(const struct controller_storage *storage)
 {
     struct snapshot_id end = {0, 0};
     char path[PATH_MAX], *text;
-    int64_t offset, epoch;
     size_t length;
 
     if (file_read_all(storage_path(storage->dir, METADATA_DIR_NAME "/" END_FILE, path), END_FILE_BYTES, &text,
                       &length) != PST_OK)
         return end;
-    if (length == END_FILE_BYTES && str_parse_i64(str_of_bytes(text, 20), &offset) &&
-        str_parse_i64(str_of_bytes(text + 21, 10), &epoch) && epoch <= INT32_MAX)
-        end = (struct snapshot_id){offset, (int32_t)epoch};
+    if (length != END_FILE_BYTES || !raft_log_parse_end(&(struct str){text, length - 1}, &end))
+        end = (struct snapshot_id){0, 0};
     free(text);
     return end;
 }
@@ -459,7 +457,8 @@ enum pst_status controller_storage_check(struct controller_storage *storage, con
 }
 
 /* The rename ends the identity: after a crash, the next start finds no log. */
-enum pst_status controller_storage_renew(struct controller_storage *storage, const char *reason)
+enum pst_status controller_storage_renew(struct controller_storage *storage, enum logger_level level,
+                                         const char *reason)
 {
     char path[PATH_MAX], old[PATH_MAX];
     struct metadata_folder folder;
@@ -470,8 +469,8 @@ enum pst_status controller_storage_renew(struct controller_storage *storage, con
         snprintf(old, sizeof old, "%s/" OLD_LOG_PREFIX "%" PRId64, storage->dir, clock_wall_ms(&real_clock));
         if (storage->files->rename(storage_path(storage->dir, METADATA_DIR_NAME, path), old) != 0)
             return pst_status_of_errno(errno);
-        LOG_ERROR("controller.set_aside",
-                  "folder=%s reason=\"%s\" effect=\"the controller goes on as a new voter\"", old, reason);
+        logger_event(&(struct logger_site){0}, level, "controller.set_aside",
+                     "folder=%s reason=\"%s\" effect=\"the controller goes on as a new voter\"", old, reason);
     }
     storage->past = NODE_MEMBER;
     return take_new_identity(storage);

@@ -7,6 +7,7 @@
 #include "broker/controller/raft_log.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/options/options.h"
+#include "common/os/logger.h"
 
 #include <limits.h>
 
@@ -16,10 +17,11 @@
 
 /* What a node has that bears on the founding of a cluster. */
 enum node_past {
-    NODE_NEW,      /* nothing */
-    NODE_PROMOTED, /* the exported metadata of a single node */
-    NODE_MEMBER,   /* partitions or an old log of a cluster, but no metadata log */
-    NODE_VOTER,    /* a metadata log, or the voters of a quorum that it has founded */
+    NODE_NEW,       /* nothing */
+    NODE_PROMOTED,  /* the exported metadata of a single node */
+    NODE_MEMBER,    /* partitions or an old log of a cluster, but no metadata log */
+    NODE_RECOVERED, /* a request for a new quorum; used only between nodes */
+    NODE_VOTER,     /* a metadata log, or the voters of a quorum that it has founded */
 };
 
 struct controller_storage {
@@ -57,6 +59,7 @@ MUST_CHECK enum pst_status controller_storage_check(struct controller_storage *s
                                                     const char **ret_reason);
 /* Moves the log into a folder with OLD_LOG_PREFIX, logs the reason, and takes a new identity. The node is
  * then a NODE_MEMBER. May be repeated after a failure. */
-MUST_CHECK enum pst_status controller_storage_renew(struct controller_storage *storage, const char *reason);
+MUST_CHECK enum pst_status controller_storage_renew(struct controller_storage *storage,
+                                                    enum logger_level level, const char *reason);
 
 #endif

@@ -1,9 +1,11 @@
 #include "broker/controller/supervisor.h"
 
+#include "broker/controller/addresses.h"
 #include "broker/controller/child.h"
 #include "broker/controller/format.h"
 #include "broker/controller/founding.h"
 #include "broker/controller/java.h"
+#include "broker/controller/new_quorum.h"
 #include "broker/controller/output.h"
 #include "broker/controller/settings.h"
 #include "broker/controller/space.h"
@@ -216,7 +218,29 @@ static enum pst_status check_controller_log(struct supervisor *supervisor)
     if (status != PST_CORRUPT)
         return status;
     supervisor->has_quorum = false;
-    return controller_storage_renew(&supervisor->storage, reason);
+    return controller_storage_renew(&supervisor->storage, LOGGER_ERROR, reason);
+}
+
+/* A voter goes on in its quorum, unless this node or another is about to replace that. */
+static enum pst_status resume_as_voter(struct supervisor *supervisor)
+{
+    struct controller_storage *storage = &supervisor->storage;
+    struct new_quorum_request request;
+    enum pst_status status;
+
+    if (supervisor->has_quorum || storage->past != NODE_VOTER ||
+        new_quorum_find(storage->dir, &request) != PST_NOT_FOUND)
+        return PST_OK;
+    release_controller_port(supervisor);
+    status = founding_yield(storage, &supervisor->options);
+    if (status != PST_OK || storage->past != NODE_VOTER)
+        return status;
+    status = voter_addresses_update(storage, &supervisor->options);
+    if (status != PST_OK) /* the other voters may still find this one */
+        LOG_ERROR("controller.addresses", "dir=%s reason=\"the voters' addresses cannot be updated: %s\"",
+                  storage->dir, pst_status_text(status));
+    supervisor->has_quorum = true;
+    return PST_OK;
 }
 
 static enum pst_status await_founding(struct supervisor *supervisor)
@@ -224,7 +248,7 @@ static enum pst_status await_founding(struct supervisor *supervisor)
     enum pst_status status = PST_OK;
     struct buf ignored;
 
-    if (supervisor->has_quorum || supervisor->storage.past == NODE_VOTER)
+    if (supervisor->has_quorum)
         return PST_OK;
     buf_init(&ignored, 0);
     if (supervisor->listen_fd < 0 && reserve_controller_port(supervisor, &ignored) != PST_OK)
@@ -246,6 +270,7 @@ static bool prepare_controller(struct supervisor *supervisor)
     } steps[] = {
         {await_controller_room, "its directory cannot be written to"},
         {check_controller_log, "its log cannot be read or replaced"},
+        {resume_as_voter, "its log cannot be set aside for a new quorum"},
         {await_founding, "it can neither found nor join a quorum"},
         {await_controller_room, "its directory cannot be written to"}, /* much time may have passed */
     };

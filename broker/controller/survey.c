@@ -16,7 +16,6 @@
 
 #define GREETING        "penstock-founding/1"
 #define CORRELATION_ID  "PENS"
-#define TIMEOUT_SECONDS 2
 #define CONNECTIONS_MAX 32u /* another connection replaces the oldest */
 #define PAUSE_US        10000
 
@@ -26,16 +25,22 @@ static const char query[] = "\0\0\0\x1d"
 #define QUERY_BYTES (sizeof query - 1)
 _Static_assert(QUERY_BYTES == 4 + 0x1d, "the size at the start of the request");
 
-static const char *const past_names[] = {
-    [NODE_NEW] = "new", [NODE_PROMOTED] = "promoted", [NODE_MEMBER] = "member", [NODE_VOTER] = "voter"};
+static const char *const past_names[] = {[NODE_NEW] = "new",
+                                         [NODE_PROMOTED] = "promoted",
+                                         [NODE_MEMBER] = "member",
+                                         [NODE_RECOVERED] = "recovered",
+                                         [NODE_VOTER] = "voter"};
 
 void survey_encode(const struct node_state *state, char ret[SURVEY_RESPONSE_BYTES])
 {
     char directory[UUID_TEXT_LENGTH + 1];
+    char source[40] = "";
 
+    if (state->past == NODE_RECOVERED)
+        snprintf(source, sizeof source, " %" PRId64 " %" PRId32, state->source.offset, state->source.epoch);
     uuid_format(&state->directory, directory);
-    snprintf(ret, SURVEY_RESPONSE_BYTES, GREETING " %" PRIu32 " %" PRId32 " %s %s\n", state->quorum,
-             state->id, directory, past_names[state->past]);
+    snprintf(ret, SURVEY_RESPONSE_BYTES, GREETING " %" PRIu32 " %" PRId32 " %s %s%s\n", state->quorum,
+             state->id, directory, past_names[state->past], source);
 }
 
 enum survey_result survey_decode(struct str response, struct node_state *ret)
@@ -61,7 +66,8 @@ enum survey_result survey_decode(struct str response, struct node_state *ret)
     ret->id = (int32_t)id;
     for (ret->past = NODE_NEW; ret->past <= NODE_VOTER; ret->past++) {
         if (str_equal_text(words[4], past_names[ret->past]))
-            return SURVEY_NODE;
+            return ret->past != NODE_RECOVERED || raft_log_parse_end(&response, &ret->source) ? SURVEY_NODE
+                                                                                              : SURVEY_SILENT;
     }
     return SURVEY_SILENT;
 }
@@ -78,9 +84,11 @@ static struct addrinfo *resolve_survey_address(const char *host, uint16_t port)
     return getaddrinfo(host, service, &hints, &found) == 0 ? found : NULL;
 }
 
-static enum survey_result query_one_address(const struct addrinfo *address, struct node_state *ret)
+static enum survey_result query_one_address(const struct addrinfo *address, int timeout_ms,
+                                            struct node_state *ret)
 {
-    const struct timeval timeout = {.tv_sec = TIMEOUT_SECONDS}; /* the one for sending also limits connect */
+    /* the one for sending also limits connect */
+    const struct timeval timeout = {.tv_sec = timeout_ms / 1000, .tv_usec = timeout_ms % 1000 * 1000};
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     char response[SURVEY_RESPONSE_BYTES];
     ssize_t length = 0;
@@ -96,13 +104,14 @@ static enum survey_result query_one_address(const struct addrinfo *address, stru
     return length <= 0 ? SURVEY_SILENT : survey_decode(str_of_bytes(response, (size_t)length), ret);
 }
 
-enum survey_result survey_query(const struct controller_address *address, struct node_state *ret)
+enum survey_result survey_query(const struct controller_address *address, int timeout_ms,
+                                struct node_state *ret)
 {
     struct addrinfo *found = resolve_survey_address(address->host, address->port);
     enum survey_result result = SURVEY_SILENT;
 
     for (const struct addrinfo *one = found; one != NULL && result == SURVEY_SILENT; one = one->ai_next)
-        result = query_one_address(one, ret);
+        result = query_one_address(one, timeout_ms, ret);
     if (found != NULL)
         freeaddrinfo(found);
     return result;

@@ -7,7 +7,8 @@
 #include "broker/options/cluster_options.h"
 #include "broker/options/listeners.h"
 
-#define SURVEY_RESPONSE_BYTES 96u
+#define SURVEY_RESPONSE_BYTES 128u
+#define SURVEY_TIMEOUT_MS     2000
 
 enum survey_result {
     SURVEY_SILENT,     /* no connection, no response, or an unknown one */
@@ -20,13 +21,15 @@ struct node_state {
     int32_t id;
     struct uuid directory;
     enum node_past past;
+    struct snapshot_id source; /* with NODE_RECOVERED: how far its metadata reaches */
 };
 
 /* Encodes and decodes a response. *ret is set only for SURVEY_NODE. Any thread. */
 void survey_encode(const struct node_state *state, char ret[SURVEY_RESPONSE_BYTES]);
 enum survey_result survey_decode(struct str response, struct node_state *ret);
-/* Queries the node at this address. Blocks for a name lookup and a few seconds. Any thread. */
-enum survey_result survey_query(const struct controller_address *address, struct node_state *ret);
+/* Queries the node at this address. Blocks for a name lookup and a few times `timeout_ms`. Any thread. */
+enum survey_result survey_query(const struct controller_address *address, int timeout_ms,
+                                struct node_state *ret);
 
 /* Returns a listening socket, or -1 with errno. */
 int survey_listen(const struct listener_address *address);

@@ -1,19 +1,24 @@
 #include "broker/metadata/export.h"
 
 #include "broker/metadata/local.h"
+#include "broker/metadata/unused_producer_id.h"
 #include "protocol/record_batch_builder.h"
 
 #include "msg/fence_broker_record.h"
 #include "msg/partition_record.h"
+#include "msg/producer_ids_record.h"
 
 #include <stdlib.h>
 
 #define CONTROLLER_KEY "controller:"
+#define EPOCH_MARGIN   1000000 /* more elections than can lie between a backup and its restore */
+#define YEAR_2025_MS   INT64_C(1735689600000)
 
 struct export
 {
     struct image_change change;
     struct buf frame;
+    int64_t now_ms; /* only for a survivor */
     enum pst_status status;
 };
 
@@ -46,20 +51,26 @@ static bool export_topic(void *arg, const struct metadata_topic *topic)
     return export->status == PST_OK;
 }
 
+static void fence_exported_broker(struct export *export, const struct metadata_broker *broker)
+{
+    struct fence_broker_record fence;
+
+    message_init(&fence_broker_record_schema, &fence);
+    fence.id = broker->id;
+    fence.epoch = broker->epoch;
+    apply_export(export, RECORD_FENCE_BROKER, 0, &fence_broker_record_schema, &fence);
+}
+
 static void export_brokers(struct export *export, int32_t node_id)
 {
     const struct metadata_image *base = export->change.base;
     const struct metadata_broker *broker = metadata_broker_find(base, node_id);
-    struct fence_broker_record fence;
 
     if (broker == NULL) {
         export->status = PST_NOT_FOUND;
         return;
     }
-    message_init(&fence_broker_record_schema, &fence);
-    fence.id = node_id;
-    fence.epoch = broker->epoch;
-    apply_export(export, RECORD_FENCE_BROKER, 0, &fence_broker_record_schema, &fence);
+    fence_exported_broker(export, broker);
     for (unsigned i = 0; i < metadata_broker_count(base); i++) {
         if (metadata_broker_at(base, i)->id != node_id)
             change_remove_broker(&export->change, metadata_broker_at(base, i)->id);
@@ -88,48 +99,138 @@ static void lower_features(struct export *export)
         export->status = change_set_feature(&export->change, str_of(later[i]), 0);
 }
 
+static void begin_export(struct export *export, const struct metadata_image *image)
+{
+    buf_init(&export->frame, METADATA_BATCH_BYTES_MAX);
+    export->status = image_change_begin(image, &export->change);
+    if (export->status == PST_OK)
+        persistent_map_each(&image->opaque, forget_controller, export);
+}
+
+/* Appends the snapshot, unless the export has failed, and frees the export. */
+static enum pst_status finish_export(struct export *export, int32_t epoch, struct buf *out,
+                                     struct buf *reason)
+{
+    struct snapshot_source source = {
+        .image = export->change.next, .epoch = epoch, .builder = record_batch_builder_new()};
+    enum pst_status status = source.builder == NULL ? PST_NOMEM : export->status;
+
+    if (status == PST_OK)
+        status = metadata_encode_snapshot(&source, out);
+    buf_append_text(reason, export->change.text);
+    image_change_end(&export->change);
+    record_batch_builder_free(source.builder);
+    buf_free(&export->frame);
+    return status;
+}
+
 enum pst_status metadata_export(const struct metadata_image *image, int32_t node_id, struct buf *out,
                                 struct buf *reason)
 {
-    struct record_batch_builder *builder = record_batch_builder_new();
-    struct snapshot_source source = {.builder = builder};
     struct export export;
-    enum pst_status status;
 
-    buf_init(&export.frame, METADATA_BATCH_BYTES_MAX);
-    export.status = image_change_begin(image, &export.change);
-    if (builder == NULL)
-        export.status = PST_NOMEM;
+    begin_export(&export, image);
     if (export.status == PST_OK)
         export_brokers(&export, node_id);
     if (export.status == PST_OK)
         metadata_topic_each(image, export_topic, &export);
-    if (export.status == PST_OK)
-        persistent_map_each(&image->opaque, forget_controller, &export);
     lower_features(&export);
-    if (export.status == PST_OK) {
-        source.image = export.change.next;
-        export.status = metadata_encode_snapshot(&source, out);
-    }
-    status = export.status;
-    buf_append_text(reason, export.change.text);
-    image_change_end(&export.change);
-    record_batch_builder_free(builder);
-    buf_free(&export.frame);
-    return status;
+    return finish_export(&export, 0, out, reason);
 }
 
-enum pst_status metadata_export_new(enum pst_status (*fill)(struct image_change *change, const void *arg),
+/* ---- the survivor of a quorum ---- */
+
+/* The clock counts too, because the same backup may be restored twice. */
+static int32_t unused_epoch(struct export *export, int32_t epoch)
+{
+    int64_t seconds = (export->now_ms - YEAR_2025_MS) / 1000;
+
+    if (epoch > INT32_MAX - 2 * EPOCH_MARGIN) {
+        export->status = PST_FULL;
+        return epoch;
+    }
+    return seconds > epoch + EPOCH_MARGIN && seconds < INT32_MAX / 2 ? (int32_t)seconds
+                                                                     : epoch + EPOCH_MARGIN;
+}
+
+/* A broker's epoch is the offset of its registration. */
+static int64_t unused_offset(struct export *export, int64_t offset)
+{
+    if (offset > INT64_MAX / 2) {
+        export->status = PST_FULL;
+        return offset;
+    }
+    offset += 2 * NEW_QUORUM_OFFSET_GAP;
+    return export->now_ms * 1000 > offset ? export->now_ms * 1000 : offset;
+}
+
+static bool export_survivor_topic(void *arg, const struct metadata_topic *topic)
+{
+    struct export *export = arg;
+    const struct metadata_image *base = export->change.base;
+    bool has_eligible = metadata_feature_level(base, STR_LITERAL("eligible.leader.replicas.version")) > 0;
+
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        struct metadata_partition partition = *topic->partitions[i];
+        struct partition_record record;
+        int16_t version;
+
+        partition.leader = METADATA_NO_LEADER;
+        partition.leader_epoch = unused_epoch(export, partition.leader_epoch);
+        partition.partition_epoch = unused_epoch(export, partition.partition_epoch);
+        partition.recovery_state = 0;
+        partition.eligible_count = 0;
+        /* After an unclean shutdown a sole replica leaves the ISR, and is elected as the last known leader.
+         */
+        partition.isr = partition.last_eligible = partition.replicas;
+        partition.isr_count = partition.replica_count == 1;
+        partition.last_eligible_count = partition.replica_count == 1 && has_eligible;
+        version = local_partition_record(base, topic, &partition, &record);
+        apply_export(export, RECORD_PARTITION, version, &partition_record_schema, &record);
+    }
+    return export->status == PST_OK;
+}
+
+static void export_producer_ids(struct export *export)
+{
+    struct producer_ids_record record;
+
+    message_init(&producer_ids_record_schema, &record);
+    record.next_producer_id =
+        unused_producer_id(metadata_next_producer_id(export->change.base), export->now_ms);
+    apply_export(export, RECORD_PRODUCER_IDS, 0, &producer_ids_record_schema, &record);
+}
+
+enum pst_status metadata_export_survivor(const struct metadata_image *image, int64_t now_ms,
+                                         struct snapshot_id *ret_id, struct buf *out, struct buf *reason)
+{
+    struct export export = {.now_ms = now_ms};
+
+    begin_export(&export, image);
+    for (unsigned i = 0; i < metadata_broker_count(image); i++)
+        fence_exported_broker(&export, metadata_broker_at(image, i));
+    if (export.status == PST_OK)
+        metadata_topic_each(image, export_survivor_topic, &export);
+    export_producer_ids(&export);
+    ret_id->offset = unused_offset(&export, metadata_image_offset(image));
+    ret_id->epoch = unused_epoch(&export, metadata_image_epoch(image));
+    return finish_export(&export, ret_id->epoch, out, reason);
+}
+
+enum pst_status metadata_export_new(const struct metadata_image *base,
+                                    enum pst_status (*fill)(struct image_change *change, const void *arg),
                                     const void *arg, struct str voters, struct buf *out)
 {
-    struct snapshot_source source = {.kraft_version = str_is_null(voters) ? 0 : 1, .voters = voters};
+    struct snapshot_source source = {.kraft_version = str_is_null(voters) ? 0 : 1,
+                                     .voters = voters,
+                                     .epoch = base == NULL ? 0 : metadata_image_epoch(base)};
     struct metadata_image *empty = image_new();
     struct image_change change;
     enum pst_status status;
 
     if (empty == NULL)
         return PST_NOMEM;
-    status = image_change_begin(empty, &change);
+    status = image_change_begin(base != NULL ? base : empty, &change);
     source.builder = record_batch_builder_new();
     source.image = change.next;
     if (source.builder == NULL)

@@ -1,9 +1,10 @@
-/* Exports the metadata of a standalone broker, so that new controllers can start with it. Apache Kafka's
- * controllers read the snapshot file bootstrap.checkpoint at their first start. */
+/* Exports metadata as a snapshot with which new controllers can start. Apache Kafka's controllers read the
+ * snapshot file bootstrap.checkpoint at their first start. Any thread. */
 #ifndef PENSTOCK_BROKER_METADATA_EXPORT_H
 #define PENSTOCK_BROKER_METADATA_EXPORT_H
 
 #include "broker/metadata/image/image.h"
+#include "broker/metadata/image/snapshot_file.h"
 #include "common/buf.h"
 
 #define BOOTSTRAP_FILE "bootstrap.checkpoint"
@@ -17,11 +18,23 @@
 MUST_CHECK enum pst_status metadata_export(const struct metadata_image *image, int32_t node_id,
                                            struct buf *out, struct buf *reason);
 
+/* The log of a quorum that replaces another begins at least this far after any offset of the old one. */
+#define NEW_QUORUM_OFFSET_GAP (INT64_C(1) << 32)
+
+/* Appends the image of a lost quorum as the first snapshot of a new one, and chooses that snapshot's id. The
+ * image may be out of date, so all epochs and producer ids are raised, all brokers are fenced, no partition
+ * has a leader, and only a sole replica counts as in sync. `now_ms` is the wall clock. Fails as
+ * metadata_export does. */
+MUST_CHECK enum pst_status metadata_export_survivor(const struct metadata_image *image, int64_t now_ms,
+                                                    struct snapshot_id *ret_id, struct buf *out,
+                                                    struct buf *reason);
+
 struct image_change;
 
-/* Appends a snapshot for a new cluster. `fill` adds its records, and may be NULL. `voters` is an encoded
- * VotersRecord, or null. Fails with PST_NOMEM, PST_FULL or the error of `fill`. */
-MUST_CHECK enum pst_status metadata_export_new(enum pst_status (*fill)(struct image_change *change,
+/* Appends a snapshot for a new quorum, of `base` and the records that `fill` adds. Both may be NULL. `voters`
+ * is an encoded VotersRecord, or null. Fails with PST_NOMEM, PST_FULL or the error of `fill`. */
+MUST_CHECK enum pst_status metadata_export_new(const struct metadata_image *base,
+                                               enum pst_status (*fill)(struct image_change *change,
                                                                        const void *arg),
                                                const void *arg, struct str voters, struct buf *out);
 

@@ -1,5 +1,6 @@
 #include "broker/metadata/quorum_observer.h"
 
+#include "broker/metadata/export.h"
 #include "broker/options/cluster_options.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
@@ -384,6 +385,14 @@ static void note_records(struct peer_request *request, link_err_t error, const c
         try_next_controller(observer, tail->text);
         return;
     case TAIL_SNAPSHOT:
+        if (observer->has_read && observer->snapshot.offset >= NEW_QUORUM_OFFSET_GAP &&
+            observer->snapshot.offset - NEW_QUORUM_OFFSET_GAP >= tail->end_offset) {
+            /* A running broker would delete the topics that the snapshot lacks. A starting one keeps them. */
+            observer->settings.on_fault(
+                observer->settings.arg,
+                "a new quorum has replaced the one that this broker followed: restart the broker");
+            return;
+        }
         note_leading(observer);
         buf_init(&observer->content, SNAPSHOT_MAX);
         fetch_metadata_snapshot(observer);

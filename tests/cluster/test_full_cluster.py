@@ -15,6 +15,7 @@ NOT_ENOUGH_REPLICAS, STORAGE_ERROR = 19, 56
 # Nothing in this test may wait for one of these.
 NEVER = ["replica.lag.time.max.ms=3600000", "log.retention.check.interval.ms=3600000", "log.segment.delete.delay.ms=3600000"]
 SECONDS = 120
+BATCH = penstock.batch([bytes(100000)])
 
 
 def free_bytes(disk: Disk) -> int:
@@ -29,7 +30,7 @@ def leave_free(disk: Disk, megabytes: int) -> None:
 
 def produce(topic: str, acks: int = -1) -> int:
     response = routes.ask(routes.leader(topic, 0), "Produce", 9, {"acks": acks, "timeoutMs": 5000, "topicData": [
-        {"name": topic, "partitionData": [{"index": 0, "records": penstock.batch([bytes(100000)])}]}]})
+        {"name": topic, "partitionData": [{"index": 0, "records": BATCH}]}]})
     return response["responses"][0]["partitionResponses"][0]["errorCode"]
 
 
@@ -61,7 +62,7 @@ def restart_controller(node: CombinedNode) -> None:
 
 
 def a_full_follower_leaves_the_isr_and_stays_out() -> None:
-    eventually(lambda: any(produce("large") != 0 or in_sync("large") == {2, 3} for _ in range(20)) and in_sync("large") == {2, 3}, SECONDS)
+    eventually(lambda: produce("large") is not None and in_sync("large") == {2, 3}, SECONDS, "an ISR without the full node")
     for _ in range(10):
         assert produce("large") == 0 and in_sync("large") == {2, 3}
     assert free_bytes(disks[1]) > 0
@@ -79,13 +80,16 @@ def a_full_cluster_commits_offsets_and_transactions() -> None:
 
 def a_lower_retention_makes_room() -> None:
     command("configs", "set", "-t", "large", "retention.ms=1")
+    eventually(lambda: all(free_bytes(disk) > 6 << 20 for disk in disks.values()), SECONDS, "room on all disks")
     write(routes, "small", b"after retention")
     wait_for_replicas(routes, "large", 3)
 
 
 def deleting_a_topic_makes_room() -> None:
+    create_on_all_nodes("doomed")
     fill_all_disks("doomed")
     command("topics", "delete", "doomed")
+    eventually(lambda: all(free_bytes(disk) > 6 << 20 for disk in disks.values()), SECONDS, "room on all disks")
     write(routes, "small", b"after deletion")
     wait_for_replicas(routes, "small", 3)
     assert not any(" controller.ended " in node.text() for node in cluster.brokers.values())
@@ -134,7 +138,7 @@ for number, member in cluster.brokers.items():
     member.dir = os.path.join(disks[number].path, "data")
 with cluster:
     routes = Routes(cluster)
-    for name in ("large", "doomed", "small"):
+    for name in ("large", "small"):
         create_on_all_nodes(name)
     producer = Producer(routes, "writer")
     producer.commit_offset("readers", "large", 1)

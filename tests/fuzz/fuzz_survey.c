@@ -17,5 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     BUG_ON(survey_decode(str_of(text), &again) != SURVEY_NODE);
     BUG_ON(again.quorum != state.quorum || again.id != state.id || again.past != state.past ||
            !uuid_equal(&again.directory, &state.directory));
+    BUG_ON(state.past == NODE_RECOVERED &&
+           (again.source.offset != state.source.offset || again.source.epoch != state.source.epoch));
     return 0;
 }

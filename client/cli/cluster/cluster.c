@@ -6,6 +6,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/offline/promote.h"
+#include "client/cli/offline/recover_quorum.h"
 
 #include <string.h>
 
@@ -22,6 +23,7 @@ static const char usage[] =
     "       penstock cluster defaults [KEY=VALUE]...\n"
     "       penstock cluster upgrade\n"
     "       penstock cluster promote [OPTION]... DIRECTORY\n"
+    "       penstock cluster recover-quorum [-n] [--alone] DIRECTORY...\n"
     "\n"
     "status shows the controllers, the brokers, and partitions that are offline, under-replicated or being\n"
     "reassigned.  It exits with 1 if something is wrong.  A reassignment is not an error.\n"
@@ -38,7 +40,13 @@ static const char usage[] =
     "join.\n"
     "\n"
     "promote prepares the data directory of a stopped standalone broker to found a cluster, with all its\n"
-    "topics, users and settings, and prints the next steps.\n";
+    "topics, users and settings, and prints the next steps.\n"
+    "\n"
+    "recover-quorum founds a new quorum after most controllers have lost their logs, or after all nodes "
+    "were\n"
+    "restored from backups.  Stop all nodes, run it on each that still has data, and start them all.  Give "
+    "it\n"
+    "the node's log.dirs and metadata.log.dir.  The newest metadata is used, and the old logs are kept.\n";
 
 static const char examples[] =
     "  penstock cluster status -b 127.0.0.1:9092\n"
@@ -46,6 +54,7 @@ static const char examples[] =
     "  penstock cluster drain 4 --throttle 50MB --execute\n"
     "  penstock cluster defaults log.retention.ms=30d --execute\n"
     "  penstock cluster promote -n /var/lib/penstock --nodes kafka-1,kafka-2,kafka-3\n"
+    "  penstock cluster recover-quorum -n /var/lib/penstock\n"
     "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n";
 
 static int ping(void *arg)
@@ -150,6 +159,7 @@ struct cluster_command {
     const char *directory_id;
     int64_t throttle_bytes;
     bool execute;
+    bool alone;
 };
 
 static const struct cli_flag flags[] = {
@@ -159,8 +169,10 @@ static const struct cli_flag flags[] = {
      "the most that a broker copies per second, such as 50MB"},
     {0, "directory-id", "UUID", CLI_TEXT(struct cluster_command, directory_id), "add-voter",
      "chooses among observers with the same ID"},
-    {'n', "dry-run", NULL, CLI_SWITCH(struct cluster_command, promote.dry_run), "promote",
+    {'n', "dry-run", NULL, CLI_SWITCH(struct cluster_command, promote.dry_run), "promote,recover-quorum",
      "show what would be done and change nothing"},
+    {0, "alone", NULL, CLI_SWITCH(struct cluster_command, alone), "recover-quorum",
+     "do not wait for the other controllers, because their machines are gone"},
     {0, "nodes", "HOST,...", CLI_TEXT(struct cluster_command, promote.nodes), "promote",
      "the cluster's machines for the printed steps, this one first; each is [ID@]HOST[:PORT]"},
     {0, "certs", "DIRECTORY", CLI_TEXT(struct cluster_command, promote.certs), "promote",
@@ -174,6 +186,13 @@ static int promote(void *arg)
     const struct cluster_command *command = arg;
 
     return promote_directory(&command->cli, command->cli.argv[1], &command->promote);
+}
+
+static int run_recover_quorum(void *arg)
+{
+    const struct cluster_command *command = arg;
+
+    return recover_quorum(&command->cli, command->alone, command->promote.dry_run);
 }
 
 static int run_quorum(void *arg)
@@ -235,6 +254,7 @@ static const struct cli_verb verbs[] = {{"ping", "", ping},
                                         {"defaults", "[KEY=VALUE]...", run_defaults},
                                         {"upgrade", "", run_upgrade},
                                         {"promote", "DIRECTORY", promote},
+                                        {"recover-quorum", "DIRECTORY...", run_recover_quorum},
                                         {NULL, NULL, NULL}};
 
 static const struct cli_syntax syntax = {.command = "cluster",

@@ -154,14 +154,14 @@ static void a_shortened_log_ends_the_identity_wherever_the_renewal_fails(void **
         change_error = changes % 2 == 0 ? EIO : ENOSPC;
         assert_int_equal(truncate(path_in(node.dir, LOG_FILE), size), 0);
         changes_left = changes;
-        is_renewed = controller_storage_renew(&node.storage, "a test") == PST_OK;
+        is_renewed = controller_storage_renew(&node.storage, LOGGER_DEBUG, "a test") == PST_OK;
         assert_true(is_renewed || check_node(&node) == PST_CORRUPT ||
                     !uuid_equal(&node.storage.meta.directory_id, &old));
         controller_storage_close(&node.storage);
 
         assert_true(open_node(&node, INT_MAX));
         if (check_node(&node) == PST_CORRUPT)
-            assert_int_equal(controller_storage_renew(&node.storage, "a test"), PST_OK);
+            assert_int_equal(controller_storage_renew(&node.storage, LOGGER_DEBUG, "a test"), PST_OK);
         assert_int_equal(node.storage.past, NODE_MEMBER); /* it has kept the old log */
         assert_false(uuid_equal(&node.storage.meta.directory_id, &old));
         remove_node(&node);
