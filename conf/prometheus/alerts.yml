@@ -22,8 +22,28 @@ groups:
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has failed"
           action: Its partitions are offline. Repair or replace the disk, then restart the broker.
+      - alert: PenstockLogDirStalled
+        expr: penstock_log_dir_stalled == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} does not respond"
+          action: Check the disk, or thaw its file system. The broker then goes on without a restart.
+      - alert: PenstockDiskFull
+        expr: penstock_log_dir_full == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} is full, and producers are refused"
+          action: Shorten retention.ms, or delete topics. Writes resume without a restart.
+      - alert: PenstockRecordsSetAside
+        expr: penstock_log_dir_set_aside_bytes > 0
+        labels: {severity: page}
+        annotations:
+          summary: "A replica in {{ $labels.dir }} on {{ $labels.instance }} had to give up committed records"
+          action: Read them with `penstock dump --export DIR/*.aside-committed-*` before they expire, then remove these folders.
       - alert: PenstockDamagedRecords
-        expr: penstock_health_problems{check="damaged"} > 0
+        expr: penstock_damaged_replicas > 0
         for: 5m
         labels: {severity: page}
         annotations:
@@ -160,7 +180,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} partitions of the cluster have no leader"
-          action: Start the brokers that hold their replicas; `penstock cluster status` lists the partitions and the brokers.
+          action: Start the brokers that hold their replicas; `penstock cluster status` says what each partition waits for.
       - alert: PenstockNotEnoughReplicas
         expr: penstock_under_min_isr_partitions > 0
         for: 1m
@@ -203,6 +223,13 @@ groups:
         annotations:
           summary: "{{ $value }} brokers of the cluster are down"
           action: Start them; `penstock cluster status` lists them. Drain and remove a broker that is gone for good.
+      - alert: PenstockBrokerSilent
+        expr: penstock_health_problems{check="broker_silent"} > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} brokers are not fenced, but do not respond to {{ $labels.instance }}"
+          action: Check the network between the brokers. Partitions that a silent broker leads may be unavailable.
       - alert: PenstockReplicasComeAndGo
         expr: >-
           increase(penstock_isr_shrinks_total[10m]) > 0

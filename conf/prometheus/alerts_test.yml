@@ -315,3 +315,60 @@ tests:
             exp_annotations:
               summary: One record blocks a partition of g
               action: The broker's log (coordinator.share.blocked) names the record and the remedy.
+
+  - interval: 1m
+    input_series:
+      - series: 'penstock_log_dir_stalled{instance="a", dir="/d"}'
+        values: 1+0x10
+      - series: 'penstock_log_dir_stalled{instance="a", dir="/good"}'
+        values: 0+0x10
+      - series: 'penstock_log_dir_full{instance="a", dir="/d"}'
+        values: 1+0x10
+      - series: 'penstock_log_dir_full{instance="a", dir="/good"}'
+        values: 0+0x10
+      - series: 'penstock_log_dir_set_aside_bytes{instance="a", dir="/d"}'
+        values: 1+0x10
+      - series: 'penstock_log_dir_set_aside_bytes{instance="a", dir="/good"}'
+        values: 0+0x10
+      - series: 'penstock_damaged_replicas{instance="a"}'
+        values: 2+0x10
+      - series: 'penstock_health_problems{instance="b", check="damaged"}'
+        values: 2+0x10
+      - series: 'penstock_health_problems{instance="a", check="broker_silent"}'
+        values: 2+0x10
+    alert_rule_test:
+      - alertname: PenstockLogDirStalled
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, dir: /d}
+            exp_annotations:
+              summary: The disk of /d on a does not respond
+              action: Check the disk, or thaw its file system. The broker then goes on without a restart.
+      - alertname: PenstockDiskFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, dir: /d}
+            exp_annotations:
+              summary: /d on a is full, and producers are refused
+              action: Shorten retention.ms, or delete topics. Writes resume without a restart.
+      - alertname: PenstockRecordsSetAside
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, dir: /d}
+            exp_annotations:
+              summary: A replica in /d on a had to give up committed records
+              action: Read them with `penstock dump --export DIR/*.aside-committed-*` before they expire, then remove these folders.
+      - alertname: PenstockDamagedRecords
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a}
+            exp_annotations:
+              summary: 2 partitions on a have records that cannot be read
+              action: log.damaged in the broker's log names the file. A cluster repairs it from another replica. On a single node, restore it from a backup, or move the consumers past the damage.
+      - alertname: PenstockBrokerSilent
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, check: broker_silent}
+            exp_annotations:
+              summary: 2 brokers are not fenced, but do not respond to a
+              action: Check the network between the brokers. Partitions that a silent broker leads may be unavailable.

@@ -288,6 +288,7 @@ static void administer(struct pst_client *client, const struct fake *fake)
     struct pst_resource resource = {PST_RESOURCE_TOPIC, "topic"};
     const struct pst_configs *configs;
     const struct pst_log_dirs *dirs;
+    const struct pst_broker_health *health;
     struct pst_error error;
 
     (void)fake;
@@ -296,6 +297,8 @@ static void administer(struct pst_client *client, const struct fake *fake)
         pst_result_free(configs);
     if (pst_describe_log_dirs(client, 1, CALL_TIMEOUT_MS, &dirs, &error) == 0)
         pst_result_free(dirs);
+    if (pst_describe_broker_health(client, 1, CALL_TIMEOUT_MS, &health, &error) == 0)
+        pst_result_free(health);
 }
 
 static struct pst_client *make_client(uint16_t port)
