@@ -251,7 +251,8 @@ void quorum_check_fencing(struct quorum_metadata *quorum)
     if (!was_unfenced || quorum->is_unfenced || quorum->leaving != NULL || quorum->has_failed)
         return;
     LOG_WARN("cluster.fenced",
-             "node=%" PRId32 " reason=\"the controllers received no heartbeat in time\" effect=\"other "
+             "node=%" PRId32
+             " reason=\"the controllers received no heartbeat in time, or a disk is stalled\" effect=\"other "
              "brokers lead its partitions\"",
              quorum->md.settings.node_id);
     lifecycle_unfence(quorum->lifecycle);

@@ -62,11 +62,11 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
                  "topic=%s partition=%d reason=\"another replica may have more records\"", partition->topic,
                  partition->index);
     else if (mark == MARK_FULL)
-        LOG_WARN(
-            "partition.withdrawn",
-            "topic=%s partition=%d reason=\"its log directory is full\" effect=\"the replica leaves the ISR "
-            "until there is room\"",
-            partition->topic, partition->index);
+        LOG_WARN("partition.withdrawn",
+                 "topic=%s partition=%d reason=\"its log directory is full or stalled\" effect=\"the replica "
+                 "leaves the ISR "
+                 "until it can write\"",
+                 partition->topic, partition->index);
     else if (mark == MARK_UNAVAILABLE)
         LOG_WARN("partition.withdrawn",
                  "topic=%s partition=%d reason=\"%s\" effect=\"another replica becomes the leader\"",
@@ -103,7 +103,10 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
                                           .min_in_sync = partition_min_in_sync(partition),
                                           .is_damaged = (faults & PARTITION_DAMAGED) != 0};
 
-    condition.is_damaged |= partition_is_stalled(partition); /* both must leave the ISR, if others can lead */
+    /* A stalled replica stays out of the ISR like a full one, and gives way to any follower like a damaged
+     * one. */
+    if (partition_is_stalled(partition))
+        condition.is_full = condition.lacks_room = condition.is_damaged = true;
     if (!metadata_ids_have(known->isr, known->isr_count, node_id))
         condition.allows_unclean =
             topic_allows_unclean_election(pass->dirs->env, pass->image, partition_topic(partition));
