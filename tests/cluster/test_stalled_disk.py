@@ -81,6 +81,7 @@ def only_the_stalled_directory_loses_its_leaderships() -> None:
         assert first.send("/health/ready").status == 503
         for topic in ("alone", "led", "kept", "followed"):
             write(topic, b"meanwhile")
+            assert 1 not in state("followed")["isrNodes"] + state("led")["isrNodes"], "a stalled replica stays out of the ISR"
         assert state("kept")["leaderId"] == 1 and " cluster.stalled " not in first.text()
         all_views_of_broker_2_show("dir_stalled", "stalled")
     elect = {"electionType": 0, "timeoutMs": 10000, "topicPartitions": [{"topic": "led", "partitions": [0]}]}
@@ -115,7 +116,7 @@ def damage_on_one_broker_shows_on_another() -> None:
 if __name__ == "__main__":
     disk = FaultyBroker("orders")
     with Cluster() as cluster:
-        cluster.brokers = {node_id: Node(cluster, node_id, [HTTP]) for node_id in (1, 2, 3)}
+        cluster.brokers = {node_id: Node(cluster, node_id, [HTTP, "replica.lag.time.max.ms=600000"]) for node_id in (1, 2, 3)}
         first = cluster.brokers[1]
         first.program, first.environment, first.dir = disk.program, disk.environment, GOOD + "," + SLOW
         first.settings += ["penstock.log.dirs.stall.ms=1500", "penstock.log.append.mode=write"]
