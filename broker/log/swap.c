@@ -118,7 +118,7 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
     pthread_mutex_unlock(&log->files_lock);
     if (status == PST_OK) {
         log_refresh_manifest(log);
-        return PST_OK;
+        return log_is_offline(log) ? PST_OFFLINE : PST_OK;
     }
     if (!begun)
         remove_renamed(log, cleaned);

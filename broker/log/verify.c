@@ -163,18 +163,19 @@ enum pst_status log_verify_slice(struct log *log, struct log_fetch *fetch)
                                 .size_bytes = slice->segment->size_bytes,
                                 .position = slice->position_bytes,
                                 .next_offset = slice->segment_base_offset};
-    int64_t offset;
+    bool is_intact;
 
     pthread_mutex_lock(&log->state_lock);
     verifier.end_offset = log_end_of_segment(log, log_segment_index(log, slice->segment_base_offset));
     pthread_mutex_unlock(&log->state_lock);
     if (slice->cold_bytes != NULL && !page_cache_holds(slice->fd, slice->position_bytes, slice->length_bytes))
         *slice->cold_bytes += slice->length_bytes;
-    if (verify_batches(&verifier))
+    is_intact = verify_batches(&verifier);
+    fetch->verified_end = verifier.next_offset > fetch->offset ? verifier.next_offset : fetch->offset;
+    if (is_intact)
         return PST_OK;
-    offset = verifier.next_offset > fetch->offset ? verifier.next_offset : fetch->offset;
     slice->length_bytes = (uint32_t)(verifier.position - slice->position_bytes);
-    if (!report_verified_damage(log, slice->segment, &verifier, offset))
+    if (!report_verified_damage(log, slice->segment, &verifier, fetch->verified_end))
         return PST_AGAIN;
     return slice->length_bytes > 0 ? PST_OK : PST_CORRUPT;
 }

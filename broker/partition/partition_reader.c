@@ -1,7 +1,6 @@
 #include "broker/partition/partition_reader.h"
 
-#include "broker/log/repair.h"
-#include "broker/log/verify.h"
+#include "broker/partition/partition_verify.h"
 
 #include <stdlib.h>
 
@@ -55,17 +54,6 @@ static enum pst_status keep_verified(struct reader_part *part)
     return PST_AGAIN;
 }
 
-static bool is_repair_expected(const struct reader_part *part)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(part->partition, &pin);
-    bool is_expected = log != NULL && log_awaits_repair(log, part->offset);
-
-    if (log != NULL)
-        partition_unpin_log(part->partition, pin);
-    return is_expected;
-}
-
 /* Returns false if the partition cannot be read. A reader waits for a repair as it waits for records, so that
  * its client does not retry in a tight loop. */
 static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
@@ -88,7 +76,8 @@ static bool check_and_read(struct reader_part *part, int64_t room, bool first_wh
         part->status = keep_verified(part);
     if (part->status == PST_AGAIN && part->is_damaged)
         part->status = PST_CORRUPT;
-    part->awaits_repair = part->status == PST_CORRUPT && is_repair_expected(part);
+    part->awaits_repair =
+        part->status == PST_CORRUPT && partition_awaits_repair(part->partition, part->offset);
     part->cold = part->status == PST_AGAIN && (length_max > 0 || part->read.fetch.first_whole);
     return part->status == PST_OK || part->status == PST_AGAIN || part->awaits_repair;
 }
@@ -259,45 +248,18 @@ static void park(struct partition_reader *reader)
 
 /* ---- warming ---- */
 
-static enum pst_status verify_read(struct partition *partition, struct log_fetch *fetch)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-    enum pst_status status;
-
-    if (log == NULL)
-        return PST_OFFLINE;
-    status = log_verify_slice(log, fetch);
-    partition_unpin_log(partition, pin);
-    return status;
-}
-
 /* Loads and verifies what the part's next read will return, but little more than `room` bytes. */
 static void warm_part(struct reader_part *part, int64_t room)
 {
     int64_t length_max = part->bytes_max < room ? part->bytes_max : room;
-    struct partition_read read = {.view = part->reader->view};
-    const struct log_fetch wanted = {.offset = part->offset,
-                                     .length_max = length_max > 0 ? (uint32_t)length_max : 0,
-                                     .first_whole = true,
-                                     .slice.fd = -1};
-    enum pst_status status;
+    struct partition_read read = {
+        .view = part->reader->view,
+        .fetch = {.offset = part->offset, .length_max = length_max > 0 ? (uint32_t)length_max : 0}};
+    enum pst_status status = partition_verify(part->partition, &read);
 
-    read.fetch = wanted;
-    status = partition_read(part->partition, &read);
-    if (status == PST_AGAIN) {
-        partition_warm(part->partition, part->offset, read.view);
-        read.fetch = wanted;
-        status = partition_read(part->partition, &read);
-    }
-    if (status == PST_OK && read.fetch.slice.length_bytes > 0)
-        status = verify_read(part->partition, &read.fetch);
-    free(read.fetch.aborted);
     segment_unref(part->verified.segment);
     part->verified = read.fetch.slice;
     part->is_damaged = status == PST_CORRUPT;
-    if (status != PST_OK)
-        part->verified.length_bytes = 0;
 }
 
 /* Runs on a worker. Loads at most bytes_max, so that of a thousand cold partitions the rest come later. */

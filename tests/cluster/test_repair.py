@@ -10,7 +10,8 @@ from routes import GROUP, Routes, committed_offset
 
 VALUES = [b"%04d" % i * 250 for i in range(40)]
 HEADER, VALUE = 16, 100  # where a batch is damaged: the broker sees the first, only a CRC shows the second
-SETTINGS = ["offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=200"]
+SETTINGS = ["offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=200", "penstock.log.scrub.interval.ms=1000"]
+CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR = 2, 56
 
 
 def create(topic: str, replicas: list[int], settings: dict[str, str] | None = None) -> None:
@@ -118,6 +119,7 @@ def damage_without_a_good_copy_costs_no_other_record() -> None:
         damage(node, "lost", 5, VALUE)
     damaged = stored(1, "lost")
     eventually(lambda: [read(1, "lost", 5)] and logged(1, "replica.repair.failed", "lost") and logged(2, "replica.repair.failed", "lost"))
+    eventually(lambda: read(1, "lost", 5) == CORRUPT_MESSAGE)
     produce("lost", b"more")
     assert stored(1, "lost") == stored(2, "lost") == damaged
     assert eventually(lambda: routes.to(routes.leader("lost", 0)).read_all("lost", offset=6))[:34] == VALUES[6:]
@@ -135,6 +137,50 @@ def a_kill_before_the_repair_truncates_nothing() -> None:
     assert len(stored(1, "killed")) == len(healthy)
     eventually(lambda: is_repaired(1, "killed", 5, healthy))
     assert everything("killed") == VALUES
+
+
+def segments(node: int, topic: str) -> dict[str, bytes]:
+    """Returns the closed segments by name."""
+    found = {}
+    for path in sorted(glob.glob(os.path.join(cluster.brokers[node].dir, topic + "-0", "*.log")))[:-1]:
+        with open(path, "rb") as f:
+            found[os.path.basename(path)] = f.read()
+    return found
+
+
+def with_three_closed_segments(topic: str) -> dict[str, bytes]:
+    create(topic, [1, 2], {"segment.bytes": "1048576"})
+    for i in range(7):
+        produce(topic, b"%d" % i * 400000)
+    for node in 1, 2:
+        eventually(lambda: is_in_manifest(node, topic, 6))
+    return segments(1, topic)
+
+
+def is_in_manifest(node: int, topic: str, offset: int) -> bool:
+    with open(os.path.join(cluster.brokers[node].dir, topic + "-0", ".manifest.deleted")) as f:
+        return "\n%d " % offset in f.read()
+
+
+def the_scrub_repairs_a_follower_that_nobody_reads() -> None:
+    healthy = with_three_closed_segments("scrubbed")
+    damage(2, "scrubbed", 1, VALUE)
+    os.unlink(os.path.join(cluster.brokers[2].dir, "scrubbed-0", sorted(healthy)[2]))
+    eventually(lambda: segments(2, "scrubbed") == healthy)
+
+
+def replicas_that_lost_different_segments_repair_each_other() -> None:
+    healthy = with_three_closed_segments("holes")
+    cluster.brokers[1].kill()
+    os.unlink(first_segment(1, "holes"))
+    os.truncate(os.path.join(cluster.brokers[2].dir, "holes-0", sorted(healthy)[1]), 0)
+    eventually(lambda: logged(2, "replica.repair.failed", "holes"))
+    assert read(2, "holes", 2) == KAFKA_STORAGE_ERROR  # the absent replica may have the records, so consumers retry
+    routes.forget()
+    cluster.brokers[1].start()
+    eventually(lambda: segments(1, "holes") == segments(2, "holes") == healthy, 90)
+    assert len(everything("holes")) == 7
+    eventually(lambda: in_sync("holes") == {1, 2})
 
 
 def compaction_continues_after_a_repair() -> None:
@@ -184,5 +230,6 @@ with cluster:
     routes = Routes(cluster)
     run(a_follower_repairs_itself_after_a_read, a_new_follower_waits_for_its_leaders_repair,
         replicas_damaged_in_different_places_repair_each_other, damage_without_a_good_copy_costs_no_other_record,
-        a_kill_before_the_repair_truncates_nothing, compaction_continues_after_a_repair,
+        a_kill_before_the_repair_truncates_nothing, the_scrub_repairs_a_follower_that_nobody_reads,
+        replicas_that_lost_different_segments_repair_each_other, compaction_continues_after_a_repair,
         a_coordinator_loads_the_repaired_offsets, a_tiered_topic_gets_no_log, apache_kafka_supplies_the_batches)

@@ -4,10 +4,12 @@
  * Input: one byte that selects the file, then its content. */
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/epoch_cache.h"
+#include "broker/log/files/manifest.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/files/producer_state.h"
 #include "common/bug.h"
+#include "common/crc32c.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"
 
@@ -134,11 +136,31 @@ static void check_set_aside_name(struct str text)
     free(name);
 }
 
+/* Adds the last line, whose CRC the fuzzer would not find. */
+static void check_manifest(struct str text)
+{
+    struct manifest manifest, again;
+    struct buf sealed, encoded;
+
+    buf_init(&sealed, SNAPSHOT_BYTES_MAX);
+    buf_append_str(&sealed, text);
+    buf_printf(&sealed, "%u\n", (unsigned)crc32c(0, text.at, text.length));
+    if (manifest_parse(buf_view(&sealed), &manifest) == PST_OK) {
+        manifest_encode(&manifest, &encoded);
+        BUG_ON(manifest_parse(buf_view(&encoded), &again) != PST_OK || again.count != manifest.count);
+        BUG_ON(memcmp(again.entries, manifest.entries, again.count * sizeof *again.entries) != 0);
+        free(again.entries);
+        free(manifest.entries);
+        buf_free(&encoded);
+    }
+    buf_free(&sealed);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const checks[])(struct str) = {
         check_checkpoint, check_epochs,    check_partition_metadata, check_meta_properties,
-        check_snapshot,   check_txn_index, check_set_aside_name};
+        check_snapshot,   check_txn_index, check_set_aside_name,     check_manifest};
 
     if (dir == NULL)
         dir = fuzz_temp_dir();

@@ -118,6 +118,7 @@ def kafka_files(put):
             put("small_files", path.parent.name + path.name, b"\2" + path.read_bytes())
     for path in KAFKA.glob("*-checkpoint"):
         put("small_files", path.name, b"\0" + path.read_bytes()[:600])
+    put("small_files", "manifest", b"\7" + b"0\n3\n2\n0 500 1 -1\n6 0 0 7\n")
     put("small_files", "meta.properties", b"\3" + (KAFKA / "meta.properties").read_bytes())
     log = (KAFKA / "cluster-metadata.log").read_bytes()
     put("metadata_log", "kafka", b"\1" + part(log))

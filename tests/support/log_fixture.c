@@ -1,5 +1,6 @@
 #include "tests/support/log_fixture.h"
 
+#include "broker/log/files/manifest.h"
 #include "protocol/record_batch_builder.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/temp_dir.h"
@@ -180,6 +181,11 @@ void log_fixture_free(struct log_fixture *fixture)
     (void)ignored;
     workers_free(fixture->workers);
     temp_dir_remove(fixture->root);
+}
+
+void log_fixture_remove_manifest(const struct log_fixture *fixture)
+{
+    assert_int_equal(unlink(path_in(fixture->path, MANIFEST_FILE)), 0);
 }
 
 void log_fixture_crash_copy(const struct log_fixture *fixture, const char *to)

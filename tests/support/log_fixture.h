@@ -27,6 +27,8 @@ void log_fixture_open(struct log_fixture *fixture, bool clean, int64_t recovery_
 void log_fixture_close(struct log_fixture *fixture);
 /* Closes the log if it is open, and removes all files. */
 void log_fixture_free(struct log_fixture *fixture);
+/* Removes the closed log's manifest, for a state from before its seals, or one that another program left. */
+void log_fixture_remove_manifest(const struct log_fixture *fixture);
 /* Simulates a kill: copies the open log's files to `to`, without anything that closing would write. */
 void log_fixture_crash_copy(const struct log_fixture *fixture, const char *to);
 

@@ -46,14 +46,25 @@ def consume(broker, *more):
                            "-f", "%o ", "-o", *more], capture_output=True, text=True, timeout=120)
 
 
-def a_damaged_record_never_reaches_our_own_client():
+def command(*words):
+    return subprocess.run([os.path.join(BUILD, "penstock"), *words], capture_output=True, text=True, timeout=120)
+
+
+def is_damaged(broker):
+    return "damaged" in command("cluster", "status", "-b", "127.0.0.1:%d" % broker.port).stdout
+
+
+def a_damaged_record_reaches_no_client():
     broker, folder = filled("record")
     path = sorted(glob.glob(folder + "/*.log"))[1]
     change(path, positions(path)[30] + 5000, b"\xff")
     broker.start()
     got = consume(broker, "beginning")
     assert got.returncode != 0 and got.stdout.split() == [str(i) for i in range(30)], got
-    assert "t-0" in got.stderr and "offset 30 fails its CRC" in got.stderr, got.stderr
+    assert "t 0 is damaged at offset 30" in got.stderr, got.stderr
+    client = broker.client()
+    assert [offset for offset, _, _ in parse_batches(client.fetch("t", 26)[2])] == [26, 27, 28, 29]
+    assert client.fetch("t", 30)[0] == CORRUPT_MESSAGE and is_damaged(broker)
     assert consume(broker, "31").stdout.split() == [str(i) for i in range(31, 60)]
     broker.stop()
     checked = subprocess.run([os.path.join(BUILD, "penstock"), "dump", "--verify", broker.dir], capture_output=True, text=True)
@@ -72,6 +83,27 @@ def a_damaged_header_is_reported_with_file_and_position():
         assert error == (CORRUPT_MESSAGE if i == 30 else 0), (i, error)
         assert i == 30 or parse_batches(data)[0][2] == VALUES[i], i
     assert "log.damaged file=%s position_bytes=%d" % (path, at) in broker.text(), broker.text()
+    broker.stop()
+
+
+def a_lost_segment_stops_consumers_until_the_operator_gives_it_up():
+    broker, folder = filled("lost")
+    broker.start()
+    broker.kill()
+    os.unlink(sorted(glob.glob(folder + "/*.log"))[1])
+    assert "t-0: report missing or damaged records" in command("recover", "--dry-run", broker.dir).stdout
+    broker.start()
+    assert is_damaged(broker) and 'reason="the file is missing" first_offset=26 end_offset=52' in broker.text(), broker.text()
+    got = consume(broker, "beginning")
+    assert got.returncode != 0 and got.stdout.split() == [str(i) for i in range(26)], got
+    assert "stop it first" in command("recover", "--accept-loss", folder).stderr
+    broker.stop()
+    assert "is not a partition" in command("recover", "--accept-loss", broker.dir).stderr
+    assert command("recover", "--accept-loss", folder).stdout == "t-0: gave up offsets 26 to 51\n"
+    assert command("recover", "--accept-loss", folder).stdout == "t-0: no record is missing or damaged\n"
+    broker.start()
+    assert consume(broker, "beginning").stdout.split() == [str(i) for i in [*range(26), *range(52, 60)]]
+    assert not is_damaged(broker)
     broker.stop()
 
 
@@ -117,5 +149,6 @@ def records_later_than_the_metadata_begin_a_new_epoch():
     assert broker.text().count("partition.epoch topic=t partition=0 metadata=0 records=7") == 1, broker.text()
 
 
-run(a_damaged_record_never_reaches_our_own_client, a_damaged_header_is_reported_with_file_and_position,
-    what_can_be_rebuilt_is, records_later_than_the_metadata_begin_a_new_epoch)
+run(a_damaged_record_reaches_no_client, a_damaged_header_is_reported_with_file_and_position,
+    a_lost_segment_stops_consumers_until_the_operator_gives_it_up, what_can_be_rebuilt_is,
+    records_later_than_the_metadata_begin_a_new_epoch)

@@ -7,6 +7,7 @@
  * holds must never change. A batch that a truncation sets aside must be in the log or in its folder. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/repair.h"
 #include "broker/log/truncation.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
@@ -388,6 +389,7 @@ static int recover(struct follower *run, const char *path)
     env.syncers = env.workers;
     assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &log, &text), PST_OK);
     assert_true(log_last_high_watermark(log) <= log_offsets(log).end);
+    assert_false(log_has_unchecked_damage(log) || log->manifest.lost_end);
     last = check_path(run, log);
     if (last != NOTHING)
         expect_like_fresh(run, log, last);

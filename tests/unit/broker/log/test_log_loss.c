@@ -15,7 +15,6 @@
 #include <cmocka.h>
 
 #define TOPIC  STR_LITERAL("t")
-#define FIRST  "t-0/00000000000000000000.log"
 #define MIDDLE "t-0/00000000000000000003.log"
 #define LAST   "t-0/00000000000000000006.log"
 
@@ -73,7 +72,6 @@ static enum log_loss loss_at_next_start(void)
     assert_int_equal(log_manager_load(manager, &(struct log_resolver){.resolve = resolve_any}), PST_OK);
     loss = log_manager_loss(manager, TOPIC, 0);
     assert_int_equal(log_manager_loss(manager, TOPIC, 1), LOG_LOSS_FOLDER);
-    log_manager_losses_reported(manager);
     log_manager_set_broker_epoch(manager, 9);
     assert_int_equal(log_manager_close(manager), PST_OK);
     return loss;
@@ -89,7 +87,6 @@ static void an_untouched_log_has_lost_nothing(void **state)
     (void)state;
     assert_int_equal(loss_at_next_start(), LOG_LOSS_NONE);
     assert_int_equal(loss_at_next_start(), LOG_LOSS_NONE);
-    assert_int_equal(access(path_in(fixture.root, ".log-sizes-5"), F_OK), -1);
 }
 
 static void a_truncation_after_a_clean_stop_is_a_loss_at_any_offset(void **state)
@@ -120,38 +117,19 @@ static void a_torn_tail_after_a_crash_is_no_loss(void **state)
     assert_int_equal(loss_at_next_start(), LOG_LOSS_NONE);
 }
 
-static void any_missing_segment_is_noticed(void **state)
+static void a_missing_last_segment_counts_above_the_high_watermark_too(void **state)
 {
     (void)state;
-    remove_file(MIDDLE);
-    assert_int_equal(loss_at_next_start(), LOG_LOSS_GAPS);
-    remove_file(FIRST);
-    assert_int_equal(loss_at_next_start(), LOG_LOSS_GAPS);
-}
-
-static void a_failed_start_keeps_the_sizes(void **state)
-{
-    struct log_manager *manager = new_manager();
-
-    (void)state;
-    log_manager_set_broker_epoch(manager, 7);
-    assert_int_equal(log_manager_close(manager), PST_OK);
-    remove_file(MIDDLE);
-    assert_int_equal(loss_at_next_start(), LOG_LOSS_GAPS);
-}
-
-static void a_loss_is_found_again_until_it_was_reported(void **state)
-{
-    struct log_manager *manager = new_manager();
-
-    (void)state;
-    remove_file(MIDDLE);
-    assert_int_equal(log_manager_load(manager, &(struct log_resolver){.resolve = resolve_any}), PST_OK);
-    assert_int_equal(log_manager_close(manager), PST_OK);
-    remove_file(CLEAN_SHUTDOWN_FILE); /* as after a kill */
-    assert_int_equal(loss_at_next_start(), LOG_LOSS_GAPS);
     remove_file(CLEAN_SHUTDOWN_FILE);
-    assert_int_equal(loss_at_next_start(), LOG_LOSS_NONE);
+    remove_file(LAST);
+    assert_int_equal(loss_at_next_start(), LOG_LOSS_TAIL);
+}
+
+static void whole_batches_that_are_gone_after_a_clean_stop_are_a_loss(void **state)
+{
+    (void)state;
+    assert_int_equal(truncate(path_in(fixture.root, LAST), 0), 0);
+    assert_int_equal(loss_at_next_start(), LOG_LOSS_TAIL);
 }
 
 static void a_log_without_a_checkpoint_is_not_vouched_for(void **state)
@@ -170,9 +148,8 @@ int main(void)
         CASE(a_truncation_after_a_clean_stop_is_a_loss_at_any_offset),
         CASE(a_log_below_its_high_watermark_counts_after_a_crash),
         CASE(a_torn_tail_after_a_crash_is_no_loss),
-        CASE(any_missing_segment_is_noticed),
-        CASE(a_loss_is_found_again_until_it_was_reported),
-        CASE(a_failed_start_keeps_the_sizes),
+        CASE(a_missing_last_segment_counts_above_the_high_watermark_too),
+        CASE(whole_batches_that_are_gone_after_a_clean_stop_are_a_loss),
         CASE(a_log_without_a_checkpoint_is_not_vouched_for),
     };
 

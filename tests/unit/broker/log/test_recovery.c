@@ -192,6 +192,7 @@ static void segments_after_a_torn_one_are_dropped(void **state)
     bytes[length - 1] ^= 1;
     file_put(path_in(fixture.path, "00000000000000000006.log"), bytes, length);
     free(bytes);
+    log_fixture_remove_manifest(&fixture);
     log_fixture_open(&fixture, false, 6);
     assert_false(path_exists(path_in(fixture.path, "00000000000000000012.log")));
     assert_false(path_exists(path_in(fixture.path, "00000000000000000018.snapshot")));
@@ -223,6 +224,7 @@ static void segments_after_an_unsealed_one_are_kept(void **state)
         free(bytes);
         unlink(path_in(fixture.path, "00000000000000000000.index"));
         unlink(path_in(fixture.path, "00000000000000000000.timeindex"));
+        log_fixture_remove_manifest(&fixture);
         log_fixture_open(&fixture, false, 0);
         assert_int_equal(log_offsets(fixture.log).end, 18);
         assert_int_equal(log_fixture_read_all(&fixture), 18);
@@ -246,9 +248,11 @@ static void a_hole_ends_the_log_unless_compaction_made_it(void **state)
     bytes = file_get(path_in(fixture.path, first_log), &length);
     file_put(path_in(fixture.path, first_log), bytes, size);
     free(bytes);
+    log_fixture_remove_manifest(&fixture);
     log_fixture_open(&fixture, false, 0);
     assert_int_equal(log_offsets(fixture.log).end, 18);
     log_fixture_close(&fixture);
+    log_fixture_remove_manifest(&fixture);
     unlink(path_in(fixture.path, "00000000000000000000.index"));
     log_fixture_open(&fixture, false, 0);
     expect_end_and_go_on(&fixture, 3, size);

@@ -40,6 +40,7 @@ static uint32_t two_segments(struct log_fixture *fixture)
     for (int i = 0; i < 3; i++)
         log_fixture_append(fixture, &plain);
     log_fixture_close(fixture);
+    log_fixture_remove_manifest(fixture);
     return size;
 }
 
@@ -122,6 +123,7 @@ static void a_transaction_whose_end_is_gone_does_not_hold_readers_back(void **st
     }
     remove_file(&fixture, 4, ".snapshot");
     remove_file(&fixture, 7, ".snapshot");
+    log_fixture_remove_manifest(&fixture);
     log_fixture_open(&fixture, false, 4);
     assert_int_equal(log_offsets(fixture.log).start, 4);
     assert_int_equal(log_offsets(fixture.log).last_stable, 7);

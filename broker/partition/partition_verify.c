@@ -1,0 +1,55 @@
+#include "broker/partition/partition_verify.h"
+
+#include "broker/log/repair.h"
+#include "broker/log/verify.h"
+
+#include <stdlib.h>
+
+static enum pst_status verify_fetched(struct partition *partition, struct log_fetch *fetch)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    enum pst_status status;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status = log_verify_slice(log, fetch);
+    partition_unpin_log(partition, pin);
+    return status;
+}
+
+enum pst_status partition_verify(struct partition *partition, struct partition_read *read)
+{
+    const struct log_fetch wanted = {.offset = read->fetch.offset,
+                                     .length_max = read->fetch.length_max,
+                                     .first_whole = true,
+                                     .slice.fd = -1};
+    enum pst_status status;
+
+    read->fetch = wanted;
+    status = partition_read(partition, read);
+    if (status == PST_AGAIN) {
+        partition_warm(partition, wanted.offset, read->view);
+        read->fetch = wanted;
+        status = partition_read(partition, read);
+    }
+    if (status == PST_OK && read->fetch.slice.length_bytes > 0)
+        status = verify_fetched(partition, &read->fetch);
+    if (status != PST_OK)
+        read->fetch.slice.length_bytes = 0;
+    free(read->fetch.aborted);
+    read->fetch.aborted = NULL;
+    read->fetch.aborted_count = 0;
+    return status;
+}
+
+bool partition_awaits_repair(struct partition *partition, int64_t offset)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    bool awaits = log != NULL && log_awaits_repair(log, offset);
+
+    if (log != NULL)
+        partition_unpin_log(partition, pin);
+    return awaits;
+}

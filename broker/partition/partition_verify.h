@@ -1,0 +1,14 @@
+/* Verifies records before a client gets them from the disk; see broker/log/verify.h. */
+#ifndef PENSTOCK_BROKER_PARTITION_PARTITION_VERIFY_H
+#define PENSTOCK_BROKER_PARTITION_PARTITION_VERIFY_H
+
+#include "broker/partition/partition.h"
+
+/* Loads and verifies what partition_read returns for this view, offset and length_max, but at least a batch.
+ * The slice holds the intact batches; it is empty after an error, which is PST_CORRUPT if the first batch is
+ * damaged. The caller releases the slice's segment in any case. Runs on a worker; blocks. */
+MUST_CHECK enum pst_status partition_verify(struct partition *partition, struct partition_read *read);
+/* Whether a read from `offset` that has returned PST_CORRUPT may succeed after a repair. Any thread. */
+bool partition_awaits_repair(struct partition *partition, int64_t offset);
+
+#endif

@@ -1,0 +1,561 @@
+/* A log notices segments that are missing, shortened or unreadable, and takes nothing else for damage. */
+#include "broker/log/log_manifest.h"
+
+#include "broker/log/compaction/compaction.h"
+#include "broker/log/files/manifest.h"
+#include "broker/log/log_internal.h"
+#include "broker/log/loss.h"
+#include "broker/log/verify.h"
+#include "tests/support/log_fixture.h"
+#include "tests/support/temp_dir.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+/* Four segments of two batches of three records. */
+#define SEGMENT_RECORDS 6
+#define END             24
+
+static const struct batch_spec plain = {.count = 3, .value_bytes = 1000, .timestamp_ms = FIXTURE_NOW_MS};
+static const _Atomic bool never;
+static struct log_fixture fixture;
+static uint32_t batch_bytes;
+
+/* ---- a bad sector ---- */
+
+#define SECTOR_BYTES 512
+
+static struct {
+    ino_t inode;
+    off_t position;
+} bad_sector;
+
+/* Like the kernel, returns the bytes before the sector, and fails only at the sector. */
+static ssize_t read_around(int fd, void *to, size_t length, off_t position, int flags)
+{
+    struct stat info;
+
+    if (fstat(fd, &info) == 0 && info.st_ino == bad_sector.inode &&
+        position < bad_sector.position + SECTOR_BYTES && position + (off_t)length > bad_sector.position) {
+        if (position >= bad_sector.position) {
+            errno = (flags & RWF_NOWAIT) != 0 ? EAGAIN : EIO;
+            return -1;
+        }
+        length = (size_t)(bad_sector.position - position);
+    }
+    return syscall(SYS_pread64, fd, to, length, position);
+}
+
+/* Reads bypass file_ops, so these take the place of the C library's functions. */
+ssize_t faulty_pread(int fd, void *to, size_t length, off_t position) __asm__("pread");
+ssize_t faulty_pread_chk(int fd, void *to, size_t length, off_t position, size_t room) __asm__("__pread_chk");
+ssize_t faulty_preadv2(int fd, const struct iovec *parts, int count, off_t position,
+                       int flags) __asm__("preadv2");
+
+ssize_t faulty_pread(int fd, void *to, size_t length, off_t position)
+{
+    return read_around(fd, to, length, position, 0);
+}
+
+ssize_t faulty_pread_chk(int fd, void *to, size_t length, off_t position, size_t room)
+{
+    assert_true(length <= room);
+    return read_around(fd, to, length, position, 0);
+}
+
+ssize_t faulty_preadv2(int fd, const struct iovec *parts, int count, off_t position, int flags)
+{
+    assert_int_equal(count, 1);
+    return read_around(fd, parts->iov_base, parts->iov_len, position, flags);
+}
+
+/* ---- helpers ---- */
+
+static const char *file_of(int64_t offset, const char *suffix)
+{
+    char name[64];
+
+    snprintf(name, sizeof name, "%020lld%s", (long long)offset, suffix);
+    return path_in(fixture.path, name);
+}
+
+static void begin_log(void)
+{
+    free(batch_make(&plain, &batch_bytes));
+    log_fixture_init(&fixture);
+    fixture.config.segment_bytes = 2 * batch_bytes;
+    log_fixture_open(&fixture, true, 0);
+}
+
+static int fill_log(void **state)
+{
+    (void)state;
+    begin_log();
+    for (int i = 0; i < END / 3; i++)
+        log_fixture_append(&fixture, &plain);
+    log_fixture_close(&fixture);
+    return 0;
+}
+
+static int free_log(void **state)
+{
+    (void)state;
+    bad_sector.inode = 0;
+    log_fixture_free(&fixture);
+    return 0;
+}
+
+static void reopen(bool clean)
+{
+    if (fixture.log != NULL)
+        log_fixture_close(&fixture);
+    log_fixture_open(&fixture, clean, 0);
+    log_set_high_watermark(fixture.log, log_offsets(fixture.log).end);
+}
+
+/* Reads one batch as a consumer of cold data does. */
+static enum pst_status consume(int64_t offset)
+{
+    struct log_fetch fetch = {.offset = offset};
+    enum pst_status status =
+        log_fixture_read(fixture.log, offset, log_offsets(fixture.log).end, 1, &fetch.slice);
+
+    if (status == PST_OK)
+        status = log_verify_slice(fixture.log, &fetch);
+    segment_unref(fetch.slice.segment);
+    return status;
+}
+
+/* Expects that exactly the offsets [first, end) are unreadable. */
+static void expect_hole(int64_t first, int64_t end)
+{
+    assert_int_equal(log_offsets(fixture.log).start, 0);
+    assert_int_equal(log_offsets(fixture.log).end, END);
+    for (int64_t offset = 0; offset < END; offset += 3)
+        assert_int_equal(consume(offset), offset >= first && offset < end ? PST_CORRUPT : PST_OK);
+    assert_int_equal(log_has_unchecked_damage(fixture.log), first < end);
+    assert_false(log_is_offline(fixture.log));
+}
+
+/* Repairs the next reported damage from `healthy`, the bytes of its segment. */
+static void repair_reported(const char *healthy, size_t length)
+{
+    struct log_damage_report report;
+    struct record_batch_info batch;
+    struct log_repair *repair;
+    struct log_damage damage;
+    struct log_gap gap;
+    size_t at = 0;
+
+    assert_true(log_take_damage_report(fixture.log, &report));
+    assert_int_equal(log_repair_open(fixture.log, report.offset, &never, &repair), PST_OK);
+    assert_int_equal(log_repair_check(repair, report.is_certain, &damage), PST_CORRUPT);
+    assert_int_equal(log_repair_prepare(fixture.log, repair), PST_OK);
+    assert_int_equal(log_repair_find_gap(repair, &gap), PST_OK);
+    while (record_batch_read_header(healthy + at, length - at, &batch) == PST_OK &&
+           batch.base_offset < gap.first)
+        at += batch.size_bytes;
+    if (gap.first < gap.end)
+        assert_int_equal(log_repair_add(repair, (const uint8_t *)healthy + at, length - at), PST_OK);
+    assert_int_equal(log_repair_finish(repair), PST_OK);
+    assert_int_equal(log_repair_commit(fixture.log, repair), PST_OK);
+    log_repair_free(repair);
+}
+
+enum accident { REMOVED, REMOVED_WITH_INDEXES, EMPTIED, CUT_AT_BATCH, CUT_IN_BATCH, ACCIDENT_COUNT };
+
+/* Returns the first offset that is lost. */
+static int64_t suffer(enum accident accident, int64_t offset)
+{
+    if (accident == CUT_AT_BATCH || accident == CUT_IN_BATCH) {
+        assert_int_equal(truncate(file_of(offset, ".log"), batch_bytes + (accident == CUT_IN_BATCH ? 30 : 0)),
+                         0);
+        return offset + 3;
+    }
+    assert_int_equal(
+        accident == EMPTIED ? truncate(file_of(offset, ".log"), 0) : unlink(file_of(offset, ".log")), 0);
+    if (accident == REMOVED_WITH_INDEXES) {
+        unlink(file_of(offset, ".index"));
+        unlink(file_of(offset, ".timeindex"));
+        unlink(file_of(offset, ".txnindex"));
+        unlink(file_of(offset, ".snapshot"));
+    }
+    return offset;
+}
+
+/* ---- tests ---- */
+
+static void a_lost_segment_is_damage_until_it_is_repaired(void **state)
+{
+    (void)state;
+    fixture.env.replicated = true;
+    for (int round = 0; round < 2 * 3 * ACCIDENT_COUNT; round++) {
+        bool clean = round % 2 == 0;
+        int64_t offset = round / 2 % 3 * SEGMENT_RECORDS;
+        size_t length;
+        char *healthy = file_get(file_of(offset, ".log"), &length);
+        int64_t first = suffer((enum accident)(round / 6), offset);
+
+        for (int start = 0; start < 2; start++) {
+            reopen(clean);
+            assert_true(log_has_unchecked_damage(fixture.log)); /* before any read */
+            expect_hole(first, offset + SEGMENT_RECORDS);
+        }
+        assert_true(log_awaits_repair(fixture.log, first));
+        repair_reported(healthy, length);
+        expect_hole(0, 0);
+        reopen(clean);
+        expect_hole(0, 0);
+        log_fixture_close(&fixture);
+        free(healthy);
+    }
+}
+
+static void each_lost_segment_is_reported(void **state)
+{
+    struct log_damage_report report;
+
+    (void)state;
+    fixture.env.replicated = true;
+    suffer(REMOVED, 0);
+    suffer(EMPTIED, 12);
+    reopen(false);
+    assert_true(log_damage_is_reported());
+    assert_true(log_take_damage_report(fixture.log, &report) && report.offset == 0);
+    assert_true(log_take_damage_report(fixture.log, &report) && report.offset == 12);
+    assert_false(log_take_damage_report(fixture.log, &report) || log_damage_is_reported());
+}
+
+static void an_open_file_that_vanishes_is_written_again(void **state)
+{
+    (void)state;
+    fixture.env.replicated = true;
+    reopen(true);
+    expect_hole(0, 0);
+    suffer(REMOVED, 6);
+    log_check_files(fixture.log);
+    assert_true(log_has_unchecked_damage(fixture.log));
+    repair_reported("", 0);
+    reopen(true);
+    expect_hole(0, 0);
+}
+
+static void a_bad_sector_is_damage(void **state)
+{
+    size_t length;
+    char *healthy = file_get(file_of(6, ".log"), &length);
+    struct stat info;
+
+    (void)state;
+    fixture.env.replicated = true;
+    for (off_t within = 0; within <= 1000; within += 1000) { /* the header of a batch, and its records */
+        reopen(true);
+        assert_int_equal(stat(file_of(6, ".log"), &info), 0);
+        bad_sector.inode = info.st_ino;
+        bad_sector.position = batch_bytes + within;
+        expect_hole(9, 12);
+        repair_reported(healthy, length);
+        expect_hole(0, 0);
+        bad_sector.inode = 0;
+    }
+    free(healthy);
+}
+
+static void a_damaged_batch_is_remembered_until_its_file_is_restored(void **state)
+{
+    size_t length;
+    char *bytes = file_get(file_of(6, ".log"), &length);
+
+    (void)state;
+    bytes[length - 1] ^= 1;
+    file_put(file_of(6, ".log"), bytes, length);
+    reopen(false);
+    expect_hole(9, 12);
+    reopen(true);
+    assert_true(log_has_unchecked_damage(fixture.log));
+    log_fixture_close(&fixture);
+    bytes[length - 1] ^= 1;
+    file_put(file_of(6, ".log"), bytes, length);
+    reopen(true);
+    expect_hole(0, 0);
+    free(bytes);
+}
+
+static void a_search_by_time_does_not_pass_a_hole(void **state)
+{
+    int64_t offset, timestamp_ms;
+    int32_t epoch;
+
+    (void)state;
+    suffer(REMOVED_WITH_INDEXES, 0);
+    reopen(true);
+    assert_int_equal(log_find_time(fixture.log, FIXTURE_NOW_MS, END, &offset, &timestamp_ms, &epoch),
+                     PST_CORRUPT);
+}
+
+static void retention_and_deletion_end_the_damage(void **state)
+{
+    int64_t start;
+
+    (void)state;
+    suffer(REMOVED_WITH_INDEXES, 0);
+    suffer(REMOVED_WITH_INDEXES, 12);
+    fixture.config.retention_ms = 1000;
+    reopen(true);
+    assert_int_equal(log_retain(fixture.log), 0);
+    assert_int_equal(log_raise_start(fixture.log, 6, &start), PST_OK);
+    assert_true(log_has_unchecked_damage(fixture.log));
+    manual_clock_advance_ms(&fixture.clock, 2000);
+    assert_int_equal(log_retain(fixture.log), 3);
+    reopen(false);
+    assert_false(log_has_unchecked_damage(fixture.log));
+    assert_int_equal(log_offsets(fixture.log).start, END);
+}
+
+static int refuse_to_rename_segments(const char *from, const char *to)
+{
+    errno = EIO;
+    return strstr(from, MANIFEST_FILE) != NULL ? rename(from, to) : -1;
+}
+
+static void the_start_is_saved_before_the_first_file_is_deleted(void **state)
+{
+    struct file_ops files = posix_files;
+    int64_t start;
+
+    (void)state;
+    reopen(true);
+    files.rename = refuse_to_rename_segments;
+    fixture.log->env.files = &files;
+    assert_int_equal(log_raise_start(fixture.log, 15, &start), PST_OK);
+    assert_int_equal(log_close(fixture.log), PST_OFFLINE);
+    log_fixture_open(&fixture, false, 0);
+    assert_true(path_exists(file_of(0, ".log")));
+    assert_int_equal(log_offsets(fixture.log).start, 15);
+}
+
+static void a_full_disk_does_not_stop_a_deletion(void **state)
+{
+    int64_t start;
+
+    (void)state;
+    fixture.env.files = &failing_files;
+    reopen(true);
+    failing.pwritev_errno = ENOSPC;
+    assert_int_equal(log_raise_start(fixture.log, 6, &start), PST_OK);
+    assert_false(path_exists(file_of(0, ".log")));
+    assert_int_equal(log_close(fixture.log), PST_NOSPACE);
+    log_fixture_open(&fixture, false, END);
+    assert_false(log_has_unchecked_damage(fixture.log));
+    failing.pwritev_errno = 0;
+    log_refresh_manifest(fixture.log);
+    log_fixture_close(&fixture);
+    suffer(REMOVED, 6);
+    reopen(false);
+    assert_true(log_has_unchecked_damage(fixture.log));
+    assert_int_equal(log_offsets(fixture.log).start, 6);
+}
+
+static void a_directory_without_a_usable_manifest_is_taken_as_it_is(void **state)
+{
+    size_t length;
+    char *text = file_get(path_in(fixture.path, MANIFEST_FILE), &length);
+
+    (void)state;
+    text[2] = '9'; /* the log start */
+    file_put(path_in(fixture.path, MANIFEST_FILE), text, length);
+    free(text);
+    reopen(true);
+    expect_hole(0, 0);
+    log_fixture_close(&fixture);
+    log_fixture_remove_manifest(&fixture);
+    suffer(REMOVED_WITH_INDEXES, 0);
+    reopen(true);
+    assert_false(log_has_unchecked_damage(fixture.log));
+    log_fixture_close(&fixture);
+    suffer(REMOVED, 6);
+    reopen(true);
+    assert_true(log_has_unchecked_damage(fixture.log));
+}
+
+static void compact_log(void)
+{
+    struct compaction_settings settings = {
+        .key_map_bytes = 1 << 20, .key_map_load = 0.9, .io_buffer_bytes = 1 << 16};
+    struct compaction_result result;
+    struct log_dirty_range range;
+
+    log_measure_dirty_range(fixture.log, &range);
+    assert_int_equal(log_compact(fixture.log, &range, &settings, &result), PST_OK);
+}
+
+static void compaction_is_no_damage_but_a_lost_compacted_segment_is(void **state)
+{
+    size_t length;
+    char *before = file_get(path_in(fixture.path, MANIFEST_FILE), &length);
+
+    (void)state;
+    fixture.config.compact = true;
+    fixture.config.segment_bytes *= 10;
+    reopen(true);
+    compact_log();
+    assert_false(path_exists(file_of(6, ".log")));
+    fixture.config.compact = false;
+    reopen(false);
+    expect_hole(0, 0);
+    log_fixture_close(&fixture);
+    file_put(path_in(fixture.path, MANIFEST_FILE), before, length); /* as in a copy of a running broker */
+    reopen(false);
+    expect_hole(0, 0);
+    log_fixture_close(&fixture);
+    suffer(REMOVED, 0);
+    reopen(false);
+    expect_hole(0, 18);
+    free(before);
+}
+
+static void a_truncation_can_end_in_a_lost_segment(void **state)
+{
+    (void)state;
+    fixture.env.replicated = true;
+    suffer(REMOVED, 6);
+    reopen(true);
+    assert_int_equal(log_truncate(fixture.log, 9), PST_OK);
+    assert_int_equal(log_fixture_append(&fixture, &plain), 6);
+    reopen(false);
+    assert_false(log_has_unchecked_damage(fixture.log) || log_lost_last_segments(fixture.log));
+    assert_int_equal(log_fixture_read_all(&fixture), 9);
+}
+
+static void a_single_node_does_not_reuse_the_offsets_of_its_last_segments(void **state)
+{
+    (void)state;
+    suffer(REMOVED, 12);
+    suffer(REMOVED, 18);
+    log_fixture_open(&fixture, true, END);
+    expect_hole(12, END);
+}
+
+static void note_gap(void *arg, struct log_gap gap)
+{
+    buf_printf(arg, "%d-%d ", (int)gap.first, (int)gap.end);
+}
+
+static void an_accepted_loss_keeps_all_other_records(void **state)
+{
+    struct buf gaps;
+
+    (void)state;
+    buf_init(&gaps, 1000);
+    suffer(REMOVED, 0);
+    suffer(CUT_IN_BATCH, 12);
+    reopen(false);
+    assert_int_equal(log_accept_loss(fixture.log, note_gap, &gaps), PST_OK);
+    assert_true(str_equal_text(buf_view(&gaps), "0-6 15-18 "));
+    assert_true(path_exists(file_of(12, DAMAGED_FILE_SUFFIX)));
+    reopen(false);
+    expect_hole(0, 0);
+    assert_int_equal(log_size_bytes(fixture.log), 5 * batch_bytes);
+    buf_free(&gaps);
+}
+
+static void expect_one_abort(enum pst_status expected)
+{
+    struct log_aborted_txn *txns;
+    unsigned count;
+
+    log_read_warm(fixture.log, 0, 1);
+    assert_int_equal(log_aborted_txns(fixture.log, 0, 6, &txns, &count), expected);
+    if (expected == PST_OK)
+        assert_true(count == 1 && txns[0].first_offset == 3);
+    free(txns);
+}
+
+/* The transaction begins in the first segment, and is aborted in the second. */
+static void aborted_records_never_pass_for_committed_ones(void **state)
+{
+    size_t length;
+    char *healthy;
+
+    (void)state;
+    begin_log();
+    log_fixture_append(&fixture, &plain);
+    log_fixture_append_in_txn(&fixture, 0);
+    log_fixture_append(&fixture, &plain);
+    assert_int_equal(log_fixture_end_txn(&fixture, false).base_offset, 9);
+    log_fixture_append(&fixture, &plain);
+    log_fixture_close(&fixture);
+    fixture.env.replicated = true;
+    assert_int_equal(unlink(file_of(6, ".txnindex")), 0);
+    reopen(true);
+    expect_one_abort(PST_OK);
+    log_fixture_close(&fixture);
+    healthy = file_get(file_of(6, ".log"), &length);
+    suffer(REMOVED_WITH_INDEXES, 6);
+    reopen(true);
+    reopen(true);
+    expect_one_abort(PST_CORRUPT);
+    repair_reported(healthy, length);
+    expect_one_abort(PST_OK);
+    reopen(true);
+    expect_one_abort(PST_OK);
+    free(healthy);
+}
+
+static bool is_recent(int64_t offset)
+{
+    struct log_fetch fetch = {.offset = offset, .end_offset = offset + 3, .first_whole = true};
+
+    log_read_warm(fixture.log, offset, fetch.end_offset);
+    assert_int_equal(log_fetch_slice(fixture.log, &fetch), PST_OK);
+    segment_unref(fetch.slice.segment);
+    return fetch.is_recent;
+}
+
+static void only_the_last_seconds_count_as_recent(void **state)
+{
+    (void)state;
+    reopen(true);
+    log_fixture_append(&fixture, &plain);
+    for (unsigned i = 0; i < LOG_RECENT_TICKS; i++) {
+        log_age_tail(fixture.log);
+        assert_true(!is_recent(END - 3) && is_recent(END));
+    }
+    log_age_tail(fixture.log);
+    assert_false(is_recent(END));
+}
+
+#define CASE(name) cmocka_unit_test_setup_teardown(name, fill_log, free_log)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CASE(a_lost_segment_is_damage_until_it_is_repaired),
+        CASE(each_lost_segment_is_reported),
+        CASE(an_open_file_that_vanishes_is_written_again),
+        CASE(a_bad_sector_is_damage),
+        CASE(a_damaged_batch_is_remembered_until_its_file_is_restored),
+        CASE(a_search_by_time_does_not_pass_a_hole),
+        CASE(retention_and_deletion_end_the_damage),
+        CASE(the_start_is_saved_before_the_first_file_is_deleted),
+        CASE(a_full_disk_does_not_stop_a_deletion),
+        CASE(a_directory_without_a_usable_manifest_is_taken_as_it_is),
+        CASE(compaction_is_no_damage_but_a_lost_compacted_segment_is),
+        CASE(a_truncation_can_end_in_a_lost_segment),
+        CASE(a_single_node_does_not_reuse_the_offsets_of_its_last_segments),
+        CASE(an_accepted_loss_keeps_all_other_records),
+        cmocka_unit_test_teardown(aborted_records_never_pass_for_committed_ones, free_log),
+        CASE(only_the_last_seconds_count_as_recent),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
