@@ -1,6 +1,7 @@
 #include "broker/share/acquire.h"
 
 #include "broker/log/repair.h"
+#include "broker/partition/partition_verify.h"
 #include "broker/share/batch_scan.h"
 #include "protocol/error_codes.h"
 
@@ -15,6 +16,10 @@
 #define HEADER_WORK_BYTES  256
 #define BUFFER_BYTES_KEPT  (1u << 20)
 #define NO_OFFSET          (-1)
+
+/* A worker verifies this much at once. Later the kernel may have read the records from the disk again. */
+#define VERIFIED_BYTES     (1u << 20)
+#define VERIFIED_MS        5000
 
 struct acquiring {
     struct share_partition *share;
@@ -231,6 +236,22 @@ static void acquire_from_batch(struct acquiring *acquiring)
         acquired->record_count >= lower_of(acquiring->limits->records_max, acquiring->hard_max);
 }
 
+/* Returns PST_AGAIN if a worker has to verify the scanned batch before it is sent. */
+static enum pst_status check_verified(struct acquiring *acquiring)
+{
+    struct verified_range *verified = &acquiring->share->verified;
+
+    if (acquiring->scan.read.fetch.is_recent)
+        return PST_OK;
+    if (acquiring->offset < verified->from || acquiring->offset >= verified->end ||
+        acquiring->now_ms > verified->until_ms)
+        return PST_AGAIN;
+    if (!verified->awaits_repair)
+        return PST_OK;
+    verified->end = 0; /* the next fetch looks again */
+    return PST_CORRUPT;
+}
+
 /* Walks over one slice from `wanted`, the first offset that may be acquired. Returns the next such offset. */
 static int64_t acquire_from_slice(struct acquiring *acquiring, int64_t wanted, enum pst_status *ret_status)
 {
@@ -250,8 +271,10 @@ static int64_t acquire_from_slice(struct acquiring *acquiring, int64_t wanted, e
             in_flight_skip(flight, acquiring->offset, last);
         else if (is_batch_too_old(acquiring))
             flight->counts->expired += (uint64_t)in_flight_skip(flight, acquiring->offset, last);
-        else if (wanted <= last)
+        else if (wanted <= last && (*ret_status = check_verified(acquiring)) == PST_OK)
             acquire_from_batch(acquiring);
+        if (*ret_status != PST_OK)
+            break;
         acquiring->offset = last + 1;
         if (acquiring->is_done || flight->is_broken)
             return NO_OFFSET;
@@ -299,7 +322,25 @@ struct share_warming {
     struct share_partition *share;
     enum partition_view view;
     int64_t offset;
+    struct verified_range verified; /* out */
 };
+
+/* A damaged batch that no replica can supply is delivered, so that the queue goes on when consumers have
+ * rejected it. */
+static void verify_share_records(struct partition *source, struct share_warming *warming)
+{
+    struct partition_read read = {.view = warming->view,
+                                  .fetch = {.offset = warming->offset, .length_max = VERIFIED_BYTES}};
+    enum pst_status status = partition_verify(source, &read);
+
+    warming->verified.from = warming->offset;
+    warming->verified.end = read.fetch.verified_end;
+    if (status == PST_CORRUPT) {
+        warming->verified.end = warming->offset + 1;
+        warming->verified.awaits_repair = partition_awaits_repair(source, warming->offset);
+    }
+    segment_unref(read.fetch.slice.segment);
+}
 
 static void warm_share_partition(struct worker_job *job)
 {
@@ -307,7 +348,7 @@ static void warm_share_partition(struct worker_job *job)
     struct partition *source = share_partition_source(warming->share);
 
     if (source != NULL)
-        partition_warm(source, warming->offset, warming->view);
+        verify_share_records(source, warming);
     partition_unref(source);
     shares_post_result(shares_of(warming->share), &warming->mail);
 }
@@ -318,6 +359,8 @@ static void share_partition_warmed(struct mail *mail)
 
     warming->share->is_warming = false;
     warming->share->is_warmed = true;
+    warming->share->verified = warming->verified;
+    warming->share->verified.until_ms = shares_time_ms(shares_of(warming->share)) + VERIFIED_MS;
     share_partition_wake(warming->share);
     share_partition_unref(warming->share);
     free(warming);
@@ -352,7 +395,8 @@ static int16_t report_share_damage(struct acquiring *acquiring)
         log_report_damage(log, acquiring->offset, true);
         partition_unpin_log(source, pin);
     }
-    return KAFKA_CORRUPT_MESSAGE;
+    return partition_awaits_repair(source, acquiring->offset) ? KAFKA_KAFKA_STORAGE_ERROR
+                                                              : KAFKA_CORRUPT_MESSAGE;
 }
 
 static int16_t error_of_acquisition(struct acquiring *acquiring, enum pst_status status)

@@ -26,6 +26,14 @@ struct share_wait {
     void (*wake)(struct share_wait *wait);
 };
 
+/* The offsets [from, end) that a worker has verified, so that they may be sent from the disk. */
+struct verified_range {
+    int64_t from;
+    int64_t end;
+    int64_t until_ms;   /* the result is not used after this time */
+    bool awaits_repair; /* the batch is damaged, and another replica may have it */
+};
+
 struct share_partition {
     struct served_group *group; /* a reference */
     struct partition_key key;
@@ -67,6 +75,7 @@ struct share_partition {
     struct mail woken;
     bool is_warming; /* a worker is reading cold data */
     bool is_warmed;
+    struct verified_range verified;
 
     /* dead letters */
     bool is_sending_letters;
