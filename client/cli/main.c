@@ -19,7 +19,7 @@ const struct cli_command cli_commands[] = {
     {"perf", "measure throughput and latency", cli_perf},
     {"dump", "show segment, index, checkpoint and metadata files", cli_dump},
     {"du", "show the disk usage of topics", cli_du},
-    {"recover", "show what recovery would truncate or rebuild", cli_recover},
+    {"recover", "show what recovery would do, or give up lost records", cli_recover},
     {"cluster", "show health and the quorum; add, drain and remove nodes", cli_cluster},
     {"partitions", "rebalance, replicate and move partitions; elect leaders", cli_partitions},
     {"users", "add, list and delete SCRAM users", cli_users},

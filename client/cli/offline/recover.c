@@ -7,12 +7,15 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
+#include "client/cli/offline/accept_loss.h"
 
 #include "broker/log/files/checkpoint.h"
+#include "broker/log/files/manifest.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/log.h"
 #include "broker/log/manager/log_manager.h"
+#include "broker/log/repair.h"
 #include "broker/metadata/metadata.h"
 #include "common/os/logger.h"
 
@@ -29,6 +32,7 @@
 
 static const char usage[] =
     "usage: penstock recover --dry-run [OPTION]... DIRECTORY...\n"
+    "       penstock recover --accept-loss [OPTION]... PARTITION-DIRECTORY...\n"
     "\n"
     "Shows what starting penstockd would do to a data directory: incomplete batches that it would truncate,\n"
     "indexes and snapshots that it would rebuild, and partitions that it would not serve.  The broker must "
@@ -36,10 +40,16 @@ static const char usage[] =
     "stopped.  The command changes nothing, because the broker recovers by itself when it starts.\n"
     "\n"
     "With -q it shows only the partitions that would change.  It exits with 1 if records would be truncated\n"
-    "or a partition would not be served.\n";
+    "or a partition would not be served.\n"
+    "\n"
+    "With --accept-loss it gives up the records of a partition that are missing or damaged, so that "
+    "consumers\n"
+    "can pass them, and prints their offsets.  All other records stay, and so does each damaged file, as\n"
+    "OFFSET.log.damaged.  Use it only if no replica and no backup has the records.\n";
 
 static const char examples[] = "  penstock recover --dry-run /var/lib/penstock\n"
-                               "  penstock recover -n -q /var/lib/penstock && systemctl start penstock\n";
+                               "  penstock recover -n -q /var/lib/penstock && systemctl start penstock\n"
+                               "  penstock recover --accept-loss /var/lib/penstock/orders-0\n";
 
 #define NOTES_MAX 1000u /* per partition; further notes are dropped */
 
@@ -57,6 +67,7 @@ static struct notes notes;
 struct recover {
     struct cli cli;
     bool dry_run;
+    bool accepts_loss;
     struct ownership ownership;
     char *scratch;
     struct workers *workers;
@@ -75,7 +86,9 @@ struct recover {
 };
 
 static const struct cli_flag recover_flags[] = {
-    {'n', "dry-run", NULL, CLI_SWITCH(struct recover, dry_run), NULL, "required"},
+    {'n', "dry-run", NULL, CLI_SWITCH(struct recover, dry_run), NULL, "show what a start would do"},
+    {0, "accept-loss", NULL, CLI_SWITCH(struct recover, accepts_loss), NULL,
+     "give up missing and damaged records"},
 };
 
 /* ---- the mirror ---- */
@@ -269,7 +282,7 @@ static char *mirror_partition(struct recover *recover, const char *name, uint64_
         char *file = join_path(from, entry->d_name);
         char *link = join_path(to, entry->d_name);
 
-        if (entry->d_name[0] != '.')
+        if (entry->d_name[0] != '.' || strcmp(entry->d_name, MANIFEST_FILE) == 0)
             made = file != NULL && link != NULL && symlink(file, link) == 0;
         if (made && path_ends_with(entry->d_name, ".log"))
             *ret_bytes += (uint64_t)linked_size(file);
@@ -349,7 +362,8 @@ static const struct log_config config = {
 static enum pst_status open_partition(const struct recover *recover, const char *path, struct str topic,
                                       int32_t partition, char **ret_text)
 {
-    struct log_env env = {.clock = &real_clock, .files = &dry_files, .workers = recover->workers};
+    struct log_env env = {
+        .clock = &real_clock, .files = &dry_files, .workers = recover->workers, .syncers = recover->workers};
     struct log_opening opening = {
         .path = path,
         .clean = recover->clean,
@@ -366,6 +380,8 @@ static enum pst_status open_partition(const struct recover *recover, const char 
     if (opening.recovery_point < 0)
         opening.recovery_point = 0;
     status = log_open(&env, NULL, &opening, &config, &log, ret_text);
+    if (status == PST_OK && log_has_unchecked_damage(log))
+        note_repair("report missing or damaged records");
     notes.listening = false;
     if (status == PST_OK && log_close(log) != PST_OK)
         status = PST_IO;
@@ -579,7 +595,9 @@ static int run_recover(struct recover *recover)
 {
     bool checked = true;
 
-    if (!recover->dry_run)
+    if (recover->dry_run && recover->accepts_loss)
+        return cli_usage(&recover->cli, "--dry-run and --accept-loss exclude each other");
+    if (!recover->dry_run && !recover->accepts_loss)
         return cli_usage(
             &recover->cli,
             "penstockd recovers by itself when it starts; add --dry-run to see what it would do");
@@ -589,6 +607,8 @@ static int run_recover(struct recover *recover)
     for (int i = 0; i < recover->cli.argc && !recover->ownership.switched; i++)
         if (!ownership_begin(&recover->cli, recover->cli.argv[i], &recover->ownership))
             return CLI_FAILED;
+    if (recover->accepts_loss)
+        return accept_losses(&recover->cli, &config);
     if (!make_scratch(recover))
         return CLI_FAILED;
     logger_set_level_of(0, LOGGER_ERROR - 1); /* the notes replace recovery's log messages */
