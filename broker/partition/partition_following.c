@@ -1,5 +1,6 @@
 /* The follower's side of a partition: applies the leader's responses to the log. */
 #include "broker/log/compaction/compaction.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/truncation.h"
 #include "broker/partition/partition_internal.h"
 #include "common/os/logger.h"
@@ -37,7 +38,8 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
     pthread_mutex_lock(&partition->lock);
     is_following = partition->replication.role == REPLICA_FOLLOWER;
     offsets = log_offsets(log);
-    *ret = (struct follow_position){.deferred = partition->deferred != NULL,
+    *ret = (struct follow_position){.deferred =
+                                        partition->deferred != NULL || log_dir_is_stalled(log_dir_of(log)),
                                     .leader = partition->replication.leader,
                                     .leader_epoch = partition->replication.leader_epoch,
                                     .offset = offsets.end,

@@ -208,7 +208,7 @@ static void work_on_log(const struct log_manager *manager, enum periodic kind, s
         log_tick(log);
         log_age_tail(log);
     }
-    if (manager->stopping)
+    if (manager->stopping || log_dir_is_stalled(log_dir_of(log)))
         return;
     if (kind == PERIODIC_RETENTION)
         log_retain(log);
