@@ -2,12 +2,12 @@
 
 #include "broker/log/files/listing.h"
 #include "broker/log/files/manifest.h"
-#include "broker/log/files/text_file.h"
 #include "broker/log/log_internal.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,7 +58,43 @@ static bool list_sealed(const struct log *log, const struct segment *replacement
     }
 }
 
-static enum pst_status write_manifest(struct log *log, struct manifest *manifest)
+/* Returns a malloc'ed path, or NULL. */
+static char *manifest_path(const struct log *log)
+{
+    char *path;
+
+    return asprintf(&path, "%s/" MANIFEST_FILE, log->path) < 0 ? NULL : path;
+}
+
+/* Reuses the file's blocks. If a crash tears the write, the CRC fails and the manifest counts as missing. */
+static enum pst_status overwrite_manifest(const struct log *log, const char *path, struct str text)
+{
+    const struct file_ops *files = log->env.files;
+    int fd = files->open(path, O_WRONLY, 0);
+    enum pst_status status;
+
+    if (fd < 0)
+        return pst_status_of_errno(errno);
+    status = file_write_all(files, fd, text.at, text.length, 0);
+    if (status == PST_OK && (files->ftruncate(fd, (off_t)text.length) != 0 || files->fsync(fd) != 0))
+        status = pst_status_of_errno(errno);
+    files->close(fd);
+    return status;
+}
+
+/* `is_urgent` means that the old manifest is about to become untrue. */
+static enum pst_status write_manifest_text(const struct log *log, struct str text, bool is_urgent)
+{
+    char *path = manifest_path(log);
+    enum pst_status status = path == NULL ? PST_NOMEM : file_replace(log->env.files, path, text);
+
+    if (status == PST_NOSPACE && is_urgent)
+        status = overwrite_manifest(log, path, text);
+    free(path);
+    return status;
+}
+
+static enum pst_status write_manifest(struct log *log, struct manifest *manifest, bool is_urgent)
 {
     enum pst_status status;
     struct buf text;
@@ -68,11 +104,10 @@ static enum pst_status write_manifest(struct log *log, struct manifest *manifest
     if (!is_needed) /* thousands of small partitions need no file */
         return PST_OK;
     manifest_encode(manifest, &text);
-    if (text.status == PST_OK && log->manifest.exists && manifest->crc == log->manifest.crc) {
-        buf_free(&text);
-        return PST_OK;
-    }
-    status = text_file_save(log->env.files, log->path, MANIFEST_FILE, &text);
+    status = text.status;
+    if (status == PST_OK && (!log->manifest.exists || manifest->crc != log->manifest.crc))
+        status = write_manifest_text(log, buf_view(&text), is_urgent);
+    buf_free(&text);
     if (status == PST_OK) {
         log->manifest.exists = true;
         log->manifest.crc = manifest->crc;
@@ -80,7 +115,8 @@ static enum pst_status write_manifest(struct log *log, struct manifest *manifest
     return status;
 }
 
-static enum pst_status try_to_save(struct log *log, const struct segment *replacement, unsigned count)
+static enum pst_status try_to_save(struct log *log, const struct segment *replacement, unsigned count,
+                                   bool is_urgent)
 {
     struct manifest manifest = {0};
     enum pst_status status = PST_NOMEM;
@@ -93,7 +129,7 @@ static enum pst_status try_to_save(struct log *log, const struct segment *replac
         is_whole = list_sealed(log, replacement, count, &manifest);
     pthread_mutex_unlock(&log->state_lock);
     if (manifest.entries != NULL)
-        status = write_manifest(log, &manifest);
+        status = write_manifest(log, &manifest, is_urgent);
     free(manifest.entries);
     if (status != PST_OK || !is_whole || replacement != NULL)
         atomic_store(&log->manifest.is_stale, true);
@@ -103,17 +139,15 @@ static enum pst_status try_to_save(struct log *log, const struct segment *replac
 enum pst_status log_remove_manifest(struct log *log)
 {
     enum pst_status status = PST_NOMEM;
-    char *path;
+    char *path = manifest_path(log);
 
     atomic_store(&log->manifest.is_stale, true);
     log->manifest.exists = false;
-    if (asprintf(&path, "%s/" MANIFEST_FILE, log->path) >= 0) {
-        if (log->env.files->unlink(path) == 0)
-            status = file_sync_dir(log->env.files, log->path);
-        else
-            status = errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
-        free(path);
-    }
+    if (path != NULL && log->env.files->unlink(path) == 0)
+        status = file_sync_dir(log->env.files, log->path);
+    else if (path != NULL)
+        status = errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+    free(path);
     if (status == PST_OK)
         return PST_OK;
     log_fail(log, "removing the manifest", status);
@@ -122,7 +156,7 @@ enum pst_status log_remove_manifest(struct log *log)
 
 enum pst_status log_save_manifest_for(struct log *log, const struct segment *replacement, unsigned count)
 {
-    enum pst_status status = log_is_offline(log) ? PST_OFFLINE : try_to_save(log, replacement, count);
+    enum pst_status status = log_is_offline(log) ? PST_OFFLINE : try_to_save(log, replacement, count, true);
 
     if (status == PST_OK || status == PST_OFFLINE)
         return status;
@@ -156,7 +190,7 @@ void log_refresh_manifest(struct log *log)
         return;
     log_flush_sealed(log, sealed_end_offset(log)); /* recovery seals segments without a flush */
     pthread_mutex_lock(&log->files_lock);
-    status = log_is_offline(log) ? PST_OFFLINE : try_to_save(log, NULL, 0);
+    status = log_is_offline(log) ? PST_OFFLINE : try_to_save(log, NULL, 0, false);
     pthread_mutex_unlock(&log->files_lock);
     if (status == PST_IO) /* after other errors the old manifest is still true */
         log_fail(log, "saving the manifest", status);
@@ -397,7 +431,7 @@ enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
     enum pst_status status = manifest_load(log->path, &manifest);
 
     *ret_sealed_end = -1;
-    atomic_store(&log->manifest.is_stale, log->segment_count > 1);
+    atomic_store(&log->manifest.is_stale, log->segment_count > 1 || status != PST_NOT_FOUND);
     if (status == PST_NOT_FOUND)
         return PST_OK;
     if (status == PST_NOMEM)

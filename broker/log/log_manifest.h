@@ -1,8 +1,8 @@
 /* Keeps a log's manifest (files/manifest.h) true, and compares the directory with it.
  *
  * The manifest may list less than the directory has, but never more. So it is saved before a segment is
- * deleted, shortened or replaced, and after a segment is sealed. If it cannot be written because the disk is
- * full, it is removed, which needs no space, and log_refresh_manifest writes it later.
+ * deleted, shortened or replaced, and after a segment is sealed. On a full disk it is overwritten in place.
+ * If that fails too, it is removed, and log_refresh_manifest writes it later.
  *
  * Threads: all functions block. Saving returns PST_OK, or PST_OFFLINE after it has taken the log offline. */
 #ifndef PENSTOCK_BROKER_LOG_LOG_MANIFEST_H

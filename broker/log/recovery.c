@@ -703,7 +703,9 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
         return status;
     atomic_store(&log->recent_from, log->end_offset);
     log_verify_suspects(log);
-    if (log->manifest.exists) { /* it may name offsets that the log will now use again */
+    /* The manifest must not name offsets that the log will now use again. */
+    if (log->manifest.exists &&
+        (log->manifest.lost_end || log->start_offset < adjusted.log_start_checkpoint)) {
         pthread_mutex_lock(&log->files_lock);
         status = log_save_manifest(log);
         pthread_mutex_unlock(&log->files_lock);

@@ -131,6 +131,8 @@ static bool verify_batches(struct verifier *verifier)
 static bool report_verified_damage(struct log *log, struct segment *segment, const struct verifier *verifier,
                                    int64_t offset)
 {
+    if (offset >= verifier->end_offset) /* foreign bytes follow the last batch */
+        offset = verifier->end_offset - 1;
     if (!log_mark_damage(log, segment, offset, offset))
         return false;
     LOG_ERROR("log.damaged", "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"",

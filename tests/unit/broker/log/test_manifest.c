@@ -338,11 +338,39 @@ static void the_start_is_saved_before_the_first_file_is_deleted(void **state)
     fixture.log->env.files = &files;
     assert_int_equal(log_raise_start(fixture.log, 15, &start), PST_OK);
     assert_int_equal(log_close(fixture.log), PST_OFFLINE);
+    fixture.log = NULL;
     log_fixture_open(&fixture, false, 0);
     assert_true(path_exists(file_of(0, ".log")));
     assert_int_equal(log_offsets(fixture.log).start, 15);
 }
 
+static int refuse_new_files(const char *path, int flags, mode_t mode)
+{
+    errno = ENOSPC;
+    return strstr(path, ".tmp") != NULL ? -1 : posix_files.open(path, flags, mode);
+}
+
+static void a_full_disk_does_not_make_the_log_forget_a_hole(void **state)
+{
+    struct file_ops files = posix_files;
+    int64_t start;
+
+    (void)state;
+    files.open = refuse_new_files;
+    fixture.env.files = &files;
+    suffer(REMOVED, 12);
+    reopen(true);
+    assert_int_equal(log_raise_start(fixture.log, 9, &start), PST_OK);
+    assert_false(path_exists(file_of(0, ".log")));
+    assert_int_equal(log_close(fixture.log), PST_NOSPACE);
+    fixture.log = NULL;
+    fixture.env.files = &posix_files;
+    reopen(false);
+    assert_int_equal(log_offsets(fixture.log).start, 9);
+    assert_int_equal(consume(12), PST_CORRUPT);
+}
+
+/* A file system that copies on write cannot even overwrite the manifest. */
 static void a_full_disk_does_not_stop_a_deletion(void **state)
 {
     int64_t start;
@@ -354,6 +382,7 @@ static void a_full_disk_does_not_stop_a_deletion(void **state)
     assert_int_equal(log_raise_start(fixture.log, 6, &start), PST_OK);
     assert_false(path_exists(file_of(0, ".log")));
     assert_int_equal(log_close(fixture.log), PST_NOSPACE);
+    fixture.log = NULL;
     log_fixture_open(&fixture, false, END);
     assert_false(log_has_unchecked_damage(fixture.log));
     failing.pwritev_errno = 0;
@@ -547,6 +576,7 @@ int main(void)
         CASE(a_search_by_time_does_not_pass_a_hole),
         CASE(retention_and_deletion_end_the_damage),
         CASE(the_start_is_saved_before_the_first_file_is_deleted),
+        CASE(a_full_disk_does_not_make_the_log_forget_a_hole),
         CASE(a_full_disk_does_not_stop_a_deletion),
         CASE(a_directory_without_a_usable_manifest_is_taken_as_it_is),
         CASE(compaction_is_no_damage_but_a_lost_compacted_segment_is),
