@@ -154,7 +154,7 @@ def check_export(bed: Testbed, folders: list[str], records: set[Record]) -> list
     """The manual's command reads back what was set aside."""
     done = command(bed, "dump", "--export", *folders)
     lines = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
-    missing = records - {(line["key"].encode(), line["value"] and line["value"].encode()) for line in lines}
+    missing = records - {(line["key"].encode(), line["payload"] and line["payload"].encode()) for line in lines}
     return ["penstock dump --export %s leaves out %d records: %s" % (" ".join(folders), len(missing), done.stdout[-200:])] if missing else []
 
 
