@@ -28,7 +28,7 @@ struct replica_log {
 };
 
 enum replica_state {
-    REPLICA_ABSENT,    /* its broker is fenced, or cannot open the log */
+    REPLICA_ABSENT,    /* its broker is fenced, or cannot use the log */
     REPLICA_SILENT,    /* its broker is not fenced, but has not described the log in this leader epoch */
     REPLICA_UNABLE,    /* its broker cannot describe logs: Apache Kafka, or an earlier release */
     REPLICA_UNSETTLED, /* it has described its log, but may still be elected or follow a leader */

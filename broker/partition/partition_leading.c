@@ -221,7 +221,8 @@ static enum partition_event assign_role(struct partition *partition,
 struct deferred_assignment {
     struct metadata_partition assigned; /* only the fields that assign_role reads */
     int32_t min_in_sync;
-    int32_t ids[]; /* the replicas, then the ISR */
+    struct uuid directories[REPLICAS_MAX]; /* with the marks */
+    int32_t ids[];                         /* the replicas, then the ISR */
 };
 
 /* Returns false if out of memory. The caller holds `lock`. */
@@ -248,6 +249,9 @@ static bool defer_assignment(struct partition *partition, const struct metadata_
                                                      .isr_count = assigned->isr_count,
                                                      .replicas = deferred->ids,
                                                      .isr = deferred->ids + replicas};
+    if (assigned->directories != NULL && replicas <= REPLICAS_MAX)
+        deferred->assigned.directories =
+            memcpy(deferred->directories, assigned->directories, replicas * sizeof *assigned->directories);
     free(partition->deferred);
     partition->deferred = deferred;
     return true;

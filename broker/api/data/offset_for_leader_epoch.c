@@ -69,7 +69,7 @@ static int16_t describe_replica_log(struct call *call, struct partition *partiti
     ret->epochs = arena_array(call->arena, REPLICA_LOG_EPOCHS, sizeof *ret->epochs);
     if (ret->epochs == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    log = partition_pin_log(partition, &pin);
+    log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;
     offsets = log_offsets(log);

@@ -21,7 +21,7 @@ static const struct {
     const char *name;
     const char *text;
 } replica_states[] = {
-    [REPLICA_ABSENT] = {"absent", "absent: the broker is down, or cannot open the log"},
+    [REPLICA_ABSENT] = {"absent", "absent: the broker is down, or cannot use its disk"},
     [REPLICA_SILENT] = {"unknown", "unknown: the broker did not respond, or refused"},
     [REPLICA_UNABLE] = {"unsupported", "unknown: the broker is Apache Kafka, or an earlier release"},
     [REPLICA_UNSETTLED] = {"present", NULL},
