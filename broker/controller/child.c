@@ -35,7 +35,8 @@ static void choose_child_variables(char *ret[VARIABLES_MAX])
     ret[count] = NULL;
 }
 
-/* The next three functions run between fork and exec, where only async-signal-safe calls are allowed. */
+/* The next four functions run between vfork and exec. They share the daemon's memory, so they only make
+ * system calls. */
 
 static void keep_only_standard_descriptors(int output_fd, long descriptor_limit)
 {
@@ -73,19 +74,13 @@ static void reset_child_signals(void)
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-pid_t child_start(char *const *argv, int output_fd, bool background)
+__attribute__((noinline, noreturn)) static void become_child(char *const *argv, char *const *variables,
+                                                             pid_t parent, int output_fd,
+                                                             long descriptor_limit, bool background)
 {
     static const char complaint[] = "ERROR the program cannot be executed\n";
-    long descriptor_limit = sysconf(_SC_OPEN_MAX);
-    char *variables[VARIABLES_MAX];
-    pid_t parent = getpid();
     ssize_t written;
-    pid_t pid;
 
-    choose_child_variables(variables);
-    pid = fork();
-    if (pid != 0)
-        return pid;
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) /* the parent may have died already */
         _exit(EXIT_NOT_EXECUTED);
     setpgid(0, 0);
@@ -97,6 +92,22 @@ pid_t child_start(char *const *argv, int output_fd, bool background)
     written = write(STDERR_FILENO, complaint, sizeof complaint - 1);
     (void)written;
     _exit(EXIT_NOT_EXECUTED);
+}
+
+/* fork would lock the address space and then wait for each mapping. While an append hangs on a stalled disk,
+ * that stops every thread of the daemon. */
+pid_t child_start(char *const *argv, int output_fd, bool background)
+{
+    long descriptor_limit = sysconf(_SC_OPEN_MAX);
+    char *variables[VARIABLES_MAX];
+    pid_t parent = getpid();
+    pid_t pid;
+
+    choose_child_variables(variables);
+    pid = vfork();
+    if (pid == 0)
+        become_child(argv, variables, parent, output_fd, descriptor_limit, background);
+    return pid;
 }
 
 int child_kill(pid_t pid)

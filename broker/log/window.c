@@ -280,8 +280,10 @@ static void extend_job(struct worker_job *job)
     struct window *window = CONTAINER_OF(job, struct window, job);
     struct log *log = window->log;
 
-    window->failed = !prepare_ahead(window);
+    /* First, because on a frozen file system this call waits without a lock. Populating would wait with the
+     * lock of the address space, and stop the whole process. */
     update_file_time(window);
+    window->failed = !prepare_ahead(window);
     atomic_store_explicit(&window->busy, false, memory_order_release);
     log_job_ended(log);
 }
