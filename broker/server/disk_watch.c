@@ -19,26 +19,41 @@
 #define SILENT_DISK_MS   1000 /* then the pools replace threads */
 #define CONTROL_STUCK_MS 3000
 
+/* What the probes say about the worst disk. */
+struct disks_state {
+    bool is_late;
+    bool is_silent;
+    bool is_stalled;
+    bool has_changed; /* a stall has begun or ended */
+};
+
 struct watched_dir {
     struct disk_probe probe;
     bool is_logged; /* as stalled; `follow_up` only */
 };
 
-/* The plain fields belong to the watch's thread. */
+/* Unless noted, the plain fields belong to the watch's thread. */
 struct disk_watch {
     struct disk_watch_settings settings;
-    struct workers *probers; /* a thread for each directory */
+    struct workers *probers; /* a thread for each directory, and one for `rescue` */
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t wake;
     bool stopping; /* lock */
 
-    bool has_stuck_loops;
-    bool has_replaced_workers;
     struct worker_job control_ping;
     _Atomic bool is_control_pinged;
-    int64_t control_silent_ms;
+    int64_t stuck_ms; /* for how long the control thread or `rescue` has hung during a stall */
     _Atomic bool wants_fence;
+
+    /* Starting a thread can hang too, if a page fault on the stalled disk holds the lock of the address
+     * space. */
+    struct worker_job rescue;
+    _Atomic bool is_rescuing;
+    struct disks_state disks; /* this and the next two belong to `rescue` while is_rescuing */
+    bool has_stuck_loops;
+    bool has_replaced_workers;
+    bool is_change_pending; /* for the next rescue */
 
     /* A worker does whatever may block: logging, and all that takes a partition's lock. */
     struct worker_job follow_up;
@@ -117,30 +132,7 @@ static void run_follow_up(struct worker_job *job)
     atomic_store(&watch->is_following_up, false);
 }
 
-/* ---- on the watch's thread ---- */
-
-static void answer_control_ping(struct worker_job *job)
-{
-    atomic_store(&CONTAINER_OF(job, struct disk_watch, control_ping)->is_control_pinged, false);
-}
-
-/* The broker stays fenced until the stall ends, so that the leaderships move only once. */
-static void hand_over_leaderships(struct disk_watch *watch, bool is_stalled)
-{
-    const struct api_env *api = watch->settings.api;
-
-    if (is_stalled && atomic_exchange(&watch->is_control_pinged, true)) {
-        watch->control_silent_ms += WATCH_TICK_MS;
-    } else {
-        watch->control_silent_ms = 0;
-        if (is_stalled)
-            workers_submit(api->control, &watch->control_ping);
-    }
-    if (is_stalled) /* the thread that normally does this may be stuck */
-        replica_dirs_tick(watch->settings.replica_dirs);
-    watch->wants_fence = is_stalled && (watch->wants_fence || watch->control_silent_ms >= CONTROL_STUCK_MS);
-    quorum_want_fence(api->metadata, watch->wants_fence);
-}
+/* ---- on a thread of the probes' pool ---- */
 
 static void keep_pools_running(struct disk_watch *watch, bool is_disk_silent, bool has_changed)
 {
@@ -155,13 +147,48 @@ static void keep_pools_running(struct disk_watch *watch, bool is_disk_silent, bo
     watch->has_replaced_workers = is_disk_silent;
 }
 
-/* What the probes say about the worst disk. */
-struct disks_state {
-    bool is_late;
-    bool is_silent;
-    bool is_stalled;
-    bool has_changed;
-};
+static void run_rescue(struct worker_job *job)
+{
+    struct disk_watch *watch = CONTAINER_OF(job, struct disk_watch, rescue);
+    const struct disks_state *disks = &watch->disks;
+
+    if (disks->has_changed)
+        watch->has_changed = true;
+    if ((disks->is_stalled || watch->has_changed) && !atomic_exchange(&watch->is_following_up, true))
+        workers_submit(watch->settings.api->workers, &watch->follow_up);
+    if (disks->is_late || watch->has_stuck_loops) {
+        struct stuck_loops stuck =
+            socket_server_avoid_stuck_loops(watch->settings.network, disks->is_stalled);
+
+        watch->has_stuck_loops = stuck.count > 0;
+        watch->reset_connections += stuck.reset_connections;
+    }
+    keep_pools_running(watch, disks->is_silent, disks->has_changed);
+    atomic_store(&watch->is_rescuing, false);
+}
+
+/* ---- on the watch's thread ---- */
+
+static void answer_control_ping(struct worker_job *job)
+{
+    atomic_store(&CONTAINER_OF(job, struct disk_watch, control_ping)->is_control_pinged, false);
+}
+
+/* The broker stays fenced until the stall ends, so that the leaderships move only once. */
+static void hand_over_leaderships(struct disk_watch *watch, bool is_stalled, bool is_rescued)
+{
+    const struct api_env *api = watch->settings.api;
+    bool has_answered = !atomic_load(&watch->is_control_pinged);
+
+    watch->stuck_ms = is_stalled && !(has_answered && is_rescued) ? watch->stuck_ms + WATCH_TICK_MS : 0;
+    watch->wants_fence = is_stalled && (watch->wants_fence || watch->stuck_ms >= CONTROL_STUCK_MS);
+    quorum_want_fence(api->metadata, watch->wants_fence);
+    if (!is_stalled || !has_answered)
+        return;
+    atomic_store(&watch->is_control_pinged, true);
+    workers_submit(api->control, &watch->control_ping);
+    replica_dirs_tick(watch->settings.replica_dirs); /* the thread that normally does this may be stuck */
+}
 
 static struct disks_state probe_disks(struct disk_watch *watch)
 {
@@ -185,25 +212,32 @@ static struct disks_state probe_disks(struct disk_watch *watch)
     return state;
 }
 
+/* Returns false if the last rescue has not ended. */
+static bool start_rescue(struct disk_watch *watch, struct disks_state disks)
+{
+    watch->is_change_pending |= disks.has_changed;
+    if (atomic_load(&watch->is_rescuing))
+        return false;
+    if (!disks.is_late && !watch->is_change_pending && !watch->has_changed && !watch->has_stuck_loops &&
+        !watch->has_replaced_workers)
+        return true;
+    watch->disks = disks;
+    watch->disks.has_changed = watch->is_change_pending;
+    watch->is_change_pending = false;
+    atomic_store(&watch->is_rescuing, true);
+    workers_submit(watch->probers, &watch->rescue);
+    return true;
+}
+
 static void run_watch_tick(struct disk_watch *watch)
 {
     const struct api_env *api = watch->settings.api;
-    struct disks_state state = probe_disks(watch);
+    struct disks_state disks = probe_disks(watch);
+    bool is_rescued = start_rescue(watch, disks);
 
-    api->health->has_stalled_dir = state.is_stalled;
-    if (state.is_late || watch->has_stuck_loops) {
-        struct stuck_loops stuck = socket_server_avoid_stuck_loops(watch->settings.network, state.is_stalled);
-
-        watch->has_stuck_loops = stuck.count > 0;
-        watch->reset_connections += stuck.reset_connections;
-    }
-    keep_pools_running(watch, state.is_silent, state.has_changed);
+    api->health->has_stalled_dir = disks.is_stalled;
     if (api->peers != NULL)
-        hand_over_leaderships(watch, state.is_stalled);
-    if (state.has_changed)
-        watch->has_changed = true;
-    if ((state.is_stalled || watch->has_changed) && !atomic_exchange(&watch->is_following_up, true))
-        workers_submit(api->workers, &watch->follow_up);
+        hand_over_leaderships(watch, disks.is_stalled, is_rescued);
 }
 
 static void *watch_main(void *arg)
@@ -235,6 +269,7 @@ enum pst_status disk_watch_start(const struct disk_watch_settings *settings, str
         return PST_NOMEM;
     watch->settings = *settings;
     watch->control_ping.run = answer_control_ping;
+    watch->rescue.run = run_rescue;
     watch->follow_up.run = run_follow_up;
     pthread_mutex_init(&watch->lock, NULL);
     monotonic_cond_init(&watch->wake);
@@ -243,7 +278,7 @@ enum pst_status disk_watch_start(const struct disk_watch_settings *settings, str
         disk_probe_open(&watch->dirs[i].probe,
                         i < count ? log_manager_dir(settings->api->logs, i) : settings->metadata_dir,
                         settings->files);
-    status = workers_new("probe", watch->dir_count, &watch->probers);
+    status = workers_new("probe", watch->dir_count + 1, &watch->probers);
     if (status == PST_OK && !thread_start_without_signals(&watch->thread, watch_main, watch))
         status = PST_IO;
     if (status != PST_OK) {
@@ -271,6 +306,7 @@ void disk_watch_stop(struct disk_watch *watch)
         was_stalled |= log_dir_is_stalled(watch->dirs[i].probe.dir);
         log_dir_set_stalled(watch->dirs[i].probe.dir, false);
     }
+    was_stalled |= watch->is_change_pending;
     keep_pools_running(watch, false, was_stalled);
     while (atomic_load(&watch->is_following_up))
         usleep(200);

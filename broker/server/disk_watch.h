@@ -1,13 +1,13 @@
 /* Notices a stalled disk, and keeps the rest of the broker working meanwhile.
  *
- * Any other thread may hang on the disk or on a lock, so the watch has a thread of its own, which neither
- * touches a disk nor logs. It acts in stages:
+ * Any other thread may hang on the disk or on a lock, so the watch has a thread of its own, which does
+ * not touch a disk, log or allocate. It acts in stages:
  * 1. A probe is late: new connections avoid the loops that make no progress.
  * 2. The disk completes nothing else either: the pools replace their threads that hang.
  * 3. After penstock.log.dirs.stall.ms the directory is stalled (log_dir_is_stalled). Its appends, cold reads
  * and jobs wait without a thread, readiness fails, and replica_dirs.h withdraws its replicas. The connections
  * of stuck loops are reset.
- * 4. If the control thread hangs too, it cannot withdraw replicas, and the broker asks to be fenced.
+ * 4. If the control thread hangs too, or no thread can be started, the broker asks to be fenced.
  *
  * Thread: the one that starts and stops the broker. */
 #ifndef PENSTOCK_BROKER_SERVER_DISK_WATCH_H
