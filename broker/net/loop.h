@@ -17,9 +17,10 @@
 
 struct loop;
 
+#define LOOP_ACCEPTOR UINT_MAX /* the index of the loop that only accepts connections */
+
 MUST_CHECK enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop **ret);
 /* Starts the thread, named "loop-N", or "acceptor" if the index is LOOP_ACCEPTOR. */
-#define LOOP_ACCEPTOR UINT_MAX
 MUST_CHECK enum pst_status loop_start(struct loop *loop);
 /* Closes the connections and ends the thread, then delivers the remaining mail on the caller's thread.
  * Also works for a loop that never started. Call it from any other thread. */

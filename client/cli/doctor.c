@@ -308,8 +308,8 @@ static void report_disk_step(void *doctor, int32_t broker, const struct pst_dir_
 }
 
 /* Counts the visible partitions that have no leader. The step `permission` reports a failed request. */
-static void count_leaderless(const struct doctor *doctor, const struct pst_cluster *cluster,
-                             const struct brokers_health *brokers, struct health_report *report)
+static void count_offline_partitions(const struct doctor *doctor, const struct pst_cluster *cluster,
+                                     const struct brokers_health *brokers, struct health_report *report)
 {
     const struct pst_topics *topics;
 
@@ -337,7 +337,7 @@ static void check_disks_and_partitions(struct doctor *doctor, const struct pst_c
 
     if (brokers_health_read(&doctor->cli, cluster, &report, &brokers)) {
         brokers_health_each_disk(&brokers, report_disk_step, doctor);
-        count_leaderless(doctor, cluster, &brokers, &report);
+        count_offline_partitions(doctor, cluster, &brokers, &report);
     } else {
         report_step(doctor, false, "disk", "out of memory");
     }
