@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 /* A copy may take at most half of the free space, because the rest of the node has to go on. */
 static bool has_room_for_copy(const struct log *log, int64_t bytes)
@@ -25,16 +26,20 @@ static enum pst_status save_copy(const struct log *log, const struct segment *se
 {
     const struct file_ops *files = log->env.files;
     enum pst_status status = segment_ready(segment);
+    int64_t end = segment->size_bytes;
+    struct stat info;
     int fd;
 
     if (status != PST_OK)
         return status;
-    if (!has_room_for_copy(log, segment->size_bytes - position))
+    if (fstat(segment->fd, &info) == 0 && info.st_size < end) /* the file has lost its end */
+        end = info.st_size;
+    if (!has_room_for_copy(log, end - position))
         return PST_NOSPACE;
     fd = files->open(to, O_WRONLY | O_CREAT | O_EXCL, 0644);
     if (fd < 0)
         return pst_status_of_errno(errno);
-    status = truncation_copy_bytes(files, segment, position, segment->size_bytes, fd);
+    status = truncation_copy_bytes(files, segment, position, end, fd);
     files->close(fd);
     return status;
 }

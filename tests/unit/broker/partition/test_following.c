@@ -421,6 +421,24 @@ static void whole_segments_need_no_space(void **state)
     assert_string_equal(saved(A, "committed"), "2 3 4");
 }
 
+static void without_hard_links_what_is_left_of_the_segments_is_copied(void **state)
+{
+    static struct file_ops files;
+    char path[PATH_MAX];
+
+    (void)state;
+    files = failing_files;
+    files.link = NULL;
+    logs[A].env.files = &files;
+    leave_b_behind();
+    restart(A, 5);
+    snprintf(path, sizeof path, "%s/%020d.log", logs[A].path, 3);
+    assert_int_equal(truncate(path, 10), 0);
+    assign(B, false);
+    catch_up();
+    assert_string_equal(saved(A, "committed"), "2 3 4");
+}
+
 static void after_an_io_error_the_records_are_still_in_the_log(void **state)
 {
     (void)state;
@@ -825,6 +843,7 @@ int main(void)
         PLAIN(a_clean_change_of_leader_keeps_nothing),
         PLAIN(without_space_the_replica_keeps_its_log),
         PLAIN(whole_segments_need_no_space),
+        PLAIN(without_hard_links_what_is_left_of_the_segments_is_copied),
         PLAIN(after_an_io_error_the_records_are_still_in_the_log),
         PLAIN(a_log_that_ends_before_the_leaders_start_is_set_aside),
         PLAIN(only_a_new_leaders_later_start_sets_segments_aside),
