@@ -29,8 +29,9 @@ static const char examples[] = "  penstock du\n"
                                "  penstock du -p orders\n"
                                "  penstock du -d /var/lib/penstock\n";
 
-#define DIRECTORIES_MAX    64u
-#define MAPPED_AHEAD_BYTES 65536u /* what a broker allocates for a slow partition */
+#define DIRECTORIES_MAX       64u
+#define MAPPED_AHEAD_BYTES    65536u /* what a broker allocates for a slow partition */
+#define NOTED_AHEAD_BYTES_MIN (1u << 20)
 
 struct du_row {
     char *name; /* the topic, or "topic-N" */
@@ -271,6 +272,17 @@ static void print_du_row(const struct du *du, const struct du_row *row)
     putchar('\n');
 }
 
+/* Says so if the space that mapped partitions hold is large beside their records. */
+static void note_space_ahead(const struct du_row *total)
+{
+    uint64_t ahead_bytes = total->mapped * MAPPED_AHEAD_BYTES;
+
+    if (ahead_bytes >= NOTED_AHEAD_BYTES_MIN && ahead_bytes > total->bytes / 10)
+        fputs("These sizes count only records. Each mapped partition also holds about 64 kB for its next "
+              "records, or more if it is busy; `penstock du -l` shows the free space.\n",
+              stderr);
+}
+
 static int run_du(struct du *du)
 {
     struct du_row total = {.name = (char[]){"total"}};
@@ -304,12 +316,8 @@ static int run_du(struct du *du)
         }
     if (!du->cli.json && !du->cli.quiet && du->count > 1)
         print_du_row(du, &total);
-    if (!du->cli.json && !du->cli.quiet && total.mapped * MAPPED_AHEAD_BYTES > total.bytes / 10) {
-        fflush(stdout);
-        fprintf(stderr,
-                "These sizes count only records. Each mapped partition also holds about 64 kB for its next "
-                "records, or more if it is busy; `penstock du -l` shows the free space.\n");
-    }
+    if (!du->cli.json && !du->cli.quiet)
+        note_space_ahead(&total);
     return whole ? CLI_OK : CLI_FAILED;
 }
 
