@@ -179,6 +179,22 @@ def the_identity_ends_with_the_log() -> None:
     node.is_refused("does not name node 1 of the cluster other", "--set", "penstock.cluster.id=other")
 
 
+def the_folder_moves_to_metadata_log_dir_as_the_warning_says() -> None:
+    node = Node(1, reserve_ports(1)).launch()
+    node.pid()
+    node.write_log()
+    node.kill()
+    first, other = node.identity(), node.dir + "-metadata"
+    node.settings.append("metadata.log.dir=" + other)
+    node.launch().logs("controller.dir dir=%s .*move the whole folder into %s" % (node.home, other))
+    node.kill()
+    os.mkdir(other)
+    node.home = shutil.move(node.home, other)
+    node.launch().logs(r"controller.started pid=\d+ dir=" + node.home)
+    assert node.identity() == first and " controller.dir " not in node.text()
+    node.kill()
+
+
 def a_controller_that_erases_its_log_is_killed() -> None:
     line = "WARN LogLoader - [LogLoader] Found invalid offset during recovery. Deleting the corrupt segment and creating an empty one"
     home = install_fake_java(os.path.join(TMP, "erasing"), "#!/bin/sh\necho '%s'\nexec sleep 600\n" % line)
@@ -303,7 +319,7 @@ def the_variables_of_the_images_work_too() -> None:
 install_fake_java(HOME, JAVA)
 try:
     run(a_quorum_is_founded_once_and_only_with_all_nodes, nodes_that_disagree_or_have_partitions_found_nothing, the_identity_ends_with_the_log,
-        a_controller_that_erases_its_log_is_killed,
+        the_folder_moves_to_metadata_log_dir_as_the_warning_says, a_controller_that_erases_its_log_is_killed,
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
         a_start_waits_for_the_port_of_a_dying_controller, settings_reach_the_controller_in_a_private_file,
         mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
