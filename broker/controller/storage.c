@@ -466,7 +466,11 @@ enum pst_status controller_storage_renew(struct controller_storage *storage, enu
     if (!read_metadata_folder(storage->dir, &folder))
         return PST_IO;
     if (has_had_log(&folder)) {
-        snprintf(old, sizeof old, "%s/" OLD_LOG_PREFIX "%" PRId64, storage->dir, clock_wall_ms(&real_clock));
+        int64_t time_ms = clock_wall_ms(&real_clock);
+
+        do
+            snprintf(old, sizeof old, "%s/" OLD_LOG_PREFIX "%" PRId64, storage->dir, time_ms++);
+        while (access(old, F_OK) == 0);
         if (storage->files->rename(storage_path(storage->dir, METADATA_DIR_NAME, path), old) != 0)
             return pst_status_of_errno(errno);
         logger_event(&(struct logger_site){0}, level, "controller.set_aside",

@@ -10,7 +10,7 @@ import socket
 import stat
 import subprocess
 
-from penstock import TMP, Broker, batch, reserve_port, run, wait_for
+from penstock import BUILD, TMP, Broker, batch, reserve_port, run, wait_for
 
 SECONDS = 120
 HOME = os.path.join(TMP, "home")
@@ -195,6 +195,29 @@ def the_folder_moves_to_metadata_log_dir_as_the_warning_says() -> None:
     node.kill()
 
 
+def a_new_quorum_waits_for_running_controllers_and_old_voters() -> None:
+    ports = reserve_ports(3)
+    one, two, three = nodes = [Node(node_id, ports).launch() for node_id in ports]
+    for node in nodes:
+        node.logs("controller.(founded|joins|waits)")
+    kill_all()
+    for node, offset in ((one, 7), (two, 9), (three, 8)):
+        shutil.copy(node.home + "/bootstrap.checkpoint", node.metadata + "/%020d-0000000001.checkpoint" % offset)
+    for node in (one, two):
+        subprocess.run([os.path.join(BUILD, "penstock"), "cluster", "recover-quorum", "-q", node.dir], check=True)
+    controller = Broker("running", ["penstock.http.listener="])  # responds to ApiVersions, as a controller does
+    started.append(controller)
+    controller.start(ports[3])
+    two.launch().logs("controller.waits .*:%d runs a controller" % ports[3])
+    controller.kill()
+    one.launch().logs("controller.set_aside .*another node has newer metadata")
+    two.logs(":%d does not respond" % ports[3])
+    three.launch().logs("controller.set_aside .*another node founds a new quorum")
+    two.logs("controller.founded cluster=test voters=1")
+    assert not any(" controller.founded " in node.text() or os.path.exists(node.home + "/new-quorum") for node in (one, three))
+    kill_all()
+
+
 def a_controller_that_erases_its_log_is_killed() -> None:
     line = "WARN LogLoader - [LogLoader] Found invalid offset during recovery. Deleting the corrupt segment and creating an empty one"
     home = install_fake_java(os.path.join(TMP, "erasing"), "#!/bin/sh\necho '%s'\nexec sleep 600\n" % line)
@@ -320,6 +343,7 @@ install_fake_java(HOME, JAVA)
 try:
     run(a_quorum_is_founded_once_and_only_with_all_nodes, nodes_that_disagree_or_have_partitions_found_nothing, the_identity_ends_with_the_log,
         the_folder_moves_to_metadata_log_dir_as_the_warning_says, a_controller_that_erases_its_log_is_killed,
+        a_new_quorum_waits_for_running_controllers_and_old_voters,
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
         a_start_waits_for_the_port_of_a_dying_controller, settings_reach_the_controller_in_a_private_file,
         mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)

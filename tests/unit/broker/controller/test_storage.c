@@ -1,4 +1,6 @@
 /* The controller's identity and the founding, when any file operation fails or is the last before a crash. */
+#include "broker/controller/format.h"
+#include "broker/controller/new_quorum.h"
 #include "broker/controller/storage.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
@@ -238,11 +240,114 @@ static void a_promoted_node_founds_with_its_metadata_and_only_once(void **state)
     }
 }
 
+#define RESTORED_MS INT64_C(1800000000000)
+
+/* Gives the node a log that consists of a snapshot at offset 5, and opens it. */
+static void make_survivor(struct node *node, struct metadata_source *ret)
+{
+    char reason[METADATA_REASON_MAX];
+    struct buf snapshot;
+
+    make_node(node);
+    assert_true(open_node(node, INT_MAX));
+    buf_init(&snapshot, 1u << 20);
+    assert_int_equal(format_bootstrap(&node->options, &snapshot), PST_OK);
+    file_put(path_in(node->dir, "controller/__cluster_metadata-0/00000000000000000005-0000000001.checkpoint"),
+             snapshot.at, snapshot.length);
+    buf_free(&snapshot);
+    assert_int_equal(metadata_source_read(path_in(node->dir, "controller/__cluster_metadata-0"), ret, reason),
+                     PST_OK);
+}
+
+static bool request_new_quorum(struct node *node, const struct metadata_source *source, int64_t now_ms)
+{
+    struct buf reason;
+    enum pst_status status;
+
+    buf_init(&reason, 1000);
+    status = new_quorum_request(&node->files, node->storage.dir, source, false, now_ms, &reason);
+    buf_free(&reason);
+    return status == PST_OK;
+}
+
+static bool found_new_quorum(struct node *node)
+{
+    return new_quorum_found(&node->storage, &(struct controller_address){.host = "a", .port = 1}, "C") ==
+           PST_OK;
+}
+
+static void read_new_log(const struct node *node, struct metadata_source *ret)
+{
+    char reason[METADATA_REASON_MAX];
+
+    assert_int_equal(metadata_source_read(path_in(node->dir, "controller/__cluster_metadata-0"), ret, reason),
+                     PST_OK);
+}
+
+static void a_new_quorum_is_founded_whole_or_not_at_all(void **state)
+{
+    bool has_founded = false;
+
+    (void)state;
+    for (int changes = 0; !has_founded; changes++) {
+        struct metadata_source old, now;
+        struct new_quorum_request request;
+        struct node node;
+        struct uuid identity;
+        bool is_requested;
+
+        change_error = changes % 2 == 0 ? EIO : ENOSPC;
+        make_survivor(&node, &old);
+        identity = node.storage.meta.directory_id;
+        changes_left = changes;
+        is_requested = request_new_quorum(&node, &old, RESTORED_MS);
+        has_founded = is_requested && found_new_quorum(&node);
+        controller_storage_close(&node.storage);
+
+        assert_true(open_node(&node, INT_MAX));
+        if (new_quorum_find(node.storage.dir, &request) == PST_OK) {
+            assert_false(has_founded);
+            assert_int_equal(request.source.offset, 5);
+            assert_true(is_requested = found_new_quorum(&node));
+        }
+        assert_int_equal(check_node(&node), PST_OK);
+        read_new_log(&node, &now);
+        assert_int_equal(uuid_equal(&node.storage.meta.directory_id, &identity), !is_requested);
+        assert_int_equal(now.log.end.offset, is_requested ? RESTORED_MS * 1000 : 5);
+        assert_int_equal(metadata_feature_count(now.image), metadata_feature_count(old.image));
+        metadata_release(now.image);
+        metadata_release(old.image);
+        remove_node(&node);
+    }
+}
+
+static void a_backup_that_is_restored_twice_gets_other_numbers(void **state)
+{
+    struct metadata_source old, first, second;
+    struct node node;
+
+    (void)state;
+    make_survivor(&node, &old);
+    assert_true(request_new_quorum(&node, &old, RESTORED_MS) && found_new_quorum(&node));
+    read_new_log(&node, &first);
+    assert_true(request_new_quorum(&node, &old, RESTORED_MS + 600000) && found_new_quorum(&node));
+    read_new_log(&node, &second);
+    assert_true(first.log.end.epoch > 1000000 && second.log.end.epoch >= first.log.end.epoch + 600);
+    assert_true(second.log.end.offset > first.log.end.offset + 1000000);
+    assert_true(metadata_next_producer_id(second.image) > metadata_next_producer_id(first.image) + 1000000);
+    metadata_release(second.image);
+    metadata_release(first.image);
+    metadata_release(old.image);
+    remove_node(&node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_log_may_lose_only_what_was_never_seen),
         cmocka_unit_test(a_shortened_log_ends_the_identity_wherever_the_renewal_fails),
+        cmocka_unit_test(a_new_quorum_is_founded_whole_or_not_at_all),
+        cmocka_unit_test(a_backup_that_is_restored_twice_gets_other_numbers),
         cmocka_unit_test(a_lost_log_ends_the_identity_wherever_the_next_start_fails),
         cmocka_unit_test(a_promoted_node_founds_with_its_metadata_and_only_once),
     };

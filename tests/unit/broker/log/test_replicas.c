@@ -1,4 +1,5 @@
 /* Leader and follower roles, and batches from a leader. */
+#include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/manual_clock.h"
@@ -448,10 +449,53 @@ static void a_gap_beyond_32_bits_survives_a_restart(void **state)
     log_fixture_free(&fixture);
 }
 
+static void a_follower_leaves_the_reserve_to_markers_and_coordinators(void **state)
+{
+    struct log_fixture fixture;
+    struct log_opening opening = {.path = fixture.path, .clean = true, .log_start_checkpoint = -1};
+    struct log_replicated append = {.leader_epoch = 4};
+    struct response response = {0};
+    int64_t total_bytes, free_bytes;
+    struct log_dir *dir;
+    uint32_t size;
+    uint8_t *marker = marker_make(7, 0, true, &size);
+    char *text;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    assert_int_equal(log_dir_open(&posix_files, fixture.root, &dir, &text), PST_OK);
+    assert_int_equal(log_open(&fixture.env, dir, &opening, &fixture.config, &fixture.log, &text), PST_OK);
+    log_become_follower(fixture.log);
+    assert_int_equal(log_dir_space(dir, &total_bytes, &free_bytes), PST_OK);
+    log_dir_watch_space(dir, 2 * free_bytes, 200); /* half of the reserve is used */
+
+    record_batch_set_offsets(marker, 0, 4);
+    memcpy(response.bytes, marker, size);
+    response.size_bytes = size;
+    add_to(&response, 1, 4);
+    assert_int_equal(take(&fixture, &response, 4).outcome, APPEND_NO_SPACE);
+    assert_int_equal(log_offsets(fixture.log).end, 1);
+
+    append.bytes = response.bytes + size;
+    append.size_bytes = response.size_bytes - size;
+    append.is_internal = true;
+    log_append_replicated(fixture.log, &append);
+    assert_int_equal(append.outcome, APPEND_OK);
+    assert_true(log_offsets(fixture.log).end > 1);
+
+    log_dir_note_appended(dir, free_bytes);
+    assert_false(log_dir_has_room(dir, LOG_CLAIM_INTERNAL));
+    free(marker);
+    log_fixture_close(&fixture);
+    log_dir_close(dir);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_leader_of_this_epoch_appends),
+        cmocka_unit_test(a_follower_leaves_the_reserve_to_markers_and_coordinators),
         cmocka_unit_test(too_many_leader_epochs_refuse_appends_only),
         cmocka_unit_test(nothing_is_appended_after_leadership_is_lost),
         cmocka_unit_test(a_response_is_appended_as_far_as_it_is_valid),
