@@ -113,6 +113,8 @@ def old_format_segments_are_recognized_and_refused():
             assert writer.produce(name, batch([b"v"] * 2, timestamp=now - age))[0] == 0
     ask(writer, "DeleteRecords", 1, {"topics": [{"name": "deleted", "partitions": [{"partitionIndex": 0, "offset": 2}]}]})
     other.stop()
+    for path in glob.glob(other.dir + "/*/.manifest.deleted"):  # as Apache Kafka does, which alone writes old messages
+        os.unlink(path)
     segment = lambda name, index: sorted(glob.glob("%s/%s-0/*.log" % (other.dir, name)))[index]
     for name in ("old", "deleted", "damaged"):
         with open("%s/%s-0/%020d.log" % (other.dir, name, 0), "wb") as file:
@@ -132,7 +134,7 @@ def old_format_segments_are_recognized_and_refused():
     reasons = lambda path: [line.split('reason="')[1] for line in other.text().splitlines() if " log.damaged file=%s " % path in line]
     unchecked, damaged = reasons(segment("unchecked", 1)), reasons(segment("damaged", 0))
     assert unchecked[0].startswith("an intact message") and all("format 0 or 1" in reason for reason in unchecked), unchecked
-    assert damaged[0].startswith("no whole batch"), damaged
+    assert damaged[0].startswith("no intact batch"), damaged
     other.stop()
 
 

@@ -37,7 +37,8 @@ def a_segment_that_is_gone_costs_what_was_in_it():
     os.unlink(os.path.join(directory, segment(5)))
     assert [client.fetch("t", offset)[0] for offset in (4, 5, 6)] == [0, CORRUPT_MESSAGE, 0]
     assert "file=%s/%s " % (directory, segment(5)) in broker.text()
-    assert client.list_offset("t", 1000005) == (0, 1000006, 6)
+    assert client.list_offset("t", 1000005)[0] == CORRUPT_MESSAGE
+    assert client.list_offset("t", 1000006) == (0, 1000006, 6)
     assert ask(client, "ListOffsets", 7, {"replicaId": -1, "topics": [
         {"name": "t", "partitions": [{"partitionIndex": 0, "timestamp": -3}]}]})["topics"][0]["partitions"][0]["offset"] == COUNT - 1
     broker.kill()
