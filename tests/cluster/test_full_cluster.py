@@ -29,7 +29,7 @@ def leave_free(disk: Disk, megabytes: int) -> None:
 
 
 def produce(topic: str, acks: int = -1) -> int:
-    response = routes.ask(routes.leader(topic, 0), "Produce", 9, {"acks": acks, "timeoutMs": 5000, "topicData": [
+    response = routes.ask(routes.leader(topic, 0), "Produce", 9, {"acks": acks, "timeoutMs": 3000, "topicData": [
         {"name": topic, "partitionData": [{"index": 0, "records": BATCH}]}]})
     return response["responses"][0]["partitionResponses"][0]["errorCode"]
 
@@ -51,9 +51,16 @@ def create_on_all_nodes(topic: str) -> None:
     wait_for_replicas(routes, topic, 3)
 
 
+def is_full(node: CombinedNode) -> bool:
+    text = node.text()
+    return text.rfind(" log.dir.full ") > text.rfind(" log.dir.space ")
+
+
 def fill_all_disks(topic: str) -> None:
+    """The last disk takes only writes that do not wait for the ISR."""
     eventually(lambda: any(produce(topic) == NOT_ENOUGH_REPLICAS for _ in range(20)), SECONDS, "two full disks")
-    eventually(lambda: any(produce(topic, 1) == STORAGE_ERROR for _ in range(20)), SECONDS, "three full disks")
+    eventually(lambda: any(produce(topic, 1) == STORAGE_ERROR for _ in range(20)) and all(map(is_full, cluster.brokers.values())), SECONDS,
+               "three full disks")
 
 
 def restart_controller(node: CombinedNode) -> None:
