@@ -42,7 +42,7 @@ def write(topic: str, value: bytes) -> None:
 def create_in(folder: str, topic: str, *replicas: int) -> None:
     create(topic, *replicas)
     write(topic, b"before")
-    assert os.path.isdir("%s/%s-0" % (folder, topic)), "a new replica goes to the directory with fewer"
+    assert os.path.isdir("%s/%s-0" % (folder, topic)), "a new replica goes to the working directory with fewer"
 
 
 def cli(*words: str) -> subprocess.CompletedProcess:
@@ -82,6 +82,7 @@ def only_the_stalled_directory_loses_its_leaderships() -> None:
         for topic in ("alone", "led", "kept", "followed"):
             write(topic, b"meanwhile")
             assert 1 not in state("followed")["isrNodes"] + state("led")["isrNodes"], "a stalled replica stays out of the ISR"
+        create_in(GOOD, "later", 1)  # so the control thread has not waited for that lock
         assert state("kept")["leaderId"] == 1 and " cluster.stalled " not in first.text()
         all_views_of_broker_2_show("dir_stalled", "stalled")
     elect = {"electionType": 0, "timeoutMs": 10000, "topicPartitions": [{"topic": "led", "partitions": [0]}]}
