@@ -76,7 +76,7 @@ static const struct segment *first_damaged(const struct log *log, int64_t offset
     return NULL;
 }
 
-bool log_has_unchecked_damage(struct log *log)
+bool log_has_damage(struct log *log)
 {
     bool has_damage;
 

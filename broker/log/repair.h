@@ -24,7 +24,7 @@ struct log_damage_report {
 bool log_report_damage(struct log *log, int64_t offset, bool is_certain);
 /* Whether records from the log start on are known to be missing or damaged. That is so from the moment that
  * log_open, a read or the scrub finds them, until they are repaired or deleted. */
-bool log_has_unchecked_damage(struct log *log);
+bool log_has_damage(struct log *log);
 /* Whether a read from `offset` that has returned PST_CORRUPT may succeed after a repair. */
 bool log_awaits_repair(struct log *log, int64_t offset);
 /* Whether any log may have a report. */

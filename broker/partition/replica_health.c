@@ -50,7 +50,7 @@ static void find_replica_problems(struct partition *partition, void *arg)
 
     if (log != NULL) {
         is_online = !log_is_offline(log);
-        is_damaged = is_damaged || log_has_unchecked_damage(log);
+        is_damaged = is_damaged || log_has_damage(log);
         partition_unpin_log(partition, pin);
     }
     if (is_damaged)

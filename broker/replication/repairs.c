@@ -105,7 +105,7 @@ static void collect_damage_reports(struct partition *partition, void *arg)
     while (repairs->task_count < REPAIR_TASKS_MAX && add_repair_task(repairs, partition, log))
         continue;
     /* The damaged segment may have been deleted before its report was taken. */
-    if ((atomic_load(&partition->faults) & PARTITION_DAMAGED) != 0 && !log_has_unchecked_damage(log) &&
+    if ((atomic_load(&partition->faults) & PARTITION_DAMAGED) != 0 && !log_has_damage(log) &&
         !has_repair_task(repairs, partition))
         partition_set_damaged(partition, false);
     partition_unpin_log(partition, pin);
@@ -304,8 +304,7 @@ static void end_repair(struct repairs *repairs, enum pst_status status)
         report_repair(repairs, &replica, status);
         if (repairs->repair != NULL && (status == PST_CORRUPT || status == PST_INVALID))
             log_repair_note_no_copy(replica.log, repairs->repair, !repairs->may_have_copy);
-        if (status == PST_NOT_FOUND && !is_known_damage(repairs, NULL) &&
-            !log_has_unchecked_damage(replica.log))
+        if (status == PST_NOT_FOUND && !is_known_damage(repairs, NULL) && !log_has_damage(replica.log))
             partition_set_damaged(replica.partition, false);
         unpin_repaired_replica(&replica);
     }

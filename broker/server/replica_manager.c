@@ -194,7 +194,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
         atomic_store(&partition->faults,
                      reported_faults(replicas, topic->partitions[index]) |
                          (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
-    if (replicas->partitions != NULL && log != NULL && log_has_unchecked_damage(log))
+    if (replicas->partitions != NULL && log != NULL && log_has_damage(log))
         partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);

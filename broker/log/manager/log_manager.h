@@ -162,7 +162,7 @@ enum log_loss {
     LOG_LOSS_NONE,    /* nothing is known to be missing */
     LOG_LOSS_UNKNOWN, /* the shutdown was clean, but the log has no checkpoint to compare with */
     /* The log ends below its checkpointed high watermark, its manifest, or its end at a clean shutdown.
-     * Records that are missing before the end are damage instead; see log_has_unchecked_damage. */
+     * Records that are missing before the end are damage instead; see log_has_damage. */
     LOG_LOSS_TAIL,
     LOG_LOSS_FOLDER, /* no log directory had the partition: it is new, or entirely lost */
 };

@@ -380,7 +380,7 @@ static enum pst_status open_partition(const struct recover *recover, const char 
     if (opening.recovery_point < 0)
         opening.recovery_point = 0;
     status = log_open(&env, NULL, &opening, &config, &log, ret_text);
-    if (status == PST_OK && log_has_unchecked_damage(log))
+    if (status == PST_OK && log_has_damage(log))
         note_repair("report missing or damaged records");
     notes.listening = false;
     if (status == PST_OK && log_close(log) != PST_OK)

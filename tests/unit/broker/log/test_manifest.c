@@ -142,7 +142,7 @@ static void expect_hole(int64_t first, int64_t end)
     assert_int_equal(log_offsets(fixture.log).end, END);
     for (int64_t offset = 0; offset < END; offset += 3)
         assert_int_equal(consume(offset), offset >= first && offset < end ? PST_CORRUPT : PST_OK);
-    assert_int_equal(log_has_unchecked_damage(fixture.log), first < end);
+    assert_int_equal(log_has_damage(fixture.log), first < end);
     assert_false(log_is_offline(fixture.log));
 }
 
@@ -207,7 +207,7 @@ static void a_lost_segment_is_damage_until_it_is_repaired(void **state)
 
         for (int start = 0; start < 2; start++) {
             reopen(clean);
-            assert_true(log_has_unchecked_damage(fixture.log)); /* before any read */
+            assert_true(log_has_damage(fixture.log)); /* before any read */
             expect_hole(first, offset + SEGMENT_RECORDS);
         }
         assert_true(log_awaits_repair(fixture.log, first));
@@ -243,7 +243,7 @@ static void an_open_file_that_vanishes_is_written_again(void **state)
     expect_hole(0, 0);
     suffer(REMOVED, 6);
     log_check_files(fixture.log);
-    assert_true(log_has_unchecked_damage(fixture.log));
+    assert_true(log_has_damage(fixture.log));
     repair_reported("", 0);
     reopen(true);
     expect_hole(0, 0);
@@ -281,7 +281,7 @@ static void a_damaged_batch_is_remembered_until_its_file_is_restored(void **stat
     reopen(false);
     expect_hole(9, 12);
     reopen(true);
-    assert_true(log_has_unchecked_damage(fixture.log));
+    assert_true(log_has_damage(fixture.log));
     log_fixture_close(&fixture);
     bytes[length - 1] ^= 1;
     file_put(file_of(6, ".log"), bytes, length);
@@ -313,11 +313,11 @@ static void retention_and_deletion_end_the_damage(void **state)
     reopen(true);
     assert_int_equal(log_retain(fixture.log), 0);
     assert_int_equal(log_raise_start(fixture.log, 6, &start), PST_OK);
-    assert_true(log_has_unchecked_damage(fixture.log));
+    assert_true(log_has_damage(fixture.log));
     manual_clock_advance_ms(&fixture.clock, 2000);
     assert_int_equal(log_retain(fixture.log), 3);
     reopen(false);
-    assert_false(log_has_unchecked_damage(fixture.log));
+    assert_false(log_has_damage(fixture.log));
     assert_int_equal(log_offsets(fixture.log).start, END);
 }
 
@@ -384,13 +384,13 @@ static void a_full_disk_does_not_stop_a_deletion(void **state)
     assert_int_equal(log_close(fixture.log), PST_NOSPACE);
     fixture.log = NULL;
     log_fixture_open(&fixture, false, END);
-    assert_false(log_has_unchecked_damage(fixture.log));
+    assert_false(log_has_damage(fixture.log));
     failing.pwritev_errno = 0;
     log_refresh_manifest(fixture.log);
     log_fixture_close(&fixture);
     suffer(REMOVED, 6);
     reopen(false);
-    assert_true(log_has_unchecked_damage(fixture.log));
+    assert_true(log_has_damage(fixture.log));
     assert_int_equal(log_offsets(fixture.log).start, 6);
 }
 
@@ -409,11 +409,11 @@ static void a_directory_without_a_usable_manifest_is_taken_as_it_is(void **state
     log_fixture_remove_manifest(&fixture);
     suffer(REMOVED_WITH_INDEXES, 0);
     reopen(true);
-    assert_false(log_has_unchecked_damage(fixture.log));
+    assert_false(log_has_damage(fixture.log));
     log_fixture_close(&fixture);
     suffer(REMOVED, 6);
     reopen(true);
-    assert_true(log_has_unchecked_damage(fixture.log));
+    assert_true(log_has_damage(fixture.log));
 }
 
 static void compact_log(void)
@@ -461,7 +461,7 @@ static void a_truncation_can_end_in_a_lost_segment(void **state)
     assert_int_equal(log_truncate(fixture.log, 9), PST_OK);
     assert_int_equal(log_fixture_append(&fixture, &plain), 6);
     reopen(false);
-    assert_false(log_has_unchecked_damage(fixture.log) || log_lost_last_segments(fixture.log));
+    assert_false(log_has_damage(fixture.log) || log_lost_last_segments(fixture.log));
     assert_int_equal(log_fixture_read_all(&fixture), 9);
 }
 

@@ -61,7 +61,7 @@ static uint64_t batches_after(int64_t seconds)
 
 static bool is_damaged(int32_t partition)
 {
-    return log_has_unchecked_damage(log_manager_find(manager, TOPIC, partition));
+    return log_has_damage(log_manager_find(manager, TOPIC, partition));
 }
 
 static int set_up(void **state)
