@@ -154,6 +154,16 @@ void log_age_tail(struct log *log)
     log->recent_next = (log->recent_next + 1) % LOG_RECENT_TICKS;
 }
 
+/* Asks the disk for the whole slice at once, instead of a buffer at a time. */
+static void load_slice_pages(const struct log_slice *slice)
+{
+    if (page_cache_holds(slice->fd, slice->position_bytes, slice->length_bytes))
+        return;
+    readahead(slice->fd, slice->position_bytes, slice->length_bytes);
+    if (slice->cold_bytes != NULL)
+        *slice->cold_bytes += slice->length_bytes;
+}
+
 enum pst_status log_verify_slice(struct log *log, struct log_fetch *fetch)
 {
     struct log_slice *slice = &fetch->slice;
@@ -170,8 +180,7 @@ enum pst_status log_verify_slice(struct log *log, struct log_fetch *fetch)
     pthread_mutex_lock(&log->state_lock);
     verifier.end_offset = log_end_of_segment(log, log_segment_index(log, slice->segment_base_offset));
     pthread_mutex_unlock(&log->state_lock);
-    if (slice->cold_bytes != NULL && !page_cache_holds(slice->fd, slice->position_bytes, slice->length_bytes))
-        *slice->cold_bytes += slice->length_bytes;
+    load_slice_pages(slice);
     is_intact = verify_batches(&verifier);
     fetch->verified_end = verifier.next_offset > fetch->offset ? verifier.next_offset : fetch->offset;
     if (is_intact)
