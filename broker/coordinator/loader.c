@@ -1,6 +1,6 @@
 #include "broker/coordinator/loader.h"
 
-#include "broker/log/repair.h"
+#include "broker/log/damage.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
-/* Records which segments of a log are damaged, and hands the reports to the repair. */
+#include "broker/log/damage.h"
+
 #include "broker/log/log_internal.h"
-#include "broker/log/repair.h"
 
 static _Atomic unsigned reporting_log_count;
 

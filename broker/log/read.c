@@ -1,10 +1,10 @@
 /* Reads a log: finds slices by offset, and offsets by time. */
+#include "broker/log/damage.h"
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/old_format.h"
 #include "broker/log/log_fetch.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/repair.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 

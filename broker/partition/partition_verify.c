@@ -1,6 +1,6 @@
 #include "broker/partition/partition_verify.h"
 
-#include "broker/log/repair.h"
+#include "broker/log/damage.h"
 #include "broker/log/verify.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 #include "broker/partition/replica_health.h"
 
+#include "broker/log/damage.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/set_aside.h"
-#include "broker/log/repair.h"
 #include "broker/partition/registry.h"
 
 struct problem_search {

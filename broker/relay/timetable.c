@@ -1,6 +1,6 @@
 #include "broker/relay/timetable.h"
 
-#include "broker/log/repair.h"
+#include "broker/log/damage.h"
 #include "common/crc32c.h"
 #include "protocol/schedule_headers.h"
 

@@ -1,6 +1,6 @@
 #include "broker/replication/repairs.h"
 
-#include "broker/log/repair.h"
+#include "broker/log/repair/repair.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
 #include "broker/peers/peers.h"

@@ -1,6 +1,6 @@
 #include "broker/server/key_indexer.h"
 
-#include "broker/log/lookup.h"
+#include "broker/log/lookup/lookup.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"

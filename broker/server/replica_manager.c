@@ -1,7 +1,7 @@
 #include "broker/server/replica_manager.h"
 
+#include "broker/log/damage.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/log/repair.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/dir_moves.h"

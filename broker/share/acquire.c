@@ -1,6 +1,6 @@
 #include "broker/share/acquire.h"
 
-#include "broker/log/repair.h"
+#include "broker/log/damage.h"
 #include "broker/partition/partition_verify.h"
 #include "broker/share/batch_scan.h"
 #include "protocol/error_codes.h"

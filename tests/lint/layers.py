@@ -27,6 +27,8 @@ LAYERS = {
     "broker/log/files": "one file format each",
     "broker/log": "one log: append, read, flush, recover, truncate",
     "broker/log/compaction": "compacts one log",
+    "broker/log/repair": "replaces or removes the damaged batches of one log",
+    "broker/log/lookup": "finds records by key or header",
     "broker/log/manager": "all logs and log directories",
     "broker/options": "parses the daemon's settings",
     "broker/decode": "converts keys and values to JSON; the schema registry client",

@@ -3,7 +3,7 @@
 #include "broker/admin/search/leader_fetch.h"
 #include "broker/admin/search/readable.h"
 #include "broker/http/http_path.h"
-#include "broker/log/repair.h"
+#include "broker/log/damage.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"

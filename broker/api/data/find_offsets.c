@@ -4,7 +4,7 @@
  * FindNext below its Offset, and the client continues there. */
 #include "broker/api/data/find_offsets.h"
 
-#include "broker/log/lookup.h"
+#include "broker/log/lookup/lookup.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"

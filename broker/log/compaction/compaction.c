@@ -1,9 +1,9 @@
 #include "broker/log/compaction/compaction.h"
 
 #include "broker/log/compaction/batch_filter.h"
+#include "broker/log/damage.h"
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/repair.h"
 #include "broker/log/retention.h"
 #include "broker/log/swap.h"
 #include "common/os/logger.h"

@@ -1,8 +1,8 @@
 #include "broker/log/manager/cleaner.h"
 
 #include "broker/log/compaction/compaction.h"
+#include "broker/log/damage.h"
 #include "broker/log/manager/log_manager_internal.h"
-#include "broker/log/repair.h"
 #include "common/meter/pace.h"
 #include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"

@@ -9,13 +9,13 @@
 #include "client/cli/core/print.h"
 #include "client/cli/offline/accept_loss.h"
 
+#include "broker/log/damage.h"
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/log.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/log/repair.h"
 #include "broker/metadata/metadata.h"
 #include "common/os/logger.h"
 

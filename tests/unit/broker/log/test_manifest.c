@@ -4,7 +4,7 @@
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/loss.h"
+#include "broker/log/repair/loss.h"
 #include "broker/log/verify.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"

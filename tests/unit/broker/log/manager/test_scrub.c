@@ -1,7 +1,7 @@
 /* The scrub keeps to its rate, rests between passes, and continues after a restart. */
+#include "broker/log/damage.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/log/repair.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 

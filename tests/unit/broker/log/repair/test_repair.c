@@ -1,5 +1,5 @@
 /* A damaged log is repaired from the bytes of a healthy copy. */
-#include "broker/log/repair.h"
+#include "broker/log/repair/repair.h"
 
 #include "broker/log/log_internal.h"
 #include "tests/support/log_fixture.h"

@@ -3,8 +3,8 @@
  * A field is "key" or "header:NAME", and `fields` is a list of them, separated by commas. A lookup is exact
  * whatever the state of the indexes: it compares the records themselves, and scans what no valid index
  * covers. Threads: any that may block, with the log pinned. */
-#ifndef PENSTOCK_BROKER_LOG_LOOKUP_H
-#define PENSTOCK_BROKER_LOG_LOOKUP_H
+#ifndef PENSTOCK_BROKER_LOG_LOOKUP_LOOKUP_H
+#define PENSTOCK_BROKER_LOG_LOOKUP_LOOKUP_H
 
 #include "broker/log/log.h"
 

@@ -1,6 +1,6 @@
 /* What lookup.c, which reads the key indexes, shares with lookup_build.c, which writes them. */
-#ifndef PENSTOCK_BROKER_LOG_LOOKUP_INTERNAL_H
-#define PENSTOCK_BROKER_LOG_LOOKUP_INTERNAL_H
+#ifndef PENSTOCK_BROKER_LOG_LOOKUP_LOOKUP_INTERNAL_H
+#define PENSTOCK_BROKER_LOG_LOOKUP_LOOKUP_INTERNAL_H
 
 #include "broker/log/files/key_index.h"
 #include "broker/log/files/segment_reader.h"

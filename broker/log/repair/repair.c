@@ -1,10 +1,10 @@
-#include "broker/log/repair.h"
+#include "broker/log/repair/repair.h"
 
 #include "broker/log/files/listing.h"
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/log_manifest.h"
-#include "broker/log/txn_rebuild.h"
+#include "broker/log/repair/txn_rebuild.h"
 
 #include <errno.h>
 #include <fcntl.h>

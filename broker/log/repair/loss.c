@@ -1,4 +1,4 @@
-#include "broker/log/loss.h"
+#include "broker/log/repair/loss.h"
 
 #include "broker/log/log_internal.h"
 

@@ -1,8 +1,8 @@
 /* Accepts the loss of records that no replica can supply, so that readers can pass them. */
-#ifndef PENSTOCK_BROKER_LOG_LOSS_H
-#define PENSTOCK_BROKER_LOG_LOSS_H
+#ifndef PENSTOCK_BROKER_LOG_REPAIR_LOSS_H
+#define PENSTOCK_BROKER_LOG_REPAIR_LOSS_H
 
-#include "broker/log/repair.h"
+#include "broker/log/repair/repair.h"
 
 #define DAMAGED_FILE_SUFFIX ".log.damaged"
 

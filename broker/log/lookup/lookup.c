@@ -1,6 +1,6 @@
-#include "broker/log/lookup.h"
+#include "broker/log/lookup/lookup.h"
 
-#include "broker/log/lookup_internal.h"
+#include "broker/log/lookup/lookup_internal.h"
 #include "common/crc32c.h"
 #include "common/os/logger.h"
 

@@ -1,7 +1,7 @@
 /* Builds the key indexes of a log, one run at a time. */
 #include "broker/log/files/log_dir.h"
-#include "broker/log/lookup.h"
-#include "broker/log/lookup_internal.h"
+#include "broker/log/lookup/lookup.h"
+#include "broker/log/lookup/lookup_internal.h"
 #include "common/os/logger.h"
 
 #include <dirent.h>

@@ -1,4 +1,4 @@
-#include "broker/log/txn_rebuild.h"
+#include "broker/log/repair/txn_rebuild.h"
 
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
