@@ -1,7 +1,7 @@
 """The faults. Each one breaks something, demands the progress that Kafka's protocol still promises, and undoes the damage.
 
 Only one broker at a time loses data, and only while the other two are running or have stopped cleanly. With three replicas and
-min.insync.replicas=2 that is the most that the protocol survives: after a crash of all, the last leader is elected whatever it has lost."""
+min.insync.replicas=2 no acknowledged record may then be lost. accidents.py has the faults that hit several brokers at once."""
 import collections
 import contextlib
 import os

@@ -68,9 +68,9 @@ def check_floods(routes: Routes, floods: list[Flood]) -> list[str]:
 
 
 def check_batch(routes: Routes, node_id: int, topic: str, partition: int, offset: int) -> list[str]:
-    """The batch has a valid CRC. Like a consumer that gets a damaged batch, the check repeats its fetch on one connection."""
-    for _ in range(5):
-        part = fetch(routes.to(node_id), topic, offset, partition, committed=False)
+    """The batch has a valid CRC. Like a real consumer, the check fetches it only once on a connection."""
+    routes.forget()
+    part = fetch(routes.to(node_id), topic, offset, partition, committed=False)
     assert part["errorCode"] == 0 and part["records"], "%s-%d at %d: error %d" % (topic, partition, node_id, part["errorCode"])
     parse_batches(part["records"][:12 + struct.unpack_from(">i", part["records"], 8)[0]])
     return []

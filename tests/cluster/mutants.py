@@ -27,12 +27,19 @@ class Mutant(NamedTuple):
     symptom: str  # a regular expression: any other violation does not count
     also: tuple[str, str] | None = None  # a second change in the same file, as old and new
     loads: str = ""
+    is_accident: bool = False
 
 
 def of_share_rules(source: str, old: str, new: str, symptom: str) -> Mutant:
     return Mutant("kill_several", source, old, new, symptom, loads="rules")
 
 
+def of_accident(accident: str, source: str, old: str, new: str, symptom: str) -> Mutant:
+    return Mutant(accident, source, old, new, symptom, is_accident=True)
+
+
+ELIGIBILITY = "broker/partition/leader_eligibility.c"
+FIND_LOSS = "log_manager_loss(replicas->env->logs, topic, partition->index);"
 NOTES, FILTER = "broker/share/record_notes.c", "!extra_filter_matches(filter, record.raw_headers)"
 LOSS = r"error 45|were acknowledged|was acknowledged|are lost|was committed|log differs"
 MUTANTS = {
@@ -56,16 +63,25 @@ MUTANTS = {
         "empty_disk", "broker/log/manager/log_loading.c", "return manager->env.replicated && log_manager_is_complete(manager);", "return false;",
         "to be in sync"),
     "a clean shutdown counts although the logs are shorter": Mutant(
-        "outage_damaged_after_stop", "broker/server/replica_manager.c", "if (loss == LOG_LOSS_NONE ||", "if (true ||", LOSS),
+        "outage_damaged_after_stop", "broker/server/replica_manager.c", FIND_LOSS, "LOG_LOSS_NONE;", LOSS),
     "a clean shutdown counts although partitions are missing": Mutant(
-        "outage_removed_partitions", "broker/server/replica_manager.c", "if (loss == LOG_LOSS_NONE ||",
-        "if (loss == LOG_LOSS_NONE || loss == LOG_LOSS_FOLDER ||", LOSS),
+        "outage_removed_partitions", "broker/server/replica_manager.c", FIND_LOSS,
+        FIND_LOSS + " if (loss == LOG_LOSS_FOLDER) loss = LOG_LOSS_NONE;", LOSS),
     "a replica leads although it cannot be opened": Mutant(
-        "outage_unreadable_partitions", "broker/partition/leader_eligibility.c", "if (condition->is_unopened)", "if (false)", "cannot open"),
+        "outage_unreadable_partitions", ELIGIBILITY, "if (condition->is_unopened ||", "if (", "cannot open"),
     "a leader with a full disk stays": Mutant(
-        "full_disk", "broker/partition/leader_eligibility.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
+        "full_disk", ELIGIBILITY, "if (condition->is_full && must_leave_when_full(", "if (false && must_leave_when_full(", "are full"),
     "a damaged batch is not repaired": Mutant(
-        "damaged_batch", "broker/api/data/fetch.c", "log_report_damage(log, part->want->offset, false);", "", "the repair of"),
+        "damaged_batch", "broker/partition/partition_verify.c", "log_verify_slice(log, fetch);", "PST_OK;", "the repair of"),
+    "accidents: any replica leads": of_accident(
+        "stale_replica", ELIGIBILITY, "best->broker_id == broker_id", "broker_id == 3", "lost: "),
+    "accidents: an election does not wait for an absent replica": of_accident(
+        "power=123 late=3", ELIGIBILITY, "!is_forced && has_replica_in_state(partition, reports, REPLICA_ABSENT)", "false", "lost: "),
+    "accidents: a forced election destroys records": of_accident(
+        "forced_stale_replica", "broker/log/truncation_save.c", "set_aside_path(log->path,", 'set_aside_path("/dev/null/x",', "lost: "),
+    "accidents: nothing is scrubbed": of_accident(
+        "damaged_batch", "broker/log/manager/scrub.c", "return interval_ms < SCRUB_START_MS ? interval_ms : SCRUB_START_MS;", "return 3600000;",
+        "is damaged|not repaired"),
     "share: the filter passes everything": of_share_rules(NOTES, FILTER, "false", "fails the filter"),
     "share: the filter drops matching records": of_share_rules(NOTES, FILTER, "record.offset % 10 == 9 || " + FILTER, "is no dead letter"),
     "share: records do not expire": of_share_rules(NOTES, "note->expires_ms <= wall_ms", "false", "had expired"),
@@ -103,8 +119,9 @@ def build(text: str, folder: pathlib.Path, objects: pathlib.Path) -> None:
 
 def inject(mutant: Mutant, daemon: pathlib.Path, folder: pathlib.Path, options: argparse.Namespace) -> tuple[int, str]:
     """Returns the exit status of the run and its violations, or the end of its output."""
-    run = subprocess.run([ROOT / "tests/cluster/run", "--build", daemon, "--controllers", "1", "--seed", str(options.seed), "--faults", mutant.fault,
-                          "--loads", mutant.loads, "--patience", str(options.patience)], env=dict(os.environ, PENSTOCK_TMP=str(folder)),
+    mode = ["--accidents"] if mutant.is_accident else ["--controllers", "1", "--loads", mutant.loads]
+    run = subprocess.run([ROOT / "tests/cluster/run", "--build", daemon, *mode, "--seed", str(options.seed), "--faults", mutant.fault,
+                          "--patience", str(options.patience)], env=dict(os.environ, PENSTOCK_TMP=str(folder)),
                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     return run.returncode, "; ".join(re.findall(r"^VIOLATION: (.*)", run.stdout, re.M)) or run.stdout.strip().splitlines()[-1]
 

@@ -2,7 +2,6 @@
 """A broker that restarts with missing data never becomes the leader of that data, and restores its replicas without help.
 
 Broker 1 has two log directories, and is the preferred leader of every topic."""
-import glob
 import os
 import shutil
 
@@ -55,7 +54,7 @@ def folder(topic: str) -> str:
 
 
 def segments(topic: str) -> list[str]:
-    return sorted(glob.glob(os.path.join(folder(topic), "*.log")))
+    return disks.segments(folder(topic))
 
 
 def stop(*node_ids: int) -> None:
@@ -120,7 +119,7 @@ def replicas_are_restored_after_a_disk_is_replaced_or_removed() -> None:
             leads_with_all_records(topic)
 
 
-def the_last_leader_with_an_empty_disk_waits_for_an_unclean_election() -> None:
+def the_last_leader_with_an_empty_disk_waits_for_the_other_replica() -> None:
     """All brokers have crashed, so the controllers know of no complete replica and would choose the last leader."""
     create("last", (1, 2))
     cluster.brokers[2].kill()
@@ -129,11 +128,12 @@ def the_last_leader_with_an_empty_disk_waits_for_an_unclean_election() -> None:
     routes.forget()
     eventually(lambda: state("last", 3)["leaderId"] == -1)
     disks.wipe(DISKS[:1])
-    start(2, 1)
+    start(1)
     stop(1)
     start(1)  # the metadata remembers the loss
     assert state("last")["leaderId"] == -1
-    elect("last", UNCLEAN)
+    start(2)
+    eventually(lambda: state("last")["leaderId"] == 2)
     leads_with_all_records("last")
 
 
@@ -143,13 +143,12 @@ def an_operator_can_accept_the_loss() -> None:
     cluster.brokers[2].kill()
     eventually(lambda: state("gone")["isrNodes"] == [1])
     stop(1)
+    kept = disks.base_offset(segments("gone")[-1])
     os.truncate(segments("gone")[-1], 0)
     start(1)
-    elect("gone", UNCLEAN)
     assert state("gone")["leaderId"] == -1
-    routes.ask(1, "IncrementalAlterConfigs", 1, {"resources": [{"resourceType": 2, "resourceName": "gone", "configs": [
-        {"name": "unclean.leader.election.enable", "configOperation": 0, "value": "true"}]}]})
     eventually(lambda: elect("gone", UNCLEAN) or state("gone")["leaderId"] == 1)
+    eventually(lambda: routes.to(1).read_all("gone", check_crc=False) == VALUES[:kept])
 
 
 with Cluster() as cluster:
@@ -158,4 +157,4 @@ with Cluster() as cluster:
     cluster.add(3).start()
     routes = Routes(cluster)
     run(damage_after_a_clean_stop_does_not_spread, an_old_copy_is_not_elected, replicas_are_restored_after_a_disk_is_replaced_or_removed,
-        the_last_leader_with_an_empty_disk_waits_for_an_unclean_election, an_operator_can_accept_the_loss)
+        the_last_leader_with_an_empty_disk_waits_for_the_other_replica, an_operator_can_accept_the_loss)
