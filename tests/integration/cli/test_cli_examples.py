@@ -92,6 +92,8 @@ def everything_with_a_broker():
         for line in examples(output("penstock %s --help" % command)):
             if "cluster promote" in line:
                 continue  # the broker must not run
+            if "dump --export" in line:
+                continue  # test_set_aside has such a folder
             if re.search(r"penstock consume (?!.* -e\b)", line):
                 try_reader(line)
             else:
