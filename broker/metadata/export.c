@@ -1,6 +1,7 @@
 #include "broker/metadata/export.h"
 
 #include "broker/metadata/local.h"
+#include "broker/metadata/quorum_tail.h"
 #include "broker/metadata/unused_producer_id.h"
 #include "protocol/record_batch_builder.h"
 

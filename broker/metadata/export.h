@@ -18,9 +18,6 @@
 MUST_CHECK enum pst_status metadata_export(const struct metadata_image *image, int32_t node_id,
                                            struct buf *out, struct buf *reason);
 
-/* The log of a quorum that replaces another begins at least this far after any offset of the old one. */
-#define NEW_QUORUM_OFFSET_GAP (INT64_C(1) << 32)
-
 /* Appends the image of a lost quorum as the first snapshot of a new one, and chooses that snapshot's id. The
  * image may be out of date, so all epochs and producer ids are raised, all brokers are fenced, no partition
  * has a leader, and only a sole replica counts as in sync. `now_ms` is the wall clock. Fails as

@@ -1,6 +1,5 @@
 #include "broker/metadata/quorum_observer.h"
 
-#include "broker/metadata/export.h"
 #include "broker/options/cluster_options.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"

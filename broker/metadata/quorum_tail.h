@@ -23,8 +23,11 @@ struct tail_batch {
 void tail_batch_free(struct tail_batch *batch);
 void tail_batches_free(struct list *batches);
 
-#define TAIL_HOST_BYTES 256u
-#define TAIL_TEXT_BYTES 400u
+/* The log of a quorum that replaces another begins at least this far after any offset of the old one. */
+#define NEW_QUORUM_OFFSET_GAP (INT64_C(1) << 32)
+
+#define TAIL_HOST_BYTES       256u
+#define TAIL_TEXT_BYTES       400u
 
 struct quorum_tail {
     int32_t leader_id; /* -1: unknown */

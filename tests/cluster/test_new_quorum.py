@@ -6,7 +6,8 @@ import os
 import shutil
 import subprocess
 
-from combined import START_SECONDS, CombinedCluster, CombinedNode, directory_id, wait_for_replicas, wait_for_values, wait_for_whole_quorum, write
+from combined import (START_SECONDS, CombinedCluster, CombinedNode, directory_id, has_whole_quorum, wait_for_replicas, wait_for_values,
+                      wait_for_whole_quorum, write)
 from nodes import eventually, free_ports, penstock
 from routes import Routes
 
@@ -158,6 +159,21 @@ def a_late_node_with_the_old_log_joins_the_new_quorum() -> None:
     check_cluster(b"after a founding alone")
 
 
+def the_log_moves_to_metadata_log_dir() -> None:
+    node, home = nodes[1], nodes[1].dir + "-metadata"
+    before = directory_id(node.dir)
+    node.stop()
+    routes.forget()
+    os.mkdir(home)
+    for name in ("controller", "__cluster_metadata-0"):
+        shutil.move(os.path.join(node.dir, name), home)
+    node.settings.append("metadata.log.dir=" + home)
+    node.start().wait_for_event("dir=%s/controller" % home)
+    eventually(lambda: has_whole_quorum(routes, {1: directory_id(nodes[0].dir), 2: before, 3: directory_id(nodes[2].dir)}), START_SECONDS)
+    node.stop()
+    assert json.loads(command("cluster", "recover-quorum", "-nJ", node.dir, home))["request"] == home + "/controller/new-quorum"
+
+
 with CombinedCluster(['penstock.scram.initial.users=admin="secret"', "super.users=User:ANONYMOUS",
                       "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]) as cluster:
     routes, nodes = Routes(cluster), list(cluster.brokers.values())
@@ -170,4 +186,4 @@ with CombinedCluster(['penstock.scram.initial.users=admin="secret"', "super.user
     written = {"orders": [], "single": []}
     check_cluster(b"first")
     penstock.run(all_addresses_change_together, one_survivor_founds_a_new_quorum, all_controllers_are_restored_from_backups,
-                 a_late_node_with_the_old_log_joins_the_new_quorum)
+                 a_late_node_with_the_old_log_joins_the_new_quorum, the_log_moves_to_metadata_log_dir)

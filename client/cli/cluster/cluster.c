@@ -54,7 +54,6 @@ static const char examples[] =
     "  penstock cluster drain 4 --throttle 50MB --execute\n"
     "  penstock cluster defaults log.retention.ms=30d --execute\n"
     "  penstock cluster promote -n /var/lib/penstock --nodes kafka-1,kafka-2,kafka-3\n"
-    "  penstock cluster recover-quorum -n /var/lib/penstock\n"
     "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n";
 
 static int ping(void *arg)

@@ -319,7 +319,10 @@ def mistakes_get_a_message_that_says_what_to_do() -> None:
     single = Broker("single", ["penstock.http.listener="]).start()
     single.stop()
     Node(1, ports, "log.dirs=" + single.dir, has_broker=True).is_refused("penstock cluster promote")
-    assert "controller" not in os.listdir(single.dir)
+    for text, directory in (("belongs to a single node", single.dir), ("no metadata of a cluster", bare), ("No such file", bare + "/missing")):
+        done = subprocess.run([os.path.join(BUILD, "penstock"), "cluster", "recover-quorum", directory], capture_output=True, text=True)
+        assert done.returncode == 1 and text in done.stderr, done
+    assert "controller" not in os.listdir(single.dir) + os.listdir(bare)
     for host, warns in (("", True), ("127.0.0.1", False)):
         done = Node(1, ports, "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://%s:9093" % host, has_broker=True).finish("--check-config")
         assert done.returncode == 0 and ("any client that reaches CONTROLLER" in done.stderr) == warns, done
