@@ -497,6 +497,38 @@ static void an_accepted_loss_keeps_all_other_records(void **state)
     buf_free(&gaps);
 }
 
+static bool has_swapped;
+
+static int keep_manifest_after_swap(const char *from, const char *to)
+{
+    has_swapped |= strstr(from, SWAP_FILE_SUFFIX) != NULL;
+    errno = ENOSPC;
+    return has_swapped && strstr(to, MANIFEST_FILE) != NULL ? -1 : rename(from, to);
+}
+
+/* The last source ends in a gap, so only the manifest can show that the swap has covered it. */
+static void a_crash_right_after_a_swap_is_no_damage(void **state)
+{
+    struct file_ops files = posix_files;
+    struct buf gaps;
+
+    (void)state;
+    buf_init(&gaps, 1000);
+    files.rename = keep_manifest_after_swap;
+    fixture.env.files = &files;
+    fixture.config.compact = true;
+    fixture.config.segment_bytes *= 10;
+    suffer(CUT_AT_BATCH, 12);
+    reopen(true);
+    assert_int_equal(log_accept_loss(fixture.log, note_gap, &gaps), PST_OK);
+    compact_log();
+    fixture.env.files = &posix_files;
+    reopen(false);
+    assert_true(has_swapped);
+    expect_hole(0, 0);
+    buf_free(&gaps);
+}
+
 static void expect_one_abort(enum pst_status expected)
 {
     struct log_aborted_txn *txns;
@@ -583,6 +615,7 @@ int main(void)
         CASE(a_truncation_can_end_in_a_lost_segment),
         CASE(a_single_node_does_not_reuse_the_offsets_of_its_last_segments),
         CASE(an_accepted_loss_keeps_all_other_records),
+        CASE(a_crash_right_after_a_swap_is_no_damage),
         cmocka_unit_test_teardown(aborted_records_never_pass_for_committed_ones, free_log),
         CASE(only_the_last_seconds_count_as_recent),
     };
