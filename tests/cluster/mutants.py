@@ -78,7 +78,8 @@ MUTANTS = {
     "accidents: an election does not wait for an absent replica": of_accident(
         "power=123 late=3", ELIGIBILITY, "!is_forced && has_replica_in_state(partition, reports, REPLICA_ABSENT)", "false", "lost: "),
     "accidents: a forced election destroys records": of_accident(
-        "forced_stale_replica", "broker/log/truncation_save.c", "set_aside_path(log->path,", 'set_aside_path("/dev/null/x",', "lost: "),
+        "forced_stale_replica", "broker/log/truncation.c", "status = truncation_save_write(ret);",
+        "ret->kind = SET_ASIDE_NOTHING; status = truncation_save_write(ret);", "lost: "),
     "accidents: nothing is scrubbed": of_accident(
         "damaged_batch", "broker/log/manager/scrub.c", "return interval_ms < SCRUB_START_MS ? interval_ms : SCRUB_START_MS;", "return 3600000;",
         "is damaged|not repaired"),
