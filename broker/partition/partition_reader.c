@@ -79,8 +79,6 @@ static bool check_and_read(struct reader_part *part, int64_t room, bool first_wh
     part->awaits_repair =
         part->status == PST_CORRUPT && partition_awaits_repair(part->partition, part->offset);
     part->cold = part->status == PST_AGAIN && (length_max > 0 || part->read.fetch.first_whole);
-    if (part->cold && partition_is_stalled(part->partition)) /* it would keep a worker, so the reader waits */
-        part->cold = false;
     return part->status == PST_OK || part->status == PST_AGAIN || part->awaits_repair;
 }
 
