@@ -1,6 +1,7 @@
 #include "broker/partition/partition_reader.h"
 
 #include "broker/partition/partition_verify.h"
+#include "common/os/page_cache.h"
 
 #include <stdlib.h>
 
@@ -54,6 +55,17 @@ static enum pst_status keep_verified(struct reader_part *part)
     return PST_AGAIN;
 }
 
+/* A read from a stalled disk would keep a worker until the disk responds. */
+static bool needs_stalled_disk(const struct reader_part *part)
+{
+    const struct log_slice *slice = &part->read.fetch.slice;
+    bool is_older = part->status == PST_OK && slice->length_bytes > 0 && !part->read.fetch.is_recent;
+
+    if ((part->status != PST_AGAIN && !is_older) || !partition_is_stalled(part->partition))
+        return false;
+    return !is_older || !page_cache_holds(slice->fd, slice->position_bytes, slice->length_bytes);
+}
+
 /* Returns false if the partition cannot be read. A reader waits for a repair as it waits for records, so that
  * its client does not retry in a tight loop. */
 static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
@@ -72,6 +84,11 @@ static bool check_and_read(struct reader_part *part, int64_t room, bool first_wh
                                           .length_max = length_max > 0 ? (uint32_t)length_max : 0,
                                           .first_whole = first_whole && !part->held};
     part->status = partition_read(part->partition, &part->read);
+    if (needs_stalled_disk(part)) { /* the reader waits, as if there were no records yet */
+        drop_part_records(part);
+        part->status = PST_AGAIN;
+        return true;
+    }
     if (part->status == PST_OK)
         part->status = keep_verified(part);
     if (part->status == PST_AGAIN && part->is_damaged)
