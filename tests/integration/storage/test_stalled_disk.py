@@ -55,13 +55,16 @@ def outcome(client):
         return None
 
 
-def only_the_stalled_directory_waits(broker, stall):
-    broker.start()
+def only_the_stalled_directory_waits(broker, stall, can_evict=False):
+    broker.start().create("cold", broker.slow_dir)
+    assert broker.client().produce("cold", batch([b"cold"]))[0] == 0
+    broker.restart()  # syncs it
     broker.create("good", broker.good_dir, configs=[("flush.messages", "1")])
     broker.create("many", broker.slow_dir, PARTITIONS, [("flush.ms", "500")])
     for topic in "abcd":
         broker.create(topic, broker.slow_dir)
-    sent = []
+    sent = [b"old"]
+    assert broker.client().produce("a", batch(sent))[0] == 0
     if "penstock.log.append.mode=write" not in broker.settings:
         produce_until_mapped(broker, broker.client(), "a", sent)
     early = [broker.client() for _ in range(3)]
@@ -76,7 +79,11 @@ def only_the_stalled_directory_waits(broker, stall):
         late = [start_producing(broker.client(), "d", b"late", producer=(7 + i, 0, 0)) for i in range(8)]
         client = broker.client()
         assert client.produce("good", batch([b"meanwhile"])) == (0, 0) and client.read_all("good") == [b"meanwhile"]
-        assert client.read_all("a") == sent, "the cached tail is still served"
+        assert client.read_all("a") == sent, "cached records are still served"
+        if can_evict:
+            with open("%s/cold-0/%020d.log" % (broker.slow_dir, 0), "rb") as segment:
+                os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            assert client.fetch("cold", 0) == (0, 1, b""), "a read that needs the disk waits"
         status = broker.cli("cluster", "status")
         assert status.returncode == 1 and "%s of broker 1  STALLED" % broker.slow_dir in status.stdout, status
         assert "stalled" in broker.cli("doctor", "-q").stdout and "stalled" in broker.get("/overview")["health"][0]["text"]
@@ -87,7 +94,7 @@ def only_the_stalled_directory_waits(broker, stall):
     assert [outcome(client) for client in late] == [0] * 8
     wait_for(lambda: broker.readiness() == (200, "ok\n") and " log.dir.responds " in broker.text(), "readiness")
     client = broker.client()
-    assert client.produce("a", batch([b"after"]))[0] == 0
+    assert client.produce("a", batch([b"after"]))[0] == 0 and client.read_all("cold") == [b"cold"]
     client = broker.restart().client()
     assert [value for value in client.read_all("a") if value != b"early"] == [*sent, b"after"]
     assert client.read_all("d") == [b"late"] * 8
@@ -125,7 +132,7 @@ def a_frozen_file_system():
         finally:
             command("fsfreeze", "-u", disk.path)
 
-    only_the_stalled_directory_waits(Node("beside", disk.path + "/data"), frozen)
+    only_the_stalled_directory_waits(Node("beside", disk.path + "/data"), frozen, can_evict=True)
 
 
 def an_idle_disk_is_noticed_and_the_broker_stops_cleanly_afterwards():
