@@ -210,6 +210,7 @@ static void run_dirs_pass(struct replica_dirs *dirs)
     for (unsigned i = 0; i < pass.gaps_count && dirs->settled == NULL; i++)
         dirs->copy_again(dirs, &pass.with_gaps[i].topic_id, pass.with_gaps[i].partition);
     dirs->is_in_flight = dirs->count > 0;
+    dirs->is_settling = dirs->settled != NULL;
     if (dirs->is_in_flight) {
         metadata_assign_directories(env->metadata, dirs->batch, dirs->count, &dirs->op);
         return;
@@ -242,9 +243,10 @@ static void dirs_assigned(struct metadata_op *op)
     if (op->error != KAFKA_NONE && op->error != dirs->last_error)
         LOG_WARN("partition.place", "reason=\"%s\" effect=\"the broker tries again\"", op->error_text);
     dirs->last_error = op->error;
-    if (op->error != KAFKA_NONE)
+    /* A request from before replica_dirs_settle may have carried the epoch of an earlier registration. */
+    if (op->error != KAFKA_NONE && dirs->is_settling)
         report_dirs_settled(dirs, op->error_text != NULL ? op->error_text : kafka_error_text(op->error));
-    else if (has_more || dirs->env->peers != NULL)
+    else if (op->error == KAFKA_NONE && (has_more || dirs->env->peers != NULL))
         queue_dirs_pass(dirs);
 }
 
