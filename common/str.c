@@ -4,6 +4,17 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+bool str_take_prefix(struct str *s, const char *prefix)
+{
+    size_t length = strlen(prefix);
+
+    if (!str_has_prefix(*s, str_of_bytes(prefix, length)))
+        return false;
+    if (length > 0)
+        *s = str_of_bytes(s->at + length, s->length - length);
+    return true;
+}
+
 int str_compare(struct str a, struct str b)
 {
     size_t shared = a.length < b.length ? a.length : b.length;

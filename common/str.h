@@ -58,6 +58,42 @@ static inline bool str_equal_text(struct str a, const char *text)
     return str_equal(a, str_of(text));
 }
 
+/* Every string, also the null string, starts and ends with the empty one. */
+static inline bool str_has_prefix(struct str s, struct str prefix)
+{
+    return prefix.length == 0 || (s.length >= prefix.length && memcmp(s.at, prefix.at, prefix.length) == 0);
+}
+
+static inline bool str_starts_with(struct str s, const char *prefix)
+{
+    return str_has_prefix(s, str_of(prefix));
+}
+
+static inline bool str_has_suffix(struct str s, struct str suffix)
+{
+    return suffix.length == 0 || (s.length >= suffix.length &&
+                                  memcmp(s.at + s.length - suffix.length, suffix.at, suffix.length) == 0);
+}
+
+static inline bool str_ends_with(struct str s, const char *suffix)
+{
+    return str_has_suffix(s, str_of(suffix));
+}
+
+/* Removes `prefix` from the start of *s. Returns false and leaves *s unchanged if *s lacks the prefix. */
+bool str_take_prefix(struct str *s, const char *prefix);
+
+/* The same tests for NUL-terminated strings. */
+static inline bool text_starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static inline bool text_ends_with(const char *text, const char *suffix)
+{
+    return str_ends_with(str_of(text), suffix);
+}
+
 /* Orders by memcmp, then by length. Null sorts first. */
 int str_compare(struct str a, struct str b);
 

@@ -812,6 +812,34 @@ void message_format_json(const struct message_schema *schema, int16_t version, c
 
 /* ---- properties ---- */
 
+enum pst_status message_decode_copy(const struct message_schema *schema, int16_t version, struct str bytes,
+                                    struct arena *arena, void *message)
+{
+    char *copy = arena_alloc(arena, bytes.length);
+    struct wire_reader reader;
+
+    if (copy == NULL)
+        return PST_FULL;
+    if (bytes.length > 0)
+        memcpy(copy, bytes.at, bytes.length);
+    reader = wire_reader_of(copy, bytes.length);
+    return message_decode(schema, version, &reader, arena, message);
+}
+
+enum pst_status message_copy(const struct message_schema *schema, int16_t version, const void *message,
+                             struct arena *arena, void *ret)
+{
+    struct buf bytes;
+    enum pst_status status;
+
+    buf_init(&bytes, INT32_MAX);
+    status = message_encode(schema, version, message, &bytes);
+    if (status == PST_OK)
+        status = message_decode_copy(schema, version, buf_view(&bytes), arena, ret);
+    buf_free(&bytes);
+    return status;
+}
+
 size_t message_struct_size(const struct message_schema *schema)
 {
     return schema->size_bytes;

@@ -67,6 +67,14 @@ MUST_CHECK enum pst_status message_encode_external(const struct message_schema *
                                                    const void *message, struct buf *out,
                                                    message_external_fn hook, void *hook_arg);
 
+/* Like message_decode, but decodes a copy of `bytes` in `arena`, so that the message outlives them. */
+MUST_CHECK enum pst_status message_decode_copy(const struct message_schema *schema, int16_t version,
+                                               struct str bytes, struct arena *arena, void *message);
+/* Copies the fields that `version` has into *ret, and all that they point to into `arena`. Fails like
+ * message_encode and message_decode. */
+MUST_CHECK enum pst_status message_copy(const struct message_schema *schema, int16_t version,
+                                        const void *message, struct arena *arena, void *ret);
+
 /* Formats the message as one line of JSON with Kafka's field names, for debugging and `penstock dump`. */
 void message_format_json(const struct message_schema *schema, int16_t version, const void *message,
                          struct buf *out);

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that no two source files define a static function of the same name. Tests are not checked.
 
-A name such as `respond` says nothing in a profile or a backtrace, and `break respond` would stop in several places.
-Add a noun to the name: fetch_respond."""
+Two functions of one name usually do the same, and should then be one function that both files use. Otherwise the name says too little:
+`respond` says nothing in a profile or a backtrace, and `break respond` would stop in several places."""
 import collections
 import pathlib
 import re
@@ -21,6 +21,9 @@ def main() -> int:
     shared = {name: paths for name, paths in found.items() if len(paths) > 1}
     for name, paths in sorted(shared.items()):
         print("static function %s is defined in more than one file: %s" % (name, ", ".join(paths)))
+    if shared:
+        print("If the functions do the same, keep one and share it; common/README.md lists the helpers that exist already.\n"
+              "Only if they do different things, add a noun to the names, as in fetch_respond.")
     return 1 if shared else 0
 
 
