@@ -4,6 +4,7 @@
 #include "broker/admin/search/bookmarks.h"
 #include "broker/admin/stats/series.h"
 #include "broker/api/data/fetch_session.h"
+#include "broker/api/dispatch.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/decode/registry_options.h"
 #include "broker/http/http.h"
@@ -294,6 +295,7 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
     broker->api.node_id = (int32_t)options->node_id;
     broker->api.file_options = &broker->file_options;
     broker->api.health = &broker->health;
+    broker->api.find_row = dispatch_find;
     replica_manager_init(&broker->replicas, &broker->api);
     status = start_parts(broker, messages);
     if (status != PST_OK) {

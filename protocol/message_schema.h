@@ -1,5 +1,5 @@
-/* The tables that msgc generates and the message codec interprets. Only those two and the tests'
- * message_fill use this header. */
+/* The tables that msgc generates and the message codec interprets. Only those two, the other message_*
+ * modules and the tests' message_fill use this header. */
 #ifndef PENSTOCK_PROTOCOL_MESSAGE_SCHEMA_H
 #define PENSTOCK_PROTOCOL_MESSAGE_SCHEMA_H
 

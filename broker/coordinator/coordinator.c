@@ -1,5 +1,6 @@
 #include "broker/coordinator/coordinator_internal.h"
 #include "broker/metadata/image/image.h"
+#include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -91,6 +92,18 @@ int32_t coordinator_partition_among(struct str id, int32_t partition_count)
     int32_t hash = java_string_hash(id);
 
     return hash == INT32_MIN ? 0 : abs(hash) % partition_count;
+}
+
+int32_t coordinator_broker_of(struct metadata *metadata, const char *topic, struct str id)
+{
+    const struct metadata_image *image = metadata_acquire(metadata);
+    const struct metadata_topic *found = metadata_topic_find(image, str_of(topic));
+    int32_t leader = METADATA_NO_LEADER;
+
+    if (found != NULL && found->partition_count > 0)
+        leader = found->partitions[coordinator_partition_among(id, found->partition_count)]->leader;
+    metadata_release(image);
+    return leader;
 }
 
 int32_t coordinator_partition_of(const struct coordinator *coordinator, struct str id)

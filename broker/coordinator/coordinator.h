@@ -74,6 +74,9 @@ int32_t coordinator_partition_count(const struct coordinator *coordinator);
 int32_t coordinator_partition_of(const struct coordinator *coordinator, struct str id);
 /* Like coordinator_partition_of, for a given partition count. The topic need not exist yet. */
 int32_t coordinator_partition_among(struct str id, int32_t partition_count);
+/* Returns the broker that coordinates the id with this topic, or METADATA_NO_LEADER if the topic does not
+ * exist or the id's partition has no leader. Any thread. */
+int32_t coordinator_broker_of(struct metadata *metadata, const char *topic, struct str id);
 /* Runs the request on its shard, which finally calls `sent` on the shard's thread. Any thread. Returns an
  * error, and never calls `sent`, if the topic does not exist (partition -1) or the coordinator has
  * stopped. */

@@ -1,16 +1,14 @@
-/* Reaches the other brokers of a cluster for an HTTP user.
+/* Reaches the other brokers of a cluster for an HTTP user, whose permissions peer_calls.h applies.
  *
- * This broker sends the requests as itself. All brokers have the same ACLs, so the user's permissions are
- * checked here. Thread: the handler's; the functions block. */
+ * Thread: the handler's; the functions block. */
 #ifndef PENSTOCK_BROKER_HTTP_OTHER_BROKERS_H
 #define PENSTOCK_BROKER_HTTP_OTHER_BROKERS_H
 
 #include "broker/http/http_call.h"
-#include "common/status.h"
+#include "broker/request/peer_calls.h"
 
-/* Sends a request to another broker, and checks no permission. The response's data is in the call's arena.
- * Fails as a struct peer_call does, and with PST_OFFLINE while acls_may_be_stale. A broker that has timed out
- * is not tried again during the same call. */
+/* Sends a request to another broker. The response's data is in the call's arena. Fails as a struct peer_call
+ * does. A broker that has timed out is not tried again during the same call. */
 MUST_CHECK enum pst_status other_broker_send(struct http_call *call, int32_t broker_id, int timeout_ms,
                                              int16_t api_key, int16_t version, const void *request,
                                              void *ret_response);

@@ -8,6 +8,7 @@
 
 #include <stdint.h>
 
+struct api_row;
 struct authorizer;
 struct certificates;
 struct copy_limits;
@@ -64,6 +65,7 @@ struct api_env {
     struct api_loop **loops;                     /* indexed by loop_index */
     int32_t node_id;
     struct health *health;
+    const struct api_row *(*find_row)(int16_t api_key); /* dispatch_find, for the folders before its own */
 };
 
 #endif

@@ -1,18 +1,16 @@
 /* Looks up offsets of partitions that other brokers lead. Lookups are collected and then sent to all
  * leaders at once.
  *
- * The broker sends the requests as itself, so the caller must check permissions. Thread: any, except
- * where a function blocks. */
+ * Thread: any, except where a function blocks. */
 #ifndef PENSTOCK_BROKER_REQUEST_LEADER_OFFSETS_H
 #define PENSTOCK_BROKER_REQUEST_LEADER_OFFSETS_H
 
-#include "common/buf.h"
+#include "broker/request/leaders.h"
 #include "protocol/offset_times.h"
 
-#define LEADER_OFFSETS_MS 2000 /* how long to wait for a leader's response */
+#define LEADER_OFFSETS_VERSION 7 /* of ListOffsets */
 
-struct api_env;
-struct arena;
+struct list_offsets_request;
 struct metadata_image;
 
 struct leader_offsets {
@@ -21,14 +19,12 @@ struct leader_offsets {
 
     /* private */
     const struct metadata_image *image;
-    struct buf lookups;
-    struct arena *arena;
-    _Atomic unsigned under_way;
-    void (*done)(void *arg);
-    void *arg;
+    struct leaders leaders;
 };
 
-void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api);
+/* `user` is as in struct peer_calls. */
+void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api,
+                          const struct principal *user);
 /* Queues a lookup of the first offset at or after time_ms, which may also be an enum offset_time.
  * leader_offsets_end stores the offset in *ret, or -1 if there is none; without a response, *ret is
  * unchanged. For TIME_MAX_TIMESTAMP it stores the timestamp instead. `topic` and `ret` are borrowed until
@@ -40,5 +36,10 @@ bool leader_offsets_want(struct leader_offsets *offsets, struct str topic, int32
 void leader_offsets_send(struct leader_offsets *offsets, void (*done)(void *arg), void *arg);
 /* Like leader_offsets_send, but blocks until the end. */
 void leader_offsets_end(struct leader_offsets *offsets);
+
+/* Fills a consumer's ListOffsets request, whose timestamp is the items' variant. Returns false if out of
+ * memory. */
+bool leader_offsets_fill(struct arena *arena, const struct leader_request *request,
+                         struct list_offsets_request *body);
 
 #endif

@@ -61,7 +61,7 @@ static void end_share_summary(struct share_lag_query *query)
 {
     if (atomic_fetch_sub(&query->under_way, 1) > 1)
         return;
-    leader_offsets_begin(&query->offsets, query->env);
+    leader_offsets_begin(&query->offsets, query->env, NULL);
     for (const struct share_lag *lag = query->groups; lag < query->groups + query->count; lag++)
         for (uint32_t i = 0; i < lag->state.item_count; i++)
             if (has_share_position(&lag->state.items[i]))

@@ -6,6 +6,7 @@
 #include "broker/share/state_messages.h"
 #include "broker/share/state_table.h"
 #include "broker/share/state_topic.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -33,12 +34,12 @@ struct state_attempt {
 
 /* One request to another broker. It lives in its arena, and belongs to the peers thread until `mail` is
  * posted. */
-struct state_shipment {
+struct remote_request {
     struct shares *shares;
     struct arena *arena;
-    struct share_state_call parcel; /* copies of the attempts' items */
+    struct share_state_call batch; /* copies of the attempts' items */
     struct state_attempt *attempts[ITEMS_PER_REQUEST];
-    struct peer_request request;
+    struct peer_request peer;
     struct mail mail;
 };
 
@@ -87,8 +88,7 @@ static void end_state_attempt(struct state_attempt *attempt, int16_t error)
 
         if (!shares->is_stopped && due_ms <= attempt->deadline_ms &&
             share_timer_set(shares, &attempt->timer, due_ms)) {
-            attempt->backoff_ms =
-                attempt->backoff_ms * 2 < BACKOFF_MS_MAX ? attempt->backoff_ms * 2 : BACKOFF_MS_MAX;
+            attempt->backoff_ms = min_i64(attempt->backoff_ms * 2, BACKOFF_MS_MAX);
             list_push_back(&shares->retrying, &attempt->link);
             return;
         }
@@ -125,85 +125,85 @@ void share_state_retry_now(struct shares *shares)
 
 /* ---- other brokers ---- */
 
-static void state_shipment_returned(struct mail *mail)
+static void state_request_ended(struct mail *mail)
 {
-    struct state_shipment *shipment = CONTAINER_OF(mail, struct state_shipment, mail);
+    struct remote_request *request = CONTAINER_OF(mail, struct remote_request, mail);
 
-    for (uint32_t i = 0; i < shipment->parcel.item_count; i++) {
-        *shipment->attempts[i]->op.item = shipment->parcel.items[i];
-        end_state_attempt(shipment->attempts[i], shipment->parcel.items[i].error);
+    for (uint32_t i = 0; i < request->batch.item_count; i++) {
+        *request->attempts[i]->op.item = request->batch.items[i];
+        end_state_attempt(request->attempts[i], request->batch.items[i].error);
     }
-    arena_free(shipment->arena);
+    arena_free(request->arena);
 }
 
-static void fail_state_shipment(struct state_shipment *shipment)
+static void fail_state_request(struct remote_request *request)
 {
-    for (uint32_t i = 0; i < shipment->parcel.item_count; i++)
-        shipment->parcel.items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    for (uint32_t i = 0; i < request->batch.item_count; i++)
+        request->batch.items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
 /* Runs on the peers thread. */
-static void on_state_response(struct peer_request *request, link_err_t code, const char *text,
+static void on_state_response(struct peer_request *peer, link_err_t code, const char *text,
                               const void *response)
 {
-    struct state_shipment *shipment = CONTAINER_OF(request, struct state_shipment, request);
+    struct remote_request *request = CONTAINER_OF(peer, struct remote_request, peer);
 
     if (code == LINK_ERR_NONE) {
-        share_state_read_response(&shipment->parcel, response);
+        share_state_read_response(&request->batch, response);
     } else {
-        LOG_WARN("coordinator.share.ask", "api=%s reason=\"%s\"", api_find(request->api_key)->name, text);
-        fail_state_shipment(shipment);
+        LOG_WARN("coordinator.share.ask", "api=%s reason=\"%s\"", api_find(peer->api_key)->name, text);
+        fail_state_request(request);
     }
-    shares_post_result(shipment->shares, &shipment->mail);
+    shares_post_result(request->shares, &request->mail);
 }
 
 /* A request is about one group, and names each partition once. */
-static bool fits_state_shipment(const struct state_shipment *shipment, const struct state_attempt *attempt)
+static bool fits_state_request(const struct remote_request *request, const struct state_attempt *attempt)
 {
-    const struct state_attempt *first = shipment->attempts[0];
+    const struct state_attempt *first = request->attempts[0];
 
-    if (shipment->parcel.item_count == 0)
+    if (request->batch.item_count == 0)
         return true;
     if (attempt->broker_id != first->broker_id || attempt->op.operation != first->op.operation ||
         !str_equal(attempt->op.group_id, first->op.group_id))
         return false;
-    for (uint32_t i = 0; i < shipment->parcel.item_count; i++) {
-        if (str_equal(shipment->attempts[i]->op.key, attempt->op.key))
+    for (uint32_t i = 0; i < request->batch.item_count; i++) {
+        if (str_equal(request->attempts[i]->op.key, attempt->op.key))
             return false;
     }
     return true;
 }
 
 /* Takes the first outgoing attempt and those that can go with it. Returns NULL if out of memory. */
-static struct state_shipment *pack_state_shipment(struct shares *shares, struct arena *arena)
+static struct remote_request *new_state_request(struct shares *shares, struct arena *arena)
 {
-    struct state_shipment *shipment = arena_alloc_zero(arena, sizeof *shipment);
-    struct share_state_call *parcel;
+    struct remote_request *request = arena_alloc_zero(arena, sizeof *request);
+    struct share_state_call *batch;
 
-    if (shipment == NULL)
+    if (request == NULL)
         return NULL;
-    parcel = &shipment->parcel;
+    batch = &request->batch;
     LIST_FOR_EACH (link, &shares->outgoing) {
         struct state_attempt *attempt = CONTAINER_OF(link, struct state_attempt, link);
 
-        if (parcel->item_count == ITEMS_PER_REQUEST)
+        if (batch->item_count == ITEMS_PER_REQUEST)
             break;
-        if (fits_state_shipment(shipment, attempt))
-            shipment->attempts[parcel->item_count++] = attempt;
+        if (fits_state_request(request, attempt))
+            request->attempts[batch->item_count++] = attempt;
     }
-    parcel->items = arena_array(arena, parcel->item_count, sizeof *parcel->items);
-    if (parcel->items == NULL)
+    batch->items = arena_array(arena, batch->item_count, sizeof *batch->items);
+    if (batch->items == NULL)
         return NULL;
-    for (uint32_t i = 0; i < parcel->item_count; i++) {
-        list_remove(&shipment->attempts[i]->link);
-        parcel->items[i] = *shipment->attempts[i]->op.item;
+    for (uint32_t i = 0; i < batch->item_count; i++) {
+        list_remove(&request->attempts[i]->link);
+        batch->items[i] = *request->attempts[i]->op.item;
     }
-    parcel->operation = shipment->attempts[0]->op.operation;
-    parcel->group_id = shipment->attempts[0]->op.group_id;
-    shipment->shares = shares;
-    shipment->arena = arena;
-    shipment->mail.deliver = state_shipment_returned;
-    return shipment;
+    batch->operation = request->attempts[0]->op.operation;
+    batch->group_id = request->attempts[0]->op.group_id;
+    request->shares = shares;
+    request->arena = arena;
+    request->mail.deliver = state_request_ended;
+    return request;
 }
 
 void share_state_send(struct shares *shares)
@@ -211,26 +211,25 @@ void share_state_send(struct shares *shares)
     while (!list_is_empty(&shares->outgoing)) {
         struct state_attempt *first = CONTAINER_OF(shares->outgoing.next, struct state_attempt, link);
         struct arena *arena = shares->is_stopped ? NULL : arena_new(REQUEST_BYTES_MAX);
-        struct state_shipment *shipment = arena == NULL ? NULL : pack_state_shipment(shares, arena);
+        struct remote_request *request = arena == NULL ? NULL : new_state_request(shares, arena);
         int16_t api_key = share_state_api_key(first->op.operation);
 
-        if (shipment == NULL) {
+        if (request == NULL) {
             arena_free(arena);
             list_remove(&first->link);
             end_state_attempt(first, KAFKA_COORDINATOR_NOT_AVAILABLE);
             continue;
         }
-        shipment->request =
-            (struct peer_request){.api_key = api_key,
-                                  .version_max = message_version_max(api_find(api_key)->request),
-                                  .body = share_state_request_of(&shipment->parcel, arena),
-                                  .timeout_ms = RESPONSE_TIMEOUT_MS,
-                                  .on_response = on_state_response};
-        if (shipment->request.body != NULL) {
-            peers_send(shares->settings.peers, first->broker_id, &shipment->request);
+        request->peer = (struct peer_request){.api_key = api_key,
+                                              .version_max = message_version_max(api_find(api_key)->request),
+                                              .body = share_state_request_of(&request->batch, arena),
+                                              .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                              .on_response = on_state_response};
+        if (request->peer.body != NULL) {
+            peers_send(shares->settings.peers, first->broker_id, &request->peer);
         } else {
-            fail_state_shipment(shipment);
-            state_shipment_returned(&shipment->mail);
+            fail_state_request(request);
+            state_request_ended(&request->mail);
         }
     }
 }

@@ -38,7 +38,7 @@ struct coordinator_queue {
 struct add_partitions_manager {
     struct add_partitions_settings settings;
     pthread_mutex_t lock;
-    struct coordinator_queue *lines;
+    struct coordinator_queue *queues;
     /* owned by the peers' thread */
     struct list retrying; /* struct add_partitions_call, waiting for a retry */
     bool is_stopped;
@@ -62,7 +62,7 @@ void add_partitions_free(struct add_partitions_manager *manager)
 
     if (manager == NULL)
         return;
-    for (struct coordinator_queue *queue = manager->lines; queue != NULL; queue = next) {
+    for (struct coordinator_queue *queue = manager->queues; queue != NULL; queue = next) {
         next = queue->next;
         arena_free(queue->arena);
         free(queue);
@@ -346,7 +346,7 @@ static void on_add_partitions_response(struct peer_request *request, link_err_t 
 static struct coordinator_queue *coordinator_queue_to(struct add_partitions_manager *manager,
                                                       int32_t broker_id)
 {
-    struct coordinator_queue *queue = manager->lines;
+    struct coordinator_queue *queue = manager->queues;
 
     while (queue != NULL && queue->broker_id != broker_id)
         queue = queue->next;
@@ -355,8 +355,8 @@ static struct coordinator_queue *coordinator_queue_to(struct add_partitions_mana
     queue = calloc(1, sizeof *queue);
     if (queue == NULL)
         return NULL;
-    queue->next = manager->lines;
-    manager->lines = queue;
+    queue->next = manager->queues;
+    manager->queues = queue;
     queue->manager = manager;
     queue->broker_id = broker_id;
     list_init(&queue->waiting);
@@ -390,20 +390,6 @@ static void submit_to_remote_coordinator(struct add_partitions_manager *manager,
         send_coordinator_queue(queue, KAFKA_NONE);
 }
 
-/* Returns METADATA_NO_LEADER if there is no coordinator now. */
-static int32_t find_coordinator(const struct add_partitions_manager *manager, struct str txn_id)
-{
-    const struct metadata_image *image = metadata_acquire(manager->settings.metadata);
-    const struct metadata_topic *topic = metadata_topic_find(image, STR_LITERAL(TXN_TOPIC));
-    int32_t leader =
-        topic == NULL
-            ? METADATA_NO_LEADER
-            : topic->partitions[coordinator_partition_among(txn_id, topic->partition_count)]->leader;
-
-    metadata_release(image);
-    return leader;
-}
-
 void add_partitions_submit(struct add_partitions_manager *manager, struct add_partitions_call *call)
 {
     int32_t leader = manager->settings.node_id;
@@ -411,7 +397,7 @@ void add_partitions_submit(struct add_partitions_manager *manager, struct add_pa
     call->manager = manager;
     call->is_remote = false;
     if (manager->settings.peers != NULL) {
-        leader = find_coordinator(manager, call->wanted.txn_id);
+        leader = coordinator_broker_of(manager->settings.metadata, TXN_TOPIC, call->wanted.txn_id);
         if (call->first_attempt_us == 0)
             call->first_attempt_us = reactor_now_us(peers_reactor(manager->settings.peers));
     }

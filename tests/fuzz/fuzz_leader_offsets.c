@@ -6,6 +6,7 @@
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/peers/peers.h"
+#include "broker/request/call_access.h"
 #include "broker/request/env.h"
 #include "broker/request/leader_offsets.h"
 #include "common/bug.h"
@@ -46,6 +47,12 @@ const struct metadata_topic *metadata_topic_find(const struct metadata_image *im
 bool metadata_has_partition(const struct metadata_image *image, struct str name, int32_t partition)
 {
     return partition < metadata_topic_find(image, name)->partition_count;
+}
+
+bool acls_may_be_stale(const struct api_env *api)
+{
+    (void)api;
+    return false;
 }
 
 static void note_sent(int32_t leader, const struct list_offsets_response_topic_response *result)
@@ -89,7 +96,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct leader_offsets offsets;
 
     parts = wire_reader_of(data, size);
-    leader_offsets_begin(&offsets, &env);
+    leader_offsets_begin(&offsets, &env, NULL);
     for (int i = 0; i < TOPICS * PARTITIONS * GROUPS; i++) {
         int t = i % TOPICS, p = i / TOPICS % PARTITIONS, asker = i / (TOPICS * PARTITIONS);
 

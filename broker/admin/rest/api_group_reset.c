@@ -234,7 +234,7 @@ static void measure_reset(const struct api_env *api, struct reset *reset)
     int64_t time_ms = reset->value < 0 ? 0 : reset->value;
     struct leader_offsets offsets;
 
-    leader_offsets_begin(&offsets, api);
+    leader_offsets_begin(&offsets, api, NULL);
     group_lag_measure(&lags, &offsets);
     for (int32_t i = 0; i < reset->count && reset->kind == RESET_TIME; i++) {
         const struct partition_lag *entry = &reset->lags[i];

@@ -8,9 +8,7 @@
 #include "broker/http/other_brokers.h"
 #include "broker/metadata/image/image.h"
 #include "broker/replication/internal_producer.h"
-#include "broker/request/call_access.h"
 #include "broker/request/env.h"
-#include "broker/security/audit.h"
 #include "common/murmur2.h"
 #include "common/text/json_writer.h"
 #include "protocol/api.h"
@@ -138,30 +136,28 @@ static int32_t other_leader_of(const struct http_call *call, const struct metada
     return leader == METADATA_NO_LEADER || leader == call->admin->api->node_id ? -1 : leader;
 }
 
-/* `leader` comes from other_leader_of. Another broker cannot check the user's permission, so the caller has
- * done that. Returns false, and ends the call, if there is no response. */
+/* `leader` comes from other_leader_of. Returns false, and ends the call, if there is no response. */
 static bool change_at_leader(struct http_call *call, int32_t leader, int16_t api_key, int16_t version,
                              const void *request, void *ret_response)
 {
+    enum pst_status status;
+
     if (leader < 0)
         return local_client_send_or_fail(call, api_key, version, request, ret_response);
-    if (acls_may_be_stale(call->admin->api)) {
+    status = other_broker_send(call, leader, FORWARD_MS, api_key, version, request, ret_response);
+    if (status == PST_DENIED)
+        http_kafka_problem(call, KAFKA_TOPIC_AUTHORIZATION_FAILED, str_null(), NULL);
+    else if (status == PST_AGAIN)
         http_problem(call, 503, NULL, NULL,
                      "this broker cannot reach a controller, so its ACLs may be outdated; ask broker %d, "
                      "which leads the partition",
                      (int)leader);
-        return false;
-    }
-    audit_change(call->principal, "http.forwarded", "request=%s topic=\"%.*s\" broker=%d",
-                 api_find(api_key)->name, STR_FORMAT(call->values[0]), (int)leader);
-    if (other_broker_send(call, leader, FORWARD_MS, api_key, version, request, ret_response) == PST_OK)
-        return true;
-    http_problem(
-        call, 503, NULL, NULL,
-        "broker %d, which leads the partition, has not responded; it may have made the change, so look "
-        "at the records before you try again",
-        (int)leader);
-    return false;
+    else if (status != PST_OK)
+        http_problem(call, 503, NULL, NULL,
+                     "broker %d, which leads the partition, has not responded; it may have made the change, "
+                     "so look at the records before you try again",
+                     (int)leader);
+    return status == PST_OK;
 }
 
 /* Picks a partition that this broker leads, if there is one. */

@@ -32,11 +32,11 @@ static void look_up_rate_offsets(const struct api_env *env, struct rate_grid *gr
     struct leader_offsets remote;
     int64_t deadline_us;
 
-    leader_offsets_begin(&remote, env);
+    leader_offsets_begin(&remote, env, NULL);
     group_lag_measure(&grid->ranges, &remote);
     leader_offsets_end(&remote);
     deadline_us = clock_monotonic_us(env->clock) + RATE_US_MAX;
-    leader_offsets_begin(&remote, env);
+    leader_offsets_begin(&remote, env, NULL);
     for (int k = grid->steps; k >= 0; k--) { /* the newest first, in case time runs out */
         int64_t time_ms = grid->from_ms + k * grid->step_ms;
 

@@ -43,7 +43,7 @@ static bool is_txn_open(const described_txn *txn)
 
 static bool is_txn_ending(const described_txn *txn)
 {
-    return txn->transaction_state.length > 7 && memcmp(txn->transaction_state.at, "Prepare", 7) == 0;
+    return str_starts_with(txn->transaction_state, "Prepare");
 }
 
 /* ---- listing ---- */
@@ -71,7 +71,7 @@ static bool list_txns_of_broker(struct http_call *call, int32_t broker_id, struc
     for (int32_t i = 0; i < listed.transaction_states_count; i++) {
         struct str id = listed.transaction_states[i].transactional_id;
 
-        if (api_list_wants(list, id) && api_may(call, ACL_DESCRIBE, ACL_TXN_ID, id))
+        if (api_list_wants(list, id))
             wanted.transactional_ids[wanted.transactional_ids_count++] = id;
     }
     if (wanted.transactional_ids_count == 0)
@@ -106,8 +106,6 @@ static void put_open_txn(struct http_call *call, const described_txn *txn, int64
     json_put_bool(to, "can_abort", api_may(call, ACL_WRITE, ACL_TXN_ID, txn->transactional_id));
     json_open(to, "topics", '[');
     for (int32_t i = 0; i < txn->topics_count; i++) {
-        if (!api_may(call, ACL_DESCRIBE, ACL_TOPIC, txn->topics[i].topic))
-            continue;
         json_open(to, NULL, '{');
         json_put_text(to, "topic", txn->topics[i].topic);
         json_open(to, "partitions", '[');
@@ -210,8 +208,7 @@ static bool find_txn_to_abort(struct txn_abort *job, int64_t started_ms, describ
     if (image == NULL)
         return false;
     if (topic != NULL && job->id.length > 0 && job->id.length <= INT16_MAX) {
-        job->coordinator =
-            topic->partitions[coordinator_partition_among(job->id, topic->partition_count)]->leader;
+        job->coordinator = coordinator_broker_of(job->call->admin->api->metadata, TXN_TOPIC, job->id);
         error = job->coordinator == METADATA_NO_LEADER ? KAFKA_COORDINATOR_NOT_AVAILABLE
                                                        : describe_aborted_txn(job, ret);
     }

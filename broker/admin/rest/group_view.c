@@ -6,8 +6,8 @@
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
 #include "broker/http/other_brokers.h"
-#include "broker/peers/peer_calls.h"
 #include "broker/request/env.h"
+#include "broker/request/peer_calls.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -1,9 +1,9 @@
 #include "broker/admin/search/leader_fetch.h"
 
 #include "broker/metadata/metadata.h"
-#include "broker/peers/peer_calls.h"
 #include "broker/request/call_access.h"
 #include "broker/request/env.h"
+#include "broker/request/peer_calls.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
@@ -91,7 +91,7 @@ enum pst_status leader_fetch(const struct api_env *api, struct leader_fetch *fet
     arena = arena_new(FETCH_ARENA_BYTES);
     if (arena == NULL)
         return PST_NOMEM;
-    peer_calls_run(api->peers, &call, 1, FETCH_TIMEOUT_MS, arena);
+    peer_calls_run(&(struct peer_calls){api, .at = &call, .count = 1, .timeout_ms = FETCH_TIMEOUT_MS}, arena);
     if (call.status == PST_OK && response.responses_count == 1 && response.responses[0].partitions_count == 1)
         status = take_fetched_batches(fetch, response.responses[0].partitions, to);
     arena_free(arena);

@@ -34,7 +34,7 @@ void readable_ranges(const struct api_env *api, struct str topic, struct readabl
     struct leader_offsets offsets;
 
     /* the last stable offset comes first, so that it is not above the high watermark */
-    leader_offsets_begin(&offsets, api);
+    leader_offsets_begin(&offsets, api, NULL);
     offsets.reads_committed = true;
     for (struct readable_range *range = ranges; range < ranges + count; range++) {
         range->start = range->last_stable = range->high_watermark = -1;
@@ -44,7 +44,7 @@ void readable_ranges(const struct api_env *api, struct str topic, struct readabl
         leader_offsets_want(&offsets, topic, range->partition, TIME_LATEST, &range->last_stable);
     }
     leader_offsets_end(&offsets);
-    leader_offsets_begin(&offsets, api);
+    leader_offsets_begin(&offsets, api, NULL);
     for (struct readable_range *range = ranges; range < ranges + count; range++) {
         if (range->last_stable >= 0 && range->high_watermark < 0)
             leader_offsets_want(&offsets, topic, range->partition, TIME_LATEST, &range->high_watermark);
@@ -71,7 +71,7 @@ int64_t readable_offset_at(const struct api_env *api, struct str topic, int32_t 
 
     if (read_local_range(api, topic, &local))
         return topic_offset_at(api->registry, topic, partition, time_ms, end_offset);
-    leader_offsets_begin(&offsets, api);
+    leader_offsets_begin(&offsets, api, NULL);
     /* negative timestamps are special in ListOffsets */
     leader_offsets_want(&offsets, topic, partition, time_ms < 0 ? 0 : time_ms, &offset);
     leader_offsets_end(&offsets);

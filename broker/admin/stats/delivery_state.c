@@ -1,37 +1,21 @@
 #include "broker/admin/stats/delivery_state.h"
 
 #include "broker/metadata/extra_configs.h"
-#include "broker/peers/peer_calls.h"
-#include "broker/request/env.h"
+#include "broker/request/leader_offsets.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/offset_times.h"
 
 #include "msg/list_offsets.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-
-#define DELIVERY_VERSION   7 /* of ListOffsets */
-#define DELIVERY_BYTES_MAX (256u << 20)
 
 struct delivery_survey {
+    struct leaders leaders;
     const struct api_env *api;
     const struct metadata_topic *topic;
     struct relay_status sum;
     char stopped[250]; /* why records do not move, from the first leader that says so */
     char missing[250]; /* why some partition was not reported */
-};
-
-struct led_partition {
-    int32_t leader;
-    int32_t index;
-};
-
-struct delivery_exchange {
-    struct list_offsets_request request;
-    struct list_offsets_request_topic topic;
-    struct list_offsets_response response;
 };
 
 static void add_reported_partition(struct delivery_survey *survey, const struct relay_status *status,
@@ -80,93 +64,44 @@ static void add_remote_delivery(struct delivery_survey *survey, int32_t leader,
         add_reported_partition(survey, &status, found->delivery_problem);
 }
 
-static void add_leader_deliveries(struct delivery_survey *survey, const struct peer_call *call)
+static void add_leader_deliveries(struct leaders *leaders, const struct leader_request *request,
+                                  const struct peer_call *call)
 {
-    const struct list_offsets_request *request = call->request;
+    struct delivery_survey *survey = CONTAINER_OF(leaders, struct delivery_survey, leaders);
     const struct list_offsets_response *response = call->response;
 
     if (call->status != PST_OK) {
         snprintf(survey->missing, sizeof survey->missing,
                  "broker %d does not respond; check it and the network", (int)call->broker_id);
-    } else if (response->topics_count != 1 ||
-               response->topics->partitions_count != request->topics->partitions_count) {
-        note_unreported_partition(survey, call->broker_id, request->topics->partitions->partition_index);
+    } else if (response->topics_count != 1 || response->topics->partitions_count != request->topics->count) {
+        note_unreported_partition(survey, call->broker_id, request->items->partition);
     } else {
         for (int32_t i = 0; i < response->topics->partitions_count; i++)
             add_remote_delivery(survey, call->broker_id, &response->topics->partitions[i]);
     }
 }
 
-static int compare_partition_leaders(const void *a, const void *b)
+static bool build_delivery_request(struct leaders *leaders, const struct leader_request *request, void *body)
 {
-    const struct led_partition *one = a, *other = b;
+    const struct metadata_topic *topic = CONTAINER_OF(leaders, struct delivery_survey, leaders)->topic;
+    struct list_offsets_request *list = body;
 
-    return (one->leader > other->leader) - (one->leader < other->leader);
-}
-
-/* Prepares the request for `count` partitions with one leader. Returns false if out of memory. */
-static bool prepare_delivery_call(const struct metadata_topic *topic, const struct led_partition *led,
-                                  size_t count, struct arena *arena, struct peer_call *ret)
-{
-    struct list_offsets_request_partition *partitions = arena_array(arena, count, sizeof *partitions);
-    struct delivery_exchange *exchange = arena_alloc_zero(arena, sizeof *exchange);
-
-    if (partitions == NULL || exchange == NULL)
+    if (!leader_offsets_fill(leaders->arena, request, list))
         return false;
-    for (size_t i = 0; i < count; i++) {
-        message_init(&list_offsets_request_partition_schema, &partitions[i]);
-        partitions[i].partition_index = led[i].index;
-        partitions[i].current_leader_epoch = topic->partitions[led[i].index]->leader_epoch;
-        partitions[i].timestamp = TIME_EARLIEST;
-    }
-    exchange->topic = (struct list_offsets_request_topic){
-        .name = metadata_topic_name(topic), .partitions = partitions, .partitions_count = (int32_t)count};
-    message_init(&list_offsets_request_schema, &exchange->request);
-    exchange->request.replica_id = -1;
-    exchange->request.topics = &exchange->topic;
-    exchange->request.topics_count = 1;
-    exchange->request.wants_delivery = true;
-    *ret = (struct peer_call){.broker_id = led->leader,
-                              .api_key = API_LIST_OFFSETS,
-                              .version = DELIVERY_VERSION,
-                              .request = &exchange->request,
-                              .response = &exchange->response};
+    list->wants_delivery = true;
+    for (size_t i = 0; i < request->count; i++)
+        list->topics->partitions[i].current_leader_epoch =
+            topic->partitions[request->items[i].partition]->leader_epoch;
     return true;
 }
 
-/* Returns false if out of memory. */
-static bool ask_delivery_leaders(struct delivery_survey *survey, struct led_partition *led, size_t count,
-                                 struct arena *arena)
+static void survey_deliveries(struct delivery_survey *survey)
 {
-    struct peer_call *calls;
-    size_t leaders = 0;
+    static const struct leader_work work = {API_LIST_OFFSETS, LEADER_OFFSETS_VERSION, build_delivery_request,
+                                            add_leader_deliveries};
+    struct str name = metadata_topic_name(survey->topic);
 
-    qsort(led, count, sizeof *led, compare_partition_leaders);
-    for (size_t i = 0; i < count; i++)
-        leaders += i == 0 || led[i].leader != led[i - 1].leader;
-    calls = arena_array(arena, leaders, sizeof *calls);
-    if (calls == NULL)
-        return false;
-    for (size_t i = 0, from = 0, to = 0; i < leaders; i++, from = to) {
-        while (to < count && led[to].leader == led[from].leader)
-            to++;
-        if (!prepare_delivery_call(survey->topic, &led[from], to - from, arena, &calls[i]))
-            return false;
-    }
-    peer_calls_run(survey->api->peers, calls, leaders, PEER_CALL_MS, arena);
-    for (size_t i = 0; i < leaders; i++)
-        add_leader_deliveries(survey, &calls[i]);
-    return true;
-}
-
-/* Returns false if out of memory. */
-static bool survey_deliveries(struct delivery_survey *survey, struct arena *arena)
-{
-    struct led_partition *remote = arena_array(arena, (size_t)survey->topic->partition_count, sizeof *remote);
-    size_t count = 0;
-
-    if (remote == NULL)
-        return false;
+    leaders_begin(&survey->leaders, &work, survey->api, NULL);
     for (int32_t i = 0; i < survey->topic->partition_count; i++) {
         int32_t leader = survey->topic->partitions[i]->leader;
 
@@ -176,9 +111,10 @@ static bool survey_deliveries(struct delivery_survey *survey, struct arena *aren
         else if (leader == survey->api->node_id)
             add_local_delivery(survey, i);
         else
-            remote[count++] = (struct led_partition){leader, i};
+            leaders_add(&survey->leaders, &(struct leader_item){leader, i, name, .variant = TIME_EARLIEST});
     }
-    return count == 0 || ask_delivery_leaders(survey, remote, count, arena);
+    if (!leaders_run(&survey->leaders))
+        snprintf(survey->missing, sizeof survey->missing, "this broker is out of memory");
 }
 
 static bool has_delivery_target(const struct api_env *api, struct str topic)
@@ -197,14 +133,10 @@ bool delivery_state_read(const struct api_env *api, const struct metadata_topic 
     struct delivery_survey survey = {
         .api = api, .topic = topic, .sum = {.next_due_ms = INT64_MAX, .lateness_ms = -1}};
     const char *joint = "";
-    struct arena *arena;
 
     if (!has_delivery_target(api, metadata_topic_name(topic)))
         return false;
-    arena = arena_new(DELIVERY_BYTES_MAX);
-    if (arena == NULL || !survey_deliveries(&survey, arena))
-        snprintf(survey.missing, sizeof survey.missing, "this broker is out of memory");
-    arena_free(arena);
+    survey_deliveries(&survey);
     ret->sum = survey.sum;
     if (survey.missing[0] != '\0') {
         ret->sum.waiting = ret->sum.lateness_ms = -1;

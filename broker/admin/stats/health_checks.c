@@ -7,8 +7,8 @@
 #include "broker/metadata/quorum_state.h"
 #include "broker/partition/registry.h"
 #include "broker/partition/replica_health.h"
-#include "broker/peers/peer_calls.h"
 #include "broker/request/env.h"
+#include "broker/request/peer_calls.h"
 #include "broker/server/health.h"
 #include "common/text/prometheus.h"
 #include "protocol/api.h"
@@ -90,7 +90,8 @@ static void check_other_brokers(struct health_scan *scan)
                                                 .request = &no_topics,
                                                 .response = &responses[i]};
     }
-    peer_calls_run(scan->api->peers, calls, count, PEER_CALL_MS, arena);
+    peer_calls_run(&(struct peer_calls){scan->api, .at = calls, .count = count, .timeout_ms = PEER_CALL_MS},
+                   arena);
     for (size_t i = 0; i < count; i++)
         take_broker_health(scan, &calls[i]);
 }

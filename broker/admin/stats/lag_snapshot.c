@@ -141,7 +141,7 @@ static bool read_share_positions(const struct lag_snapshot *snapshot)
 {
     struct awaited_share_lags awaited = {.query = {.env = snapshot->api,
                                                    .image = snapshot->image,
-                                                   .timeout_ms = LEADER_OFFSETS_MS,
+                                                   .timeout_ms = PEER_CALL_MS,
                                                    .done = wake_share_lags_waiter}};
     struct share_lag *lag;
 
@@ -176,7 +176,7 @@ static void measure_groups(const struct lag_snapshot *snapshot)
     struct leader_offsets offsets;
     int64_t deadline_us;
 
-    leader_offsets_begin(&offsets, snapshot->api);
+    leader_offsets_begin(&offsets, snapshot->api, NULL);
     for (struct seen_group *group = snapshot->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++)
             group_lag_measure(&group->topics[i].lags, &offsets);

@@ -3,6 +3,7 @@
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
 #include "broker/request/handlers.h"
+#include "broker/request/peer_access.h"
 #include "protocol/error_codes.h"
 
 #include "msg/consumer_group_describe.h"
@@ -66,25 +67,6 @@ static void consumer_describe_refused(struct call_series *series, int16_t error)
     group->error_message = str_of(kafka_error_text(group->error_code));
 }
 
-/* Returns true if the principal may describe every topic in the assignment. */
-static bool may_see_assignment(const struct call *call,
-                               const struct consumer_group_describe_response_assignment *assignment)
-{
-    for (int32_t i = 0; i < assignment->topic_partitions_count; i++)
-        if (!call_may(call, ACL_DESCRIBE, ACL_TOPIC, assignment->topic_partitions[i].topic_name))
-            return false;
-    return true;
-}
-
-static bool may_see_members(const struct call *call, const described_group *group)
-{
-    for (int32_t i = 0; i < group->members_count && call->env->authorizer != NULL; i++)
-        if (!may_see_assignment(call, &group->members[i].assignment) ||
-            !may_see_assignment(call, &group->members[i].target_assignment))
-            return false;
-    return true;
-}
-
 static void on_consumer_describe_response(struct call_series *series, const void *response)
 {
     const struct consumer_group_describe_request *request = series->call->request;
@@ -93,7 +75,8 @@ static void on_consumer_describe_response(struct call_series *series, const void
     if (!call_series_copy(series, &consumer_group_describe_response_described_group_schema,
                           series->call->version, response, group))
         consumer_describe_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
-    else if (!may_see_members(series->call, group))
+    else if (!may_see_group_members(series->call->env, series->call->principal,
+                                    &consumer_group_describe_response_described_group_schema, group))
         consumer_describe_refused(series, KAFKA_TOPIC_AUTHORIZATION_FAILED);
     else if (request->include_authorized_operations && group->error_code == KAFKA_NONE)
         group->authorized_operations = call_operations(series->call, ACL_GROUP, group->group_id);

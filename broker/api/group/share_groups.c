@@ -4,6 +4,7 @@
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
 #include "broker/request/handlers.h"
+#include "broker/request/peer_access.h"
 #include "protocol/error_codes.h"
 
 #include "msg/share_group_describe.h"
@@ -111,19 +112,6 @@ static void share_describe_refused(struct call_series *series, int16_t error)
     set_share_group_error(series->call, series->response, series->index, error);
 }
 
-/* Returns true if the principal may describe every assigned topic. */
-static bool may_see_share_members(const struct call *call, const described_group *group)
-{
-    for (int32_t i = 0; i < group->members_count && call->env->authorizer != NULL; i++) {
-        const struct share_group_describe_response_assignment *assignment = &group->members[i].assignment;
-
-        for (int32_t k = 0; k < assignment->topic_partitions_count; k++)
-            if (!call_may(call, ACL_DESCRIBE, ACL_TOPIC, assignment->topic_partitions[k].topic_name))
-                return false;
-    }
-    return true;
-}
-
 static void on_share_describe_response(struct call_series *series, const void *response)
 {
     const struct share_group_describe_request *request = series->call->request;
@@ -132,7 +120,8 @@ static void on_share_describe_response(struct call_series *series, const void *r
     if (!call_series_copy(series, &share_group_describe_response_described_group_schema,
                           series->call->version, response, group))
         share_describe_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
-    else if (!may_see_share_members(series->call, group))
+    else if (!may_see_group_members(series->call->env, series->call->principal,
+                                    &share_group_describe_response_described_group_schema, group))
         share_describe_refused(series, KAFKA_TOPIC_AUTHORIZATION_FAILED);
     else if (request->include_authorized_operations && group->error_code == KAFKA_NONE)
         group->authorized_operations = call_operations(series->call, ACL_GROUP, group->group_id);
