@@ -209,9 +209,16 @@ def a_broker_whose_acls_may_be_outdated_does_not_act_at_other_brokers() -> None:
     create("guarded", [2])
     first, record = brokers()[0], {"partition": 0, "value": {"text": "v"}}
     eventually(lambda: "offset" in first.ask("POST", "/topics/guarded/records", record)[1], 120)
+    create("guarded.later", [2])
+    first.cli("configs", "set", "-t", "guarded.later", "penstock.deliver.to=guarded")
+    eventually(lambda: (first.get("/topics/guarded.later")["delivery"] or {}).get("waiting") == 0, 120)
     cluster.controllers[0].signal(signal.SIGSTOP)
     eventually(lambda: "ACLs may be outdated" in first.ask("POST", "/topics/guarded/records", record)[1].get("detail", ""), 60)
     assert first.get("/topics/guarded/records")[-1]["end"]["partitions_left_out"] == 1 and not first.get("/groups")["complete"]
+    assert [first.get("/topics/guarded")[name] for name in ("bytes", "end_offsets_total")] == [None, None]
+    assert [one["bytes"] is None for one in first.get("/cluster")["brokers"]] == [False, True, True]
+    delivery = first.get("/topics/guarded.later")["delivery"]
+    assert delivery["waiting"] is None and "ACLs may be outdated" in delivery["problem"], delivery
     cluster.controllers[0].signal(signal.SIGCONT)
     eventually(lambda: all("offset" in broker.ask("POST", "/topics/guarded/records", record)[1] for broker in brokers()), 120)
 

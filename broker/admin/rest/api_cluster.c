@@ -177,7 +177,7 @@ static void put_brokers_with_sizes(const struct cluster_sums *sums, const struct
         if (is_other_live_broker(api, image, sums->brokers[i].id))
             ids[count++] = sums->brokers[i].id;
     }
-    remote_broker_bytes(api, sums->call->arena, ids, count, sizes);
+    remote_broker_bytes(api, sums->call->principal, sums->call->arena, ids, count, sizes);
     for (unsigned i = 0; i < sums->broker_count; i++) {
         int64_t bytes = sums->brokers[i].id == api->node_id ? own_bytes(api) : -1;
 

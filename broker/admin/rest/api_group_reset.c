@@ -227,14 +227,15 @@ static bool choose_reset_partitions(struct http_call *call, struct reset *reset,
 
 /* Looks up the range of each partition. For a reset to a time, also stores the offset for that time in
  * `targets`, or -1 if no record is that recent. */
-static void measure_reset(const struct api_env *api, struct reset *reset)
+static void measure_reset(const struct http_call *call, struct reset *reset)
 {
+    const struct api_env *api = call->admin->api;
     struct group_lag lags = {.at = reset->lags, .count = reset->count};
     /* negative timestamps are special in ListOffsets */
     int64_t time_ms = reset->value < 0 ? 0 : reset->value;
     struct leader_offsets offsets;
 
-    leader_offsets_begin(&offsets, api, NULL);
+    leader_offsets_begin(&offsets, api, call->principal);
     group_lag_measure(&lags, &offsets);
     for (int32_t i = 0; i < reset->count && reset->kind == RESET_TIME; i++) {
         const struct partition_lag *entry = &reset->lags[i];
@@ -365,7 +366,7 @@ static bool make_plan(struct http_call *call, struct reset *reset)
     }
     if (!choose_reset_partitions(call, reset, &lags))
         return false;
-    measure_reset(call->admin->api, reset);
+    measure_reset(call, reset);
     for (int32_t i = 0; i < reset->count; i++) {
         const struct partition_lag *entry = &reset->lags[i];
         struct consumer_offsets offsets = entry->offsets;

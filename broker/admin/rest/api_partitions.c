@@ -126,7 +126,7 @@ void handle_get_partitions(struct http_call *call)
     if (image == NULL)
         return;
     remote.topic = topic;
-    if (!remote_logs_read(call->admin->api, call->arena, &remote, 1, REMOTE_ALL)) {
+    if (!remote_logs_read(call->admin->api, call->principal, call->arena, &remote, 1, REMOTE_ALL)) {
         api_no_memory(call);
         return;
     }

@@ -27,16 +27,17 @@ struct rate_grid {
     int64_t step_ms;
 };
 
-static void look_up_rate_offsets(const struct api_env *env, struct rate_grid *grid)
+static void look_up_rate_offsets(const struct http_call *call, struct rate_grid *grid)
 {
+    const struct api_env *env = call->admin->api;
     struct leader_offsets remote;
     int64_t deadline_us;
 
-    leader_offsets_begin(&remote, env, NULL);
+    leader_offsets_begin(&remote, env, call->principal);
     group_lag_measure(&grid->ranges, &remote);
     leader_offsets_end(&remote);
     deadline_us = clock_monotonic_us(env->clock) + RATE_US_MAX;
-    leader_offsets_begin(&remote, env, NULL);
+    leader_offsets_begin(&remote, env, call->principal);
     for (int k = grid->steps; k >= 0; k--) { /* the newest first, in case time runs out */
         int64_t time_ms = grid->from_ms + k * grid->step_ms;
 
@@ -99,7 +100,7 @@ void handle_get_topic_rates(struct http_call *call)
     }
     for (int32_t i = 0; i < topic->partition_count; i++)
         grid.ranges.at[i] = (struct partition_lag){.topic = metadata_topic_name(topic), .partition = i};
-    look_up_rate_offsets(call->admin->api, &grid);
+    look_up_rate_offsets(call, &grid);
     json_open(to, NULL, '{');
     json_put_number(to, "from_ms", grid.from_ms);
     json_put_number(to, "step_s", grid.step_ms / 1000);

@@ -91,13 +91,13 @@ static void respond_topic(struct http_call *call, const struct metadata_topic *t
                                                metadata_topic_name(topic));
     struct remote_topic remote = {.topic = topic};
 
-    if (!remote_logs_read(call->admin->api, call->arena, &remote, 1, REMOTE_ALL)) {
+    if (!remote_logs_read(call->admin->api, call->principal, call->arena, &remote, 1, REMOTE_ALL)) {
         api_no_memory(call);
         return;
     }
     json_open(&call->response_body, NULL, '{');
     put_topic(call, &remote);
-    topic_relay_put(call->admin->api, topic, &call->response_body);
+    topic_relay_put(call->admin->api, call->principal, topic, &call->response_body);
     json_open(&call->response_body, "operations", '[');
     for (int i = ACL_READ; i <= ACL_OPERATION_MAX; i++) {
         if ((operations & (int32_t)ACL_BIT(i)) != 0)
@@ -162,8 +162,10 @@ static struct remote_topic *read_listed_topics(struct http_call *call, const str
 
     for (size_t i = 0; topics != NULL && i < count; i++)
         topics[i].topic = items[i].item;
-    return topics != NULL && remote_logs_read(call->admin->api, call->arena, topics, count, details) ? topics
-                                                                                                     : NULL;
+    return topics != NULL &&
+                   remote_logs_read(call->admin->api, call->principal, call->arena, topics, count, details)
+               ? topics
+               : NULL;
 }
 
 /* Returns false if out of memory. */

@@ -233,7 +233,7 @@ bool group_lag_read(struct http_call *call, const struct group_name *groups, int
             !add_member_partitions(call, image, groups + from, some, ret + from))
             return false;
     }
-    leader_offsets_begin(&offsets, call->admin->api, NULL);
+    leader_offsets_begin(&offsets, call->admin->api, call->principal);
     for (int32_t i = 0; i < count; i++)
         group_lag_measure(&ret[i], &offsets);
     leader_offsets_end(&offsets);

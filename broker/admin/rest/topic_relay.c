@@ -24,14 +24,15 @@ static void put_relay_status(struct buf *to, const char *name, const struct rela
     json_close(to, '}');
 }
 
-void topic_relay_put(const struct api_env *env, const struct metadata_topic *topic, struct buf *to)
+void topic_relay_put(const struct api_env *env, const struct principal *user,
+                     const struct metadata_topic *topic, struct buf *to)
 {
     unsigned count;
     struct relay_status *statuses = relay_statuses(env->relay, &topic->id, &count);
     struct delivery_state state;
 
     if (env->peers != NULL)
-        put_relay_status(to, "delivery", delivery_state_read(env, topic, &state) ? &state.sum : NULL);
+        put_relay_status(to, "delivery", delivery_state_read(env, user, topic, &state) ? &state.sum : NULL);
     else
         put_relay_status(to, "delivery", count > 0 && !statuses[0].is_copy ? &statuses[0] : NULL);
     put_relay_status(to, "copy", count > 0 && statuses[count - 1].is_copy ? &statuses[count - 1] : NULL);

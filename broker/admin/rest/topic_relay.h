@@ -4,11 +4,13 @@
 
 #include "broker/metadata/image/image.h"
 #include "broker/request/env.h"
+#include "broker/security/principal.h"
 #include "common/buf.h"
 
 /* Writes both fields into an open JSON object. Each is null unless the topic has that setting. "copy" covers
  * the partitions that this broker leads, and is null without any. "delivery" covers all partitions, so the
  * function waits for the other leaders, and the caller must have checked Describe on the topic. */
-void topic_relay_put(const struct api_env *env, const struct metadata_topic *topic, struct buf *to);
+void topic_relay_put(const struct api_env *env, const struct principal *user,
+                     const struct metadata_topic *topic, struct buf *to);
 
 #endif

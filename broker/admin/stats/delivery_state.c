@@ -70,7 +70,11 @@ static void add_leader_deliveries(struct leaders *leaders, const struct leader_r
     struct delivery_survey *survey = CONTAINER_OF(leaders, struct delivery_survey, leaders);
     const struct list_offsets_response *response = call->response;
 
-    if (call->status != PST_OK) {
+    if (call->status == PST_AGAIN) {
+        snprintf(survey->missing, sizeof survey->missing,
+                 "this broker's ACLs may be outdated, so it does not ask broker %d; check the controllers",
+                 (int)call->broker_id);
+    } else if (call->status != PST_OK) {
         snprintf(survey->missing, sizeof survey->missing,
                  "broker %d does not respond; check it and the network", (int)call->broker_id);
     } else if (response->topics_count != 1 || response->topics->partitions_count != request->topics->count) {
@@ -95,13 +99,13 @@ static bool build_delivery_request(struct leaders *leaders, const struct leader_
     return true;
 }
 
-static void survey_deliveries(struct delivery_survey *survey)
+static void survey_deliveries(struct delivery_survey *survey, const struct principal *user)
 {
     static const struct leader_work work = {API_LIST_OFFSETS, LEADER_OFFSETS_VERSION, build_delivery_request,
                                             add_leader_deliveries};
     struct str name = metadata_topic_name(survey->topic);
 
-    leaders_begin(&survey->leaders, &work, survey->api, NULL);
+    leaders_begin(&survey->leaders, &work, survey->api, user);
     for (int32_t i = 0; i < survey->topic->partition_count; i++) {
         int32_t leader = survey->topic->partitions[i]->leader;
 
@@ -127,8 +131,8 @@ static bool has_delivery_target(const struct api_env *api, struct str topic)
     return has_target;
 }
 
-bool delivery_state_read(const struct api_env *api, const struct metadata_topic *topic,
-                         struct delivery_state *ret)
+bool delivery_state_read(const struct api_env *api, const struct principal *user,
+                         const struct metadata_topic *topic, struct delivery_state *ret)
 {
     struct delivery_survey survey = {
         .api = api, .topic = topic, .sum = {.next_due_ms = INT64_MAX, .lateness_ms = -1}};
@@ -136,7 +140,7 @@ bool delivery_state_read(const struct api_env *api, const struct metadata_topic 
 
     if (!has_delivery_target(api, metadata_topic_name(topic)))
         return false;
-    survey_deliveries(&survey);
+    survey_deliveries(&survey, user);
     ret->sum = survey.sum;
     if (survey.missing[0] != '\0') {
         ret->sum.waiting = ret->sum.lateness_ms = -1;

@@ -1,6 +1,6 @@
 /* The state of a waiting topic in the whole cluster, as the leaders of its partitions report it.
  *
- * The broker sends the requests as itself, so the caller must check Describe on the topic. Each other leader
+ * The requests are sent for `user`; see peer_calls.h. Each other leader
  * gets one request, and all get it at once. Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_DELIVERY_STATE_H
 #define PENSTOCK_BROKER_ADMIN_STATS_DELIVERY_STATE_H
@@ -8,6 +8,7 @@
 #include "broker/relay/relay.h"
 
 struct api_env;
+struct principal;
 
 struct delivery_state {
     /* Covers the partitions that were reported. If one was not, `waiting`, `next_due_ms` and `lateness_ms`
@@ -17,7 +18,7 @@ struct delivery_state {
 };
 
 /* Returns false if the topic has no penstock.deliver.to. Call it only in a cluster. */
-bool delivery_state_read(const struct api_env *api, const struct metadata_topic *topic,
-                         struct delivery_state *ret);
+bool delivery_state_read(const struct api_env *api, const struct principal *user,
+                         const struct metadata_topic *topic, struct delivery_state *ret);
 
 #endif

@@ -42,13 +42,15 @@ static void add_replica_size(void *arg, struct str topic, int32_t index, int64_t
     *(int64_t *)arg += bytes;
 }
 
-void remote_broker_bytes(const struct api_env *api, struct arena *arena, const int32_t *ids, size_t count,
-                         int64_t *ret)
+void remote_broker_bytes(const struct api_env *api, const struct principal *user, struct arena *arena,
+                         const int32_t *ids, size_t count, int64_t *ret)
 {
     const struct describe_log_dirs_request all_topics = {.topics_count = -1};
     struct describe_log_dirs_response *responses = arena_array(arena, count, sizeof *responses);
-    struct peer_calls calls = {
-        .api = api, .at = arena_array(arena, count, sizeof *calls.at), .timeout_ms = PEER_CALL_MS};
+    struct peer_calls calls = {.api = api,
+                               .user = user,
+                               .at = arena_array(arena, count, sizeof *calls.at),
+                               .timeout_ms = PEER_CALL_MS};
 
     calls.count = responses == NULL || calls.at == NULL ? 0 : count;
     for (size_t i = 0; i < calls.count; i++)
@@ -140,8 +142,8 @@ static bool mark_remote_logs(const struct api_env *api, struct arena *arena, str
     return true;
 }
 
-bool remote_logs_read(const struct api_env *api, struct arena *arena, struct remote_topic *topics,
-                      size_t count, unsigned details)
+bool remote_logs_read(const struct api_env *api, const struct principal *user, struct arena *arena,
+                      struct remote_topic *topics, size_t count, unsigned details)
 {
     static const struct leader_work work = {API_DESCRIBE_LOG_DIRS, DIRS_VERSION, build_sizes_request,
                                             take_leader_sizes};
@@ -152,8 +154,8 @@ bool remote_logs_read(const struct api_env *api, struct arena *arena, struct rem
         if (!mark_remote_logs(api, arena, &topics[i]))
             return false;
     }
-    leader_offsets_begin(&offsets, api, NULL);
-    leaders_begin(&sizes, &work, api, NULL);
+    leader_offsets_begin(&offsets, api, user);
+    leaders_begin(&sizes, &work, api, user);
     for (size_t i = 0; i < count; i++)
         want_remote_logs(&topics[i], details, &offsets, &sizes);
     leader_offsets_end(&offsets);

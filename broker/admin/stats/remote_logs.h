@@ -1,6 +1,6 @@
 /* The sizes and offsets of partitions that have no replica on this broker, as their leaders report them.
  *
- * The broker sends the requests as itself, so the caller must check permissions. Each leader gets the same
+ * The requests are sent for `user`; see peer_calls.h. Each leader gets the same
  * few requests, whatever the number of partitions. Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_REMOTE_LOGS_H
 #define PENSTOCK_BROKER_ADMIN_STATS_REMOTE_LOGS_H
@@ -9,6 +9,7 @@
 #include "common/arena.h"
 
 struct api_env;
+struct principal;
 
 /* The numbers are -1 if they are unknown. */
 struct remote_log {
@@ -27,8 +28,8 @@ struct remote_topic {
 enum remote_details { REMOTE_BYTES = 1, REMOTE_OFFSETS = 2, REMOTE_TIMES = 4, REMOTE_ALL = 7 };
 
 /* `details` is a set of enum remote_details. Returns false if out of memory. */
-bool remote_logs_read(const struct api_env *api, struct arena *arena, struct remote_topic *topics,
-                      size_t count, unsigned details);
+bool remote_logs_read(const struct api_env *api, const struct principal *user, struct arena *arena,
+                      struct remote_topic *topics, size_t count, unsigned details);
 /* Like topic_facts, with one replica of each remote partition. `bytes` and `records_at_most` are -1 if a
  * leader has not reported its part; `end_total` is valid only with `records_at_most`. */
 struct topic_facts remote_topic_facts(const struct api_env *api, const struct remote_topic *remote);
@@ -40,7 +41,7 @@ bool remote_topic_config(const struct api_env *api, const struct remote_topic *r
                          struct log_config *ret);
 
 /* Stores in ret[i] the size of all replicas on the broker ids[i], or -1 if that broker does not respond. */
-void remote_broker_bytes(const struct api_env *api, struct arena *arena, const int32_t *ids, size_t count,
-                         int64_t *ret);
+void remote_broker_bytes(const struct api_env *api, const struct principal *user, struct arena *arena,
+                         const int32_t *ids, size_t count, int64_t *ret);
 
 #endif
