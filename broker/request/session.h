@@ -99,6 +99,7 @@ extern const struct conn_owner api_conn_owner;
 struct listener_context {
     struct api_env *env;
     uint16_t index; /* among the broker's listeners */
+    bool is_inter_broker;
 };
 
 #endif

@@ -142,7 +142,8 @@ static enum pst_status open_listener(struct socket_server *network, unsigned ind
         .handshakes = network->handshakes,
     };
 
-    network->contexts[index] = (struct listener_context){network->api, (uint16_t)index};
+    network->contexts[index] = (struct listener_context){
+        network->api, (uint16_t)index, listeners_find_inter_broker(options, &network->listen) == (int)index};
     return listener_open(&settings, network->loops, network->loop_count, &network->listeners[index]);
 }
 
