@@ -15,6 +15,7 @@ struct peer_connection {
     int32_t broker_id; /* the target broker; -1: the target is an address */
     struct channel *channel;
     struct list calls; /* the requests that have not completed */
+    unsigned call_count;
     struct mail free_mail;
     bool closed;
     bool quiet;            /* do not log errors: they are expected, or the caller logs them */
@@ -24,7 +25,7 @@ struct peer_connection {
 
 /* A request in a channel. It has its own memory, which the channel may still need after the request has
  * completed. */
-struct peer_call {
+struct pending_call {
     struct exchange exchange;
     struct list link; /* in connection->calls */
     struct peer_connection *connection;
@@ -83,6 +84,11 @@ void peer_connection_redirect(struct peer_connection *connection, const char *ho
     connection->quiet = false;
 }
 
+unsigned peer_connection_load(const struct peer_connection *connection)
+{
+    return connection == NULL ? 0 : connection->call_count;
+}
+
 void peer_connection_mute(struct peer_connection *connection)
 {
     connection->quiet = true;
@@ -95,10 +101,11 @@ void peer_connection_close(struct peer_connection *connection, link_err_t error,
     connection->closed = true;
     list_remove(&connection->link);
     while (!list_is_empty(&connection->calls)) {
-        struct peer_call *call = CONTAINER_OF(connection->calls.next, struct peer_call, link);
+        struct pending_call *call = CONTAINER_OF(connection->calls.next, struct pending_call, link);
         struct peer_request *request = call->request;
 
         list_remove(&call->link);
+        connection->call_count--;
         channel_withdraw(connection->channel, &call->exchange);
         request->ended(request, error, text, NULL);
     }
@@ -166,7 +173,7 @@ static const char *unsupported_release(int16_t level)
     return NULL;
 }
 
-static void fail_peer_call(struct peer_call *call, const struct exchange_result *result)
+static void fail_peer_call(struct pending_call *call, const struct exchange_result *result)
 {
     const char *address = channel_address(call->connection->channel);
     const char *release = unsupported_release(channel_metadata_version(call->connection->channel));
@@ -185,7 +192,7 @@ static void fail_peer_call(struct peer_call *call, const struct exchange_result 
 
 static void peer_call_done(struct exchange *exchange, const struct exchange_result *result)
 {
-    struct peer_call *call = CONTAINER_OF(exchange, struct peer_call, exchange);
+    struct pending_call *call = CONTAINER_OF(exchange, struct pending_call, exchange);
     const struct message_schema *schema = api_find(exchange->api_key)->response;
     struct peer_request *request = call->request;
     struct arena *arena = call->connection->peers->arena;
@@ -193,6 +200,7 @@ static void peer_call_done(struct exchange *exchange, const struct exchange_resu
     void *response;
 
     list_remove(&call->link);
+    call->connection->call_count--;
     request->version = result->version;
     request->frame = result->frame;
     if (result->code != LINK_ERR_NONE) {
@@ -214,14 +222,14 @@ static void peer_call_done(struct exchange *exchange, const struct exchange_resu
 
 static enum pst_status encode_peer_call(struct exchange *exchange, int16_t version, struct buf *out)
 {
-    const struct peer_call *call = CONTAINER_OF(exchange, struct peer_call, exchange);
+    const struct pending_call *call = CONTAINER_OF(exchange, struct pending_call, exchange);
 
     return message_encode(api_find(exchange->api_key)->request, version, call->request->body, out);
 }
 
 static void release_peer_call(struct exchange *exchange)
 {
-    free(CONTAINER_OF(exchange, struct peer_call, exchange));
+    free(CONTAINER_OF(exchange, struct pending_call, exchange));
 }
 
 static void deliver_no_memory(struct mail *mail)
@@ -233,7 +241,7 @@ static void deliver_no_memory(struct mail *mail)
 
 void peer_connection_submit(struct peer_connection *connection, struct peer_request *request)
 {
-    struct peer_call *call;
+    struct pending_call *call;
 
     if (connection->closed) {
         request->ended(request, LINK_ERR_CLOSED, "closed", NULL);
@@ -245,18 +253,19 @@ void peer_connection_submit(struct peer_connection *connection, struct peer_requ
         peers_post(connection->peers, &request->mail);
         return;
     }
-    *call = (struct peer_call){.connection = connection,
-                               .request = request,
-                               .exchange = {.api_key = request->api_key,
-                                            .version_min = request->version_min,
-                                            .version_max = request->version_max,
-                                            .close_on_timeout = true,
-                                            .deadline_us = request->deadline_us,
-                                            .encode = encode_peer_call,
-                                            .done = peer_call_done,
-                                            .release = release_peer_call}};
+    *call = (struct pending_call){.connection = connection,
+                                  .request = request,
+                                  .exchange = {.api_key = request->api_key,
+                                               .version_min = request->version_min,
+                                               .version_max = request->version_max,
+                                               .close_on_timeout = true,
+                                               .deadline_us = request->deadline_us,
+                                               .encode = encode_peer_call,
+                                               .done = peer_call_done,
+                                               .release = release_peer_call}};
     list_init(&call->exchange.link);
     list_push_back(&connection->calls, &call->link);
+    connection->call_count++;
     channel_submit(connection->channel, &call->exchange);
 }
 

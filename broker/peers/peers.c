@@ -7,13 +7,14 @@
 #include <stdlib.h>
 
 #define RESPONSE_ARENA_BYTES                                                                                 \
-    ((size_t)256 * 1024 * 1024) /* for decoded structs; records stay in the frame                            \
-                                 */
-#define SETUP_US       10000000
-#define SETUP_MAX_US   30000000
-#define BACKOFF_US     50000
-#define BACKOFF_MAX_US 500000
-#define REQUEST_US     30000000
+    ((size_t)256 * 1024 * 1024)      /* for decoded structs; records stay in the frame                       \
+                                      */
+#define CLIENT_ID_PREFIX "penstock-" /* the node id follows */
+#define SETUP_US         10000000
+#define SETUP_MAX_US     30000000
+#define BACKOFF_US       50000
+#define BACKOFF_MAX_US   500000
+#define REQUEST_US       30000000
 
 void peers_post(struct peers *peers, struct mail *mail)
 {
@@ -40,6 +41,13 @@ struct reactor *peers_reactor(struct peers *peers)
     return &peers->reactor;
 }
 
+bool peers_is_client_id(struct str client_id)
+{
+    int64_t node_id;
+
+    return str_take_prefix(&client_id, CLIENT_ID_PREFIX) && str_parse_i64(client_id, &node_id);
+}
+
 /* ---- brokers ---- */
 
 static struct str broker_key(const int32_t *id)
@@ -49,10 +57,12 @@ static struct str broker_key(const int32_t *id)
 
 static void free_broker(struct peer_broker *broker, link_err_t error, const char *text)
 {
-    for (unsigned i = 0; i < API_COUNT; i++) {
-        if (broker->connections[i] != NULL)
-            peer_connection_close(broker->connections[i], error, text);
-        peer_connection_free(broker->connections[i]);
+    for (struct api_connections *api = broker->apis; api < broker->apis + API_COUNT; api++) {
+        for (unsigned i = 0; i <= OWNER_CONNECTIONS; i++) {
+            if (api->at[i] != NULL)
+                peer_connection_close(api->at[i], error, text);
+            peer_connection_free(api->at[i]);
+        }
     }
     free(broker->notice);
     free(broker);
@@ -131,6 +141,24 @@ void peers_set_broker(struct peers *peers, int32_t id, const char *host, uint16_
     peers_note_address(peers, id, host, port, deliver_broker);
 }
 
+/* Returns the owner's connection, or else the first idle one, or else the one with the fewest requests. */
+static struct peer_connection **choose_peer_connection(struct api_connections *api, uint64_t owner)
+{
+    unsigned best = 1;
+
+    if (owner == 0)
+        return &api->at[0];
+    for (unsigned i = 1; i <= OWNER_CONNECTIONS; i++) {
+        if (api->owners[i] == owner)
+            return &api->at[i];
+        if (peer_connection_load(api->at[i]) < peer_connection_load(api->at[best]))
+            best = i;
+    }
+    if (peer_connection_load(api->at[best]) == 0)
+        api->owners[best] = owner;
+    return &api->at[best];
+}
+
 static void deliver_broker_request(struct mail *mail)
 {
     struct peer_request *request = CONTAINER_OF(mail, struct peer_request, mail);
@@ -147,7 +175,7 @@ static void deliver_broker_request(struct mail *mail)
         request->on_response(request, LINK_ERR_TRANSPORT, "the broker is not in the cluster", NULL);
         return;
     }
-    connection = &broker->connections[request->api_key];
+    connection = choose_peer_connection(&broker->apis[request->api_key], request->owner);
     if (*connection == NULL)
         *connection = peer_connection_to(peers, broker->id);
     if (*connection == NULL)
@@ -212,7 +240,8 @@ enum pst_status peers_start(const struct peers_settings *settings, struct peers 
     peers->options = settings->options;
     peers->certificates = settings->certificates;
     pthread_mutex_init(&peers->lock, NULL);
-    snprintf(peers->client_id, sizeof peers->client_id, "penstock-%" PRId64, settings->options->node_id);
+    snprintf(peers->client_id, sizeof peers->client_id, CLIENT_ID_PREFIX "%" PRId64,
+             settings->options->node_id);
     list_init(&peers->connections);
     peers_controller_init(peers);
     for (unsigned kind = 0; kind < PEER_KINDS; kind++) {

@@ -54,6 +54,9 @@ struct peer_request {
     int16_t version_max;
     const void *body; /* a struct of the API's request schema */
     int64_t timeout_ms;
+    /* For peers_send: identifies the user for whom the request is sent; see peers_owner_of. 0 stands for the
+     * broker itself, whose requests of one API stay in order. */
+    uint64_t owner;
     /* Called on the peers thread. May free the request or send it again.
      *
      * With LINK_ERR_NONE, `response` is a struct of the API's response schema. It and everything it points
@@ -106,9 +109,22 @@ void peer_connection_free(struct peer_connection *connection);
 
 /* ---- shared connections.  Any thread ---- */
 
+#define OWNER_CONNECTIONS 16
+
+/* Returns the owner of the requests that are sent for a user, or for anything else that has a name. */
+static inline uint64_t peers_owner_of(struct str name)
+{
+    return str_hash(name) | 1;
+}
+
+/* Returns true if a Penstock broker would send this client id. Any client can send it too. */
+bool peers_is_client_id(struct str client_id);
+
 /* Sets a broker's address. A NULL host means that the broker has left the cluster. */
 void peers_set_broker(struct peers *peers, int32_t id, const char *host, uint16_t port);
-/* Sends a request to a broker. The request fails with LINK_ERR_TRANSPORT if the broker is unknown. */
+/* Sends a request to a broker. The request fails with LINK_ERR_TRANSPORT if the broker is unknown. It does
+ * not wait behind another owner's request, unless OWNER_CONNECTIONS owners already wait for this broker and
+ * API. */
 void peers_send(struct peers *peers, int32_t broker_id, struct peer_request *request);
 
 /* Sets the active controller, which the metadata observer discovers. A NULL host means that it is unknown. */

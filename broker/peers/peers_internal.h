@@ -22,13 +22,20 @@ struct peer_notice {
     char host[];
 };
 
-/* Another broker. It has one connection per API, so that a request that waits there for replicas does not
+/* The connections to one broker for one API. The first is for the broker's own requests. Each other one
+ * belongs to an owner for as long as it has requests. They are created on first use. */
+struct api_connections {
+    struct peer_connection *at[1 + OWNER_CONNECTIONS];
+    uint64_t owners[1 + OWNER_CONNECTIONS];
+};
+
+/* Another broker. Each API has its own connections, so that a request that waits there for replicas does not
  * delay other requests. */
 struct peer_broker {
     struct peers *peers;
     int32_t id;
     struct peer_notice *notice; /* the latest address */
-    struct peer_connection *connections[API_COUNT];
+    struct api_connections apis[API_COUNT];
 };
 
 struct peers_controller {
@@ -82,6 +89,8 @@ void peers_close_security(struct peers *peers);
 
 /* Sends the request. Calls request->ended with the result, at request->deadline_us at the latest. */
 void peer_connection_submit(struct peer_connection *connection, struct peer_request *request);
+/* Returns the number of requests that have not completed. Accepts NULL. */
+unsigned peer_connection_load(const struct peer_connection *connection);
 /* Stops the connection from logging errors, because the caller logs them. */
 void peer_connection_mute(struct peer_connection *connection);
 /* Fails the pending requests with this error. Afterwards, only peer_connection_free has any effect on the

@@ -75,6 +75,8 @@ static void end_remote_produce(struct peer_request *request, link_err_t error, c
 /* Version 13 names the topic by its id, so the batch cannot end up in another topic of the same name. */
 static void produce_remotely(struct peers *peers, int32_t leader, struct internal_produce *produce)
 {
+    uint64_t owner = produce->owner != 0 ? produce->owner : peers_owner_of(str_of(produce->topic));
+
     produce->partition_data = (struct produce_request_partition_produce_data){
         .index = produce->partition, .records = {.at = produce->batch, .length = produce->batch_bytes}};
     produce->topic_data =
@@ -91,6 +93,7 @@ static void produce_remotely(struct peers *peers, int32_t leader, struct interna
                                              .version_max = 13,
                                              .body = &produce->body,
                                              .timeout_ms = 3 * INTERNAL_PRODUCE_TIMEOUT_MS,
+                                             .owner = owner,
                                              .on_response = end_remote_produce};
     peers_send(peers, leader, &produce->request);
 }

@@ -3,7 +3,7 @@
  * The batch is checked like a client's batch with acks=all. It goes to another broker as a Produce request of
  * this broker's principal. That request has the topic's id. Only a broker that lacks Produce 13 gets the
  * name, and may then append to an earlier or a later topic of the same name. The caller has authorized the
- * user who asked for the write. */
+ * user who asked for the write. No quota counts the batch, on this broker or on another Penstock broker. */
 #ifndef PENSTOCK_BROKER_REPLICATION_INTERNAL_PRODUCER_H
 #define PENSTOCK_BROKER_REPLICATION_INTERNAL_PRODUCER_H
 
@@ -31,6 +31,7 @@ struct internal_produce {
     /* in */
     struct uuid topic_id;
     int32_t partition;
+    uint64_t owner; /* as in struct peer_request; with 0, the topic is the owner */
     uint8_t
         *batch; /* one whole batch with base offset 0; its header may be patched, and it can be sent again */
     uint32_t batch_bytes;

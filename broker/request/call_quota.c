@@ -1,14 +1,28 @@
 /* Client quotas and throttling. The response carries the throttle time and is sent at once; the connection
  * is then muted for that long. */
+#include "broker/peers/peers.h"
+#include "broker/request/call_access.h"
 #include "broker/request/session.h"
 #include "protocol/api.h"
 #include "protocol/message_error.h"
+
+/* Brokers also send clients' requests, for many users at once: deliveries, copies, dead letters and the
+ * console's. The client id only declares that. The permission proves it, as it does for a follower's Fetch.
+ */
+static bool is_from_other_broker(const struct call *call)
+{
+    const struct listener_context *listener = conn_listener_data(call->session->conn);
+
+    return call->env->peers != NULL && listener->is_inter_broker && peers_is_client_id(call->client_id) &&
+           call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
 
 /* Inter-broker requests do not count against quotas. Nor do requests before authentication: they would
  * count against one user that all unauthenticated clients share. */
 static bool is_counted(const struct call *call)
 {
-    return call->row->operation != ACL_CLUSTER_ACTION && session_is_open(call->session);
+    return call->row->operation != ACL_CLUSTER_ACTION && session_is_open(call->session) &&
+           !is_from_other_broker(call);
 }
 
 void call_find_quotas(struct call *call)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The JSON API of any broker shows the groups, records and sizes of the whole cluster, with the caller's permissions."""
+import functools
 import glob
 import os
 import signal
@@ -12,7 +13,7 @@ from groups import GroupClient
 from http_api import AUTHORIZER, HttpBroker, plain_users
 from messages import ask
 from nodes import Cluster, eventually
-from penstock import BUILD, array, batch, run, string
+from penstock import BUILD, Client, array, batch, run, string
 from transactions import Producer
 
 SECURITY = [AUTHORIZER, "super.users=User:ANONYMOUS;User:root"]  # the nodes use PLAINTEXT
@@ -192,6 +193,39 @@ def any_broker_produces_and_deletes_records_for_those_who_may() -> None:
     eventually(lambda: first.ask("POST", "/topics/edited/records", large, login=READER)[0] == 429, 120)
 
 
+def default_quotas_spare_the_brokers_requests_and_no_users() -> None:
+    def throttle_ms(client: Client, client_id: str) -> int:
+        client.frame = functools.partial(Client.frame, client, client=client_id)
+        data = [{"name": "rationed", "partitionData": [{"index": 0, "records": batch([b"x" * 50000])}]}]
+        response = ask(client, "Produce", 9, {"acks": 1, "timeoutMs": 30000, "topicData": data})
+        assert response["responses"][0]["partitionResponses"][0]["errorCode"] == 0, response
+        return response["throttleTimeMs"]
+
+    def log_in(port: int, user: str) -> Client:
+        client = Client(port)
+        assert ask(client, "SaslHandshake", 1, {"mechanism": "PLAIN"})["errorCode"] == 0
+        assert ask(client, "SaslAuthenticate", 2, {"authBytes": b"\0%s\0secret" % user.encode()})["errorCode"] == 0
+        return client
+
+    first, second = brokers()[:2]
+    for topic, leader in (("rationed", 2), ("rationed.later", 1), ("rationed.copy", 1)):
+        create(topic, [leader])
+    first.cli("configs", "set", "-t", "rationed.later", "penstock.deliver.to=rationed")
+    first.cli("configs", "set", "-t", "rationed.copy", "penstock.copy.of=rationed")
+    first.cli("quotas", "set", "-c", "*", "producer_byte_rate=1", "consumer_byte_rate=1")
+    first.cli("quotas", "set", "-c", "console", "producer_byte_rate=100000000", "consumer_byte_rate=100000000")
+    eventually(lambda: throttle_ms(second.client(), "other") > 0, 120)
+    assert throttle_ms(log_in(second.inner_port, "root"), "penstock-1") > 0  # not the inter-broker listener
+    for i in range(3):  # a throttled connection would be muted for an hour after the first
+        value = "%d" % i * 50000
+        for topic in ("rationed", "rationed.later"):
+            assert "offset" in first.ask("POST", "/topics/%s/records" % topic, {"value": {"text": value}})[1]
+        for topic in ("rationed", "rationed.copy"):
+            eventually(lambda topic=topic, value=value: sum(value.startswith(one) for one in search(first, topic, "limit=2")) == 2, 60)
+    for name in ("*", "console"):
+        first.cli("quotas", "delete", "-c", name, "producer_byte_rate", "consumer_byte_rate")
+
+
 def looking_at_groups_adds_no_errors() -> None:
     """A broker asks the coordinator at once, with the request for the group's protocol."""
     def count_errors() -> list[int]:
@@ -248,5 +282,6 @@ if __name__ == "__main__":
             every_broker_shows_all_groups, the_callers_permissions_hold_on_every_broker, any_broker_changes_a_group_and_logs_the_user,
             a_group_that_reads_a_hidden_topic_is_refused_by_every_broker, looking_at_groups_adds_no_errors,
             any_broker_produces_and_deletes_records_for_those_who_may, every_broker_finds_records_by_key,
+            default_quotas_spare_the_brokers_requests_and_no_users,
             a_broker_whose_acls_may_be_outdated_does_not_act_at_other_brokers, what_a_silent_broker_has_is_unknown_and_not_zero,
             followers_have_the_index_when_they_become_leaders)

@@ -193,6 +193,61 @@ static void a_timeout_closes_the_connection(void **state)
     assert_int_equal(stage->nodes[0].fake.accepted, 2);
 }
 
+/* Sends a request that the first node never answers. */
+static void send_unanswered(struct stage *stage, uint64_t owner, struct inquiry *inquiry)
+{
+    struct node *node = &stage->nodes[0];
+    int before = node->fake.request_count;
+
+    node->silent = true;
+    prepare(inquiry, PATIENCE_MS);
+    inquiry->request.owner = owner;
+    peers_send(stage->peers, 7, &inquiry->request);
+    while (node->fake.request_count == before)
+        usleep(1000);
+    node->silent = false;
+}
+
+static void an_owner_does_not_wait_for_another(void **state)
+{
+    struct stage *stage = *state;
+    struct inquiry stuck[3], other;
+
+    peers_set_broker(stage->peers, 7, "127.0.0.1", stage->nodes[0].fake.port);
+    for (int i = 0; i < 3; i++)
+        send_unanswered(stage, 1, &stuck[i]);
+    for (uint64_t owner = 0; owner < 100; owner += 2) {
+        prepare(&other, PATIENCE_MS);
+        other.request.owner = owner;
+        peers_send(stage->peers, 7, &other.request);
+        await(&other);
+        assert_int_equal(other.error, LINK_ERR_NONE);
+    }
+    assert_int_equal(stage->nodes[0].fake.accepted,
+                     3); /* the stuck owner's, the broker's, and a reused one */
+    peers_stop(stage->peers);
+    for (int i = 0; i < 3; i++) {
+        await(&stuck[i]);
+        assert_int_equal(stuck[i].error, LINK_ERR_CLOSED);
+    }
+}
+
+static void many_owners_share_connections_but_not_the_brokers_own(void **state)
+{
+    struct stage *stage = *state;
+    struct inquiry stuck[OWNER_CONNECTIONS + 5], own;
+
+    peers_set_broker(stage->peers, 7, "127.0.0.1", stage->nodes[0].fake.port);
+    for (unsigned i = 0; i < OWNER_CONNECTIONS + 5; i++)
+        send_unanswered(stage, 1 + i, &stuck[i]);
+    assert_int_equal(stage->nodes[0].fake.accepted, OWNER_CONNECTIONS);
+    send_to_broker(stage, 7, PATIENCE_MS, &own);
+    assert_int_equal(own.error, LINK_ERR_NONE);
+    peers_stop(stage->peers);
+    for (unsigned i = 0; i < OWNER_CONNECTIONS + 5; i++)
+        await(&stuck[i]);
+}
+
 static void requests_wait_until_a_controller_is_known(void **state)
 {
     struct stage *stage = *state;
@@ -368,6 +423,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(requests_go_to_a_brokers_latest_address, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(requests_to_a_broker_fail_when_it_leaves, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(a_timeout_closes_the_connection, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(an_owner_does_not_wait_for_another, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(many_owners_share_connections_but_not_the_brokers_own, open_stage,
+                                        close_stage),
         cmocka_unit_test_setup_teardown(requests_wait_until_a_controller_is_known, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(the_next_controller_gets_what_the_last_has_not_done, open_stage,
                                         close_stage),
