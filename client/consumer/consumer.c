@@ -52,8 +52,7 @@ static void chunk_free(struct pst_consumer *consumer, struct chunk *chunk)
     if (chunk->walker != NULL)
         record_walker_close(chunk->walker);
     frame_ref_drop(chunk->frame);
-    free(chunk->aborted);
-    free(chunk->open_aborts);
+    aborted_filter_free(&chunk->aborted);
     free(chunk->text);
     free(chunk);
 }
@@ -89,44 +88,14 @@ static bool chunk_is_stale(const struct chunk *chunk)
     return !chunk->cursor->assigned || chunk->cursor->generation != chunk->generation;
 }
 
-static bool is_open_abort(const struct chunk *chunk, int64_t producer_id)
-{
-    for (size_t i = 0; i < chunk->open_abort_count; i++)
-        if (chunk->open_aborts[i] == producer_id)
-            return true;
-    return false;
-}
-
-/* A control batch with an abort marker ends its producer's aborted transaction. */
-static void end_abort(struct chunk *chunk)
-{
-    for (size_t i = 0; i < chunk->open_abort_count; i++) {
-        if (chunk->open_aborts[i] == chunk->batch.producer_id) {
-            chunk->open_aborts[i] = chunk->open_aborts[--chunk->open_abort_count];
-            return;
-        }
-    }
-}
-
 /* Returns true if the application must not see the current batch. */
 static bool is_hidden(const struct pst_consumer *consumer, struct chunk *chunk)
 {
     const struct record_batch_info *batch = &chunk->batch;
 
-    if (client_option(consumer->client, OPTION_ISOLATION) == 1) {
-        while (chunk->aborted_next < chunk->aborted_count &&
-               chunk->aborted[chunk->aborted_next].first_offset <= batch->last_offset) {
-            int64_t producer_id = chunk->aborted[chunk->aborted_next++].producer_id;
-
-            if (!is_open_abort(chunk, producer_id))
-                chunk->open_aborts[chunk->open_abort_count++] = producer_id;
-        }
-        if ((batch->attributes & RECORD_BATCH_CONTROL) != 0)
-            end_abort(chunk); /* inside an aborted transaction, the next marker must be its abort */
-        else if ((batch->attributes & RECORD_BATCH_TRANSACTIONAL) != 0 &&
-                 is_open_abort(chunk, batch->producer_id))
-            return true;
-    }
+    if (client_option(consumer->client, OPTION_ISOLATION) == 1 &&
+        aborted_filter_hides(&chunk->aborted, batch))
+        return true;
     return (batch->attributes & RECORD_BATCH_CONTROL) != 0 || batch->record_count == 0 ||
            batch->last_offset < chunk->offset;
 }

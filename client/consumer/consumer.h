@@ -10,12 +10,7 @@
 #include "client/consumer/cursor.h"
 #include "client/consumer/membership.h"
 #include "client/core/client.h"
-#include "protocol/record_batch.h"
-
-struct aborted {
-    int64_t producer_id;
-    int64_t first_offset;
-};
+#include "protocol/aborted_filter.h"
 
 /* What one fetch returned for one partition, or an event to report. */
 struct chunk {
@@ -31,11 +26,7 @@ struct chunk {
     size_t charged_bytes;
     struct record_walker *walker; /* NULL between two batches */
     struct record_batch_info batch;
-    struct aborted *aborted; /* sorted by first offset */
-    size_t aborted_count;
-    size_t aborted_next;
-    int64_t *open_aborts; /* producers inside an aborted transaction; has aborted_count slots */
-    size_t open_abort_count;
+    struct aborted_filter aborted;
 };
 
 struct fetch_channel {

@@ -89,31 +89,6 @@ static enum pst_status encode_fetch(struct exchange *exchange, int16_t version, 
     return status;
 }
 
-static int compare_aborted(const void *a, const void *b)
-{
-    const struct aborted *left = a, *right = b;
-
-    return (left->first_offset > right->first_offset) - (left->first_offset < right->first_offset);
-}
-
-static bool copy_aborted(struct chunk *chunk, const struct fetch_response_partition_data *data)
-{
-    size_t count = data->aborted_transactions_count < 0 ? 0 : (size_t)data->aborted_transactions_count;
-
-    if (count == 0)
-        return true;
-    chunk->aborted = calloc(count, sizeof *chunk->aborted);
-    chunk->open_aborts = calloc(count, sizeof *chunk->open_aborts);
-    if (chunk->aborted == NULL || chunk->open_aborts == NULL)
-        return false;
-    for (size_t i = 0; i < count; i++)
-        chunk->aborted[i] = (struct aborted){data->aborted_transactions[i].producer_id,
-                                             data->aborted_transactions[i].first_offset};
-    chunk->aborted_count = count;
-    qsort(chunk->aborted, count, sizeof *chunk->aborted, compare_aborted);
-    return true;
-}
-
 /* Returns the length of the complete batches, because a response may end in the middle of a batch.  Also
  * sets the offset after them and the last batch's leader epoch. */
 static size_t measure_batches(const struct wire_records *records, int64_t *next_offset, int32_t *epoch)
@@ -151,9 +126,7 @@ static pst_err_t keep_records(struct pst_consumer *consumer, struct part *part, 
     chunk = calloc(1, sizeof *chunk);
     if (chunk == NULL)
         return PST_ERR_NO_MEMORY;
-    if (!copy_aborted(chunk, data)) {
-        free(chunk->aborted);
-        free(chunk->open_aborts);
+    if (!aborted_filter_read(&chunk->aborted, data)) {
         free(chunk);
         return PST_ERR_NO_MEMORY;
     }
