@@ -409,6 +409,63 @@ enum pst_status decompressor_read(struct decompressor *d, void *to, size_t room,
     }
 }
 
+#define CODEC_STATE_BYTES 65536u     /* without a window or blocks */
+#define ZSTD_AHEAD_BYTES  (3u << 17) /* zstd decodes a block ahead, and buffers its input and literals */
+
+static size_t snappy_memory_after(const struct decompressor *d)
+{
+    struct decompressor ahead = *d;
+    size_t packed = (size_t)(d->end - d->at);
+    size_t length;
+
+    if (d->block_at < d->block_length)
+        return d->block_length;
+    if (d->snappy_framed && enter_snappy_block(&ahead, &packed) != PST_OK)
+        return 0;
+    if (snappy_uncompressed_length((const char *)ahead.at, packed, &length) != SNAPPY_OK)
+        return 0;
+    if (length == 0) /* the same read goes on to the next block */
+        length = (size_t)(d->end - d->at) * 64;
+    return length < SNAPPY_BLOCK_BYTES_MAX ? length : SNAPPY_BLOCK_BYTES_MAX;
+}
+
+/* The frame's header names the largest block, for which lz4 has two buffers. Pages count once they are used,
+ * and a byte of input yields at most 255. */
+static size_t lz4_memory_after(const struct decompressor *d)
+{
+    size_t left = (size_t)(d->end - d->at);
+    size_t block_bytes;
+
+    if (!d->lz4_begins || left <= sizeof lz4_magic + 1)
+        return 0;
+    block_bytes = (size_t)1 << (8 + 2 * (d->at[sizeof lz4_magic + 1] >> 4 & 7));
+    if (left < block_bytes / 256)
+        return left * 256;
+    return block_bytes + (left < block_bytes ? left : block_bytes);
+}
+
+/* A frame may declare a window of 128 MB for a few bytes, but uses no more of it than it has written. */
+static size_t zstd_memory_after(const struct decompressor *d, size_t output_bytes)
+{
+    size_t allocated = ZSTD_sizeof_DCtx(d->zstd);
+
+    return allocated < output_bytes + ZSTD_AHEAD_BYTES ? allocated : output_bytes + ZSTD_AHEAD_BYTES;
+}
+
+size_t decompressor_memory_after(const struct decompressor *d, size_t output_bytes)
+{
+    switch (d->codec) {
+    case COMPRESS_SNAPPY:
+        return snappy_memory_after(d);
+    case COMPRESS_LZ4:
+        return lz4_memory_after(d);
+    case COMPRESS_ZSTD:
+        return zstd_memory_after(d, output_bytes);
+    default:
+        return CODEC_STATE_BYTES;
+    }
+}
+
 #define INFLATE_STEP_BYTES 65536u
 
 enum pst_status decompress_append(enum compress_codec codec, struct str input, struct buf *out)

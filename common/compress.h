@@ -39,7 +39,7 @@ MUST_CHECK enum pst_status compress_append(enum compress_codec codec, int level,
  * incomplete, and PST_FULL if the output exceeds out->length_max. */
 MUST_CHECK enum pst_status decompress_append(enum compress_codec codec, struct str input, struct buf *out);
 
-/* A streaming decompressor. Its memory use is bounded for any input. */
+/* A streaming decompressor. Its memory use is bounded for any input, by zstd's largest window of 128 MB. */
 struct decompressor;
 
 MUST_CHECK enum pst_status decompressor_open(enum compress_codec codec, struct str input,
@@ -48,6 +48,9 @@ MUST_CHECK enum pst_status decompressor_open(enum compress_codec codec, struct s
  * complete stream, or PST_CORRUPT. */
 MUST_CHECK enum pst_status decompressor_read(struct decompressor *d, void *to, size_t room,
                                              size_t *ret_length);
+/* Estimates the bytes of memory that the decompressor uses after the next read, which takes its output to
+ * `output_bytes` in all. A small result may leave out memory that an earlier call has reported. */
+size_t decompressor_memory_after(const struct decompressor *d, size_t output_bytes);
 void decompressor_close(struct decompressor *d);
 
 #endif

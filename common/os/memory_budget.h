@@ -1,0 +1,40 @@
+/* One budget for the memory in which the process reads and decompresses records for its users: a quarter of
+ * memory_size_bytes, and at most 1 GB.
+ *
+ * Nobody waits for the budget. A claim that is refused gives back what it holds, and tries again later, so
+ * claims cannot deadlock. Large claims leave a quarter of the budget to small ones, and tiny ones always
+ * succeed. Threads: any; a claim belongs to its owner. */
+#ifndef PENSTOCK_COMMON_OS_MEMORY_BUDGET_H
+#define PENSTOCK_COMMON_OS_MEMORY_BUDGET_H
+
+#include "common/status.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define MEMORY_BUDGET_BYTES_MAX (1u << 30)
+
+/* What one reader holds. A zeroed claim is empty. */
+struct memory_claim {
+    size_t bytes;
+    size_t granted_bytes; /* up to this size the claim is counted, but never refused */
+};
+
+/* Changes one part of a claim from *part_bytes to `bytes`. A part can always shrink. Otherwise nothing
+ * changes after an error: PST_BUSY if other claims hold the memory, and PST_FULL if the claim can never be so
+ * large.
+ */
+MUST_CHECK enum pst_status memory_claim_set(struct memory_claim *claim, size_t *part_bytes, size_t bytes);
+/* Gives one part of a claim back. */
+void memory_claim_drop(struct memory_claim *claim, size_t *part_bytes);
+/* Returns whether the other claims leave so much room that the owner may hold this one while it is idle. */
+bool memory_claim_may_stay(const struct memory_claim *claim);
+
+/* Returns the size in bytes that a claim can reach at most. */
+size_t memory_claim_limit(void);
+
+/* For tests: replaces the size of the budget. */
+void memory_budget_set(size_t bytes);
+size_t memory_budget_used(void); /* in bytes */
+
+#endif
