@@ -162,7 +162,7 @@ static enum pst_status start_relay(struct broker *broker)
     struct api_env *api = &broker->api;
     const struct internal_producer env = {api->clock, api->metadata, api->registry, api->peers, api->node_id};
 
-    api->relay = relay_new(&env, broker->log_env.files);
+    api->relay = relay_new(&env, &broker->log_env, api->quotas);
     return api->relay == NULL ? PST_NOMEM : follow_metadata(broker, relay_follow, api->relay);
 }
 

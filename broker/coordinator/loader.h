@@ -6,11 +6,12 @@
 
 #include <stdatomic.h>
 
-struct log;
+struct partition;
 
 /* Replays the whole log, then calls shard_loaded. Blocks on the disk; call it on a worker. Fails with
  * PST_CLOSED if *stop is set meanwhile, PST_CORRUPT for an invalid batch, PST_NOMEM, PST_IO or
  * PST_OFFLINE. */
-MUST_CHECK enum pst_status shard_load(struct shard *shard, struct log *log, const _Atomic bool *stop);
+MUST_CHECK enum pst_status shard_load(struct shard *shard, struct partition *partition,
+                                      const _Atomic bool *stop);
 
 #endif

@@ -4,6 +4,7 @@
 #include "broker/log/log.h"
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "common/os/delay_point.h"
 #include "common/os/logger.h"
@@ -20,8 +21,7 @@ static enum pst_status load_slot(struct slot *slot)
 {
     struct coordinator *coordinator = slot->coordinator;
     struct partition *partition;
-    unsigned pin;
-    struct log *log;
+    struct log_offsets offsets;
     enum pst_status status = shard_new(&coordinator->env, slot->partition, &slot->fresh);
 
     if (status == PST_OK)
@@ -29,15 +29,14 @@ static enum pst_status load_slot(struct slot *slot)
                                &partition);
     if (status != PST_OK)
         return status;
-    log = partition_pin_log(partition, &pin);
-    status = log == NULL ? PST_OFFLINE : shard_load(slot->fresh, log, &slot->stop_loading);
+    status = shard_load(slot->fresh, partition, &slot->stop_loading);
     delay_point(DELAY_SHARD_LOAD);
     /* The end of the log may be uncommitted, and leadership may have been lost. The wait covers both
      * cases. */
+    if (status == PST_OK && !partition_offsets(partition, &offsets))
+        status = PST_OFFLINE;
     if (status == PST_OK && coordinator->settings.is_clustered)
-        shard_await(slot->fresh, log_offsets(log).end);
-    if (log != NULL)
-        partition_unpin_log(partition, pin);
+        shard_await(slot->fresh, offsets.end);
     partition_unref(partition);
     return status;
 }

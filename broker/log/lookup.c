@@ -3,6 +3,7 @@
 #include "broker/log/lookup_internal.h"
 #include "common/crc32c.h"
 #include "common/os/logger.h"
+#include "protocol/record_stream.h"
 
 #define HEADER_PREFIX     "header:"
 #define CANDIDATE_BYTES   (16u << 10) /* the buffer for a batch that an index names; it grows if necessary */
@@ -128,7 +129,7 @@ static enum pst_status compare_next_batch(struct finder *finder)
 {
     struct log_lookup *lookup = finder->lookup;
     struct record_batch_info info;
-    struct record_walker *walker;
+    struct record_stream records;
     struct record record;
     const uint8_t *bytes;
     enum pst_status status = segment_reader_next(&finder->reader, &info, &bytes);
@@ -136,17 +137,17 @@ static enum pst_status compare_next_batch(struct finder *finder)
     if (status != PST_OK || info.last_offset < lookup->offset)
         return status;
     if ((info.attributes & RECORD_BATCH_CONTROL) == 0) {
-        status = record_walker_open(bytes, info.size_bytes, LOOKUP_INFLATED_MAX, &walker);
-        if (status != PST_OK)
-            return status;
-        while (lookup->count < lookup->limit && (status = record_walker_next(walker, &record)) == PST_OK) {
+        record_stream_open(&records, &info, bytes);
+        records.first_offset = lookup->offset;
+        records.value_max = STREAM_SMALL_VALUE_BYTES;
+        while (lookup->count < lookup->limit && (status = record_stream_next(&records, &record)) == PST_OK) {
             if (record.offset >= lookup->offset && record.offset < lookup->end_offset &&
                 record_has_value(finder, &record)) {
                 lookup->found[lookup->count++] = record.offset;
                 lookup->offset = record.offset + 1;
             }
         }
-        record_walker_close(walker);
+        record_stream_close(&records);
         if (status != PST_EOF) /* an error, or the limit is reached */
             return status;
     }

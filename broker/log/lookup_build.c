@@ -3,6 +3,7 @@
 #include "broker/log/lookup.h"
 #include "broker/log/lookup_internal.h"
 #include "common/os/logger.h"
+#include "protocol/record_stream.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -48,15 +49,16 @@ static void add_key_entry(struct buf *entries, struct str name, struct str value
 }
 
 static enum pst_status add_batch_entries(const struct indexed_fields *fields, const uint8_t *bytes,
-                                         uint32_t size_bytes, uint32_t position, struct buf *entries)
+                                         const struct record_batch_info *info, uint32_t position,
+                                         struct buf *entries)
 {
-    struct record_walker *walker;
+    struct record_stream records;
     struct record record;
-    enum pst_status status = record_walker_open(bytes, size_bytes, LOOKUP_INFLATED_MAX, &walker);
+    enum pst_status status;
 
-    if (status != PST_OK)
-        return status;
-    while ((status = record_walker_next(walker, &record)) == PST_OK) {
+    record_stream_open(&records, info, bytes);
+    records.value_max = STREAM_SMALL_VALUE_BYTES;
+    while ((status = record_stream_next(&records, &record)) == PST_OK) {
         struct record_header header;
 
         if (fields->has_key)
@@ -68,7 +70,7 @@ static enum pst_status add_batch_entries(const struct indexed_fields *fields, co
             }
         }
     }
-    record_walker_close(walker);
+    record_stream_close(&records);
     return status == PST_EOF ? entries->status : status;
 }
 
@@ -93,7 +95,7 @@ static enum pst_status fill_run(const struct indexed_segment *indexed, struct st
         if (status == PST_OK && info.last_offset >= end_offset)
             status = PST_AGAIN;
         if (status == PST_OK && (info.attributes & RECORD_BATCH_CONTROL) == 0)
-            status = add_batch_entries(&fields, bytes, info.size_bytes, run->to, entries);
+            status = add_batch_entries(&fields, bytes, &info, run->to, entries);
         if (status != PST_OK) {
             entries->length = length;
             break;
@@ -204,6 +206,10 @@ bool log_index_step(struct log *log, struct str fields)
     }
     if (status == PST_OK)
         return true;
+    if (status == PST_BUSY) { /* other readers hold the memory */
+        keys->retry_us = now_us + PASS_PAUSE_US;
+        return false;
+    }
     /* A batch that cannot be read ends the segment's index. Lookups report it, and a repair starts again. */
     if (status != PST_EOF && status != PST_AGAIN && status != PST_CORRUPT && status != PST_FULL) {
         LOG_WARN("log.keyindex.failed", "dir=%s reason=\"%s\" action=\"%s\"", log->path,

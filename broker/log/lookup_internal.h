@@ -6,8 +6,7 @@
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
 
-#define LOOKUP_INFLATED_MAX (256u << 20)
-#define LOOKUP_SCAN_BYTES   (256u << 10) /* the buffer for sequential reads */
+#define LOOKUP_SCAN_BYTES (256u << 10) /* the buffer for sequential reads */
 
 /* An open segment, with the runs of its key index that describe it. */
 struct indexed_segment {

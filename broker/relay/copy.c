@@ -6,8 +6,7 @@
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
-#include "broker/relay/copy_position.h"
-#include "broker/relay/outgoing.h"
+#include "broker/relay/copied_batch.h"
 #include "broker/relay/problems.h"
 #include "broker/relay/remote_read.h"
 #include "common/os/logger.h"
@@ -30,19 +29,13 @@ struct topic_copy {
     bool is_reading; /* `remote` has been started, and its result is not used yet */
     int64_t poll_ms;
     struct remote_read remote;
-};
-
-/* The batch that one step builds. */
-struct copied_batch {
-    struct topic_copy *copy;
-    struct str filter;
-    bool needs_keys;
-    struct copy_position last;
+    int64_t last_stable; /* of the source, at the last read */
+    struct copied_batch batch;
 };
 
 static void free_topic_copy(struct relay_task *task)
 {
-    relay_chunk_free(&CONTAINER_OF(task, struct topic_copy, task)->remote.chunk);
+    copied_batch_end(&CONTAINER_OF(task, struct topic_copy, task)->batch);
 }
 
 static struct copy_source source_of_copy(const struct topic_copy *copy)
@@ -113,42 +106,15 @@ static int64_t rewind_topic_copy(struct topic_copy *copy, struct log *log, int32
 
 /* ---- writing ---- */
 
-static enum pst_status copy_if_matching(void *arg, const struct relay_record *found)
-{
-    struct copied_batch *batch = arg;
-    const struct relay_task *task = &batch->copy->task;
-    const struct record *record = &found->record;
-    struct relay_origin origin = {str_of(batch->copy->source), task->route.other_partition};
-    struct copy_position position = {found->leader_epoch, record->offset};
-    enum pst_status status;
-
-    if (!extra_filter_matches(batch->filter, record->raw_headers) ||
-        record->timestamp_ms < batch->copy->oldest_ms || (batch->needs_keys && str_is_null(record->key)))
-        return PST_OK;
-    if (batch->last.offset >= 0 && !copy_positions_share_batch(batch->last, position))
-        return PST_FULL;
-    status = relay_add_record(task->context->builder, &origin, record, false);
-    if (status == PST_OK)
-        batch->last = position;
-    return status;
-}
-
 /* Returns NULL, or the problem. */
-static const char *append_copied_batch(const struct copied_batch *batch, struct log *log,
-                                       bool has_append_time)
+static const char *append_copied_batch(struct topic_copy *copy, struct log *log)
 {
-    struct relay_task *task = &batch->copy->task;
-    struct record_batch_builder *builder = task->context->builder;
-    int32_t count = record_batch_builder_count(builder);
-    struct copy_source source = source_of_copy(batch->copy);
+    struct relay_task *task = &copy->task;
+    struct str bytes = copy->batch.bytes;
     int64_t base_offset;
-    struct str bytes;
     int16_t error;
 
-    copy_position_write(builder, &source, batch->last);
-    if (record_batch_builder_finish(builder, &bytes) != PST_OK)
-        return relay_read_problem(PST_NOMEM);
-    if (has_append_time)
+    if (log_config_of(log).log_append_time)
         record_batch_set_append_time((void *)(uintptr_t)bytes.at, bytes.length,
                                      clock_wall_ms(task->context->env.clock));
     /* The log lets the broker's own batches use its reserved space, which is not meant for copies. */
@@ -157,51 +123,78 @@ static const char *append_copied_batch(const struct copied_batch *batch, struct 
                 : relay_task_append(task, bytes, &base_offset);
     if (error != KAFKA_NONE)
         return relay_target_problem(error);
-    atomic_fetch_add(&task->moved, count);
+    atomic_fetch_add(&task->moved, copy->batch.count);
     return NULL;
 }
 
-/* Returns TASK_NEVER if the chunk had nothing new. */
-static int64_t copy_chunk(struct topic_copy *copy, struct log *log, struct relay_chunk *chunk,
-                          int64_t last_stable)
+/* Appends the finished batch, if it has records, and moves the position to that of the reader. */
+static int64_t commit_copied_batch(struct topic_copy *copy, struct log *log)
+{
+    struct relay_task *task = &copy->task;
+    struct copied_batch *batch = &copy->batch;
+    const char *problem = NULL;
+
+    if (batch->status != PST_OK)
+        problem = relay_read_problem(batch->status);
+    else if (batch->count > 0 && !batch->is_too_large)
+        problem = append_copied_batch(copy, log);
+    if (problem == NULL && (batch->count == 0 || !batch->is_too_large))
+        copy->offset = task->reader.offset;
+    atomic_store(&task->waiting, copy->last_stable > copy->offset ? copy->last_stable - copy->offset : 0);
+    copied_batch_end(batch);
+    if (batch->is_too_large)
+        return relay_task_retry_rarely(task, relay_target_problem(KAFKA_MESSAGE_TOO_LARGE));
+    if (problem != NULL)
+        return relay_task_retry(task, problem);
+    return TASK_NOW;
+}
+
+static enum pst_status fill_copied_batch(struct topic_copy *copy, struct log *log)
 {
     struct relay_task *task = &copy->task;
     const struct metadata_image *image = metadata_acquire(task->context->env.metadata);
     struct str target = partition_topic(task->own.partition);
     struct log_config config = log_config_of(log);
-    struct copied_batch batch = {
-        copy, extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, target), config.compact, {-1, -1}};
-    struct record_batch_settings settings = {.codec = config.compression_codec == LOG_COMPRESSION_PRODUCER
-                                                          ? COMPRESS_NONE
-                                                          : (enum compress_codec)config.compression_codec,
-                                             .compress_level = config.compression_level,
-                                             .size_max = config.max_message_bytes < OUTGOING_BYTES
-                                                             ? (size_t)config.max_message_bytes
-                                                             : OUTGOING_BYTES};
-    const char *problem = NULL;
-    int64_t offset = copy->offset;
-    enum pst_status status = PST_OK;
-    bool has_moved;
+    enum pst_status status = PST_EOF;
 
-    copy->last_epoch = copy->source_epoch;
-    record_batch_builder_reset(task->context->builder, &settings);
+    copy->batch = (struct copied_batch){.task = task,
+                                        .source = source_of_copy(copy),
+                                        .origin = {str_of(copy->source), task->route.other_partition},
+                                        .oldest_ms = copy->oldest_ms};
     /* The route may be older than the image, whose filter may be invalid or gone with the source. */
     if (str_equal_text(extra_config_text(image, EXTRA_TOPIC_COPY_OF, target), copy->source) &&
         !extra_config_is_unusable(image, EXTRA_TOPIC_COPY_FILTER, target))
-        status = relay_chunk_walk(chunk, &offset, copy_if_matching, &batch);
+        status = copied_batch_fill(&copy->batch, &config,
+                                   extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, target));
     metadata_release(image);
-    if (status != PST_OK && status != PST_FULL && offset == copy->offset)
-        problem = relay_read_problem(status);
-    else if (batch.last.offset >= 0)
-        problem = append_copied_batch(&batch, log, config.log_append_time);
-    has_moved = problem == NULL && offset > copy->offset;
-    if (has_moved)
-        copy->offset = offset;
-    atomic_store(&task->waiting, last_stable > copy->offset ? last_stable - copy->offset : 0);
-    if (problem != NULL)
-        return relay_task_retry(task, problem);
-    relay_task_report(task, NULL);
-    return has_moved ? TASK_NOW : TASK_NEVER;
+    return status;
+}
+
+/* Copies from the reader's slice. Returns TASK_NEVER if it had nothing new. */
+static int64_t copy_from_slice(struct topic_copy *copy, struct log *log)
+{
+    struct relay_task *task = &copy->task;
+    int64_t before = copy->offset;
+    enum pst_status status = fill_copied_batch(copy, log);
+    int64_t wait_ms;
+
+    copy->last_epoch = copy->source_epoch;
+    if (task->is_busy) /* the packer finishes the batch */
+        return TASK_NEVER;
+    wait_ms = commit_copied_batch(copy, log);
+    if (wait_ms != TASK_NOW)
+        return wait_ms;
+    if (copy->offset > before || status == PST_EOF)
+        relay_task_report(task, NULL);
+    if (relay_task_defers_read(task, &task->reader, status, &wait_ms))
+        return wait_ms;
+    if (status != PST_OK && status != PST_EOF)
+        batch_reader_free(&task->reader);
+    if (status == PST_FULL && copy->offset == before)
+        return relay_task_retry_rarely(task, relay_read_problem(status));
+    if (status != PST_OK && status != PST_EOF && copy->offset == before)
+        return relay_task_retry(task, relay_read_problem(status));
+    return copy->offset > before ? TASK_NOW : TASK_NEVER;
 }
 
 /* ---- reading ---- */
@@ -229,47 +222,35 @@ static bool has_local_source_diverged(const struct topic_copy *copy, int32_t *re
     return *ret_epoch != copy->last_epoch || *ret_end_offset < copy->offset;
 }
 
-static enum pst_status read_local_source(struct topic_copy *copy, struct partition_read *read)
-{
-    struct partition *source = copy->task.source.partition;
-    enum pst_status status;
-
-    *read = (struct partition_read){
-        .view = VIEW_LAST_STABLE,
-        .fetch = {.offset = copy->offset, .length_max = CHUNK_BYTES, .first_whole = true}};
-    status = partition_read(source, read);
-    if (status == PST_AGAIN) {
-        partition_warm(source, copy->offset, VIEW_LAST_STABLE);
-        status = partition_read(source, read);
-    }
-    return status == PST_OK ? relay_chunk_take(&copy->task.context->chunk, &read->fetch) : status;
-}
-
 static int64_t copy_local_source(struct topic_copy *copy, struct log *log)
 {
     struct relay_task *task = &copy->task;
+    struct batch_reader *reader = &task->reader;
     const char *problem = open_topic_copy(copy, log, partition_leader_epoch(task->source.partition));
-    struct partition_read read;
     enum pst_status status;
     int64_t end_offset = -1;
     int32_t epoch = -1;
+    int64_t wait_ms;
     bool has_diverged;
 
     if (problem != NULL)
         return relay_task_retry(task, problem);
     has_diverged = has_local_source_diverged(copy, &epoch, &end_offset);
-    status = read_local_source(copy, &read);
+    reader->offset = copy->offset;
+    status = has_diverged ? PST_OK : batch_reader_open(reader, RELAY_SLICE_BYTES);
     /* The log of a follower may have been truncated meanwhile. */
-    if (status == PST_AGAIN ||
-        partition_check_leader(task->source.partition, copy->source_epoch) != KAFKA_NONE)
+    if (partition_check_leader(task->source.partition, copy->source_epoch) != KAFKA_NONE)
         return 1;
     if (has_diverged)
         return rewind_topic_copy(copy, log, epoch, end_offset);
+    if (relay_task_defers_read(task, reader, status, &wait_ms))
+        return wait_ms;
     if (status == PST_OUT_OF_RANGE)
-        return skip_deleted_source(copy, read.offsets.start);
+        return skip_deleted_source(copy, reader->read.offsets.start);
     if (status != PST_OK)
         return relay_task_retry(task, relay_read_problem(status));
-    return copy_chunk(copy, log, &task->context->chunk, read.offsets.last_stable);
+    copy->last_stable = reader->read.offsets.last_stable;
+    return copy_from_slice(copy, log);
 }
 
 static void end_copy_read(struct remote_read *read, int16_t error)
@@ -289,12 +270,16 @@ static int64_t copy_remote_records(struct topic_copy *copy, struct log *log)
         return relay_task_retry(&copy->task, relay_source_problem(error));
     if (copy->remote.diverging_epoch >= 0)
         return rewind_topic_copy(copy, log, copy->remote.diverging_epoch, copy->remote.diverging_end_offset);
-    wait_ms = copy_chunk(copy, log, &copy->remote.chunk, copy->remote.last_stable);
-    relay_chunk_free(&copy->remote.chunk);
-    copy->poll_ms = wait_ms != TASK_NEVER             ? 0
-                    : 2 * copy->poll_ms < POLL_MS_MAX ? 2 * copy->poll_ms + 1
-                                                      : POLL_MS_MAX;
-    return wait_ms != TASK_NEVER ? wait_ms : copy->poll_ms;
+    if (copy->remote.status != PST_OK)
+        return relay_task_retry(&copy->task, relay_read_problem(copy->remote.status));
+    copy->last_stable = copy->remote.last_stable;
+    wait_ms = copy_from_slice(copy, log);
+    if (wait_ms != TASK_NEVER || copy->task.is_busy) {
+        copy->poll_ms = 0;
+        return wait_ms;
+    }
+    copy->poll_ms = 2 * copy->poll_ms < POLL_MS_MAX ? 2 * copy->poll_ms + 1 : POLL_MS_MAX;
+    return copy->poll_ms;
 }
 
 /* Returns the source partition's leader, and notes the topic's name. */
@@ -316,22 +301,18 @@ static int32_t find_copy_source(struct topic_copy *copy, int32_t *ret_epoch)
     return leader;
 }
 
-static int64_t step_topic_copy(struct relay_task *task, struct log *log)
+/* Reads the next slice, from this broker or from another. */
+static int64_t read_copy_source(struct topic_copy *copy, struct log *log)
 {
-    struct topic_copy *copy = CONTAINER_OF(task, struct topic_copy, task);
+    struct relay_task *task = &copy->task;
     const struct internal_producer *env = &task->context->env;
-    const char *problem = task->route.problem;
     struct partition *source;
     int32_t leader_epoch = -1;
+    const char *problem;
     int32_t leader;
 
-    if (copy->is_reading)
-        return copy_remote_records(copy, log);
-    if (problem != NULL) {
-        atomic_store(&task->waiting, -1);
-        relay_task_report(task, problem);
-        return TASK_NEVER;
-    }
+    batch_reader_close(&task->reader);
+    task->reader.value_max = OUTGOING_BYTES;
     if (task->source.partition != NULL && partition_is_led(task->source.partition))
         return copy_local_source(copy, log);
     relay_watch_set(&task->source, NULL);
@@ -347,21 +328,48 @@ static int64_t step_topic_copy(struct relay_task *task, struct log *log)
     problem = open_topic_copy(copy, log, leader_epoch);
     if (problem != NULL)
         return relay_task_retry(task, problem);
-    relay_chunk_free(&copy->remote.chunk);
+    task->reader.offset = copy->offset;
     copy->remote = (struct remote_read){.peers = env->peers,
                                         .leader = leader,
                                         .topic_id = task->route.other_id,
                                         .topic = str_of(copy->source),
                                         .partition = task->route.other_partition,
-                                        .offset = copy->offset,
+                                        .reader = &task->reader,
+                                        .length_max = RELAY_SLICE_BYTES,
                                         .leader_epoch = leader_epoch,
                                         .last_epoch = copy->last_epoch,
-                                        .done = end_copy_read,
-                                        .chunk = copy->remote.chunk};
-    copy->is_reading = true;
+                                        .done = end_copy_read};
+    copy->is_reading = task->lends_reader = true;
     relay_task_begin(task);
     remote_read_start(&copy->remote);
     return TASK_NEVER;
+}
+
+static int64_t step_topic_copy(struct relay_task *task, struct log *log)
+{
+    struct topic_copy *copy = CONTAINER_OF(task, struct topic_copy, task);
+    bool must_wait = relay_task_enter_reader(task, &task->reader, task->source.partition) != PST_OK;
+    int64_t wait_ms;
+
+    if (task->route.problem != NULL) {
+        copied_batch_end(&copy->batch);
+        copy->is_reading = false;
+        atomic_store(&task->waiting, -1);
+        relay_task_report(task, task->route.problem);
+        return TASK_NEVER;
+    }
+    if (copy->batch.is_on_packer) {
+        wait_ms = commit_copied_batch(copy, log);
+        if (wait_ms == TASK_NOW)
+            relay_task_report(task, NULL);
+        return wait_ms;
+    }
+    if (copy->is_reading)
+        return copy_remote_records(copy, log);
+    if (!batch_reader_has_more(&task->reader))
+        return must_wait ? READER_BUSY_MS : read_copy_source(copy, log);
+    wait_ms = copy_from_slice(copy, log);
+    return wait_ms == TASK_NEVER ? 1 : wait_ms; /* the source may have grown since the slice was read */
 }
 
 const struct relay_task_kind relay_copy_kind = {

@@ -42,6 +42,7 @@ struct delivery {
     struct due_entry *entries;
     uint32_t room;
     bool has_producer; /* table.last names a producer that only this task has used, and its next sequence */
+    struct gathering *gathering; /* NULL unless the batch's records are being read */
     int32_t sent_count;
     struct internal_produce produce;
 };
@@ -72,6 +73,9 @@ static void close_delivery(struct relay_task *task)
     struct delivery *delivery = delivery_of(task);
 
     timetable_free(&delivery->table);
+    gathering_free(delivery->gathering);
+    batch_reader_free(&task->reader);
+    batch_reader_free(&task->due_reader);
     free(delivery->entries);
     free(delivery->produce.batch);
     memset(&delivery->state, 0, sizeof *delivery - offsetof(struct delivery, state));
@@ -117,17 +121,22 @@ static void release_delivered(struct delivery *delivery, struct log *log)
 
 static int64_t load_delivery(struct delivery *delivery, struct log *log)
 {
-    struct relay_context *context = delivery->task.context;
+    struct relay_task *task = &delivery->task;
     struct timetable *table = &delivery->table;
     enum pst_status status = PST_OK;
     bool is_done = false;
+    int64_t wait_ms;
 
     if (delivery->state == DELIVERY_CLOSED)
-        status = timetable_open(table, log, context->files, delivery->task.route.default_delay_ms);
+        status = timetable_open(table, log, task->context->files, task->route.default_delay_ms);
     delivery->state = DELIVERY_LOADING;
     delivery->dir = log_dir_of(log);
     if (status == PST_OK)
-        status = timetable_load(table, log, &context->chunk, &is_done);
+        status = relay_task_enter_reader(task, &task->reader, task->own.partition);
+    if (status == PST_OK)
+        status = timetable_load(table, log, &task->reader, &is_done);
+    if (relay_task_defers_read(task, &task->reader, status, &wait_ms))
+        return wait_ms;
     if (status == PST_OK && is_done && !resize_delivery_batch(delivery, table->last.count + 1))
         status = PST_NOMEM;
     if (status != PST_OK)
@@ -159,14 +168,18 @@ static int64_t confirm_delivery(struct delivery *delivery, struct log *log)
 
 static enum pst_status scan_waiting(struct delivery *delivery, struct log *log)
 {
+    struct relay_task *task = &delivery->task;
     enum pst_status status = PST_OK;
 
     if (delivery->goal_ms < 0) {
         delivery->goal_ms = delivery_wall_ms(delivery); /* the time first */
         delivery->goal_offset = log_offsets(log).last_stable;
     }
-    if (delivery->table.scanned < delivery->goal_offset)
-        status = timetable_scan(&delivery->table, log, &delivery->task.context->chunk, delivery->goal_offset);
+    if (delivery->table.scanned < delivery->goal_offset) {
+        status = relay_task_enter_reader(task, &task->reader, task->own.partition);
+        if (status == PST_OK)
+            status = timetable_scan(&delivery->table, log, &task->reader, delivery->goal_offset);
+    }
     if (status == PST_OK && delivery->table.scanned >= delivery->goal_offset) {
         delivery->cleared_ms = delivery->goal_ms;
         delivery->goal_ms = -1;
@@ -353,20 +366,39 @@ static int64_t finish_batch_delivery(struct delivery *delivery)
     return TASK_NOW;
 }
 
-static int64_t send_announced_batch(struct delivery *delivery, struct log *log)
+static enum pst_status read_announced_records(struct delivery *delivery)
+{
+    struct relay_task *task = &delivery->task;
+    enum pst_status status = relay_task_enter_reader(task, &task->due_reader, task->own.partition);
+
+    if (status != PST_OK)
+        return status;
+    if (delivery->gathering == NULL)
+        delivery->gathering = gathering_new(delivery->entries, delivery->table.last.count, &task->due_reader);
+    return delivery->gathering == NULL ? PST_NOMEM : gathering_read(delivery->gathering);
+}
+
+static int64_t send_announced_batch(struct delivery *delivery)
 {
     struct relay_context *context = delivery->task.context;
     const struct relay_progress *batch = &delivery->table.last;
     const struct record_batch_settings settings = {
         .producer_id = batch->producer_id, .base_sequence = batch->base_sequence, .size_max = INT32_MAX};
     struct relay_origin origin = origin_of_delivery(delivery);
+    enum pst_status status = read_announced_records(delivery);
     struct str bytes = str_null();
-    enum pst_status status;
     uint8_t *copy = NULL;
+    int64_t wait_ms;
 
     record_batch_builder_reset(context->builder, &settings);
-    status = relay_add_due(context->builder, &origin, log, delivery->entries, batch->count,
-                           delivery_wall_ms(delivery));
+    if (status == PST_OK)
+        status = gathering_add(delivery->gathering, context->builder, &origin, delivery_wall_ms(delivery));
+    if (status != PST_TIMEOUT && status != PST_AGAIN) {
+        gathering_free(delivery->gathering);
+        delivery->gathering = NULL;
+    }
+    if (relay_task_defers_read(&delivery->task, &delivery->task.due_reader, status, &wait_ms))
+        return wait_ms;
     delivery->sent_count = record_batch_builder_count(context->builder);
     if (status == PST_OK && delivery->sent_count == 0)
         return finish_batch_delivery(delivery);
@@ -420,7 +452,7 @@ static int64_t advance_delivery(struct delivery *delivery, struct log *log)
     case DELIVERY_CHOSEN:
         return announce_batch(delivery);
     case DELIVERY_ANNOUNCED:
-        return send_announced_batch(delivery, log);
+        return send_announced_batch(delivery);
     case DELIVERY_SENDING:
         return judge_sent_batch(delivery);
     default:
@@ -432,6 +464,7 @@ static int64_t step_delivery(struct relay_task *task, struct log *log)
 {
     struct delivery *delivery = delivery_of(task);
     const struct timetable *table = &delivery->table;
+    int64_t scan_wait_ms = TASK_NOW;
     enum pst_status status;
     int64_t wait_ms;
 
@@ -442,14 +475,18 @@ static int64_t step_delivery(struct relay_task *task, struct log *log)
     if (delivery->state == DELIVERY_CONFIRMING)
         return confirm_delivery(delivery, log);
     status = scan_waiting(delivery, log);
-    if (status != PST_OK)
+    if (!relay_task_defers_read(task, &task->reader, status, &scan_wait_ms) && status != PST_OK)
         return restart_delivery(delivery, relay_read_problem(status));
+    if (status == PST_AGAIN)
+        return scan_wait_ms;
     wait_ms = advance_delivery(delivery, log);
     if (delivery->state == DELIVERY_CLOSED)
         return wait_ms;
     if (delivery->cleared_ms >= 0)
         atomic_store(&task->waiting, table->waiting.count + table->last.count);
-    return table->scanned < log_offsets(log).last_stable ? TASK_NOW : wait_ms;
+    if (status == PST_BUSY && delivery->state == DELIVERY_IDLE) /* due records wait for the scan */
+        return scan_wait_ms;
+    return table->scanned < log_offsets(log).last_stable && scan_wait_ms < wait_ms ? scan_wait_ms : wait_ms;
 }
 
 const struct relay_task_kind relay_delivery_kind = {

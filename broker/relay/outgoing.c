@@ -1,7 +1,5 @@
 #include "broker/relay/outgoing.h"
 
-#include "broker/log/repair.h"
-#include "common/crc32c.h"
 #include "protocol/schedule_headers.h"
 
 #include <inttypes.h>
@@ -10,6 +8,7 @@
 
 #define FEW_HEADERS       16
 #define SMALL_BATCH_BYTES 4096 /* reading all of it costs no more than reading one record */
+#define GATHERED_COPIES   3    /* the parts, the builder, and the batch that is sent */
 #define NEARBY_OFFSETS    8    /* a batch is read whole if the next wanted record is this close */
 
 size_t relay_added_bytes(const struct relay_origin *origin)
@@ -32,9 +31,10 @@ enum pst_status relay_add_record(struct record_batch_builder *builder, const str
         return PST_NOMEM;
     while (count < record->header_count && record_header_next(&raw, &headers[count])) {
         enum schedule_kind kind = schedule_kind_of(headers[count].key);
+        bool is_dropped = kind == SCHEDULE_CANCEL || (is_delivery && kind != SCHEDULE_NONE);
 
-        count += (is_delivery ? kind == SCHEDULE_NONE : kind != SCHEDULE_CANCEL) &&
-                 !str_equal(headers[count].key, STR_LITERAL(HEADER_ORIGIN));
+        if (!is_dropped && !str_equal(headers[count].key, STR_LITERAL(HEADER_ORIGIN)))
+            count++;
     }
     snprintf(place, sizeof place, "%.*s/%" PRId32 "/%" PRId64, STR_FORMAT(origin->topic), origin->partition,
              record->offset);
@@ -61,18 +61,25 @@ struct gathered {
 
 /* The records are read in the order of their offsets, so that each batch and each index is loaded once. */
 struct gathering {
-    struct log *log;
-    struct gathered *records; /* by offset */
+    struct batch_reader *reader;
     uint32_t count;
     uint32_t next;
     struct buf parts;
-    struct relay_chunk chunk;
+    size_t claimed_bytes;      /* in the reader's claim */
+    struct gathered records[]; /* by offset */
 };
 
 static enum pst_status keep_gathered(struct gathering *gathering, const struct record *record)
 {
-    struct gathered *to = &gathering->records[gathering->next++];
+    struct gathered *to = &gathering->records[gathering->next];
+    size_t bytes =
+        gathering->parts.length + record->key.length + record->value.length + record->raw_headers.length;
+    enum pst_status status =
+        memory_claim_set(&gathering->reader->claim, &gathering->claimed_bytes, GATHERED_COPIES * bytes);
 
+    if (status != PST_OK)
+        return status;
+    gathering->next++;
     *to = (struct gathered){.entry = to->entry,
                             .is_found = true,
                             .at = gathering->parts.length,
@@ -86,71 +93,57 @@ static enum pst_status keep_gathered(struct gathering *gathering, const struct r
     return gathering->parts.status == PST_OK ? PST_OK : PST_NOMEM;
 }
 
-static enum pst_status keep_if_wanted(void *arg, const struct relay_record *found)
+/* Returns true if it is cheaper to read only the next record than its whole batch. */
+static bool is_gathered_alone(const struct gathering *gathering)
 {
-    struct gathering *gathering = arg;
+    const struct gathered *next = &gathering->records[gathering->next];
 
-    return gathering->next < gathering->count &&
-                   gathering->records[gathering->next].entry->offset == found->record.offset
-               ? keep_gathered(gathering, &found->record)
-               : PST_OK;
+    if (next->entry->position == 0 || gathering->reader->batch.size_bytes <= SMALL_BATCH_BYTES)
+        return false;
+    return gathering->next + 1 == gathering->count ||
+           next[1].entry->offset > next->entry->offset + NEARBY_OFFSETS;
 }
 
-/* Reads only the record, and puts the header of a batch before it so that a walker can decode it. */
-static enum pst_status gather_alone(struct gathering *gathering, const struct log_slice *slice,
-                                    const struct due_entry *entry)
+static enum pst_status gather_alone(struct gathering *gathering, const struct due_entry *entry)
 {
-    struct record_batch_header header = {.magic = RECORD_BATCH_MAGIC};
-    struct buf *bytes = &gathering->chunk.bytes;
-    struct record_walker *walker = NULL;
+    struct batch_reader *reader = gathering->reader;
     struct record record;
-    enum pst_status status;
+    struct str encoded;
+    enum pst_status status = batch_reader_part(reader, entry->position, entry->length, entry->crc, &encoded);
 
-    store_be32(&header.length, RECORD_BATCH_HEADER_BYTES - RECORD_BATCH_LOG_OVERHEAD + entry->length);
-    store_be32(&header.record_count, 1);
-    buf_reset(bytes);
-    buf_append(bytes, &header, sizeof header);
-    status = relay_read_slice(slice, entry->position, entry->length, bytes);
-    if (status == PST_OK && crc32c(0, bytes->at + sizeof header, entry->length) != entry->crc)
-        status = PST_CORRUPT;
     if (status == PST_OK)
-        status = record_walker_open(bytes->at, bytes->length, 0, &walker);
-    if (status == PST_OK)
-        status = record_walker_next(walker, &record);
-    if (status == PST_OK)
-        status = keep_gathered(gathering, &record);
-    record_walker_close(walker);
-    return status;
+        status = record_decode(&reader->batch, encoded, &record);
+    return status == PST_OK ? keep_gathered(gathering, &record) : status;
 }
 
+/* The reader goes on in its batch if it can, even from an earlier delivery, so that a large compressed batch
+ * is decompressed once. */
 static enum pst_status gather_next(struct gathering *gathering)
 {
-    uint32_t index = gathering->next;
-    const struct due_entry *entry = gathering->records[index].entry;
-    struct log_fetch fetch = {
-        .offset = entry->offset, .end_offset = INT64_MAX, .length_max = 1, .first_whole = true};
-    enum pst_status status = relay_fetch(gathering->log, &fetch);
-    int64_t offset = entry->offset;
+    const struct due_entry *entry = gathering->records[gathering->next].entry;
+    struct batch_reader *reader = gathering->reader;
+    bool is_ahead = entry->offset >= reader->offset;
+    enum pst_status status = PST_OK;
 
-    if (status == PST_OUT_OF_RANGE && offset < log_offsets(gathering->log).start) {
-        gathering->next++;
-        return PST_OK;
-    }
-    if (status != PST_OK)
-        return status;
-    if (entry->position > 0 && fetch.slice.length_bytes > SMALL_BATCH_BYTES &&
-        (index + 1 == gathering->count ||
-         gathering->records[index + 1].entry->offset > offset + NEARBY_OFFSETS)) {
-        status = gather_alone(gathering, &fetch.slice, entry);
-        segment_unref(fetch.slice.segment);
-    } else {
-        status = relay_chunk_take(&gathering->chunk, &fetch);
+    reader->offset = entry->offset;
+    if (!is_ahead || !batch_reader_is_in_batch(reader)) {
+        status = work_step_is_over(reader->step) ? PST_TIMEOUT : batch_reader_open(reader, 1);
+        if (status == PST_OUT_OF_RANGE && entry->offset < reader->read.offsets.start) {
+            gathering->next++;
+            return PST_OK;
+        }
+        if (status == PST_TIMEOUT)
+            batch_reader_close(reader);
         if (status == PST_OK)
-            status = relay_chunk_walk(&gathering->chunk, &offset, keep_if_wanted, gathering);
+            status = batch_reader_next(reader);
+        if (status == PST_OK && is_gathered_alone(gathering))
+            return gather_alone(gathering, entry);
     }
-    if (status == PST_CORRUPT)
-        log_report_damage(gathering->log, entry->offset, false);
-    return status == PST_OK && gathering->next == index ? PST_CORRUPT : status;
+    if (status == PST_OK)
+        status = batch_reader_record(reader);
+    if (status == PST_EOF || (status == PST_OK && reader->record.offset != entry->offset))
+        return PST_CORRUPT;
+    return status == PST_OK ? keep_gathered(gathering, &reader->record) : status;
 }
 
 static int compare_gathered_offsets(const void *a, const void *b)
@@ -177,27 +170,51 @@ static struct str take_gathered_part(const char **at, int64_t length)
     return part;
 }
 
-enum pst_status relay_add_due(struct record_batch_builder *builder, const struct relay_origin *origin,
-                              struct log *log, const struct due_entry *entries, uint32_t count,
-                              int64_t now_ms)
+struct gathering *gathering_new(const struct due_entry *entries, uint32_t count, struct batch_reader *reader)
 {
-    struct gathering gathering = {
-        .log = log, .records = calloc(count, sizeof(struct gathered)), .count = count};
+    struct gathering *gathering = calloc(1, sizeof *gathering + count * sizeof(struct gathered));
+
+    if (gathering == NULL)
+        return NULL;
+    gathering->reader = reader;
+    gathering->count = count;
+    buf_init(&gathering->parts, INT32_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        gathering->records[i].entry = &entries[i];
+    qsort(gathering->records, count, sizeof *gathering->records, compare_gathered_offsets);
+    return gathering;
+}
+
+void gathering_free(struct gathering *gathering)
+{
+    if (gathering == NULL)
+        return;
+    buf_free(&gathering->parts);
+    memory_claim_drop(&gathering->reader->claim, &gathering->claimed_bytes);
+    free(gathering);
+}
+
+enum pst_status gathering_read(struct gathering *gathering)
+{
     enum pst_status status = PST_OK;
 
-    if (gathering.records == NULL)
-        return PST_NOMEM;
-    buf_init(&gathering.parts, INT32_MAX);
-    relay_chunk_init(&gathering.chunk);
-    for (uint32_t i = 0; i < count; i++)
-        gathering.records[i].entry = &entries[i];
-    qsort(gathering.records, count, sizeof *gathering.records, compare_gathered_offsets);
-    while (status == PST_OK && gathering.next < count)
-        status = gather_next(&gathering);
-    qsort(gathering.records, count, sizeof *gathering.records, compare_gathered_places);
-    for (uint32_t i = 0; i < count && status == PST_OK; i++) {
-        const struct gathered *from = &gathering.records[i];
-        const char *at = buf_view(&gathering.parts).at + from->at;
+    while (status == PST_OK && gathering->next < gathering->count) {
+        status = gather_next(gathering);
+        if (status == PST_OK) /* the next record may be cold again */
+            gathering->reader->is_warmed = false;
+    }
+    return status;
+}
+
+enum pst_status gathering_add(struct gathering *gathering, struct record_batch_builder *builder,
+                              const struct relay_origin *origin, int64_t now_ms)
+{
+    enum pst_status status = PST_OK;
+
+    qsort(gathering->records, gathering->count, sizeof *gathering->records, compare_gathered_places);
+    for (uint32_t i = 0; i < gathering->count && status == PST_OK; i++) {
+        const struct gathered *from = &gathering->records[i];
+        const char *at = buf_view(&gathering->parts).at + from->at;
         struct record record = {
             .offset = from->entry->offset, .timestamp_ms = now_ms, .header_count = from->header_count};
 
@@ -208,8 +225,5 @@ enum pst_status relay_add_due(struct record_batch_builder *builder, const struct
         record.raw_headers = str_of_bytes(at, from->headers_length);
         status = relay_add_record(builder, origin, &record, true);
     }
-    relay_chunk_free(&gathering.chunk);
-    buf_free(&gathering.parts);
-    free(gathering.records);
     return status;
 }

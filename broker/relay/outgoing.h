@@ -1,8 +1,8 @@
-/* Builds the batches that the relay writes to a target. Thread: the owner; reading blocks. */
+/* Builds the batches that the relay writes to a target. Thread: the owner. */
 #ifndef PENSTOCK_BROKER_RELAY_OUTGOING_H
 #define PENSTOCK_BROKER_RELAY_OUTGOING_H
 
-#include "broker/relay/chunk.h"
+#include "broker/partition/batch_reader.h"
 #include "broker/relay/due_queue.h"
 #include "protocol/record_batch_builder.h"
 
@@ -24,10 +24,18 @@ MUST_CHECK enum pst_status relay_add_record(struct record_batch_builder *builder
                                             const struct relay_origin *origin, const struct record *record,
                                             bool is_delivery);
 
-/* Reads the entries' records from the log and adds them, in this order and with the timestamp now_ms. Leaves
- * out those that DeleteRecords has removed. Fails like relay_fetch, or with PST_IO or PST_NOMEM. */
-MUST_CHECK enum pst_status relay_add_due(struct record_batch_builder *builder,
-                                         const struct relay_origin *origin, struct log *log,
-                                         const struct due_entry *entries, uint32_t count, int64_t now_ms);
+/* The records of a delivery, while they are read from the log. */
+struct gathering;
+
+/* The entries and the reader are borrowed. Returns NULL if out of memory. */
+struct gathering *gathering_new(const struct due_entry *entries, uint32_t count, struct batch_reader *reader);
+void gathering_free(struct gathering *gathering); /* accepts NULL */
+/* Reads the records that are still missing, and leaves out those that DeleteRecords has removed. Fails as the
+ * reader does, and may then be called again. */
+MUST_CHECK enum pst_status gathering_read(struct gathering *gathering);
+/* Call it once, after gathering_read has succeeded. Adds the records in the order of the entries, with the
+ * timestamp now_ms. Fails like record_batch_builder_add. */
+MUST_CHECK enum pst_status gathering_add(struct gathering *gathering, struct record_batch_builder *builder,
+                                         const struct relay_origin *origin, int64_t now_ms);
 
 #endif

@@ -59,10 +59,20 @@ const char *relay_progress_problem(int16_t error)
 
 const char *relay_read_problem(enum pst_status status)
 {
-    return status == PST_CORRUPT
-               ? "the source's log is damaged; repair it, or delete the records up to the damage"
-           : status == PST_UNSUPPORTED
-               ? "a later version of Penstock has written the progress; upgrade this broker"
-           : status == PST_NOMEM || status == PST_AGAIN ? "memory or file descriptors are short"
-                                                        : "the source's log cannot be read";
+    switch (status) {
+    case PST_CORRUPT:
+        return "the source's log is damaged; repair it, or delete the records up to the damage";
+    case PST_UNSUPPORTED:
+        return "a later version of Penstock has written the progress; upgrade this broker";
+    case PST_FULL:
+        return "a record is too large for this broker's memory, or has too many headers; give the broker "
+               "more "
+               "memory, or delete the records up to it";
+    case PST_NOMEM:
+    case PST_AGAIN:
+    case PST_BUSY:
+        return "memory or file descriptors are short";
+    default:
+        return "the source's log cannot be read";
+    }
 }

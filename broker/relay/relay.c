@@ -113,6 +113,14 @@ static struct relay_task *start_relay_task(struct relay *relay, const struct tas
     return NULL;
 }
 
+/* Tasks take turns by the topic that their records come from. */
+static bool assign_task_account(struct relay_task *task, const struct task_key *key)
+{
+    const struct uuid *from = key->source_partition < 0 ? &key->topic_id : &task->route.other_id;
+
+    return relay_task_set_account(task, str_of_bytes(from, sizeof *from), NULL);
+}
+
 static void plan_relay_task(struct relay *relay, const struct metadata_topic *owner, int32_t partition,
                             int32_t source_partition, const struct relay_route *route)
 {
@@ -133,11 +141,14 @@ static void plan_relay_task(struct relay *relay, const struct metadata_topic *ow
     if (task != NULL && !task->has_ended && task->route.default_delay_ms == route->default_delay_ms &&
         (source_partition < 0 || uuid_equal(&task->route.other_id, &route->other_id))) {
         task->route = *route;
-        relay_task_prod(task); /* the other topic may have a new leader or new settings */
-        return;
+        relay_task_hurry(task); /* the other topic may have a new leader or new settings */
+        if (assign_task_account(task, &key))
+            return;
     }
     replace_planned_task(relay, planned, NULL);
     replace_planned_task(relay, planned, start_relay_task(relay, &key, route));
+    if (planned->task != NULL && !assign_task_account(planned->task, &key))
+        replace_planned_task(relay, planned, NULL);
     if (planned->task == NULL)
         replan_soon(relay);
 }
@@ -249,7 +260,7 @@ static void follow_wall_clock(struct relay *relay, int64_t now_us)
         struct relay_task *task = CONTAINER_OF(link, struct planned_task, link)->task;
 
         if (task != NULL)
-            relay_task_prod(task);
+            relay_task_hurry(task);
     }
 }
 
@@ -280,6 +291,12 @@ static void *run_relay(void *arg)
     }
     relay->plan++;
     drop_unplanned_tasks(relay);
+    while (context->job_count > 0) {
+        mailbox_wait(context->mailbox, -1);
+        mailbox_deliver(context->mailbox);
+    }
+    if (context->packer != NULL)
+        workers_free(context->packer);
     return NULL;
 }
 
@@ -292,7 +309,9 @@ static bool start_relay_thread(struct relay *relay)
         context->builder = record_batch_builder_new();
     if (relay->by_key == NULL)
         relay->by_key = hashmap_new();
-    return context->builder != NULL && relay->by_key != NULL &&
+    if (context->accounts == NULL)
+        context->accounts = hashmap_new();
+    return context->builder != NULL && context->accounts != NULL && relay->by_key != NULL &&
            (context->mailbox != NULL || mailbox_new(&context->mailbox) == PST_OK) &&
            thread_start_without_signals(&relay->thread, run_relay, relay);
 }
@@ -329,15 +348,18 @@ void relay_follow(void *arg, const struct metadata_image *image, const struct me
 
 /* ---- lifecycle ---- */
 
-struct relay *relay_new(const struct internal_producer *env, const struct file_ops *files)
+struct relay *relay_new(const struct internal_producer *env, const struct log_env *logs,
+                        struct quotas *quotas)
 {
     struct relay *relay = calloc(1, sizeof *relay);
 
     if (relay == NULL)
         return NULL;
     relay->context.env = *env;
-    relay->context.files = files;
-    relay_chunk_init(&relay->context.chunk);
+    relay->context.files = logs->files;
+    relay->context.workers = logs->workers;
+    relay->context.quotas = quotas;
+    list_init(&relay->context.active);
     relay->replan.deliver = deliver_relay_replan;
     relay->stop.deliver = deliver_relay_stop;
     pthread_mutex_init(&relay->lock, NULL);
@@ -370,7 +392,7 @@ void relay_free(struct relay *relay)
         mailbox_free(relay->context.mailbox, NULL);
     }
     heap_free(&relay->context.timers);
-    relay_chunk_free(&relay->context.chunk);
+    hashmap_free(relay->context.accounts);
     record_batch_builder_free(relay->context.builder);
     hashmap_free(relay->by_key);
     pthread_mutex_destroy(&relay->lock);

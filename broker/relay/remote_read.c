@@ -4,8 +4,6 @@
 #include "protocol/error_codes.h"
 #include "protocol/offset_times.h"
 
-#include <stdlib.h>
-
 #define RESPONSE_TIMEOUT_MS 30000
 #define READ_COMMITTED      1
 
@@ -45,22 +43,6 @@ static void ask_remote_start(struct remote_read *read)
     peers_send(read->peers, read->leader, &read->request);
 }
 
-static bool keep_remote_records(struct relay_chunk *chunk, const struct fetch_response_partition_data *data)
-{
-    relay_chunk_free(chunk);
-    if (data->records.length > 0)
-        buf_append(&chunk->bytes, data->records.at, data->records.length);
-    if (data->aborted_transactions_count > 0) {
-        chunk->aborted = calloc((size_t)data->aborted_transactions_count, sizeof *chunk->aborted);
-        if (chunk->aborted == NULL)
-            return false;
-    }
-    for (int32_t i = 0; i < data->aborted_transactions_count; i++)
-        chunk->aborted[chunk->aborted_count++] = (struct log_aborted_txn){
-            data->aborted_transactions[i].producer_id, data->aborted_transactions[i].first_offset};
-    return chunk->bytes.status == PST_OK;
-}
-
 static void take_remote_records(struct peer_request *request, link_err_t error, const char *text,
                                 const void *message)
 {
@@ -78,24 +60,24 @@ static void take_remote_records(struct peer_request *request, link_err_t error, 
     read->last_stable = data->last_stable_offset;
     read->diverging_epoch = data->diverging_epoch.epoch;
     read->diverging_end_offset = data->diverging_epoch.end_offset;
+    if (data->error_code == KAFKA_NONE)
+        read->status = batch_reader_open_fetched(read->reader, data);
     if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE)
         ask_remote_start(read);
     else if (data->error_code == KAFKA_UNKNOWN_TOPIC_ID) /* that broker's image is behind */
         read->done(read, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    else if (data->error_code != KAFKA_NONE)
-        read->done(read, data->error_code);
     else
-        read->done(read, keep_remote_records(&read->chunk, data) ? KAFKA_NONE : KAFKA_UNKNOWN_SERVER_ERROR);
+        read->done(read, data->error_code);
 }
 
 void remote_read_start(struct remote_read *read)
 {
     message_init(&fetch_request_partition_schema, &read->fetch_partition);
     read->fetch_partition.partition = read->partition;
-    read->fetch_partition.fetch_offset = read->offset;
+    read->fetch_partition.fetch_offset = read->reader->offset;
     read->fetch_partition.current_leader_epoch = read->leader_epoch;
     read->fetch_partition.last_fetched_epoch = read->last_epoch;
-    read->fetch_partition.partition_max_bytes = CHUNK_BYTES;
+    read->fetch_partition.partition_max_bytes = (int32_t)read->length_max;
     message_init(&fetch_request_topic_schema, &read->fetch_topic);
     read->fetch_topic.topic_id = read->topic_id;
     read->fetch_topic.partitions = &read->fetch_partition;

@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_RELAY_REMOTE_READ_H
 #define PENSTOCK_BROKER_RELAY_REMOTE_READ_H
 
+#include "broker/partition/batch_reader.h"
 #include "broker/peers/peers.h"
-#include "broker/relay/chunk.h"
 
 #include "msg/fetch.h"
 #include "msg/list_offsets.h"
@@ -17,16 +17,17 @@ struct remote_read {
     struct uuid topic_id;
     struct str topic;
     int32_t partition;
-    int64_t offset;
+    struct batch_reader *reader; /* has the offset, and gets the batches; lent until `done` */
+    uint32_t length_max;
     int32_t leader_epoch; /* the read fails unless the leader is in this epoch */
-    int32_t last_epoch;   /* of the record before `offset` */
+    int32_t last_epoch;   /* of the record before the offset */
     /* Called once, on any thread, with a Kafka error code. The leader does not wait for records. */
     void (*done)(struct remote_read *read, int16_t error);
 
     /* out */
-    struct relay_chunk chunk; /* the caller initializes and frees it */
-    int64_t last_stable;      /* with KAFKA_NONE */
-    /* With KAFKA_NONE: -1, unless the leader lacks the record before `offset`. The chunk is then empty, and
+    enum pst_status status; /* with KAFKA_NONE: that of batch_reader_open_fetched */
+    int64_t last_stable;    /* with KAFKA_NONE */
+    /* With KAFKA_NONE: -1, unless the leader lacks the record before the offset. The slice is then empty, and
      * these are the leader's latest epoch up to last_epoch, and its end. */
     int32_t diverging_epoch;
     int64_t diverging_end_offset;

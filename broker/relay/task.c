@@ -1,27 +1,42 @@
 #include "broker/relay/task.h"
 
 #include "broker/partition/append_error.h"
+#include "broker/relay/problems.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
 
-#define BACKOFF_MS_MIN 10
-#define BACKOFF_MS_MAX 1000
-#define WAIT_MS_MAX    86400000 /* keeps the microseconds from overflowing */
+#define BACKOFF_MS_MIN     10
+#define BACKOFF_MS_MAX     1000
+#define RARE_RETRY_MS      10000
+#define WARMINGS_MAX       16
+#define CREDIT_US          20000 /* a user who was idle may work this long before the others go on */
+#define BUILDER_BYTES_KEPT (2u << 20)
+#define WAIT_MS_MAX        86400000 /* keeps the microseconds from overflowing */
 
 static int64_t task_clock_us(const struct relay_task *task)
 {
     return clock_monotonic_us(task->context->env.clock);
 }
 
+static void unschedule_relay_task(struct relay_task *task)
+{
+    heap_remove(&task->context->timers, &task->timer);
+    list_remove(&task->ready);
+    if (task->account != NULL && list_is_empty(&task->account->ready))
+        list_remove(&task->account->link);
+}
+
 static void schedule_relay_step(struct relay_task *task, int64_t wait_ms)
 {
     int64_t at_us = task_clock_us(task) + (wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX) * 1000;
 
-    heap_remove(&task->context->timers, &task->timer);
-    if (wait_ms == TASK_NEVER || task->has_ended || task->is_busy)
+    if (wait_ms == TASK_NOW && !list_is_empty(&task->ready)) /* it keeps its place */
+        return;
+    unschedule_relay_task(task);
+    if (wait_ms == TASK_NEVER || task->has_ended || task->is_busy || task->account == NULL)
         return;
     if (at_us < task->paused_until_us)
         at_us = task->paused_until_us;
@@ -58,7 +73,7 @@ static void end_relay_task(struct relay_task *task)
     task->has_ended = true;
     relay_watch_set(&task->own, NULL);
     relay_watch_set(&task->source, NULL);
-    heap_remove(&task->context->timers, &task->timer);
+    unschedule_relay_task(task);
 }
 
 /* The control thread waits until a deleted partition is released, so this also runs during an operation. */
@@ -84,6 +99,9 @@ static void continue_relay_task(struct relay_task *task)
         schedule_relay_step(task, TASK_NOW);
     } else if (task->is_released && !task->is_busy && !atomic_load(&task->is_woken)) {
         task->kind->free(task);
+        batch_reader_free(&task->reader);
+        batch_reader_free(&task->due_reader);
+        work_account_unref(task->account);
         free(task);
     }
 }
@@ -100,7 +118,9 @@ static void deliver_task_completion(struct mail *mail)
 {
     struct relay_task *task = CONTAINER_OF(mail, struct relay_task, completed);
 
-    task->is_busy = false;
+    if (task->has_job)
+        task->context->job_count--;
+    task->is_busy = task->has_job = task->lends_reader = false;
     continue_relay_task(task);
 }
 
@@ -125,11 +145,28 @@ struct relay_task *relay_task_new(const struct relay_task_kind *kind, struct rel
                                 .waiting = -1,
                                 .next_due_ms = INT64_MAX,
                                 .lateness_ms = -1,
+                                .reader = BATCH_READER(.view = VIEW_LAST_STABLE),
+                                .due_reader = BATCH_READER(.view = VIEW_END, .reads_headers = true),
                                 .timer.index = HEAP_NOWHERE,
                                 .woken.deliver = deliver_task_wakeup,
                                 .completed.deliver = deliver_task_completion};
+    list_init(&task->ready);
     relay_watch_set(&task->own, partition);
     return task;
+}
+
+bool relay_task_set_account(struct relay_task *task, struct str name, struct quota_client *quota)
+{
+    struct work_account *account = work_account_get(task->context->accounts, name);
+
+    if (task->account == NULL)
+        task->account = account;
+    else
+        work_account_unref(account);
+    if (account == NULL || account != task->account)
+        return false;
+    work_account_set_quota(account, quota);
+    return true;
 }
 
 void relay_task_release(struct relay_task *task)
@@ -139,41 +176,114 @@ void relay_task_release(struct relay_task *task)
     continue_relay_task(task);
 }
 
-void relay_task_prod(struct relay_task *task)
+void relay_task_hurry(struct relay_task *task)
 {
     task->paused_until_us = 0;
     schedule_relay_step(task, TASK_NOW);
 }
 
+/* ---- taking turns ---- */
+
+static void leave_task_reader(struct relay_task *task, struct batch_reader *reader, bool goes_on)
+{
+    if (goes_on)
+        batch_reader_suspend(reader, task->account);
+    else
+        batch_reader_free(reader);
+}
+
+/* A builder keeps its memory until a batch has used little of it, which an empty one has. */
+static void trim_relay_builder(struct record_batch_builder *builder)
+{
+    const struct record_batch_settings none = {0};
+
+    if (record_batch_builder_size(builder) <= BUILDER_BYTES_KEPT)
+        return;
+    record_batch_builder_reset(builder, &none);
+    record_batch_builder_reset(builder, &none);
+}
+
 static void run_relay_step(struct relay_task *task)
 {
+    struct relay_context *context = task->context;
     struct partition *partition = task->own.partition;
+    int64_t began_us = task_clock_us(task);
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
+    int64_t wait_ms;
+    int64_t now_us;
 
     if (log == NULL) {
-        schedule_relay_step(task, relay_task_retry(task, "the partition's log is offline"));
-        return;
+        wait_ms = relay_task_retry(task, "the partition's log is offline");
+    } else {
+        wait_ms = task->kind->step(task, log);
+        partition_unpin_log(partition, pin);
     }
-    schedule_relay_step(task, task->kind->step(task, log));
-    partition_unpin_log(partition, pin);
+    if (!task->lends_reader)
+        leave_task_reader(task, &task->reader, wait_ms == TASK_NOW || task->is_busy);
+    leave_task_reader(task, &task->due_reader, wait_ms == TASK_NOW || task->is_busy);
+    trim_relay_builder(context->builder);
+    now_us = task_clock_us(task);
+    work_account_charge(task->account, now_us, now_us - began_us);
+    schedule_relay_step(task, wait_ms);
+}
+
+static void queue_due_tasks(struct relay_context *context, int64_t now_us)
+{
+    struct heap_node *first;
+
+    while ((first = heap_first(&context->timers)) != NULL && first->key <= now_us) {
+        struct relay_task *task = CONTAINER_OF(first, struct relay_task, timer);
+
+        heap_remove(&context->timers, first);
+        list_push_back(&task->account->ready, &task->ready);
+        if (list_is_empty(&task->account->link))
+            list_push_back(&context->active, &task->account->link);
+    }
+}
+
+/* Returns NULL if no user may work now, and then lowers *next_us to when a quota allows one again. */
+static struct work_account *choose_relay_account(struct relay_context *context, int64_t now_us,
+                                                 int64_t *next_us)
+{
+    struct work_account *chosen = NULL;
+
+    LIST_FOR_EACH (link, &context->active) {
+        struct work_account *account = CONTAINER_OF(link, struct work_account, link);
+
+        if (account->used_us < context->used_us - CREDIT_US)
+            account->used_us = context->used_us - CREDIT_US;
+        if (account->paused_until_us > now_us) {
+            if (account->paused_until_us < *next_us)
+                *next_us = account->paused_until_us;
+        } else if (chosen == NULL || account->used_us < chosen->used_us) {
+            chosen = account;
+        }
+    }
+    return chosen;
 }
 
 int64_t relay_tasks_run(struct relay_context *context)
 {
     int64_t now_us = clock_monotonic_us(context->env.clock);
-    struct heap_node *first;
+    const struct heap_node *first;
+    struct work_account *account;
+    struct relay_task *task;
+    int64_t next_us;
 
-    for (size_t left = context->timers.count;
-         left > 0 && (first = heap_first(&context->timers)) != NULL && first->key <= now_us; left--) {
-        struct relay_task *task = CONTAINER_OF(first, struct relay_task, timer);
-
-        if (check_task_partitions(task))
-            run_relay_step(task);
-    }
+    queue_due_tasks(context, now_us);
     first = heap_first(&context->timers);
-    now_us = clock_monotonic_us(context->env.clock);
-    return first == NULL ? TASK_NEVER : first->key <= now_us ? TASK_NOW : (first->key - now_us + 999) / 1000;
+    next_us = first == NULL ? INT64_MAX : first->key;
+    account = choose_relay_account(context, now_us, &next_us);
+    if (account == NULL)
+        return next_us == INT64_MAX ? TASK_NEVER : (next_us - now_us + 999) / 1000;
+    if (context->used_us < account->used_us)
+        context->used_us = account->used_us;
+    task = CONTAINER_OF(account->ready.next, struct relay_task, ready);
+    unschedule_relay_task(task);
+    if (check_task_partitions(task))
+        run_relay_step(task);
+    return TASK_NOW;
 }
 
 /* ---- operations ---- */
@@ -181,6 +291,13 @@ int64_t relay_tasks_run(struct relay_context *context)
 void relay_task_begin(struct relay_task *task)
 {
     task->is_busy = true;
+}
+
+void relay_task_begin_job(struct relay_task *task)
+{
+    relay_task_begin(task);
+    task->has_job = true;
+    task->context->job_count++;
 }
 
 void relay_task_complete(struct relay_task *task, int16_t error)
@@ -221,6 +338,51 @@ int16_t relay_task_append(struct relay_task *task, struct str batch, int64_t *re
     return KAFKA_NONE;
 }
 
+/* ---- reading ---- */
+
+enum pst_status relay_task_enter_reader(struct relay_task *task, struct batch_reader *reader,
+                                        struct partition *partition)
+{
+    struct relay_context *context = task->context;
+
+    context->step = work_step_begin(context->env.clock);
+    reader->step = &context->step;
+    reader->partition = partition;
+    return batch_reader_must_wait(reader, task->account) ? PST_BUSY : PST_OK;
+}
+
+static void end_task_warming(struct batch_warming *warming)
+{
+    struct relay_task *task = CONTAINER_OF(warming, struct relay_task, warming);
+
+    relay_task_complete(task, task->error);
+}
+
+bool relay_task_defers_read(struct relay_task *task, struct batch_reader *reader, enum pst_status status,
+                            int64_t *ret_wait_ms)
+{
+    bool is_stuck = status == PST_AGAIN && reader->is_warmed && reader->offset == task->warming.offset;
+
+    if (reader->is_warmed)
+        task->warmings = is_stuck ? task->warmings + 1 : 0;
+    reader->is_warmed = status == PST_AGAIN;
+    if (status != PST_TIMEOUT && status != PST_BUSY && status != PST_AGAIN)
+        return false;
+    *ret_wait_ms = status == PST_BUSY ? READER_BUSY_MS : TASK_NOW;
+    if (status != PST_TIMEOUT)
+        batch_reader_free(reader);
+    if (task->warmings == WARMINGS_MAX) {
+        reader->is_warmed = false;
+        task->warmings = 0;
+        *ret_wait_ms = relay_task_retry(task, relay_read_problem(status));
+    } else if (status == PST_AGAIN) {
+        task->warming.done = end_task_warming;
+        relay_task_begin_job(task);
+        batch_reader_warm(reader, task->context->workers, &task->warming);
+    }
+    return true;
+}
+
 /* ---- problems ---- */
 
 void relay_task_report(struct relay_task *task, const char *problem)
@@ -237,9 +399,16 @@ void relay_task_report(struct relay_task *task, const char *problem)
 int64_t relay_task_retry(struct relay_task *task, const char *problem)
 {
     relay_task_report(task, problem);
-    task->backoff_ms = task->backoff_ms == 0                   ? BACKOFF_MS_MIN
-                       : 2 * task->backoff_ms < BACKOFF_MS_MAX ? 2 * task->backoff_ms
-                                                               : BACKOFF_MS_MAX;
+    task->backoff_ms = task->backoff_ms == 0 ? BACKOFF_MS_MIN : 2 * task->backoff_ms;
+    if (task->backoff_ms > BACKOFF_MS_MAX)
+        task->backoff_ms = BACKOFF_MS_MAX;
     task->paused_until_us = task_clock_us(task) + task->backoff_ms * 1000;
     return task->backoff_ms;
+}
+
+int64_t relay_task_retry_rarely(struct relay_task *task, const char *problem)
+{
+    relay_task_report(task, problem);
+    task->paused_until_us = task_clock_us(task) + RARE_RETRY_MS * 1000;
+    return RARE_RETRY_MS;
 }

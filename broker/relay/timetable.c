@@ -1,14 +1,14 @@
 #include "broker/relay/timetable.h"
 
-#include "broker/log/repair.h"
 #include "common/crc32c.h"
 #include "protocol/schedule_headers.h"
 
 #include <stdlib.h>
 
-#define FIRST_RANGE_OFFSETS 1024
-#define RECORD_FRAME_BYTES  36 /* the most that a record has besides its key, value and headers */
-#define FORGOTTEN_AT_ONCE   16384
+#define TIMETABLE_SLICE_BYTES (512u << 10)
+#define FIRST_RANGE_OFFSETS   1024
+#define RECORD_FRAME_BYTES    36 /* the most that a record has besides its key, value and headers */
+#define FORGOTTEN_AT_ONCE     16384
 
 enum pst_status timetable_open(struct timetable *table, struct log *log, const struct file_ops *files,
                                int64_t default_delay_ms)
@@ -35,23 +35,26 @@ void timetable_free(struct timetable *table)
     *table = (struct timetable){0};
 }
 
-/* Reads from *offset, which it first raises to the log start. Sets it to `end_offset` if there is no batch.
- */
-static enum pst_status read_timetable_chunk(struct log *log, int64_t *offset, int64_t end_offset,
-                                            bool names_aborted, struct relay_chunk *chunk)
+/* Opens a slice at `offset`, or at the log start if that is higher. */
+static enum pst_status open_timetable_slice(struct log *log, struct batch_reader *reader, int64_t offset)
 {
     int64_t start = log_offsets(log).start;
-    struct log_fetch fetch = {.offset = *offset > start ? *offset : start,
-                              .end_offset = end_offset,
-                              .length_max = CHUNK_BYTES,
-                              .first_whole = true,
-                              .names_aborted = names_aborted};
-    enum pst_status status = relay_fetch(log, &fetch);
 
-    if (status != PST_OK)
-        return status;
-    *offset = fetch.slice.length_bytes == 0 && fetch.offset < end_offset ? end_offset : fetch.offset;
-    return relay_chunk_take(chunk, &fetch);
+    reader->offset = offset > start ? offset : start;
+    reader->shows_expired = true;
+    reader->value_max = STREAM_SMALL_VALUE_BYTES;
+    return batch_reader_open(reader, TIMETABLE_SLICE_BYTES);
+}
+
+/* Call it at the end of a slice that was opened in this step. If it had no batch, none is left below its end.
+ */
+static void skip_missing_batches(struct batch_reader *reader)
+{
+    const struct log_fetch *fetch = &reader->read.fetch;
+    int64_t end = fetch->end_offset < reader->end_offset ? fetch->end_offset : reader->end_offset;
+
+    if (reader->offset == fetch->offset && reader->offset < end)
+        reader->offset = end;
 }
 
 /* ---- progress records ---- */
@@ -72,25 +75,30 @@ static enum pst_status replay_progress_record(struct timetable *table, const uin
     return PST_OK;
 }
 
-static enum pst_status read_progress_chunk(struct timetable *table, struct log *log,
-                                           struct relay_chunk *chunk)
+static enum pst_status read_progress_slice(struct timetable *table, struct log *log,
+                                           struct batch_reader *reader)
 {
-    enum pst_status status = read_timetable_chunk(log, &table->cursor, table->load_end, false, chunk);
-    struct str rest = buf_view(&chunk->bytes);
-    struct record_batch_info info;
+    enum pst_status status;
     const uint8_t *batch;
 
-    while (status == PST_OK && table->cursor < table->range_to &&
-           (status = relay_next_batch(&rest, &batch, &info)) == PST_OK) {
-        status = replay_progress_record(table, batch, &info);
-        table->cursor = info.last_offset + 1;
+    reader->view = VIEW_END;
+    reader->end_offset = table->range_to;
+    status = open_timetable_slice(log, reader, table->cursor);
+    while (status == PST_OK && (status = batch_reader_next(reader)) == PST_OK) {
+        status = batch_reader_bytes(reader, &batch);
+        if (status == PST_OK)
+            status = replay_progress_record(table, batch, &reader->batch);
+        reader->offset = reader->batch.last_offset + 1;
     }
-    if (status == PST_CORRUPT)
-        log_report_damage(log, table->cursor, false);
+    if (status == PST_EOF) {
+        skip_missing_batches(reader);
+        table->cursor = reader->offset;
+    }
+    batch_reader_free(reader);
     return status == PST_EOF ? PST_OK : status;
 }
 
-enum pst_status timetable_load(struct timetable *table, struct log *log, struct relay_chunk *chunk,
+enum pst_status timetable_load(struct timetable *table, struct log *log, struct batch_reader *reader,
                                bool *ret_is_done)
 {
     int64_t start = log_offsets(log).start;
@@ -99,7 +107,7 @@ enum pst_status timetable_load(struct timetable *table, struct log *log, struct 
     if (*ret_is_done)
         return PST_OK;
     if (table->cursor < table->range_to)
-        return read_progress_chunk(table, log, chunk);
+        return read_progress_slice(table, log, reader);
     if (table->last_offset < 0 && table->range_from > start) {
         int64_t length = table->load_end - table->range_from + FIRST_RANGE_OFFSETS;
 
@@ -117,12 +125,12 @@ enum pst_status timetable_load(struct timetable *table, struct log *log, struct 
 /* ---- records ---- */
 
 /* A header can be invalid only in a record from before the topic had a target. It counts as absent. */
-static enum pst_status enter_record(void *arg, const struct relay_record *found)
+static enum pst_status enter_record(struct timetable *table, const struct batch_reader *reader,
+                                    const uint8_t *batch)
 {
-    struct timetable *table = arg;
-    const struct record *record = &found->record;
-    struct due_entry entry = {
-        .offset = record->offset, .position = found->position, .has_key = !str_is_null(record->key)};
+    const struct record *record = &reader->record;
+    struct str encoded = reader->records.encoded;
+    struct due_entry entry = {.offset = record->offset, .has_key = !str_is_null(record->key)};
     struct record_schedule schedule;
 
     if (offset_set_remove(&table->announced, record->offset))
@@ -138,26 +146,41 @@ static enum pst_status enter_record(void *arg, const struct relay_record *found)
                  record->timestamp_ms < 0 ? 0 : record->timestamp_ms,
                  schedule.kind == SCHEDULE_DELAY ? schedule.number : table->default_delay_ms, &entry.due_ms))
         entry.due_ms = INT64_MAX;
-    entry.length = (uint32_t)(found->position > 0 ? found->bytes.length
-                                                  : record->key.length + record->value.length +
-                                                        record->raw_headers.length + RECORD_FRAME_BYTES);
-    if (found->position > 0)
-        entry.crc = crc32c(0, found->bytes.at, found->bytes.length);
+    if (str_is_null(encoded)) {
+        entry.length = (uint32_t)(record->key.length + record->value.length + reader->records.omitted_bytes +
+                                  record->raw_headers.length + RECORD_FRAME_BYTES);
+    } else {
+        entry.position = (uint32_t)((const uint8_t *)encoded.at - batch);
+        entry.length = (uint32_t)encoded.length;
+        entry.crc = crc32c(0, encoded.at, encoded.length);
+    }
     return offset_set_add(&table->waiting, record->offset) ? due_queue_add(table->queue, &entry) : PST_NOMEM;
 }
 
-enum pst_status timetable_scan(struct timetable *table, struct log *log, struct relay_chunk *chunk,
+enum pst_status timetable_scan(struct timetable *table, struct log *log, struct batch_reader *reader,
                                int64_t end_offset)
 {
-    enum pst_status status = read_timetable_chunk(log, &table->scanned, end_offset, true, chunk);
+    bool opens = !batch_reader_has_more(reader) || reader->offset != table->scanned;
+    enum pst_status status = PST_OK;
+    const uint8_t *batch;
 
-    if (status != PST_OK)
-        return status;
-    table->scanned_bytes += (int64_t)chunk->bytes.length;
-    status = relay_chunk_walk(chunk, &table->scanned, enter_record, table);
-    if (status == PST_CORRUPT)
-        log_report_damage(log, table->scanned, false);
-    return status;
+    reader->view = VIEW_LAST_STABLE;
+    reader->end_offset = end_offset;
+    if (opens) {
+        status = open_timetable_slice(log, reader, table->scanned);
+        table->scanned_bytes += reader->read.fetch.slice.length_bytes;
+    }
+    while (status == PST_OK && (status = batch_reader_committed_record(reader)) == PST_OK) {
+        status = batch_reader_bytes(reader, &batch);
+        if (status == PST_OK)
+            status = enter_record(table, reader, batch);
+        if (status == PST_OK)
+            reader->offset = reader->record.offset + 1;
+    }
+    if (status == PST_EOF && opens)
+        skip_missing_batches(reader);
+    table->scanned = reader->offset;
+    return status == PST_EOF ? PST_OK : status;
 }
 
 enum pst_status timetable_first(struct timetable *table, int64_t log_start, const struct due_entry **ret)

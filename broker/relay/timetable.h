@@ -1,11 +1,11 @@
-/* The waiting records of one partition, as read from its log. Thread: the owner; the functions block.
+/* The waiting records of one partition, as read from its log. Thread: the owner; the functions may block.
  *
- * Errors are those of reading a log, PST_UNSUPPORTED for a progress record of a later version, and PST_NOMEM.
- * After an error the timetable can only be freed. */
+ * Errors are those of batch_reader.h, and PST_UNSUPPORTED for a progress record of a later version. After any
+ * but PST_AGAIN, PST_BUSY and PST_TIMEOUT the timetable can only be freed. */
 #ifndef PENSTOCK_BROKER_RELAY_TIMETABLE_H
 #define PENSTOCK_BROKER_RELAY_TIMETABLE_H
 
-#include "broker/relay/chunk.h"
+#include "broker/partition/batch_reader.h"
 #include "broker/relay/due_queue.h"
 #include "broker/relay/offset_set.h"
 #include "broker/relay/progress.h"
@@ -33,13 +33,13 @@ MUST_CHECK enum pst_status timetable_open(struct timetable *table, struct log *l
                                           const struct file_ops *files, int64_t default_delay_ms);
 void timetable_free(struct timetable *table);
 
-/* Reads one chunk in search of progress records, and sets *ret_is_done after the last. `chunk` is scratch. */
-MUST_CHECK enum pst_status timetable_load(struct timetable *table, struct log *log, struct relay_chunk *chunk,
-                                          bool *ret_is_done);
-/* After loading: enters the records of one chunk below `end_offset`, which is not above the last stable
+/* Reads one slice in search of progress records, and sets *ret_is_done after the last. */
+MUST_CHECK enum pst_status timetable_load(struct timetable *table, struct log *log,
+                                          struct batch_reader *reader, bool *ret_is_done);
+/* After loading: enters the records of one slice below `end_offset`, which is not above the last stable
  * offset. */
-MUST_CHECK enum pst_status timetable_scan(struct timetable *table, struct log *log, struct relay_chunk *chunk,
-                                          int64_t end_offset);
+MUST_CHECK enum pst_status timetable_scan(struct timetable *table, struct log *log,
+                                          struct batch_reader *reader, int64_t end_offset);
 /* Forgets cancelled and deleted records at the front of the queue, and returns its first entry or NULL.
  * Returns PST_AGAIN after some thousands of them, so that the caller can do other work. */
 MUST_CHECK enum pst_status timetable_first(struct timetable *table, int64_t log_start,

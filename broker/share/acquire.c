@@ -1,8 +1,6 @@
 #include "broker/share/acquire.h"
 
-#include "broker/log/repair.h"
 #include "broker/partition/partition_verify.h"
-#include "broker/share/batch_scan.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
@@ -11,10 +9,9 @@
 #define SLICE_BYTES_MIN    (64u << 10)
 #define SLICE_BYTES_MAX    (8u << 20)
 #define UNWANTED_BYTES_MAX (64 << 10) /* of other batches between two acquired ones in a response */
-/* The work of one acquisition before other mail is served. A header counts as much as this many bytes. */
-#define WORK_BYTES_MAX     (4 << 20)
-#define HEADER_WORK_BYTES  256
-#define BUFFER_BYTES_KEPT  (1u << 20)
+#define NOTED_SLICE_BYTES  (4u << 20)
+#define HEADERS_MAX        32768 /* of batches, in one acquisition */
+#define READER_IDLE_MS     5000  /* a suspended reader is freed if no fetch continues with it */
 #define NO_OFFSET          (-1)
 
 /* A worker verifies this much at once. Later the kernel may have read the records from the disk again. */
@@ -25,15 +22,18 @@ struct acquiring {
     struct share_partition *share;
     const struct acquisition_limits *limits;
     struct acquired *acquired;
-    struct batch_scan scan;
+    struct partition *source;
+    struct batch_reader *scan; /* reads headers */
+    struct work_step *step;    /* the user's, in this turn */
     bool uses_notes;
     int64_t now_ms;
     int64_t wall_ms;
-    int64_t offset;     /* where the scan is */
-    int64_t work_bytes; /* see WORK_BYTES_MAX */
-    int64_t hard_max;   /* records, even in the middle of a batch */
-    bool is_isolating;  /* the response has records that have failed often */
+    int64_t offset; /* where the scan is */
+    int32_t header_count;
+    int64_t hard_max;  /* records, even in the middle of a batch */
+    bool is_isolating; /* the response has records that have failed often */
     bool is_done;
+    bool is_interrupted; /* by the end of the step, so the next turn continues */
     int32_t range_capacity;
 };
 
@@ -42,72 +42,116 @@ static int64_t lower_of(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Applies the topic's penstock.ttl.ms. */
-static bool is_batch_too_old(const struct acquiring *acquiring)
+static int64_t higher_of(int64_t a, int64_t b)
 {
-    int64_t timestamp_ms = acquiring->scan.batch.max_timestamp_ms;
-    int64_t ttl_ms = acquiring->share->topic_ttl_ms;
-
-    return ttl_ms > 0 && timestamp_ms >= 0 && timestamp_ms < acquiring->wall_ms - ttl_ms;
+    return a > b ? a : b;
 }
 
 /* ---- taking notes ---- */
 
-static bool wants_notes(const struct acquiring *acquiring)
+static bool wants_notes(const struct share_partition *share)
 {
-    const struct share_partition *share = acquiring->share;
-
     return (share->notes.end < share->flight.end || in_flight_room(&share->flight) > 0) &&
-           share->notes.end < share->seen_end && acquiring->work_bytes < WORK_BYTES_MAX;
+           share->notes.end < share->seen_end;
 }
 
-static enum pst_status note_scanned_batch(struct acquiring *acquiring)
+static enum pst_status note_unread_batch(struct share_partition *share, struct batch_reader *reader)
 {
-    struct share_partition *share = acquiring->share;
-    const struct record_batch_info *batch = &acquiring->scan.batch;
-    struct record_walker *records;
-    enum pst_status status;
+    int64_t last = reader->batch.last_offset;
 
-    acquiring->work_bytes += HEADER_WORK_BYTES;
-    if (acquiring->scan.is_hidden || is_batch_too_old(acquiring)) {
-        record_notes_pass(&share->notes, &share->flight, batch->last_offset);
+    record_notes_pass(&share->notes, &share->flight, reader->batch.base_offset - 1);
+    LOG_SHARE(LOGGER_WARN, "coordinator.share.unread", share,
+              "offset=%" PRId64 " reason=\"%s\" effect=\"%s\"", share->notes.end,
+              "a key, the headers or the batch are too large for this broker's memory",
+              "the rest of the batch is delivered without filter, expiry and order");
+    batch_reader_close(reader);
+    return record_notes_add_unread(&share->notes, &share->flight, last);
+}
+
+/* Goes on with the current batch, or with the next. Returns PST_EOF if the view has no more. */
+static enum pst_status note_next_batch(struct share_partition *share, struct batch_reader *reader)
+{
+    bool opens = !batch_reader_has_more(reader) || reader->offset != share->notes.end;
+    enum pst_status status = PST_OK;
+
+    reader->offset = share->notes.end;
+    if (opens)
+        status = batch_reader_open(reader, NOTED_SLICE_BYTES);
+    if (status == PST_OK && !batch_reader_is_in_batch(reader))
+        status = batch_reader_next(reader);
+    if (status != PST_OK)
+        return status == PST_EOF && !opens ? PST_OK : status;
+    if (reader->is_hidden) {
+        record_notes_pass(&share->notes, &share->flight, reader->batch.last_offset);
+        reader->offset = share->notes.end;
         return PST_OK;
     }
-    acquiring->work_bytes += batch->size_bytes;
-    status = batch_scan_records(&acquiring->scan, &records);
-    if (status != PST_OK)
-        return status;
-    status =
-        record_notes_add(&share->notes, &share->flight, &share->group->records, records, batch->last_offset);
-    record_walker_close(records);
+    status = record_notes_add(&share->notes, &share->flight, &share->group->records, reader);
+    return status == PST_FULL ? note_unread_batch(share, reader) : status;
+}
+
+static enum pst_status take_notes_in_step(struct acquiring *acquiring, struct batch_reader *reader)
+{
+    struct share_partition *share = acquiring->share;
+    const struct clock *clock = shares_of(share)->settings.clock;
+    int64_t began_us = clock_monotonic_us(clock);
+    enum pst_status status = PST_OK;
+    int64_t now_us;
+
+    reader->partition = acquiring->source;
+    reader->view = acquiring->scan->view;
+    reader->is_warmed = acquiring->scan->is_warmed;
+    reader->step = acquiring->step;
+    while (status == PST_OK && wants_notes(share))
+        status = work_step_is_over(reader->step) ? PST_TIMEOUT : note_next_batch(share, reader);
+    share->has_used_step = true;
+    now_us = clock_monotonic_us(clock);
+    work_account_charge(share->account, now_us, now_us - began_us);
+    if ((status != PST_OK && status != PST_TIMEOUT) || !batch_reader_is_in_batch(reader))
+        share_partition_drop_reader(share);
+    else if (batch_reader_suspend(reader, share->account))
+        share->reader_expiry_ms = higher_of(now_us, share->account->paused_until_us) / 1000 + READER_IDLE_MS;
     return status;
+}
+
+static enum pst_status take_notes_if_allowed(struct acquiring *acquiring)
+{
+    struct share_partition *share = acquiring->share;
+
+    if (share->note_reader == NULL) {
+        share->note_reader = malloc(sizeof *share->note_reader);
+        if (share->note_reader == NULL)
+            return PST_NOMEM;
+        *share->note_reader = BATCH_READER(.reads_headers = true);
+        share->note_reader->value_max = STREAM_SMALL_VALUE_BYTES;
+    }
+    if (share->account->paused_until_us / 1000 > acquiring->now_ms ||
+        batch_reader_must_wait(share->note_reader, share->account))
+        return PST_BUSY;
+    return work_step_is_over(acquiring->step) ? PST_TIMEOUT
+                                              : take_notes_in_step(acquiring, share->note_reader);
 }
 
 static enum pst_status take_record_notes(struct acquiring *acquiring)
 {
     struct share_partition *share = acquiring->share;
     struct record_notes *notes = &share->notes;
-    enum pst_status status = PST_OK;
+    enum pst_status status = wants_notes(share) ? take_notes_if_allowed(acquiring) : PST_OK;
 
-    while (status == PST_OK && wants_notes(acquiring)) {
-        int64_t before = acquiring->offset = notes->end;
-
-        status = batch_scan_open(&acquiring->scan, notes->end, WORK_BYTES_MAX);
-        while (status == PST_OK && wants_notes(acquiring) &&
-               (status = batch_scan_next(&acquiring->scan)) == PST_OK) {
-            status = note_scanned_batch(acquiring);
-            acquiring->offset = notes->end;
-        }
-        batch_scan_close(&acquiring->scan);
-        if (status == PST_EOF && notes->end > before)
-            status = PST_OK;
-    }
+    acquiring->offset = notes->end;
     if (notes->bad_ttl_offset != 0)
         LOG_SHARE(LOGGER_WARN, "coordinator.share.ttl", share, "offset=%" PRId64 " reason=\"%s\"",
                   notes->bad_ttl_offset - 1,
                   "the header " TTL_HEADER " must be a number of milliseconds; this record does not expire");
     notes->bad_ttl_offset = 0;
-    return status == PST_EOF ? PST_OK : status;
+    if (status == PST_TIMEOUT)
+        acquiring->is_interrupted = true;
+    else if (status == PST_BUSY)
+        share->notes_retry_ms =
+            higher_of(acquiring->now_ms + READER_BUSY_MS, share->account->paused_until_us / 1000);
+    else if (status != PST_EOF)
+        return status;
+    return PST_OK;
 }
 
 /* ---- choosing offsets ---- */
@@ -138,33 +182,45 @@ static struct wanted_run next_wanted_run(struct acquiring *acquiring, int64_t of
     return (struct wanted_run){flight->end, last, NULL};
 }
 
-/* Returns how many offsets of the run the response may take. Records that have failed in half of their
- * deliveries go out in ever smaller numbers, and alone at last, so that one bad record does not take others
- * with it. */
+/* Records that have failed in half of their deliveries go out in ever smaller numbers, and alone at last, so
+ * that one bad record does not take others with it. Returns false if the run must wait for another response.
+ */
+static bool isolate_failing_records(struct acquiring *acquiring, const struct span *span)
+{
+    int32_t limit = acquiring->share->flight.rules->delivery_count_limit;
+    int32_t suspect_from = limit < 4 ? 2 : (limit + 1) / 2;
+    int32_t deliveries = span == NULL ? 0 : span->delivery_count;
+    bool is_last_delivery = limit > 2 && deliveries >= limit - 1;
+    bool is_first_suspect = deliveries >= suspect_from && !acquiring->is_isolating;
+    int64_t together = 1;
+
+    if (deliveries == 0) /* new records do not join failing ones */
+        return !acquiring->is_isolating;
+    if (!is_last_delivery && !is_first_suspect)
+        return true;
+    if (acquiring->acquired->record_count > 0)
+        return false;
+    if (deliveries < limit - 1) /* each further failure halves the number */
+        together = higher_of(span->origin_size >> (deliveries - suspect_from + 1), 1);
+    acquiring->is_isolating = true;
+    acquiring->hard_max = lower_of(acquiring->hard_max, together);
+    return true;
+}
+
+/* Returns how many offsets of the run the response may take. */
 static int64_t count_allowed(struct acquiring *acquiring, const struct wanted_run *run)
 {
     const struct in_flight *flight = &acquiring->share->flight;
-    int32_t limit = flight->rules->delivery_count_limit;
-    int32_t suspect_from = limit < 4 ? 2 : (limit + 1) / 2;
-    int32_t count = run->span == NULL ? 0 : run->span->delivery_count;
-    bool is_last_delivery = limit > 2 && count >= limit - 1;
     int64_t allowed;
 
-    if (acquiring->is_isolating && count == 0)
+    if (!isolate_failing_records(acquiring, run->span))
         return 0;
-    if (is_last_delivery || (count >= suspect_from && !acquiring->is_isolating)) {
-        int64_t share = count >= limit - 1 ? 1 : run->span->origin_size >> (count - suspect_from + 1);
-
-        if (acquiring->acquired->record_count > 0)
-            return 0;
-        acquiring->is_isolating = true;
-        acquiring->hard_max = lower_of(acquiring->hard_max, share > 1 ? share : 1);
-    }
     allowed = lower_of(run->last - run->first + 1, acquiring->hard_max - acquiring->acquired->record_count);
-    if (run->span != NULL)
+    if (run->span != NULL) /* the records are in flight already, and need no room */
         return lower_of(allowed, flight->rules->max_record_locks + BATCH_OVERSHOOT_MAX);
-    return lower_of(allowed,
-                    in_flight_room(flight) + (acquiring->limits->is_strict ? 0 : BATCH_OVERSHOOT_MAX));
+    if (acquiring->limits->is_strict)
+        return lower_of(allowed, in_flight_room(flight));
+    return lower_of(allowed, in_flight_room(flight) + BATCH_OVERSHOOT_MAX);
 }
 
 static bool reserve_acquired_range(struct acquiring *acquiring)
@@ -204,7 +260,7 @@ static void acquire_range(struct acquiring *acquiring, int64_t first, int64_t la
 /* Acquires what it may of the scanned batch, and extends the slice over it. */
 static void acquire_from_batch(struct acquiring *acquiring)
 {
-    const struct batch_scan *scan = &acquiring->scan;
+    const struct batch_reader *scan = acquiring->scan;
     struct acquired *acquired = acquiring->acquired;
     int64_t before = acquired->record_count;
     int64_t from = before == 0 ? scan->position : acquired->slice.position_bytes;
@@ -241,7 +297,7 @@ static enum pst_status check_verified(struct acquiring *acquiring)
 {
     struct verified_range *verified = &acquiring->share->verified;
 
-    if (acquiring->scan.read.fetch.is_recent)
+    if (acquiring->scan->read.fetch.is_recent)
         return PST_OK;
     if (acquiring->offset < verified->from || acquiring->offset >= verified->end ||
         acquiring->now_ms > verified->until_ms)
@@ -252,40 +308,64 @@ static enum pst_status check_verified(struct acquiring *acquiring)
     return PST_CORRUPT;
 }
 
+/* The offsets before the scanned batch are past the topic's penstock.ttl.ms, or compaction has removed them.
+ */
+static void skip_offsets_before_batch(struct acquiring *acquiring)
+{
+    struct in_flight *flight = &acquiring->share->flight;
+    const struct batch_reader *scan = acquiring->scan;
+    int64_t skipped;
+
+    if (scan->batch.base_offset <= acquiring->offset)
+        return;
+    skipped = in_flight_skip(flight, acquiring->offset, scan->batch.base_offset - 1);
+    if (scan->read.fetch.offset > acquiring->offset)
+        flight->counts->expired += (uint64_t)skipped;
+    acquiring->offset = scan->batch.base_offset;
+}
+
+/* Returns true if a new slice from `wanted` on is better than going on with this one. */
+static bool is_wanted_far_away(const struct acquiring *acquiring, int64_t wanted)
+{
+    const struct batch_reader *scan = acquiring->scan;
+    const struct log_slice *taken = &acquiring->acquired->slice;
+    int64_t taken_end = taken->position_bytes + taken->length_bytes;
+
+    if (taken->length_bytes == 0)
+        return wanted > scan->batch.last_offset + 1;
+    return scan->position + scan->batch.size_bytes - taken_end > UNWANTED_BYTES_MAX;
+}
+
 /* Walks over one slice from `wanted`, the first offset that may be acquired. Returns the next such offset. */
 static int64_t acquire_from_slice(struct acquiring *acquiring, int64_t wanted, enum pst_status *ret_status)
 {
     struct in_flight *flight = &acquiring->share->flight;
-    struct batch_scan *scan = &acquiring->scan;
-    const struct log_slice *taken = &acquiring->acquired->slice;
+    struct batch_reader *scan = acquiring->scan;
 
-    while ((*ret_status = batch_scan_next(scan)) == PST_OK) {
+    while ((*ret_status = batch_reader_next(scan)) == PST_OK) {
         int64_t last = scan->batch.last_offset;
 
-        acquiring->work_bytes += HEADER_WORK_BYTES;
-        if (scan->batch.base_offset > acquiring->offset) { /* compaction has removed the offsets before it */
-            in_flight_skip(flight, acquiring->offset, scan->batch.base_offset - 1);
-            acquiring->offset = scan->batch.base_offset;
-        }
+        skip_offsets_before_batch(acquiring);
         if (scan->is_hidden)
             in_flight_skip(flight, acquiring->offset, last);
-        else if (is_batch_too_old(acquiring))
-            flight->counts->expired += (uint64_t)in_flight_skip(flight, acquiring->offset, last);
         else if (wanted <= last && (*ret_status = check_verified(acquiring)) == PST_OK)
             acquire_from_batch(acquiring);
         if (*ret_status != PST_OK)
             break;
-        acquiring->offset = last + 1;
+        scan->offset = acquiring->offset = last + 1;
         if (acquiring->is_done || flight->is_broken)
             return NO_OFFSET;
         if (wanted <= last)
             wanted = next_wanted_run(acquiring, last + 1, INT64_MAX).first;
-        if (wanted == NO_OFFSET || acquiring->work_bytes >= 2 * WORK_BYTES_MAX)
+        if (wanted == NO_OFFSET)
             return NO_OFFSET;
-        if (taken->length_bytes == 0
-                ? wanted > last + 1
-                : scan->position + scan->batch.size_bytes - taken->position_bytes - taken->length_bytes >
-                      UNWANTED_BYTES_MAX)
+        /* The end of the step ends only the search for the first record, and does not shorten a response. */
+        if (++acquiring->header_count == HEADERS_MAX ||
+            (acquiring->acquired->record_count == 0 && work_step_is_over(acquiring->step))) {
+            acquiring->is_interrupted = true;
+            return NO_OFFSET;
+        }
+        if (is_wanted_far_away(acquiring, wanted))
             break;
     }
     return wanted;
@@ -301,13 +381,13 @@ static enum pst_status acquire_records(struct acquiring *acquiring)
     /* A response has one slice for each partition. */
     while (status == PST_OK && wanted != NO_OFFSET && wanted < share->seen_end &&
            acquiring->acquired->record_count == 0) {
-        int64_t before = acquiring->offset = wanted;
+        int64_t before = wanted;
 
-        status = batch_scan_open(&acquiring->scan, wanted,
-                                 length_max > SLICE_BYTES_MIN ? (uint32_t)length_max : SLICE_BYTES_MIN);
+        acquiring->scan->offset = acquiring->offset = wanted;
+        status = batch_reader_open(acquiring->scan, (uint32_t)higher_of(length_max, SLICE_BYTES_MIN));
         if (status == PST_OK)
             wanted = acquire_from_slice(acquiring, wanted, &status);
-        batch_scan_close(&acquiring->scan);
+        batch_reader_close(acquiring->scan);
         if (status == PST_EOF && acquiring->offset > before)
             status = PST_OK;
     }
@@ -317,39 +397,29 @@ static enum pst_status acquire_records(struct acquiring *acquiring)
 /* ---- cold data ---- */
 
 struct share_warming {
-    struct worker_job job;
+    struct batch_warming wait;
     struct mail mail;
     struct share_partition *share;
-    enum partition_view view;
-    int64_t offset;
     struct verified_range verified; /* out */
 };
 
 /* A damaged batch that no replica can supply is delivered, so that the queue goes on when consumers have
  * rejected it. */
-static void verify_share_records(struct partition *source, struct share_warming *warming)
+static void verify_share_records(struct batch_warming *wait)
 {
-    struct partition_read read = {.view = warming->view,
-                                  .fetch = {.offset = warming->offset, .length_max = VERIFIED_BYTES}};
+    struct share_warming *warming = CONTAINER_OF(wait, struct share_warming, wait);
+    struct partition *source = wait->partition;
+    struct partition_read read = {.view = wait->view,
+                                  .fetch = {.offset = wait->offset, .length_max = VERIFIED_BYTES}};
     enum pst_status status = partition_verify(source, &read);
 
-    warming->verified.from = warming->offset;
+    warming->verified.from = wait->offset;
     warming->verified.end = read.fetch.verified_end;
     if (status == PST_CORRUPT) {
-        warming->verified.end = warming->offset + 1;
-        warming->verified.awaits_repair = partition_awaits_repair(source, warming->offset);
+        warming->verified.end = wait->offset + 1;
+        warming->verified.awaits_repair = partition_awaits_repair(source, wait->offset);
     }
     segment_unref(read.fetch.slice.segment);
-}
-
-static void warm_share_partition(struct worker_job *job)
-{
-    struct share_warming *warming = CONTAINER_OF(job, struct share_warming, job);
-    struct partition *source = share_partition_source(warming->share);
-
-    if (source != NULL)
-        verify_share_records(source, warming);
-    partition_unref(source);
     shares_post_result(shares_of(warming->share), &warming->mail);
 }
 
@@ -366,44 +436,36 @@ static void share_partition_warmed(struct mail *mail)
     free(warming);
 }
 
-static void start_share_warming(struct share_partition *share, int64_t offset)
+static void start_share_warming(struct acquiring *acquiring)
 {
+    struct share_partition *share = acquiring->share;
     struct share_warming *warming = share->is_warming ? NULL : malloc(sizeof *warming);
 
     if (warming == NULL)
         return;
-    *warming = (struct share_warming){.job.run = warm_share_partition,
-                                      .mail.deliver = share_partition_warmed,
-                                      .share = share,
-                                      .view = share_partition_view(share),
-                                      .offset = offset};
+    *warming = (struct share_warming){
+        .wait.done = verify_share_records, .mail.deliver = share_partition_warmed, .share = share};
     share->references++;
     share->is_warming = true;
-    workers_submit(shares_of(share)->settings.workers, &warming->job);
+    acquiring->scan->offset = acquiring->offset;
+    batch_reader_warm(acquiring->scan, shares_of(share)->settings.workers, &warming->wait);
 }
 
 /* ---- acquisition ---- */
 
 static int16_t report_share_damage(struct acquiring *acquiring)
 {
-    struct partition *source = acquiring->scan.partition;
-    unsigned pin;
-    struct log *log = partition_pin_log(source, &pin);
-
     LOG_SHARE(LOGGER_ERROR, "log.damaged", acquiring->share, "reading_offset=%" PRId64, acquiring->offset);
-    if (log != NULL) {
-        log_report_damage(log, acquiring->offset, true);
-        partition_unpin_log(source, pin);
-    }
-    return partition_awaits_repair(source, acquiring->offset) ? KAFKA_KAFKA_STORAGE_ERROR
-                                                              : KAFKA_CORRUPT_MESSAGE;
+    partition_report_damage(acquiring->source, acquiring->offset, true);
+    return partition_awaits_repair(acquiring->source, acquiring->offset) ? KAFKA_KAFKA_STORAGE_ERROR
+                                                                         : KAFKA_CORRUPT_MESSAGE;
 }
 
 static int16_t error_of_acquisition(struct acquiring *acquiring, enum pst_status status)
 {
     switch (status) {
     case PST_AGAIN:
-        start_share_warming(acquiring->share, acquiring->offset);
+        start_share_warming(acquiring);
         return KAFKA_NONE;
     case PST_OK:
     case PST_NOMEM:
@@ -436,6 +498,7 @@ static void prepare_acquisition(struct share_partition *share, const struct log_
         share->rules_version = share->group->rules_version;
         notes->count = 0;
         notes->end = 0;
+        share_partition_drop_reader(share);
     }
     if (notes->end < share->flight.start)
         notes->end = share->flight.start;
@@ -460,6 +523,44 @@ static enum pst_status acquire_by_rules(struct acquiring *acquiring)
     return noted;
 }
 
+/* Gives the share partition to the user's account, and returns the user's step in this turn. Returns NULL if
+ * out of memory. */
+static struct work_step *enter_user_step(struct share_partition *share,
+                                         const struct acquisition_limits *limits)
+{
+    struct shares *shares = shares_of(share);
+    struct work_account *account = work_account_get(shares->accounts, limits->user);
+
+    if (account == NULL)
+        return NULL;
+    if (account != share->account)
+        share_partition_drop_reader(share);
+    work_account_unref(share->account);
+    share->account = account;
+    work_account_set_quota(account, limits->quota);
+    if (account->turn != shares->turn)
+        account->step = work_step_begin(shares->settings.clock);
+    account->turn = shares->turn;
+    return &account->step;
+}
+
+static enum pst_status acquire_from_source(struct acquiring *acquiring)
+{
+    struct share_partition *share = acquiring->share;
+    struct log_offsets offsets;
+
+    if (!partition_offsets(acquiring->source, &offsets))
+        return PST_OFFLINE;
+    prepare_acquisition(share, &offsets);
+    acquiring->step = enter_user_step(share, acquiring->limits);
+    if (acquiring->step == NULL || share->flight.is_broken)
+        return PST_NOMEM;
+    acquiring->scan->partition = acquiring->source;
+    acquiring->scan->view = share_partition_view(share);
+    acquiring->scan->step = acquiring->step;
+    return acquiring->uses_notes ? acquire_by_rules(acquiring) : acquire_records(acquiring);
+}
+
 int16_t share_acquire(struct share_partition *share, const struct acquisition_limits *limits,
                       struct acquired *ret)
 {
@@ -467,37 +568,28 @@ int16_t share_acquire(struct share_partition *share, const struct acquisition_li
     struct acquiring acquiring = {.share = share,
                                   .limits = limits,
                                   .acquired = ret,
-                                  .scan = {.partition = share_partition_source(share),
-                                           .view = share_partition_view(share),
-                                           .bytes = &shares->bytes,
-                                           .may_block = share->is_warmed}, /* so that it makes progress */
+                                  .source = share_partition_source(share),
+                                  .scan = &shares->reader,
                                   .uses_notes = served_group_opens_records(share->group),
                                   .now_ms = shares_time_ms(shares),
                                   .wall_ms = clock_wall_ms(shares->settings.clock),
                                   .hard_max = limits->is_strict ? limits->records_max : INT64_MAX};
     int64_t start = share->flight.start;
-    struct log_offsets offsets;
-    enum pst_status status = PST_OFFLINE;
+    bool is_response_full;
     int16_t error;
 
+    acquiring.scan->is_warmed = share->is_warmed; /* so that it makes progress */
     share->may_have_records = share->is_warmed = false;
-    if (acquiring.scan.partition == NULL) {
+    if (acquiring.source == NULL) {
         share_partition_discard(share, KAFKA_NOT_LEADER_OR_FOLLOWER);
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
-    if (share_source_offsets(acquiring.scan.partition, &offsets)) {
-        prepare_acquisition(share, &offsets);
-        status = share->flight.is_broken ? PST_NOMEM
-                 : acquiring.uses_notes  ? acquire_by_rules(&acquiring)
-                                         : acquire_records(&acquiring);
-    }
-    error = error_of_acquisition(&acquiring, status);
-    partition_unref(acquiring.scan.partition);
-    buf_reset_to(&shares->bytes, BUFFER_BYTES_KEPT);
+    error = error_of_acquisition(&acquiring, acquire_from_source(&acquiring));
+    partition_unref(acquiring.source);
     in_flight_settle(&share->flight);
-    share->may_have_records |=
-        ret->record_count > 0 || acquiring.work_bytes >= WORK_BYTES_MAX || share->flight.start != start;
-    share->may_have_records |= acquiring.is_done && !limits->first_whole; /* the response was full */
+    is_response_full = acquiring.is_done && !limits->first_whole;
+    if (ret->record_count > 0 || acquiring.is_interrupted || share->flight.start != start || is_response_full)
+        share->may_have_records = true;
     share->has_more_work = share->may_have_records;
     share_partition_touch(share);
     return ret->record_count > 0 ? KAFKA_NONE : error;
@@ -508,7 +600,7 @@ void share_pass_over(struct share_partition *share)
     struct partition *source = share_partition_source(share);
     struct log_offsets offsets;
 
-    if (source != NULL && share_source_offsets(source, &offsets))
+    if (source != NULL && partition_offsets(source, &offsets))
         note_seen_end(share, &offsets);
     partition_unref(source);
 }

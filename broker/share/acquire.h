@@ -9,7 +9,9 @@
 
 struct acquisition_limits {
     uint64_t owner;
-    int64_t records_max; /* a batch is finished beyond it, unless is_strict */
+    struct str user;            /* whose turn and quota pay for the work */
+    struct quota_client *quota; /* NULL: there is none */
+    int64_t records_max;        /* a batch is finished beyond it, unless is_strict */
     bool is_strict;
     int64_t bytes_max;
     bool first_whole;    /* the first batch may exceed bytes_max */

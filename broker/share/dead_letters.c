@@ -2,7 +2,6 @@
 
 #include "broker/options/options.h"
 #include "broker/replication/internal_producer.h"
-#include "broker/share/batch_scan.h"
 #include "broker/share/letter_topic.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
@@ -11,12 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LETTER_RANGES_MAX   512
-#define LETTER_BATCH_BYTES  (256u << 10)
-#define LETTER_RETRY_MS     1000
-#define LETTER_WARMINGS_MAX 10
-#define HEADER_PREFIX       "__dlq.errors."
-#define OWN_HEADERS         6
+#define LETTER_RANGES_MAX  512
+#define LETTER_BATCH_BYTES (256u << 10)
+#define LETTER_RETRY_MS    1000
+#define HEADER_PREFIX      "__dlq.errors."
+#define OWN_HEADERS        6
 
 struct letter_range {
     int64_t first;
@@ -32,6 +30,8 @@ struct letter_batch {
     struct mail mail;
     struct internal_produce produce;
     struct record_batch_builder *builder;
+    struct memory_claim claim; /* for the first record in the builder, which may be large */
+    size_t claimed_bytes;
     bool copies_records;
     int64_t now_ms;
     int16_t error;
@@ -56,7 +56,7 @@ static bool is_letter_header(struct str key)
            memcmp(key.at, HEADER_PREFIX, sizeof HEADER_PREFIX - 1) == 0;
 }
 
-/* `record` is NULL if it is deleted or damaged. Returns PST_FULL if the batch is full. */
+/* `record` is NULL if it is deleted, damaged or too large. Returns PST_FULL if the batch is full. */
 static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t offset,
                                        const struct record *record)
 {
@@ -116,44 +116,52 @@ static enum pst_status add_letters_without_records(struct letter_batch *letters,
     return status;
 }
 
-static enum pst_status add_letters_of_batch(struct letter_batch *letters, struct batch_scan *scan)
+/* The builder holds a second copy of the record, and keeps it until the batch is produced. */
+static enum pst_status add_letter_of_record(struct letter_batch *letters, const struct record *record)
 {
-    struct record_walker *walker;
-    struct record record;
-    enum pst_status status = scan->is_hidden ? PST_EOF : batch_scan_records(scan, &walker);
+    size_t bytes = record->key.length + record->value.length + record->raw_headers.length;
+    enum pst_status status = PST_OK;
 
-    if (status == PST_OK) {
-        while (status == PST_OK && (status = record_walker_next(walker, &record)) == PST_OK) {
-            if (record.offset <= scan->batch.last_offset && seek_dead_letter(letters, record.offset) &&
-                record.offset == letters->end)
-                status = add_dead_letter(letters, record.offset, &record);
+    if (letters->copies_records && record_batch_builder_count(letters->builder) == 0)
+        status = memory_claim_set(&letters->claim, &letters->claimed_bytes, bytes);
+    if (status == PST_FULL)
+        return add_dead_letter(letters, record->offset, NULL);
+    return status == PST_OK ? add_dead_letter(letters, record->offset, record) : status;
+}
+
+static enum pst_status add_letters_of_batch(struct letter_batch *letters, struct batch_reader *reader)
+{
+    enum pst_status status = reader->is_hidden ? PST_EOF : PST_OK;
+
+    while (status == PST_OK && (status = batch_reader_record(reader)) == PST_OK) {
+        if (seek_dead_letter(letters, reader->record.offset) && reader->record.offset == letters->end) {
+            status = add_letter_of_record(letters, &reader->record);
+            if (status != PST_OK)
+                return status;
         }
-        record_walker_close(walker);
+        if (!seek_dead_letter(letters, reader->record.offset + 1))
+            return PST_OK;
+        reader->offset = letters->end;
     }
-    if (status == PST_CORRUPT && seek_dead_letter(letters, scan->batch.base_offset))
-        return add_letters_without_records(letters, scan->batch.last_offset);
-    if (status != PST_EOF && status != PST_CORRUPT)
+    if ((status == PST_CORRUPT || status == PST_FULL) && seek_dead_letter(letters, reader->batch.base_offset))
+        return add_letters_without_records(letters, reader->batch.last_offset);
+    if (status != PST_EOF && status != PST_CORRUPT && status != PST_FULL)
         return status;
-    seek_dead_letter(letters, scan->batch.last_offset + 1);
+    seek_dead_letter(letters, reader->batch.last_offset + 1);
     return PST_OK;
 }
 
-static enum pst_status read_dead_letters(struct letter_batch *letters, struct batch_scan *scan)
+static enum pst_status read_dead_letters(struct letter_batch *letters, struct batch_reader *reader)
 {
     enum pst_status status = PST_OK;
-    unsigned warmings = 0;
 
     while (status == PST_OK && seek_dead_letter(letters, letters->end)) {
-        status = batch_scan_open(scan, letters->end, 0);
-        if (status == PST_OK && (status = batch_scan_next(scan)) == PST_OK) {
-            status = add_letters_of_batch(letters, scan);
-        } else if (status == PST_OUT_OF_RANGE && letters->end < scan->read.offsets.start) {
-            status = add_letters_without_records(letters, scan->read.offsets.start - 1);
-        } else if (status == PST_AGAIN && warmings++ < LETTER_WARMINGS_MAX) {
-            partition_warm(scan->partition, letters->end, scan->view);
-            status = PST_OK;
-        }
-        batch_scan_close(scan);
+        reader->offset = letters->end;
+        status = batch_reader_open(reader, 0);
+        if (status == PST_OK && (status = batch_reader_next(reader)) == PST_OK)
+            status = add_letters_of_batch(letters, reader);
+        else if (status == PST_OUT_OF_RANGE && letters->end < reader->read.offsets.start)
+            status = add_letters_without_records(letters, reader->read.offsets.start - 1);
     }
     return status;
 }
@@ -161,18 +169,17 @@ static enum pst_status read_dead_letters(struct letter_batch *letters, struct ba
 static void build_dead_letters(struct worker_job *job)
 {
     struct letter_batch *letters = CONTAINER_OF(job, struct letter_batch, job);
-    struct buf bytes;
-    struct batch_scan scan = {.partition = share_partition_source(letters->share),
-                              .view = VIEW_WITH_EXPIRED,
-                              .bytes = &bytes,
-                              .may_block = true};
+    struct batch_reader reader =
+        BATCH_READER(.partition = share_partition_source(letters->share), .view = VIEW_WITH_EXPIRED,
+                     .may_block = true, .reads_headers = true);
     enum pst_status status;
     struct str batch = str_null();
 
-    buf_init(&bytes, INT32_MAX);
-    status = scan.partition == NULL ? PST_NOT_FOUND : read_dead_letters(letters, &scan);
-    partition_unref(scan.partition);
-    buf_free(&bytes);
+    if (!letters->copies_records)
+        reader.value_max = STREAM_SMALL_VALUE_BYTES;
+    status = reader.partition == NULL ? PST_NOT_FOUND : read_dead_letters(letters, &reader);
+    batch_reader_free(&reader);
+    partition_unref(reader.partition);
     if (record_batch_builder_count(letters->builder) > 0 && status != PST_NOMEM)
         status = record_batch_builder_finish(letters->builder, &batch);
     if (status != PST_OK) {
@@ -259,6 +266,7 @@ static void end_dead_letters(struct mail *mail)
         apply_letter_result(letters);
     share_partition_unref(letters->share);
     record_batch_builder_free(letters->builder);
+    memory_claim_drop(&letters->claim, &letters->claimed_bytes);
     free(letters);
 }
 

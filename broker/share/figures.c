@@ -21,7 +21,7 @@ static int64_t lag_of_share(const struct share_partition *share)
     struct log_offsets offsets;
     int64_t lag = -1;
 
-    if (source != NULL && share_source_offsets(source, &offsets)) {
+    if (source != NULL && partition_offsets(source, &offsets)) {
         lag = offsets.high_watermark - flight->start - flight->by_state[RECORD_ACKNOWLEDGED] -
               flight->by_state[RECORD_ARCHIVED];
         lag = lag < 0 ? 0 : lag;

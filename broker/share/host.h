@@ -8,6 +8,7 @@
 
 #include "broker/coordinator/coordinator.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/batch_reader.h"
 #include "broker/share/counts.h"
 #include "common/hashmap.h"
 
@@ -52,7 +53,9 @@ struct shares {
     uint32_t session_count;
     uint32_t session_partition_count; /* in all sessions together */
     uint64_t sessions_opened;
-    struct buf bytes; /* for reading batches */
+    struct batch_reader reader; /* for the headers of batches; it keeps its buffer between acquisitions */
+    struct hashmap *accounts;   /* struct work_account, by user */
+    uint64_t turn;              /* counts up from 1; each user has one step in a turn */
     struct share_counts counts;
 };
 

@@ -22,23 +22,22 @@ static int64_t expiry_of_record(struct record_notes *notes, const struct record 
     return expires_ms;
 }
 
-static bool add_record_note(struct record_notes *notes, const struct record_rules *rules,
-                            const struct record *record)
+static enum pst_status add_record_note(struct record_notes *notes, struct in_flight *flight,
+                                       struct record_note note)
 {
     if (notes->count == notes->capacity) {
         size_t capacity = notes->capacity == 0 ? 64 : notes->capacity * 2;
         struct record_note *at = realloc(notes->at, capacity * sizeof *at);
 
         if (at == NULL)
-            return false;
+            return PST_NOMEM;
         notes->at = at;
         notes->capacity = capacity;
     }
-    notes->at[notes->count++] = (struct record_note){
-        .offset = record->offset,
-        .expires_ms = rules->has_expiry ? expiry_of_record(notes, record) : INT64_MAX,
-        .key_hash = rules->is_ordered && !str_is_null(record->key) ? str_hash(record->key) | 1 : 0};
-    return true;
+    notes->at[notes->count++] = note;
+    in_flight_extend(flight, note.offset);
+    notes->end = note.offset + 1;
+    return flight->is_broken ? PST_NOMEM : PST_OK;
 }
 
 void record_notes_pass(struct record_notes *notes, struct in_flight *flight, int64_t last)
@@ -47,40 +46,56 @@ void record_notes_pass(struct record_notes *notes, struct in_flight *flight, int
     notes->end = last >= notes->end ? last + 1 : notes->end;
 }
 
-enum pst_status record_notes_add(struct record_notes *notes, struct in_flight *flight,
-                                 const struct record_rules *rules, struct record_walker *records,
-                                 int64_t last)
+static bool has_room_for_note(const struct in_flight *flight, int64_t offset)
 {
-    struct str filter = str_of_bytes(rules->filter, rules->filter_length);
-    struct record record;
+    return offset < flight->end || in_flight_room(flight) > -BATCH_OVERSHOOT_MAX;
+}
+
+static enum pst_status note_one_record(struct record_notes *notes, struct in_flight *flight,
+                                       const struct record_rules *rules, const struct record *record)
+{
+    struct record_note note = {.offset = record->offset, .expires_ms = INT64_MAX};
+
+    if (!extra_filter_matches(str_of_bytes(rules->filter, rules->filter_length), record->raw_headers)) {
+        if (record->offset >= flight->end)
+            flight->counts->filtered++;
+        record_notes_pass(notes, flight, record->offset);
+        return PST_OK;
+    }
+    if (rules->has_expiry)
+        note.expires_ms = expiry_of_record(notes, record);
+    if (rules->is_ordered && !str_is_null(record->key))
+        note.key_hash = str_hash(record->key) | 1;
+    return add_record_note(notes, flight, note);
+}
+
+enum pst_status record_notes_add(struct record_notes *notes, struct in_flight *flight,
+                                 const struct record_rules *rules, struct batch_reader *reader)
+{
     enum pst_status status;
 
-    while ((status = record_walker_next(records, &record)) == PST_OK) {
-        bool is_new = record.offset >= flight->end;
-
-        if (record.offset > last)
-            return PST_CORRUPT;
-        if (record.offset < notes->end)
-            continue;
-        record_notes_pass(notes, flight, record.offset - 1);
-        if (is_new && in_flight_room(flight) <= -BATCH_OVERSHOOT_MAX)
-            return PST_OK;
-        if (!extra_filter_matches(filter, record.raw_headers)) {
-            flight->counts->filtered += is_new;
-            record_notes_pass(notes, flight, record.offset);
-            continue;
-        }
-        if (!add_record_note(notes, rules, &record))
-            return PST_NOMEM;
-        in_flight_extend(flight, record.offset);
-        notes->end = record.offset + 1;
-        if (flight->is_broken)
-            return PST_NOMEM;
+    while ((status = batch_reader_record(reader)) == PST_OK) {
+        record_notes_pass(notes, flight, reader->record.offset - 1);
+        if (has_room_for_note(flight, reader->record.offset))
+            status = note_one_record(notes, flight, rules, &reader->record);
+        reader->offset = notes->end;
+        if (status != PST_OK || notes->end <= reader->record.offset)
+            return status;
     }
     if (status != PST_EOF)
-        return PST_CORRUPT;
-    record_notes_pass(notes, flight, last);
+        return status;
+    record_notes_pass(notes, flight, reader->batch.last_offset);
     return PST_OK;
+}
+
+enum pst_status record_notes_add_unread(struct record_notes *notes, struct in_flight *flight, int64_t last)
+{
+    enum pst_status status = PST_OK;
+
+    while (status == PST_OK && notes->end <= last && has_room_for_note(flight, notes->end))
+        status = add_record_note(notes, flight,
+                                 (struct record_note){.offset = notes->end, .expires_ms = INT64_MAX});
+    return status;
 }
 
 /* Adds a hash to a table with open addressing and free slots. Returns true if it was there already. */

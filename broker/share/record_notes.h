@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_SHARE_RECORD_NOTES_H
 #define PENSTOCK_BROKER_SHARE_RECORD_NOTES_H
 
+#include "broker/partition/batch_reader.h"
 #include "broker/share/served_group.h"
-#include "protocol/record_batch.h"
 
 #define TTL_HEADER          "penstock-ttl-ms"
 
@@ -29,12 +29,15 @@ struct record_notes {
     int64_t bad_ttl_offset; /* set to 1 + the offset of a record whose TTL_HEADER is not a number */
 };
 
-/* Takes notes on the records from notes->end on, and adds them to `flight`. Sets notes->end past `last`, the
- * last offset of the batch, unless the in-flight records are full before. Fails with PST_CORRUPT or
- * PST_NOMEM. */
+/* Takes notes on the records of the reader's batch from notes->end on, and adds them to `flight`. Sets
+ * notes->end and the reader's offset past the batch, unless the in-flight records are full before. Fails as
+ * batch_reader_record does, and keeps the notes up to there. */
 MUST_CHECK enum pst_status record_notes_add(struct record_notes *notes, struct in_flight *flight,
-                                            const struct record_rules *rules, struct record_walker *records,
-                                            int64_t last);
+                                            const struct record_rules *rules, struct batch_reader *reader);
+/* Adds the offsets up to `last`, whose records cannot be looked at, so that no rule applies to them. Fails
+ * with PST_NOMEM. */
+MUST_CHECK enum pst_status record_notes_add_unread(struct record_notes *notes, struct in_flight *flight,
+                                                   int64_t last);
 /* Passes over the offsets up to `last`, which have no record for the group. */
 void record_notes_pass(struct record_notes *notes, struct in_flight *flight, int64_t last);
 /* Drops the notes of finished records, gives up expired ones, and works out is_held. Fails with PST_NOMEM. */

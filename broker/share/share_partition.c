@@ -4,12 +4,22 @@
 
 #include <stdlib.h>
 
+void share_partition_drop_reader(struct share_partition *share)
+{
+    if (share->note_reader != NULL)
+        batch_reader_free(share->note_reader);
+    share->reader_expiry_ms = 0;
+}
+
 void share_partition_unref(struct share_partition *share)
 {
     if (--share->references > 0)
         return;
     in_flight_free(&share->flight);
     free(share->notes.at);
+    share_partition_drop_reader(share);
+    free(share->note_reader);
+    work_account_unref(share->account);
     served_group_unref(share->group);
     free(share);
 }
@@ -49,16 +59,4 @@ struct partition *share_partition_source(const struct share_partition *share)
         return source;
     partition_unref(source);
     return NULL;
-}
-
-bool share_source_offsets(struct partition *source, struct log_offsets *ret)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(source, &pin);
-
-    if (log == NULL)
-        return false;
-    *ret = log_offsets(log);
-    partition_unpin_log(source, pin);
-    return true;
 }

@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_BROKER_SHARE_SHARE_PARTITION_H
 #define PENSTOCK_BROKER_SHARE_SHARE_PARTITION_H
 
-#include "broker/partition/partition.h"
+#include "broker/partition/partition_log.h"
 #include "broker/security/audit.h"
 #include "broker/share/record_notes.h"
 #include "broker/share/state_call.h"
@@ -42,7 +42,6 @@ struct share_partition {
     enum share_phase phase;
     int16_t error; /* why it was discarded */
     int32_t priority;
-    int64_t topic_ttl_ms;
     struct in_flight flight;
     struct record_notes notes;
     uint32_t rules_version; /* that of the group when the notes were taken */
@@ -77,6 +76,13 @@ struct share_partition {
     bool is_warmed;
     struct verified_range verified;
 
+    /* taking notes, in steps */
+    struct batch_reader *note_reader; /* NULL until the first notes are taken */
+    struct work_account *account;     /* a reference; of the user who has fetched last */
+    bool has_used_step;               /* in this turn, so the user's other share partitions go first next */
+    int64_t notes_retry_ms;           /* when the quota or the memory allows more notes; 0: not waiting */
+    int64_t reader_expiry_ms;         /* when a suspended note_reader is freed; 0: there is none */
+
     /* dead letters */
     bool is_sending_letters;
     bool sends_single_letters;       /* a batch of them was too large */
@@ -103,6 +109,8 @@ static inline enum partition_view share_partition_view(const struct share_partit
 }
 
 void share_partition_unref(struct share_partition *share);
+/* Frees what note_reader holds. */
+void share_partition_drop_reader(struct share_partition *share);
 /* Has the share partition looked at by the end of the turn: its changes are stored and its timer is set. */
 void share_partition_touch(struct share_partition *share);
 /* Like share_partition_touch, after a change of the in-flight records that may let a waiting request go on.
@@ -114,8 +122,6 @@ void share_partition_discard(struct share_partition *share, int16_t error);
 /* Returns a reference to the partition, or NULL if this broker does not lead it in that epoch any more. Any
  * thread. */
 struct partition *share_partition_source(const struct share_partition *share);
-/* Returns false if the log is offline. Any thread. */
-MUST_CHECK bool share_source_offsets(struct partition *source, struct log_offsets *ret);
 
 /* Logs an event about the share partition. */
 #define LOG_SHARE(level, event, share, format, ...)                                                          \

@@ -161,6 +161,8 @@ static void acquire_for_part(struct share_part *part, struct acquisition_limits 
 static bool acquire_for_request(struct share_request *request)
 {
     struct acquisition_limits limits = {.owner = request->session->owner,
+                                        .user = request->user,
+                                        .quota = request->quota,
                                         .records_max = request->records_max,
                                         .is_strict = request->is_strict,
                                         .bytes_max = request->bytes_max,

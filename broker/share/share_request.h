@@ -34,7 +34,9 @@ struct share_part {
  * the share thread. */
 struct share_request {
     struct arena *arena;
-    struct list *sessions; /* those of its connection (share_connection.h); needed to open a session */
+    struct list *sessions;      /* those of its connection (share_connection.h); needed to open a session */
+    struct str user;            /* the principal's name */
+    struct quota_client *quota; /* borrowed; NULL: the client has none */
     bool is_fetch;
     struct str group_id;
     struct str member_id;

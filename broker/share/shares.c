@@ -97,9 +97,13 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     list_init(&shares->retrying);
     list_init(&shares->outgoing);
     list_init(&shares->changed);
-    buf_init(&shares->bytes, INT32_MAX);
+    shares->reader = BATCH_READER(.reads_headers = true);
+    shares->accounts = hashmap_new();
+    shares->turn = 1;
     coordinator.guest = &shares->guest;
-    status = shares->groups == NULL ? PST_NOMEM : coordinator_start(&coordinator, &shares->coordinator);
+    status = shares->groups == NULL || shares->accounts == NULL
+                 ? PST_NOMEM
+                 : coordinator_start(&coordinator, &shares->coordinator);
     if (status != PST_OK) {
         shares_free(shares);
         return status;
@@ -161,6 +165,7 @@ void shares_free(struct shares *shares)
     metadata_release(shares->image);
     hashmap_free(shares->groups);
     heap_free(&shares->timers);
-    buf_free(&shares->bytes);
+    batch_reader_free(&shares->reader);
+    hashmap_free(shares->accounts);
     free(shares);
 }

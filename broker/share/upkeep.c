@@ -54,7 +54,7 @@ static void watch_share_source(struct share_partition *share)
     share->waiter.view = share_partition_view(share);
     atomic_store(&share->is_woken, false);
     partition_wait(share->watched, &share->waiter);
-    if (atomic_load(&share->watched->deleted) || !share_source_offsets(share->watched, &offsets)) {
+    if (atomic_load(&share->watched->deleted) || !partition_offsets(share->watched, &offsets)) {
         share_partition_discard(share, KAFKA_KAFKA_STORAGE_ERROR);
         return;
     }
@@ -110,8 +110,13 @@ static void note_blocked_window(struct share_partition *share, int64_t now_ms)
 static void share_partition_timer_expired(struct share_timer *timer)
 {
     struct share_partition *share = CONTAINER_OF(timer, struct share_partition, timer);
+    int64_t now_ms = shares_time_ms(shares_of(share));
 
-    in_flight_tick(&share->flight, shares_time_ms(shares_of(share)));
+    if (share->notes_retry_ms <= now_ms)
+        share->notes_retry_ms = 0;
+    if (share->reader_expiry_ms <= now_ms)
+        share_partition_drop_reader(share);
+    in_flight_tick(&share->flight, now_ms);
     share_partition_wake(share);
 }
 
@@ -124,6 +129,10 @@ static void set_share_partition_timer(struct share_partition *share)
     if (share->blocked_offset != -1 && !share->has_reported_block &&
         share->blocked_since_ms + BLOCK_REPORT_MS < due_ms)
         due_ms = share->blocked_since_ms + BLOCK_REPORT_MS;
+    if (share->notes_retry_ms != 0 && share->notes_retry_ms < due_ms)
+        due_ms = share->notes_retry_ms;
+    if (share->reader_expiry_ms != 0 && share->reader_expiry_ms < due_ms)
+        due_ms = share->reader_expiry_ms;
     if (due_ms == INT64_MAX)
         share_timer_stop(shares_of(share), &share->timer);
     else if (!share_timer_set(shares_of(share), &share->timer, due_ms))
@@ -163,6 +172,7 @@ static void serve_share_partition(struct share_partition *share)
 static void end_share_partition(struct share_partition *share)
 {
     share_timer_stop(shares_of(share), &share->timer);
+    share_partition_drop_reader(share);
     if (share->watched != NULL) {
         release_watched_source(share);
         if (!atomic_exchange(&share->is_woken, true))
@@ -178,27 +188,39 @@ static void end_share_partition(struct share_partition *share)
     share_partition_unref(share);
 }
 
+static void move_share_partitions(struct list *from, struct list *to)
+{
+    LIST_FOR_EACH (link, from) {
+        list_remove(link);
+        list_push_back(to, link);
+    }
+}
+
 bool share_partitions_serve(struct shares *shares)
 {
-    struct list unfinished;
+    struct list waiting; /* for their user's step */
+    struct list stepped;
 
-    list_init(&unfinished);
+    list_init(&waiting);
+    list_init(&stepped);
     while (!list_is_empty(&shares->changed)) {
         struct share_partition *share = CONTAINER_OF(shares->changed.next, struct share_partition, changed);
+        struct list *unfinished;
 
         /* It stays in the list meanwhile, so that its own changes do not add it again. */
         if (share->phase == SHARE_READY)
             serve_share_partition(share);
         list_remove(&share->changed);
+        unfinished = share->has_used_step ? &stepped : &waiting;
+        share->has_used_step = false;
         if (share->phase == SHARE_DISCARDED)
             end_share_partition(share);
         else if (share->phase == SHARE_READY && share->has_more_work && !list_is_empty(&share->record_waits))
-            list_push_back(&unfinished, &share->changed);
+            list_push_back(unfinished, &share->changed);
     }
-    LIST_FOR_EACH (link, &unfinished) {
-        list_remove(link);
-        list_push_back(&shares->changed, link);
-    }
+    move_share_partitions(&waiting, &shares->changed);
+    move_share_partitions(&stepped, &shares->changed);
+    shares->turn++;
     return !list_is_empty(&shares->changed);
 }
 
@@ -215,7 +237,6 @@ void share_partition_configure(struct share_partition *share)
                                            : KAFKA_NOT_LEADER_OR_FOLLOWER);
     partition_unref(source);
     share->priority = (int32_t)extra_config_number(image, EXTRA_TOPIC_SHARE_PRIORITY, str_of(share->topic));
-    share->topic_ttl_ms = extra_config_number(image, EXTRA_TOPIC_TTL_MS, str_of(share->topic));
     share->letter_retry_ms = 0;
     share->may_have_records = true;
     share_partition_touch(share);

@@ -8,6 +8,8 @@
 #include "protocol/schedule_headers.h"
 #include "tests/fuzz/fuzz.h"
 
+#include "msg/fetch.h"
+
 #include <stdlib.h>
 
 struct fuzzed_relay {
@@ -16,9 +18,8 @@ struct fuzzed_relay {
 };
 
 /* The record grows by no more than the relay expects. */
-static enum pst_status relay_fuzzed_record(void *arg, const struct relay_record *found)
+static void relay_fuzzed_record(const struct fuzzed_relay *fuzzed, const struct batch_reader *found)
 {
-    const struct fuzzed_relay *fuzzed = arg;
     const struct relay_origin origin = {STR_LITERAL("topic"), INT32_MAX};
     struct record_schedule schedule;
     const char *fault = schedule_read(found->record.raw_headers, &schedule);
@@ -26,10 +27,10 @@ static enum pst_status relay_fuzzed_record(void *arg, const struct relay_record 
     BUG_ON((fault != NULL && schedule.kind != SCHEDULE_NONE) || schedule.number < 0);
     extra_filter_matches(fuzzed->filter, found->record.raw_headers);
     record_batch_builder_reset(fuzzed->builder, &(struct record_batch_settings){.size_max = INT32_MAX});
-    if (relay_add_record(fuzzed->builder, &origin, &found->record, true) == PST_OK && found->position > 0)
+    if (relay_add_record(fuzzed->builder, &origin, &found->record, true) == PST_OK &&
+        !str_is_null(found->records.encoded))
         BUG_ON(record_batch_builder_size(fuzzed->builder) >
-               RECORD_BATCH_HEADER_BYTES + found->bytes.length + relay_added_bytes(&origin));
-    return PST_OK;
+               RECORD_BATCH_HEADER_BYTES + found->records.encoded.length + relay_added_bytes(&origin));
 }
 
 /* A progress record that is accepted means the same after it was written again. */
@@ -53,28 +54,44 @@ static void decode_fuzzed_progress(const uint8_t *batch, const struct record_bat
            memcmp(offsets[0], offsets[1], first.count * sizeof(int64_t)) != 0);
 }
 
+static void read_fuzzed_batches(const struct fuzzed_relay *fuzzed, const struct buf *bytes)
+{
+    struct fetch_response_aborted_transaction aborted = {0}; /* producer 0, from offset 0 */
+    struct fetch_response_partition_data data = {.records = {.at = bytes->at, .length = bytes->length},
+                                                 .aborted_transactions = &aborted,
+                                                 .aborted_transactions_count = 1};
+    struct batch_reader reader = BATCH_READER(.view = VIEW_LAST_STABLE);
+    enum pst_status status = batch_reader_open_fetched(&reader, &data);
+    const uint8_t *batch;
+
+    while (status == PST_OK && batch_reader_next(&reader) == PST_OK &&
+           batch_reader_bytes(&reader, &batch) == PST_OK)
+        decode_fuzzed_progress(batch, &reader.batch, fuzzed->builder);
+    reader.value_max = fuzzed->filter.length; /* so that some values are left out */
+    status = batch_reader_open_fetched(&reader, &data);
+    while (status == PST_OK && batch_reader_committed_record(&reader) == PST_OK) {
+        relay_fuzzed_record(fuzzed, &reader);
+        reader.offset = reader.record.offset + 1;
+    }
+    batch_reader_free(&reader);
+    BUG_ON(reader.offset < 0 || reader.claim.bytes != 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct wire_reader reader = wire_reader_of(data, size);
     struct fuzzed_relay fuzzed = {.builder = record_batch_builder_new()};
-    struct record_batch_info info;
-    struct relay_chunk chunk;
-    const uint8_t *batch;
-    int64_t offset = 0;
+    struct buf bytes;
 
-    relay_chunk_init(&chunk);
-    chunk.aborted = calloc(1, sizeof *chunk.aborted); /* producer 0, from offset 0 */
-    if (fuzzed.builder != NULL && chunk.aborted != NULL && fuzz_next_part(&reader, &fuzzed.filter)) {
+    buf_init(&bytes, INT32_MAX);
+    if (fuzzed.builder != NULL && fuzz_next_part(&reader, &fuzzed.filter)) {
         for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
             extra_config_is_valid((enum extra_config)i, fuzzed.filter, NULL);
-        chunk.aborted_count = 1;
-        buf_append(&chunk.bytes, reader.at, wire_left(&reader));
-        fuzz_seal_batches(chunk.bytes.at, chunk.bytes.length);
-        for (struct str rest = buf_view(&chunk.bytes); relay_next_batch(&rest, &batch, &info) == PST_OK;)
-            decode_fuzzed_progress(batch, &info, fuzzed.builder);
-        BUG_ON(relay_chunk_walk(&chunk, &offset, relay_fuzzed_record, &fuzzed) == PST_EOF || offset < 0);
+        buf_append(&bytes, reader.at, wire_left(&reader));
+        fuzz_seal_batches(bytes.at, bytes.length);
+        read_fuzzed_batches(&fuzzed, &bytes);
     }
-    relay_chunk_free(&chunk);
+    buf_free(&bytes);
     record_batch_builder_free(fuzzed.builder);
     return 0;
 }

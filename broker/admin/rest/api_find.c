@@ -20,12 +20,11 @@
 
 #include <inttypes.h>
 
-#define FIND_VERSION      7
-#define FIND_WAIT_MS      5000
-#define PAGE_US           INT64_C(5000000) /* afterwards the response ends, and says where to continue */
-#define PAGE_BYTES        (16u << 20)
-#define PAGE_RECORDS_MAX  500
-#define FIND_INFLATED_MAX (256u << 20)
+#define FIND_VERSION     7
+#define FIND_WAIT_MS     5000
+#define PAGE_US          INT64_C(5000000) /* afterwards the response ends, and says where to continue */
+#define PAGE_BYTES       (16u << 20)
+#define PAGE_RECORDS_MAX 500
 
 struct find {
     struct http_call *call;
@@ -137,18 +136,16 @@ static bool find_page_is_full(const struct find *find)
 }
 
 /* Writes the records of the batch that are at the offsets from *next on, and moves *next past them. */
-static enum pst_status put_batch_finds(struct find *find, const struct record_scan *scan,
-                                       const struct record_batch_info *batch, const uint8_t *bytes,
-                                       const int64_t **next, const int64_t *end)
+static enum pst_status put_batch_finds(struct find *find, struct record_scan *scan,
+                                       const struct record_batch_info *batch, const int64_t **next,
+                                       const int64_t *end)
 {
-    struct record_walker *walker;
+    struct record_stream records;
     struct record record;
-    enum pst_status status = record_walker_open(bytes, batch->size_bytes, FIND_INFLATED_MAX, &walker);
+    enum pst_status status = record_scan_open_records(scan, **next, &records);
 
-    if (status != PST_OK)
-        return status;
-    while (*next < end && find->call->response_body.length < PAGE_BYTES &&
-           (status = record_walker_next(walker, &record)) == PST_OK) {
+    while (status == PST_OK && *next < end && find->call->response_body.length < PAGE_BYTES &&
+           (status = record_stream_next(&records, &record)) == PST_OK) {
         while (*next < end && **next < record.offset) /* compaction has removed it since */
             ++*next;
         if (*next == end || **next != record.offset)
@@ -165,9 +162,10 @@ static enum pst_status put_batch_finds(struct find *find, const struct record_sc
                         &find->call->response_body);
         json_close(&find->call->response_body, '}');
         find->limit--;
-        ++*next;
+        if (++*next < end)
+            records.first_offset = **next;
     }
-    record_walker_close(walker);
+    record_stream_close(&records);
     return status == PST_EOF ? PST_OK : status;
 }
 
@@ -178,7 +176,6 @@ static bool put_next_finds(struct find *find, const int64_t **next, const int64_
     const int64_t *first = *next;
     struct record_batch_info batch;
     struct record_scan scan;
-    const uint8_t *bytes;
     enum pst_status status;
 
     decoder_fetch(&find->display.decoder); /* before the scan, which delays the deletion of its topic */
@@ -187,9 +184,9 @@ static bool put_next_finds(struct find *find, const int64_t **next, const int64_
                           (int32_t)find->partition, SCAN_LEADER, *first, *first + 1))
         return false;
     scan.reads_uncommitted = find->reads_uncommitted;
-    status = record_scan_next(&scan, &batch, &bytes);
+    status = record_scan_next(&scan, &batch);
     if (status == PST_OK)
-        status = put_batch_finds(find, &scan, &batch, bytes, next, end);
+        status = put_batch_finds(find, &scan, &batch, next, end);
     while (status == PST_AGAIN && *next < end && **next <= batch.last_offset) /* an aborted transaction */
         ++*next;
     record_scan_end(&scan);

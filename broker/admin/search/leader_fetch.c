@@ -6,11 +6,8 @@
 #include "broker/request/env.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/record_batch.h"
 
 #include "msg/fetch.h"
-
-#include <stdlib.h>
 
 #define FETCH_VERSION     13   /* the first with topic ids */
 #define FETCH_TIMEOUT_MS  5000 /* the leader may read from its disk */
@@ -33,35 +30,16 @@ static int32_t find_other_leader(const struct api_env *api, const struct leader_
     return api->peers == NULL || leader == api->node_id ? -1 : leader;
 }
 
-static enum pst_status take_fetched_batches(struct leader_fetch *fetch,
-                                            const struct fetch_response_partition_data *data, struct buf *to)
+static enum pst_status take_fetched_batches(struct batch_reader *reader,
+                                            const struct fetch_response_partition_data *data)
 {
-    size_t whole = 0;
-    uint32_t size;
-
     if (data->error_code != KAFKA_NONE)
         return data->error_code == KAFKA_OFFSET_OUT_OF_RANGE ? PST_OUT_OF_RANGE : PST_OFFLINE;
-    if (data->records.length == 0)
-        return PST_OK;
-    /* Kafka's brokers may end with a part of a batch */
-    while (record_batch_size(data->records.at + whole, data->records.length - whole, &size) == PST_OK &&
-           size <= data->records.length - whole)
-        whole += size;
-    if (whole == 0)
-        return PST_CORRUPT;
-    buf_append(to, data->records.at, whole);
-    if (to->status != PST_OK || data->aborted_transactions_count <= 0)
-        return to->status;
-    fetch->aborted = calloc((size_t)data->aborted_transactions_count, sizeof *fetch->aborted);
-    if (fetch->aborted == NULL)
-        return PST_NOMEM;
-    for (int32_t i = 0; i < data->aborted_transactions_count; i++)
-        fetch->aborted[fetch->aborted_count++] = (struct log_aborted_txn){
-            data->aborted_transactions[i].producer_id, data->aborted_transactions[i].first_offset};
-    return PST_OK;
+    return batch_reader_open_fetched(reader, data);
 }
 
-enum pst_status leader_fetch(const struct api_env *api, struct leader_fetch *fetch, struct buf *to)
+enum pst_status leader_fetch(const struct api_env *api, const struct leader_fetch *fetch,
+                             struct batch_reader *reader)
 {
     struct fetch_request_partition partition;
     struct fetch_request_topic topic;
@@ -72,17 +50,15 @@ enum pst_status leader_fetch(const struct api_env *api, struct leader_fetch *fet
     enum pst_status status = PST_OFFLINE;
     struct arena *arena;
 
-    fetch->aborted = NULL;
-    fetch->aborted_count = 0;
     message_init(&fetch_request_partition_schema, &partition);
     partition.partition = fetch->partition;
-    partition.fetch_offset = fetch->offset;
+    partition.fetch_offset = reader->offset;
     partition.partition_max_bytes = (int32_t)fetch->length_max;
     message_init(&fetch_request_topic_schema, &topic);
     topic.partitions = &partition;
     topic.partitions_count = 1;
     message_init(&fetch_request_schema, &request);
-    request.isolation_level = fetch->reads_committed;
+    request.isolation_level = reader->view == VIEW_LAST_STABLE;
     request.topics = &topic;
     request.topics_count = 1;
     call.broker_id = find_other_leader(api, fetch, &topic.topic_id);
@@ -93,7 +69,7 @@ enum pst_status leader_fetch(const struct api_env *api, struct leader_fetch *fet
         return PST_NOMEM;
     peer_calls_run(api->peers, &call, 1, FETCH_TIMEOUT_MS, arena);
     if (call.status == PST_OK && response.responses_count == 1 && response.responses[0].partitions_count == 1)
-        status = take_fetched_batches(fetch, response.responses[0].partitions, to);
+        status = take_fetched_batches(reader, response.responses[0].partitions);
     arena_free(arena);
     return status;
 }

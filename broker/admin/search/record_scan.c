@@ -3,14 +3,9 @@
 #include "broker/admin/search/leader_fetch.h"
 #include "broker/admin/search/readable.h"
 #include "broker/http/http_path.h"
-#include "broker/log/repair.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
-
-#include <stdlib.h>
-
-#define WARMS_MAX 16 /* attempts in a row; the pages may be evicted again in between */
 
 bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncommitted)
 {
@@ -20,6 +15,13 @@ bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncomm
     return *ret_uncommitted || level.length == 0 || str_equal_text(level, "read_committed");
 }
 
+static enum pst_status load_scan_slice(struct batch_reader *reader, bool was_cold, struct buf *to)
+{
+    struct record_scan *scan = CONTAINER_OF(reader, struct record_scan, reader);
+
+    return slice_read(&reader->read.fetch.slice, was_cold, &scan->trail, to);
+}
+
 void record_scan_begin(struct record_scan *scan, struct partition *partition, int64_t offset,
                        int64_t end_offset)
 {
@@ -27,7 +29,8 @@ void record_scan_begin(struct record_scan *scan, struct partition *partition, in
                                  .index = partition == NULL ? -1 : partition->index,
                                  .offset = offset,
                                  .end_offset = end_offset};
-    buf_init(&scan->bytes, SCAN_BATCH_BYTES_MAX);
+    scan->reader = BATCH_READER(.partition = partition, .may_block = true, .load_slice = load_scan_slice);
+    scan->reader.end_offset = end_offset;
 }
 
 /* Retention may have deleted the records at the scan's offset. Returns whether the offset has moved. */
@@ -67,13 +70,17 @@ bool record_scan_open(struct record_scan *scan, const struct api_env *api, struc
     return true;
 }
 
-void record_scan_end(struct record_scan *scan)
+void record_scan_detach(struct record_scan *scan)
 {
     if (scan->api != NULL)
         partition_unref(scan->partition);
-    buf_free(&scan->bytes);
-    free(scan->aborted);
-    scan->aborted = NULL;
+    scan->partition = scan->reader.partition = NULL;
+}
+
+void record_scan_end(struct record_scan *scan)
+{
+    record_scan_detach(scan);
+    batch_reader_free(&scan->reader);
 }
 
 /* A scan of one offset needs only the first batch, which is read whole. */
@@ -82,152 +89,90 @@ static uint32_t scan_length_max(const struct record_scan *scan)
     return scan->end_offset - scan->offset == 1 ? 1 : SLICE_BYTES;
 }
 
-static enum pst_status read_from_leader(struct record_scan *scan)
+static enum pst_status read_scan_view(struct record_scan *scan, enum partition_view view)
 {
-    struct leader_fetch fetch = {.topic = scan->topic,
-                                 .partition = scan->index,
-                                 .offset = scan->offset,
-                                 .length_max = scan_length_max(scan),
-                                 .reads_committed = true};
-    enum pst_status status = leader_fetch(scan->api, &fetch, &scan->bytes);
+    struct leader_fetch fetch = {
+        .topic = scan->topic, .partition = scan->index, .length_max = scan_length_max(scan)};
 
-    if (status == PST_OUT_OF_RANGE && skip_deleted_records(scan)) {
-        if (scan->offset >= scan->end_offset)
-            return PST_EOF;
-        fetch.offset = scan->offset;
-        status = leader_fetch(scan->api, &fetch, &scan->bytes);
-    }
-    scan->is_unstable = scan->reads_uncommitted && status == PST_OK && scan->bytes.length == 0;
-    if (scan->is_unstable) {
-        fetch.reads_committed = false;
-        status = leader_fetch(scan->api, &fetch, &scan->bytes);
-    }
-    scan->aborted = fetch.aborted;
-    scan->aborted_count = fetch.aborted_count;
-    scan->read_bytes += scan->bytes.length;
-    return status == PST_OUT_OF_RANGE || (status == PST_OK && scan->bytes.length == 0) ? PST_EOF : status;
+    scan->reader.view = view;
+    scan->reader.offset = scan->offset;
+    if (scan->partition != NULL)
+        return batch_reader_open(&scan->reader, fetch.length_max);
+    return leader_fetch(scan->api, &fetch, &scan->reader);
 }
 
-static enum pst_status fetch_for_scan(const struct record_scan *scan, enum partition_view view,
-                                      struct partition_read *read, int *warms)
+static enum pst_status read_scan_slice(struct record_scan *scan)
 {
-    for (;;) {
-        enum pst_status status;
-
-        *read = (struct partition_read){
-            .view = view,
-            .fetch = {.offset = scan->offset, .length_max = scan_length_max(scan), .first_whole = true}};
-        status = partition_read(scan->partition, read);
-        if (status != PST_AGAIN || (*warms)++ == WARMS_MAX)
-            return status;
-        partition_warm(scan->partition, scan->offset, view);
-    }
-}
-
-static enum pst_status read_more(struct record_scan *scan)
-{
-    struct partition_read read;
+    const struct log_slice *slice = &scan->reader.read.fetch.slice;
     enum pst_status status;
-    int warms = 0;
 
-    buf_reset_to(&scan->bytes, SLICE_BYTES);
-    scan->at = 0;
-    free(scan->aborted);
-    scan->aborted = NULL;
-    scan->aborted_count = 0;
     if (scan->offset >= scan->end_offset)
         return PST_EOF;
-    if (scan->partition == NULL)
-        return read_from_leader(scan);
     /* only the stable view lists aborted transactions, so it is tried first */
-    status = fetch_for_scan(scan, VIEW_LAST_STABLE, &read, &warms);
-    scan->is_unstable = scan->reads_uncommitted && status == PST_OK && read.fetch.slice.length_bytes == 0;
-    if (scan->is_unstable) {
-        free(read.fetch.aborted);
-        status = fetch_for_scan(scan, VIEW_HIGH_WATERMARK, &read, &warms);
+    status = read_scan_view(scan, VIEW_LAST_STABLE);
+    if (status == PST_OUT_OF_RANGE && scan->partition == NULL) {
+        if (!skip_deleted_records(scan) || scan->offset >= scan->end_offset)
+            return PST_EOF;
+        status = read_scan_view(scan, VIEW_LAST_STABLE);
     }
-    if (status != PST_OK)
-        return status == PST_AGAIN ? PST_IO : status;
-    scan->aborted = read.fetch.aborted;
-    scan->aborted_count = read.fetch.aborted_count;
-    if (read.fetch.slice.length_bytes == 0)
-        return PST_EOF;
-    status = slice_read(&read.fetch.slice, warms > 0, &scan->trail, &scan->bytes);
-    scan->read_bytes += scan->bytes.length;
-    segment_unref(read.fetch.slice.segment);
+    scan->is_unstable = scan->reads_uncommitted && status == PST_OK && slice->length_bytes == 0;
+    if (scan->is_unstable)
+        status = read_scan_view(scan, VIEW_HIGH_WATERMARK);
+    if (status == PST_OK)
+        scan->read_bytes += slice->length_bytes;
     return status;
 }
 
-/* A marker ends the earliest aborted transaction of its producer. */
-static void end_transaction(struct record_scan *scan, const struct record_batch_info *info)
+static enum batch_state state_of_batch(const struct record_scan *scan)
 {
-    struct log_aborted_txn *ended = NULL;
-
-    for (unsigned i = 0; i < scan->aborted_count; i++) {
-        struct log_aborted_txn *txn = &scan->aborted[i];
-
-        if (txn->producer_id == info->producer_id && txn->first_offset <= info->base_offset &&
-            (ended == NULL || txn->first_offset < ended->first_offset))
-            ended = txn;
-    }
-    if (ended != NULL)
-        ended->producer_id = NO_PRODUCER_ID;
-}
-
-static enum batch_state state_of_batch(const struct record_scan *scan, const struct record_batch_info *info)
-{
-    if ((info->attributes & RECORD_BATCH_TRANSACTIONAL) == 0)
-        return BATCH_COMMITTED;
-    if (scan->is_unstable)
+    if (scan->reader.is_aborted)
+        return BATCH_ABORTED;
+    if (scan->is_unstable && (scan->reader.batch.attributes & RECORD_BATCH_TRANSACTIONAL) != 0)
         return BATCH_PENDING;
-    for (unsigned i = 0; i < scan->aborted_count; i++) {
-        if (scan->aborted[i].producer_id == info->producer_id &&
-            scan->aborted[i].first_offset <= info->base_offset)
-            return BATCH_ABORTED;
-    }
     return BATCH_COMMITTED;
 }
 
-/* Tells the log of the damage. The log serves slices without reading them, so it may not know yet. */
-static enum pst_status report_scan_damage(const struct record_scan *scan)
+bool record_scan_has_more(const struct record_scan *scan)
 {
-    unsigned pin;
-    struct log *log = scan->partition == NULL ? NULL : partition_pin_any_log(scan->partition, &pin);
-
-    if (log != NULL) {
-        log_report_damage(log, scan->offset, true);
-        partition_unpin_log(scan->partition, pin);
-    }
-    return PST_CORRUPT;
+    return batch_reader_has_more(&scan->reader);
 }
 
-enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_info *ret_info,
-                                 const uint8_t **ret_bytes)
+enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_info *ret_info)
 {
-    for (;;) {
-        const uint8_t *bytes;
-        enum pst_status status = PST_OK;
+    struct batch_reader *reader = &scan->reader;
+    enum pst_status status = PST_OK;
 
-        if (scan->at == scan->bytes.length)
-            status = read_more(scan);
-        if (status != PST_OK)
-            return status;
-        bytes = scan->bytes.at + scan->at;
-        status = record_batch_read_header(bytes, scan->bytes.length - scan->at, ret_info);
-        if (status != PST_OK || ret_info->size_bytes > scan->bytes.length - scan->at)
-            return report_scan_damage(scan);
-        scan->at += ret_info->size_bytes;
-        if (ret_info->last_offset < scan->offset)
-            continue;
-        if (ret_info->base_offset >= scan->end_offset)
-            return PST_EOF;
-        scan->offset = ret_info->last_offset + 1;
-        if ((ret_info->attributes & RECORD_BATCH_CONTROL) != 0) {
-            end_transaction(scan, ret_info);
-            return PST_AGAIN;
-        }
-        scan->state = state_of_batch(scan, ret_info);
-        *ret_bytes = bytes;
-        return scan->state == BATCH_COMMITTED || scan->reads_uncommitted ? PST_OK : PST_AGAIN;
-    }
+    do {
+        reader->offset = scan->offset;
+        if (!batch_reader_has_more(reader))
+            status = read_scan_slice(scan);
+        if (status == PST_OK)
+            status = batch_reader_next(reader);
+    } while (status == PST_OK && reader->batch.last_offset < scan->offset && batch_reader_has_more(reader));
+    if (status != PST_OK && !reader->is_damaged)
+        return status;
+    if (reader->batch.last_offset < scan->offset) /* another broker has sent only earlier batches */
+        return status == PST_OK ? PST_EOF : status;
+    *ret_info = reader->batch;
+    scan->offset = reader->batch.last_offset + 1;
+    if (reader->is_damaged)
+        return PST_OK;
+    if ((reader->batch.attributes & RECORD_BATCH_CONTROL) != 0)
+        return PST_AGAIN;
+    scan->state = state_of_batch(scan);
+    return scan->state == BATCH_COMMITTED || scan->reads_uncommitted ? PST_OK : PST_AGAIN;
+}
+
+enum pst_status record_scan_open_records(struct record_scan *scan, int64_t offset, struct record_stream *ret)
+{
+    const uint8_t *bytes;
+    enum pst_status status = batch_reader_bytes(&scan->reader, &bytes);
+
+    *ret = (struct record_stream){0};
+    if (status != PST_OK)
+        return status;
+    record_stream_open(ret, &scan->reader.batch, bytes);
+    ret->claim = &scan->reader.claim;
+    ret->first_offset = offset;
+    return PST_OK;
 }

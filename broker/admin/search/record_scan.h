@@ -6,10 +6,7 @@
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_SCAN_H
 
 #include "broker/admin/search/slice_read.h"
-#include "broker/partition/partition.h"
-#include "protocol/record_batch.h"
-
-#define SCAN_BATCH_BYTES_MAX (256u << 20) /* larger batches cannot be read */
+#include "broker/partition/batch_reader.h"
 
 enum batch_state {
     BATCH_COMMITTED, /* also batches outside transactions */
@@ -30,11 +27,8 @@ struct record_scan {
     /* private */
     const struct api_env *api; /* set by record_scan_open, whose scan holds a reference to `partition` */
     struct str topic;
-    struct buf bytes;
-    size_t at;
-    bool is_unstable;                /* `bytes` lie at or beyond the last stable offset */
-    struct log_aborted_txn *aborted; /* the aborted transactions that overlap `bytes` */
-    unsigned aborted_count;
+    struct batch_reader reader;
+    bool is_unstable; /* the slice lies at or beyond the last stable offset */
 };
 
 struct api_env;
@@ -58,13 +52,21 @@ enum scan_source {
  * record_scan_end, if the partition does not exist. */
 bool record_scan_open(struct record_scan *scan, const struct api_env *api, struct str topic, int32_t index,
                       enum scan_source source, int64_t offset, int64_t end_offset);
+/* Releases the partition of record_scan_open early. The last batch stays valid until record_scan_end. */
+void record_scan_detach(struct record_scan *scan);
 void record_scan_end(struct record_scan *scan);
-/* Returns the next batch, which is valid until the next call, and moves scan->offset past it.
+/* Moves to the next batch, and moves scan->offset past it. A wrong CRC shows when its records are opened, so
+ * that the caller can go on with the next.
  *
  * Returns PST_AGAIN if the batch in *ret_info was skipped because it is a transaction marker or aborted,
  * so that the caller can apply its limits before it continues. Returns PST_EOF if there is no batch (yet),
- * PST_OUT_OF_RANGE if the records were deleted, or PST_CORRUPT, PST_IO, PST_OFFLINE or PST_NOMEM. */
-MUST_CHECK enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_info *ret_info,
-                                            const uint8_t **ret_bytes);
+ * PST_OUT_OF_RANGE if the records were deleted, PST_OFFLINE, or an error of batch_reader.h. */
+MUST_CHECK enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_info *ret_info);
+/* Returns whether the next call of record_scan_next needs no further read. */
+bool record_scan_has_more(const struct record_scan *scan);
+/* Opens the records of the batch for which record_scan_next has returned PST_OK, from `offset` on. Fails with
+ * PST_CORRUPT. In any case, the caller closes the stream before the scan goes on. */
+MUST_CHECK enum pst_status record_scan_open_records(struct record_scan *scan, int64_t offset,
+                                                    struct record_stream *ret);
 
 #endif

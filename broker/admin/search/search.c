@@ -16,8 +16,7 @@
 
 #define PROGRESS_US        1000000
 #define PAUSE_US           200000 /* between two polls for new records */
-#define INFLATED_MAX       (256u << 20)
-#define RESUME_BYTES_MAX   2048u /* must fit into a request's headers after URL escaping */
+#define RESUME_BYTES_MAX   2048u  /* must fit into a request's headers after URL escaping */
 /* Decoding can make a piece slow, or its results large. It then ends early, and the limits are checked. */
 #define PIECE_US           500000
 #define PIECE_RESULT_BYTES (8u << 20)
@@ -303,19 +302,18 @@ static void note_unread(struct search *search, struct search_source *source)
 
 /* Returns false if the piece has to end in this batch; *offset is then the first record that is not done. */
 static bool read_batch(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
-                       const struct record_batch_info *info, const uint8_t *bytes, search_fn fn)
+                       struct record_scan *scan, search_fn fn)
 {
-    struct record_walker *walker;
+    const struct record_batch_info *info = &scan->reader.batch;
+    struct record_stream records;
     struct record record;
-    enum pst_status status = record_walker_open(bytes, info->size_bytes, INFLATED_MAX, &walker);
+    enum pst_status status = record_scan_open_records(scan, *offset, &records);
+    int64_t next = *offset;
     bool goes_on = true;
 
-    if (status != PST_OK) {
-        note_unread(search, source);
-        return true;
-    }
     search->filter.partition = source->partition;
-    while (goes_on && (status = record_walker_next(walker, &record)) == PST_OK) {
+    while (goes_on && status == PST_OK && (status = record_stream_next(&records, &record)) == PST_OK) {
+        next = record.offset + 1;
         if (!is_in_search_range(search, &record, *offset, end))
             continue;
         if (!decoder_is_ready(&search->display.decoder, &record)) {
@@ -328,7 +326,12 @@ static bool read_batch(struct search *search, struct search_source *source, int6
         if (!goes_on)
             *offset = record.offset + 1;
     }
-    record_walker_close(walker);
+    record_stream_close(&records);
+    if (status == PST_BUSY) {
+        search->lacks_memory = true;
+        *offset = next;
+        return false;
+    }
     if (status != PST_OK && status != PST_EOF)
         note_unread(search, source);
     return goes_on;
@@ -337,6 +340,9 @@ static bool read_batch(struct search *search, struct search_source *source, int6
 /* Returns false if the search ended while it waited. */
 static bool wait_for_quota(struct search *search)
 {
+    if (search->lacks_memory)
+        usleep(READER_BUSY_MS * 1000);
+    search->lacks_memory = false;
     while (search->throttled && search_continues(search)) {
         int64_t wait_us = http_quota_read(search->call, 0) * 1000;
 
@@ -354,7 +360,6 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     int64_t searched_bytes = 0;
     struct record_batch_info info;
     struct record_scan scan;
-    const uint8_t *bytes;
     enum pst_status status;
     bool goes_on = true;
 
@@ -365,23 +370,25 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     scan.trail = source->trail;
     scan.reads_uncommitted = search->reads_uncommitted;
     do {
-        status = record_scan_next(&scan, &info, &bytes);
+        status = record_scan_next(&scan, &info);
         source->state = scan.state;
         if (status == PST_OK)
-            goes_on = read_batch(search, source, offset, end, &info, bytes, fn);
+            goes_on = read_batch(search, source, offset, end, &scan, fn);
         else if (status == PST_AGAIN)
             status = PST_OK;
         if (status == PST_OK)
             searched_bytes += info.size_bytes;
         if (goes_on)
             *offset = scan.offset;
-    } while (status == PST_OK && goes_on && scan.at < scan.bytes.length && searched_bytes <= burst_bytes);
+    } while (status == PST_OK && goes_on && record_scan_has_more(&scan) && searched_bytes <= burst_bytes);
     search->read_bytes += scan.read_bytes;
     all_read_bytes += scan.read_bytes;
     search->throttled = searched_bytes > 0 && http_quota_read(search->call, searched_bytes) > 0;
     source->trail = scan.trail;
     record_scan_end(&scan);
-    if (status == PST_OK || status == PST_OUT_OF_RANGE)
+    if (status == PST_BUSY)
+        search->lacks_memory = true;
+    if (status == PST_OK || status == PST_OUT_OF_RANGE || status == PST_BUSY)
         return true;
     if (status != PST_EOF)
         note_unread(search, source);

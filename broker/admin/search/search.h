@@ -59,9 +59,10 @@ struct search {
     uint64_t piece_records; /* tested in the piece that is being read */
     int64_t yield_at_us;
     int64_t piece_until_us;
-    bool throttled; /* by the user's quota */
-    bool deleted;   /* the topic was deleted */
-    bool denied;    /* the permission or the credentials were revoked */
+    bool lacks_memory; /* other readers held the memory for the last piece */
+    bool throttled;    /* by the user's quota */
+    bool deleted;      /* the topic was deleted */
+    bool denied;       /* the permission or the credentials were revoked */
     uint64_t read_bytes;
     const char *reason;  /* why the search has ended; NULL while it runs */
     struct round *round; /* only for a newest-first search */

@@ -1,16 +1,13 @@
 #include "broker/admin/stats/record_age.h"
 
-#include "broker/partition/partition.h"
+#include "broker/partition/batch_reader.h"
 #include "common/bytes.h"
 #include "common/siphash.h"
-#include "protocol/record_batch.h"
 
 #include <pthread.h>
 #include <string.h>
-#include <unistd.h>
 
 #define CACHE_SLOTS 8192u /* 256 KB */
-#define WARMS_MAX   3
 
 struct batch_facts {
     int64_t timestamp_ms;
@@ -37,30 +34,18 @@ static struct hash128 hash_batch_position(const struct partition *partition, int
 
 static bool read_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
 {
-    uint8_t header[RECORD_BATCH_HEADER_BYTES];
-    struct record_batch_info info;
-    struct partition_read read;
-    enum pst_status status;
-    bool known;
-    int warms = 0;
+    struct batch_reader reader =
+        BATCH_READER(.partition = partition, .may_block = true, .reads_headers = true, .offset = offset);
+    bool is_known = batch_reader_open(&reader, 1) == PST_OK && batch_reader_next(&reader) == PST_OK;
 
-    for (;;) {
-        read = (struct partition_read){.fetch = {.offset = offset, .length_max = 1, .first_whole = true}};
-        status = partition_read(partition, &read);
-        if (status != PST_AGAIN || warms++ == WARMS_MAX)
-            break;
-        partition_warm(partition, offset, VIEW_HIGH_WATERMARK);
+    if (is_known) {
+        bool is_marker = (reader.batch.attributes & RECORD_BATCH_CONTROL) != 0;
+
+        *ret =
+            (struct batch_facts){reader.batch.max_timestamp_ms, is_marker ? reader.batch.last_offset + 1 : 0};
     }
-    if (status != PST_OK || read.fetch.slice.length_bytes == 0)
-        return false;
-    known = pread(read.fetch.slice.fd, header, sizeof header, read.fetch.slice.position_bytes) ==
-                (ssize_t)sizeof header &&
-            record_batch_read_header(header, sizeof header, &info) == PST_OK;
-    segment_unref(read.fetch.slice.segment);
-    if (known)
-        *ret = (struct batch_facts){info.max_timestamp_ms,
-                                    (info.attributes & RECORD_BATCH_CONTROL) != 0 ? info.last_offset + 1 : 0};
-    return known;
+    batch_reader_free(&reader);
+    return is_known;
 }
 
 static bool find_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)

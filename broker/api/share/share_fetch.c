@@ -236,6 +236,8 @@ static int16_t check_share_call(struct call *call, struct str group_id, struct s
     }                                                                                                        \
     share->call = share->hints.call = call;                                                                  \
     share->request = (struct share_request){.arena = call->arena,                                            \
+                                            .user = call->principal->name,                                   \
+                                            .quota = call->throttle.client,                                  \
                                             .group_id = (body)->group_id,                                    \
                                             .member_id = (body)->member_id,                                  \
                                             .session_epoch = (body)->share_session_epoch,                    \

@@ -57,15 +57,17 @@ def read_sized(data: bytes, position: int) -> tuple[bytes | None, int]:
 
 
 def parse_records(data: bytes) -> tuple[list[Record], int]:
-    """Returns the records of uncompressed batches, without control records, and the offset after the last batch."""
+    """Returns the records of uncompressed and gzip batches, without control records, and the offset after the last batch."""
     records, start, end = [], 0, 0
     while start + 61 <= len(data):
         base, length, attributes, delta, timestamp, producer, count = struct.unpack_from(">qi9xhiq8xq6xi", data, start)
         if start + 12 + length > len(data):
             break
-        position, start, end = start + 61, start + 12 + length, base + delta + 1
+        stored = data[start + 61:start + 12 + length]
+        plain = gzip.decompress(stored) if attributes & 7 == GZIP else stored
+        position, start, end = 0, start + 12 + length, base + delta + 1
         for _ in range(0 if attributes & CONTROL else count):
-            body, position = read_sized(data, position)
+            body, position = read_sized(plain, position)
             later, here = read_varint(body, 1)
             index, here = read_varint(body, here)
             key, here = read_sized(body, here)
