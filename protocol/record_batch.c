@@ -2,6 +2,7 @@
 
 #include "common/bug.h"
 #include "common/crc32c.h"
+#include "common/os/memory_budget.h"
 #include "common/varint.h"
 
 #include <stdlib.h>
@@ -128,10 +129,25 @@ struct record_source {
     struct decompressor *decompressor; /* NULL: everything is in [at, end) */
     uint8_t *window;
     size_t inflated_left; /* bytes that the size limit still allows */
+    struct memory_claim claim;
+    size_t codec_bytes; /* in the claim */
     enum pst_status status;
 };
 
-#define WINDOW_BYTES 65536u
+#define WINDOW_BYTES      65536u
+#define USUAL_CODEC_BYTES (8u << 20) /* only a codec that needs more depends on the memory budget */
+
+static enum pst_status claim_codec_memory(struct record_source *source)
+{
+    size_t bytes =
+        decompressor_memory_after(source->decompressor, (size_t)source->end_position + WINDOW_BYTES);
+    enum pst_status status;
+
+    if (bytes <= USUAL_CODEC_BYTES || bytes <= source->codec_bytes)
+        return PST_OK;
+    status = memory_claim_set(&source->claim, &source->codec_bytes, bytes);
+    return status == PST_BUSY ? PST_NOMEM : status;
+}
 
 static void source_fail(struct record_source *source, enum pst_status status)
 {
@@ -144,11 +160,13 @@ static void source_fail(struct record_source *source, enum pst_status status)
 static bool source_refill(struct record_source *source)
 {
     enum pst_status status;
-    size_t length;
+    size_t length = 0;
 
     if (source->decompressor == NULL || source->status != PST_OK)
         return false;
-    status = decompressor_read(source->decompressor, source->window, WINDOW_BYTES, &length);
+    status = claim_codec_memory(source);
+    if (status == PST_OK)
+        status = decompressor_read(source->decompressor, source->window, WINDOW_BYTES, &length);
     if (status == PST_EOF)
         return false;
     if (status == PST_OK && length > source->inflated_left)
@@ -235,6 +253,7 @@ static void source_close(struct record_source *source)
 {
     decompressor_close(source->decompressor);
     free(source->window);
+    memory_claim_drop(&source->claim, &source->codec_bytes);
 }
 
 static enum pst_status source_open(const void *bytes, const struct record_batch_info *info,

@@ -345,6 +345,16 @@ void record_stream_open(struct record_stream *stream, const struct record_batch_
     record_stream_restart(stream);
 }
 
+void record_stream_open_keys(struct record_stream *stream, const void *bytes, size_t size_bytes)
+{
+    struct record_batch_info batch;
+
+    if (record_batch_read_header(bytes, size_bytes, &batch) != PST_OK || batch.size_bytes > size_bytes)
+        batch = (struct record_batch_info){.size_bytes = RECORD_BATCH_HEADER_BYTES, .record_count = -1};
+    record_stream_open(stream, &batch, bytes);
+    stream->value_max = STREAM_SMALL_VALUE_BYTES;
+}
+
 void record_stream_close(struct record_stream *stream)
 {
     if (stream->claim == NULL)

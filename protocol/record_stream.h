@@ -49,6 +49,9 @@ struct record_stream {
 /* Begins before the first record of a complete batch, whose CRC it does not check. The bytes are borrowed. */
 void record_stream_open(struct record_stream *stream, const struct record_batch_info *batch,
                         const void *bytes);
+/* The same for a caller that has no decoded header, and needs no long values. If the header is invalid,
+ * record_stream_next fails. */
+void record_stream_open_keys(struct record_stream *stream, const void *bytes, size_t size_bytes);
 /* Reads the next record, which is valid until the next call. Returns PST_EOF after the last one. Errors:
  * - PST_TIMEOUT: the step is over. The next call continues.
  * - PST_BUSY: others hold the memory. Close the stream, and try again later.
@@ -60,6 +63,13 @@ MUST_CHECK enum pst_status record_stream_next(struct record_stream *stream, stru
 void record_stream_restart(struct record_stream *stream);
 /* Does nothing to a zeroed or closed stream. */
 void record_stream_close(struct record_stream *stream);
+
+/* Returns the bytes of the key, value and headers of the last record, including a value that was left out. */
+static inline size_t record_stream_content_bytes(const struct record_stream *stream,
+                                                 const struct record *record)
+{
+    return record->key.length + record->value.length + stream->omitted_bytes + record->raw_headers.length;
+}
 
 /* Decodes one uncompressed record of this batch, which begins with its length. Fails with PST_CORRUPT, or
  * with PST_FULL for too many headers. */

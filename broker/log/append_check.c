@@ -3,9 +3,12 @@
 
 #include "broker/log/log_internal.h"
 #include "protocol/record_batch_builder.h"
+#include "protocol/record_stream.h"
 #include "protocol/schedule_headers.h"
 
 #include <stdlib.h>
+
+#define USUAL_APPEND_BYTES (4u << 20) /* an append that needs no more memory never waits for readers */
 
 void append_refuse(struct log_append *append, enum append_outcome outcome, const char *text)
 {
@@ -23,17 +26,16 @@ static void refuse_records(struct log_append *append, enum append_outcome outcom
                            int64_t latest_ms, const char *text)
 {
     struct log_bad_records *bad = malloc(sizeof *bad + BAD_RECORDS_MAX * sizeof bad->at[0]);
-    struct record_walker *walker = NULL;
+    struct record_stream records;
     struct record record;
 
     append_refuse(append, outcome, text);
-    if (bad == NULL || record_walker_open(append->bytes, append->size_bytes, BATCH_INFLATED_BYTES_MAX,
-                                          &walker) != PST_OK) { /* the batch is refused without the list */
-        free(bad);
+    if (bad == NULL) /* the batch is refused without the list */
         return;
-    }
+    record_stream_open_keys(&records, append->bytes, append->size_bytes);
     *bad = (struct log_bad_records){.earliest_ms = earliest_ms, .latest_ms = latest_ms};
-    for (int32_t i = 0; record_walker_next(walker, &record) == PST_OK && bad->count < BAD_RECORDS_MAX; i++) {
+    for (int32_t i = 0; record_stream_next(&records, &record) == PST_OK && bad->count < BAD_RECORDS_MAX;
+         i++) {
         if (outcome == APPEND_INVALID_RECORD
                 ? !str_is_null(record.key)
                 : record.timestamp_ms >= earliest_ms && record.timestamp_ms <= latest_ms)
@@ -41,7 +43,7 @@ static void refuse_records(struct log_append *append, enum append_outcome outcom
         bad->at[bad->count].index = i;
         bad->at[bad->count++].timestamp_ms = record.timestamp_ms;
     }
-    record_walker_close(walker);
+    record_stream_close(&records);
     append->bad = bad;
 }
 
@@ -142,9 +144,8 @@ static bool check_batch_records(const struct log *log, const struct log_config *
 
 /* Returns NULL, or why the record could not be delivered when it is due. */
 static const char *scheduled_record_fault(const struct log_config *config, const struct record *record,
-                                          enum append_outcome *ret_outcome)
+                                          size_t bytes, enum append_outcome *ret_outcome)
 {
-    size_t bytes = record->key.length + record->value.length + record->raw_headers.length;
     struct record_schedule schedule;
     const char *fault = schedule_read(record->raw_headers, &schedule);
 
@@ -162,24 +163,37 @@ static const char *scheduled_record_fault(const struct log_config *config, const
                : NULL;
 }
 
+/* Refuses a well-formed batch whose records the broker could not hold in memory. */
+static void refuse_for_memory(struct log_append *append, enum pst_status status)
+{
+    if (status == PST_FULL)
+        append_refuse(
+            append, APPEND_TOO_LARGE,
+            "the decompressed records are too large for this broker's memory, or have too many headers");
+    else
+        append_refuse(append, APPEND_NOMEM, NULL);
+}
+
 /* Refuses the batch for its first such record. The batch is well-formed. */
 static bool check_scheduled_records(const struct log_config *config, struct log_append *append)
 {
-    struct record_walker *walker;
+    struct record_stream records;
+    enum pst_status status = PST_OK;
     enum append_outcome outcome = APPEND_OK;
     const char *fault = NULL;
     struct record record;
     int32_t index = -1;
 
-    if (record_walker_open(append->bytes, append->size_bytes, BATCH_INFLATED_BYTES_MAX, &walker) != PST_OK) {
-        append_refuse(append, APPEND_NOMEM, NULL);
-        return false;
-    }
-    for (; fault == NULL && record_walker_next(walker, &record) == PST_OK; index++)
-        fault = scheduled_record_fault(config, &record, &outcome);
-    record_walker_close(walker);
+    record_stream_open_keys(&records, append->bytes, append->size_bytes);
+    records.own_claim.granted_bytes = USUAL_APPEND_BYTES;
+    for (; fault == NULL && (status = record_stream_next(&records, &record)) == PST_OK; index++)
+        fault =
+            scheduled_record_fault(config, &record, record_stream_content_bytes(&records, &record), &outcome);
+    record_stream_close(&records);
+    if (fault == NULL && status != PST_EOF)
+        refuse_for_memory(append, status);
     if (fault == NULL)
-        return true;
+        return status == PST_EOF;
     append_refuse(append, outcome, fault);
     append->bad = calloc(1, sizeof *append->bad + sizeof append->bad->at[0]);
     if (append->bad != NULL) {
@@ -223,19 +237,24 @@ static enum pst_status recompress(const struct log_config *config, const struct 
     };
     struct record_batch_builder *builder = record_batch_builder_new();
     struct record_header *headers = NULL;
-    struct record_walker *walker = NULL;
-    enum pst_status status = PST_NOMEM;
+    struct record_stream records;
+    size_t built_bytes = 0;
+    enum pst_status status = PST_OK;
     struct record record;
     struct str batch = str_null();
 
     if (builder == NULL)
         return PST_NOMEM;
     record_batch_builder_reset(builder, &settings);
-    status = record_walker_open(append->bytes, append->size_bytes, BATCH_INFLATED_BYTES_MAX, &walker);
+    record_stream_open(&records, info, append->bytes);
+    records.own_claim.granted_bytes = USUAL_APPEND_BYTES;
     while (status == PST_OK) {
         int count;
 
-        status = record_walker_next(walker, &record);
+        status = record_stream_next(&records, &record);
+        if (status == PST_OK &&
+            built_bytes < 2 * records.inflated_bytes) /* the records, and their new form */
+            status = memory_claim_set(records.claim, &built_bytes, 2 * records.inflated_bytes);
         if (status != PST_OK)
             break;
         count = copy_headers(&record, &headers);
@@ -254,8 +273,9 @@ static enum pst_status recompress(const struct log_config *config, const struct 
         *ret_size = (uint32_t)batch.length;
     }
     free(headers);
-    record_walker_close(walker);
     record_batch_builder_free(builder);
+    memory_claim_drop(records.claim, &built_bytes);
+    record_stream_close(&records);
     return status;
 }
 
@@ -287,7 +307,7 @@ bool append_check(const struct log *log, const struct log_config *config, struct
         enum pst_status status = recompress(config, append, &batch->info, &batch->owned, &size);
 
         if (status != PST_OK) {
-            append_refuse(append, APPEND_NOMEM, NULL);
+            refuse_for_memory(append, status);
             return false;
         }
         batch->bytes = batch->owned;

@@ -137,9 +137,8 @@ static enum pst_status compare_next_batch(struct finder *finder)
     if (status != PST_OK || info.last_offset < lookup->offset)
         return status;
     if ((info.attributes & RECORD_BATCH_CONTROL) == 0) {
-        record_stream_open(&records, &info, bytes);
+        record_stream_open_keys(&records, bytes, info.size_bytes);
         records.first_offset = lookup->offset;
-        records.value_max = STREAM_SMALL_VALUE_BYTES;
         while (lookup->count < lookup->limit && (status = record_stream_next(&records, &record)) == PST_OK) {
             if (record.offset >= lookup->offset && record.offset < lookup->end_offset &&
                 record_has_value(finder, &record)) {

@@ -7,6 +7,7 @@
 #include "broker/log/repair.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
+#include "protocol/record_stream.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -473,18 +474,21 @@ static enum pst_status read_segment_batch(const struct segment *segment, int64_t
 static enum pst_status find_time_behind(const uint8_t *bytes, uint32_t size_bytes, int64_t timestamp_ms,
                                         int64_t start_offset, int64_t *ret_offset, int64_t *ret_timestamp_ms)
 {
-    struct record_walker *walker = NULL;
+    struct record_stream records;
     struct record record;
-    enum pst_status status = record_walker_open(bytes, size_bytes, BATCH_INFLATED_BYTES_MAX, &walker);
+    enum pst_status status;
 
-    while (status == PST_OK && (status = record_walker_next(walker, &record)) == PST_OK) {
+    record_stream_open_keys(&records, bytes, size_bytes);
+    while ((status = record_stream_next(&records, &record)) == PST_OK) {
         if (record.offset < start_offset || record.timestamp_ms < timestamp_ms)
             continue;
         *ret_offset = record.offset;
         *ret_timestamp_ms = record.timestamp_ms;
         break;
     }
-    record_walker_close(walker);
+    record_stream_close(&records);
+    if (status == PST_BUSY)
+        return PST_NOMEM;
     return status == PST_EOF ? PST_NOT_FOUND : status;
 }
 

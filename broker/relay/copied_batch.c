@@ -18,10 +18,7 @@ static bool is_record_copied(const struct copied_batch *batch, const struct log_
 
 static size_t size_of_read_record(const struct batch_reader *reader)
 {
-    const struct record *record = &reader->record;
-
-    return record->key.length + record->value.length + reader->records.omitted_bytes +
-           record->raw_headers.length;
+    return record_stream_content_bytes(&reader->records, &reader->record);
 }
 
 /* The batch gets the topic's codec, or that of its first record. */

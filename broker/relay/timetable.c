@@ -147,8 +147,7 @@ static enum pst_status enter_record(struct timetable *table, const struct batch_
                  schedule.kind == SCHEDULE_DELAY ? schedule.number : table->default_delay_ms, &entry.due_ms))
         entry.due_ms = INT64_MAX;
     if (str_is_null(encoded)) {
-        entry.length = (uint32_t)(record->key.length + record->value.length + reader->records.omitted_bytes +
-                                  record->raw_headers.length + RECORD_FRAME_BYTES);
+        entry.length = (uint32_t)(record_stream_content_bytes(&reader->records, record) + RECORD_FRAME_BYTES);
     } else {
         entry.position = (uint32_t)((const uint8_t *)encoded.at - batch);
         entry.length = (uint32_t)encoded.length;

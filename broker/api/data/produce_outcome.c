@@ -5,6 +5,7 @@
 #include "broker/request/leader_hints.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
+#include "protocol/record_stream.h"
 
 #include <inttypes.h>
 
@@ -73,22 +74,23 @@ static void set_type_errors(struct arena *arena, const struct log_append *append
 {
     struct produce_response_batch_index_and_error_message *errors =
         arena_array(arena, TYPE_ERRORS_MAX, sizeof *errors);
-    struct record_walker *walker = NULL;
+    struct record_stream records;
     struct record record;
     int32_t count = 0;
 
-    if (errors == NULL ||
-        record_walker_open(append->bytes, append->size_bytes, BATCH_INFLATED_BYTES_MAX, &walker) != PST_OK)
+    if (errors == NULL)
         return;
-    for (; count < TYPE_ERRORS_MAX && record_walker_next(walker, &record) == PST_OK; count++) {
+    record_stream_open_keys(&records, append->bytes, append->size_bytes);
+    for (; count < TYPE_ERRORS_MAX && record_stream_next(&records, &record) == PST_OK; count++) {
         errors[count].batch_index = count;
         errors[count].batch_index_error_message = str_of(arena_printf(
             arena,
             "Invalid timestamp type in message DefaultRecord(offset=%" PRId64 ", timestamp=%" PRId64
             ", key=%zu bytes, value=%zu bytes). Producer should not set timestamp type to LogAppendTime.",
-            record.offset, record.timestamp_ms, record.key.length, record.value.length));
+            record.offset, record.timestamp_ms, record.key.length,
+            record.value.length + records.omitted_bytes));
     }
-    record_walker_close(walker);
+    record_stream_close(&records);
     response->record_errors = errors;
     response->record_errors_count = count;
     response->error_message = STR_LITERAL(INVALID_TIMESTAMP_TEXT);

@@ -1,14 +1,16 @@
 #include "broker/log/compaction/batch_filter.h"
 #include "protocol/record_batch_builder.h"
+#include "protocol/record_stream.h"
 
 #include <stdlib.h>
 
 struct batch_filter {
     struct batch_filter_settings settings;
     struct record_batch_builder *builder;
-    struct record *kept; /* of the current batch; views into its walker */
+    struct buf kept; /* a bit for each record of the current batch */
     unsigned kept_count;
-    unsigned kept_capacity;
+    struct record_stream records;
+    size_t built_bytes;            /* in the claim of `records` */
     struct record_header *headers; /* of the current record */
     int32_t header_capacity;
 };
@@ -36,6 +38,7 @@ struct batch_filter *batch_filter_new(const struct batch_filter_settings *settin
     if (filter == NULL)
         return NULL;
     filter->settings = *settings;
+    buf_init(&filter->kept, INT32_MAX);
     if (settings->producer_count > 0)
         qsort(settings->producers, settings->producer_count, sizeof *settings->producers, by_producer_id);
     filter->builder = record_batch_builder_new();
@@ -51,7 +54,7 @@ void batch_filter_free(struct batch_filter *filter)
     if (filter == NULL)
         return;
     record_batch_builder_free(filter->builder);
-    free(filter->kept);
+    buf_free(&filter->kept);
     free(filter->headers);
     free(filter);
 }
@@ -128,21 +131,6 @@ static bool stays(const struct batch_filter *filter, const struct record_batch_i
     return !str_is_null(record->value) || !horizon_passed(filter, info);
 }
 
-static enum pst_status keep_record(struct batch_filter *filter, const struct record *record)
-{
-    if (filter->kept_count == filter->kept_capacity) {
-        unsigned capacity = filter->kept_capacity == 0 ? 64 : filter->kept_capacity * 2;
-        struct record *kept = realloc(filter->kept, capacity * sizeof *kept);
-
-        if (kept == NULL)
-            return PST_NOMEM;
-        filter->kept = kept;
-        filter->kept_capacity = capacity;
-    }
-    filter->kept[filter->kept_count++] = *record;
-    return PST_OK;
-}
-
 static enum pst_status add_kept_record(struct batch_filter *filter, const struct record *record)
 {
     struct str raw = record->raw_headers;
@@ -161,6 +149,32 @@ static enum pst_status add_kept_record(struct batch_filter *filter, const struct
         count++;
     return record_batch_builder_add_at(filter->builder, record->offset, record->timestamp_ms, record->key,
                                        record->value, filter->headers, count);
+}
+
+/* Reads the batch a second time, with the values. */
+static enum pst_status add_kept_records(struct batch_filter *filter)
+{
+    struct record_stream *records = &filter->records;
+    enum pst_status status = PST_OK;
+    struct record record;
+
+    record_stream_restart(records);
+    for (size_t i = 0, added = 0; added < filter->kept_count && status == PST_OK; i++) {
+        bool is_kept = (filter->kept.at[i / 8] >> i % 8 & 1) != 0;
+        size_t bytes;
+
+        records->value_max = is_kept ? SIZE_MAX : STREAM_SMALL_VALUE_BYTES;
+        status = record_stream_next(records, &record);
+        if (status != PST_OK || !is_kept)
+            continue;
+        bytes = record_batch_builder_size(filter->builder) + record_stream_content_bytes(records, &record);
+        if (bytes > filter->built_bytes && records->inflated_bytes > 0)
+            status = memory_claim_set(records->claim, &filter->built_bytes, bytes + STREAM_SMALL_VALUE_BYTES);
+        if (status == PST_OK)
+            status = add_kept_record(filter, &record);
+        added++;
+    }
+    return status;
 }
 
 /* Rebuilds the batch from the kept records, with the same offsets, producer and sequences. */
@@ -189,8 +203,7 @@ static enum pst_status rebuild(struct batch_filter *filter, const struct record_
             settings.delete_horizon_ms = INT64_MAX;
     }
     record_batch_builder_reset(filter->builder, &settings);
-    for (unsigned i = 0; i < filter->kept_count && status == PST_OK; i++)
-        status = add_kept_record(filter, &filter->kept[i]);
+    status = add_kept_records(filter);
     if (status != PST_OK)
         return status;
     record_batch_builder_set_last_offset(filter->builder, info->last_offset);
@@ -200,22 +213,25 @@ static enum pst_status rebuild(struct batch_filter *filter, const struct record_
     return status == PST_OK ? out->status : status;
 }
 
-/* Collects the records to keep, and reports whether a tombstone is among them. */
-static enum pst_status select_records(struct batch_filter *filter, struct record_walker *walker,
-                                      const struct record_batch_info *info, bool *ret_tombstone)
+/* Marks the records to keep, and reports whether a tombstone is among them. */
+static enum pst_status select_records(struct batch_filter *filter, const struct record_batch_info *info,
+                                      bool *ret_tombstone)
 {
     struct record record;
     enum pst_status status;
 
-    filter->kept_count = 0;
+    buf_reset(&filter->kept);
     *ret_tombstone = false;
-    while ((status = record_walker_next(walker, &record)) == PST_OK) {
+    for (size_t i = 0; (status = record_stream_next(&filter->records, &record)) == PST_OK; i++) {
+        if (i % 8 == 0)
+            buf_put_u8(&filter->kept, 0);
+        if (filter->kept.status != PST_OK)
+            return PST_NOMEM;
         if (!stays(filter, info, &record))
             continue;
         *ret_tombstone |= str_is_null(record.value);
-        status = keep_record(filter, &record);
-        if (status != PST_OK)
-            break;
+        filter->kept.at[i / 8] |= (uint8_t)(1u << i % 8);
+        filter->kept_count++;
     }
     return status == PST_EOF ? PST_OK : status;
 }
@@ -234,7 +250,6 @@ enum pst_status batch_filter_apply(struct batch_filter *filter, const uint8_t *b
                                    const struct record_batch_info *info, bool keep_empty,
                                    struct txn_index *index, struct buf *out)
 {
-    struct record_walker *walker = NULL;
     struct verdict verdict;
     enum pst_status status = judge_batch(filter, bytes, info, index, &verdict);
     bool begin_horizon;
@@ -243,11 +258,11 @@ enum pst_status batch_filter_apply(struct batch_filter *filter, const uint8_t *b
     if (status != PST_OK)
         return status;
     filter->kept_count = 0;
-    if (!verdict.discard_records) {
-        status = record_walker_open(bytes, info->size_bytes, BATCH_INFLATED_BYTES_MAX, &walker);
-        if (status == PST_OK)
-            status = select_records(filter, walker, info, &tombstone);
-    }
+    record_stream_open_keys(&filter->records, bytes, info->size_bytes);
+    filter->records.own_claim.granted_bytes =
+        memory_claim_limit(); /* the cleaner does not give way to readers */
+    if (!verdict.discard_records)
+        status = select_records(filter, info, &tombstone);
     begin_horizon = verdict.renews_horizon || ((tombstone || verdict.idle_marker) && !has_horizon(info));
     if (status != PST_OK)
         goto done;
@@ -263,6 +278,7 @@ enum pst_status batch_filter_apply(struct batch_filter *filter, const uint8_t *b
         status = out->status;
 
 done:
-    record_walker_close(walker);
+    memory_claim_drop(filter->records.claim, &filter->built_bytes);
+    record_stream_close(&filter->records);
     return status;
 }

@@ -7,6 +7,7 @@
 #include "broker/log/retention.h"
 #include "broker/log/swap.h"
 #include "common/os/logger.h"
+#include "protocol/record_stream.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -249,23 +250,24 @@ static enum pst_status next_batch(struct round *round, struct record_batch_info 
 static enum pst_status map_records(struct round *round, const uint8_t *bytes,
                                    const struct record_batch_info *info)
 {
-    struct record_walker *walker;
+    struct record_stream records;
     struct record record;
-    enum pst_status status = record_walker_open(bytes, info->size_bytes, BATCH_INFLATED_BYTES_MAX, &walker);
+    enum pst_status status;
 
-    if (status != PST_OK)
-        return explain_compaction(round, status == PST_FULL ? PST_CORRUPT : status);
-    while ((status = record_walker_next(walker, &record)) == PST_OK) {
+    record_stream_open_keys(&records, bytes, info->size_bytes);
+    records.own_claim.granted_bytes = memory_claim_limit(); /* the cleaner does not give way to readers */
+    while ((status = record_stream_next(&records, &record)) == PST_OK) {
         if (!str_is_null(record.key) && record.offset >= round->range->first_dirty &&
-            !key_map_put(round->keys, record.key, record.offset)) {
-            status = PST_FULL;
+            !key_map_put(round->keys, record.key, record.offset))
             break;
-        }
     }
-    record_walker_close(walker);
+    record_stream_close(&records);
+    if (status == PST_OK)
+        return PST_FULL;
     if (status == PST_EOF)
         return PST_OK;
-    return status == PST_FULL ? status : explain_compaction(round, status);
+    status = explain_compaction(round, status);
+    return status == PST_FULL ? PST_NOMEM : status;
 }
 
 static enum pst_status map_batch(struct round *round, const uint8_t *bytes,
