@@ -198,7 +198,8 @@ def expired_records_are_not_delivered() -> None:
     queue = Queue(broker, "topic-ttl", configs=(("penstock.ttl.ms", "3600000"),))
     queue.add_records([(None, b"old", {})], timestamp=int(time.time() * 1000) - 7200000)
     queue.add(1)
-    assert offsets(queue.member().take()) == [1]
+    queue.add_records([(None, b"old, but not at the start", {})], timestamp=int(time.time() * 1000) - 7200000)
+    assert offsets(queue.member().take()) == [1, 2], "the group gets what a consumer gets"
 
 
 def a_clock_that_jumps_moves_only_the_expiry() -> None:

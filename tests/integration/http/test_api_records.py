@@ -122,6 +122,22 @@ def a_search_reports_damage():
     broker.stop()
 
 
+def a_changed_value_is_not_shown():
+    broker = HttpBroker("changed").start()
+    client = broker.client()
+    assert client.create_topic("t")[0] == 0
+    for value in (b"pay 100", b"pay 200", b"pay 300"):
+        assert client.produce("t", batch([value]))[0] == 0
+    with open("%s/t-0/%020d.log" % (broker.dir, 0), "r+b") as segment:
+        segment.seek(segment.read(1000).index(b"pay 200"))
+        segment.write(b"pay 900")
+    records, end = found(broker.get("/topics/t/records?from=oldest"))
+    assert offsets(records) == [(0, 0), (0, 2)] and end["partitions_left_out"] == 1, (records, end)
+    for path in ("records/0/1", "records/0/1/value"):
+        assert broker.ask("GET", "/topics/t/" + path)[0] == 503, path
+    broker.stop()
+
+
 def a_produced_record_is_shown_unchanged():
     broker = HttpBroker("shown").start()
     assert broker.client().create_topic("t")[0] == 0
@@ -263,4 +279,5 @@ def a_partition_moves_to_another_disk():
 run(a_partition_moves_to_another_disk, records_are_found, a_produced_record_is_shown_unchanged, a_large_record_is_truncated,
     groups_are_described_and_reset, a_topic_that_a_group_has_left_adds_no_lag, newest_first_pages_miss_nothing_with_unordered_timestamps,
     a_follower_sees_the_last_records_and_then_each_new_one_once, a_search_over_many_partitions_resumes, a_search_reports_damage,
+    a_changed_value_is_not_shown,
     many_groups_are_sorted_by_lag_and_by_name)

@@ -38,6 +38,12 @@ def aborted_records_are_not_copied() -> None:
         wait_for(lambda value=value: producer.send("txn", [value])[0] == 0, "the transactional batch", 60)
         assert producer.end(commit) == 0
     assert values(read_until(client, "committed", b"2")) == [b"1", b"2"]
+    # Now one read has an abort marker and the same producer's next transaction.
+    create(client, "later", {"penstock.copy.of": "txn"})
+    send(client, "txn", [tagged(b"end")])
+    assert values(read_until(client, "later", b"end")) == [b"1", b"2", b"end"]
+    lines = broker.get("/topics/txn/records?from=oldest")
+    assert [line["record"]["offset"] for line in lines if "record" in line] == [2, 6, 8], lines
 
 
 def a_large_backlog_fits_the_batch_limit_of_a_compacted_target() -> None:

@@ -1,0 +1,109 @@
+"""In a container of 256 MB, no feature that looks into records may decompress a batch of 200 MB into memory. The broker sees the
+limit through a cgroup directory in a mount namespace, and the test checks the broker's peak memory. Needs root."""
+import concurrent.futures
+import gzip
+import sys
+
+from file_systems import Unavailable, command, enter_mount_namespace
+from penstock import batch, is_sanitized, record, run, wait_for
+from relaying import GZIP, TOPIC, RelayBroker, alter, create, read_until, values
+from share_client import SETTINGS, Queue
+
+MB = 1 << 20
+MESSAGE_TOO_LARGE = 10
+
+
+def limit_memory(size: int) -> None:
+    enter_mount_namespace()
+    command("mount", "-t", "tmpfs", "tmpfs", "/sys/fs/cgroup")
+    command("mkdir", "/sys/fs/cgroup/memory")
+    for name in ("memory.max", "memory/memory.limit_in_bytes"):
+        with open("/sys/fs/cgroup/" + name, "w") as file:
+            file.write("%d\n" % size)
+
+
+def packed(key: bytes | None, value: bytes, **more: object) -> bytes:
+    return batch([b""], attributes=GZIP, records=gzip.compress(record(0, key, value), 1), **more)
+
+
+def check_peak_memory() -> None:
+    with open("/proc/%d/status" % broker.process.pid) as status:
+        peak_mb = int(next(line for line in status if line.startswith("VmHWM")).split()[1]) >> 10
+    assert peak_mb < 128 or is_sanitized(), peak_mb
+
+
+def at_once(paths: list[str]) -> list[tuple[int, int]]:
+    """Returns the status and the length of each response."""
+    def get(path: str) -> tuple[int, int]:
+        response, length = broker.send("/api/v1/topics/" + path), 0
+        while piece := response.read(MB):
+            length += len(piece)
+        assert response.headers["Content-Length"] in (None, str(length))
+        return response.status, length
+
+    with concurrent.futures.ThreadPoolExecutor(len(paths)) as pool:
+        return list(pool.map(get, paths))
+
+
+def a_value_of_any_size_is_downloaded_and_indexed() -> None:
+    create(client, "t", {"penstock.index": "key"})
+    for one in (HUGE, packed(b"medium", bytes(30 * MB)), batch([b"small"], keys=[b"small"])):
+        assert client.produce("t", one)[0] == 0
+    assert at_once(["t/records/0/0/value"] * 2) == [(200, 200 * MB)] * 2
+    assert [one["offset"] for one in broker.get("/topics/t/find?key=small")["records"]] == [2]
+    check_peak_memory()
+
+
+def pages_and_searches_share_the_memory() -> None:
+    status, problem = broker.ask("GET", "/topics/t/records/0/0")
+    assert status == 503 and "too large for this broker's memory" in problem["detail"], problem
+    assert {status for status, _ in at_once(["t/records/0/1", "t/find?key=medium"] * 6)} <= {200, 503}
+    assert broker.get("/topics/t/records/0/1")["offset"] == 1
+    lines = broker.get("/topics/t/records?from=oldest")
+    assert [line["record"]["offset"] for line in lines if "record" in line] == [1, 2] and lines[-1]["end"]["partitions_left_out"] == 1
+    check_peak_memory()
+
+
+def the_relay_reports_what_it_cannot_hold() -> None:
+    create(client, "all", {"penstock.copy.of": "t"})
+    broker.await_status("all", "copy", problem="too large for this broker's memory")
+    create(client, "tagged", {"penstock.copy.of": "t", "penstock.copy.filter": "tag:a"})
+    broker.await_status("tagged", "copy", problem=None, lag=0)
+    check_peak_memory()
+
+
+def a_share_group_delivers_what_it_cannot_filter() -> None:
+    queue = Queue(broker, "jobs", {"penstock.share.filter": "tag:a"})
+    for one in (HUGE, packed(bytes(60 * MB), b"v")):
+        assert client.produce("jobs", one)[0] == 0
+    parts = queue.member().send("ShareFetch", {}, maxWaitMs=100000, minBytes=1, maxBytes=MB, maxRecords=10, batchSize=10)
+    assert [one["firstOffset"] for one in parts[queue.partition]["acquiredRecords"]] == [1], parts
+    assert "coordinator.share.unread" in broker.text()
+    check_peak_memory()
+
+
+def producers_and_the_cleaner_keep_to_the_limit() -> None:
+    create(client, "recompressed", {"compression.type": "lz4"})
+    create(client, "waiting", {"penstock.deliver.to": "t"})
+    assert [client.produce(topic, HUGE)[0] for topic in ("recompressed", "waiting")] == [MESSAGE_TOO_LARGE] * 2
+    create(client, "table", {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"})
+    for one in (HUGE, batch([b"new"], keys=[b"huge"])):
+        assert client.produce("table", one)[0] == 0
+    assert alter(client, TOPIC, "table", {"max.compaction.lag.ms": "1"})[0] == 0
+    wait_for(lambda: len(client.fetch("table", 0, max_bytes=1)[2]) < 1000, "the compaction", 120)
+    assert values(read_until(client, "table", b"new")) == [b"new"]
+    check_peak_memory()
+
+
+if __name__ == "__main__":
+    try:
+        limit_memory(256 * MB)
+    except Unavailable as why:
+        print(why)
+        sys.exit(77)
+    HUGE = packed(b"huge", bytes(200 * MB))
+    broker = RelayBroker("data", [*SETTINGS, "log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=100"]).start()
+    client = broker.client(120)
+    run(a_value_of_any_size_is_downloaded_and_indexed, pages_and_searches_share_the_memory, the_relay_reports_what_it_cannot_hold,
+        a_share_group_delivers_what_it_cannot_filter, producers_and_the_cleaner_keep_to_the_limit)
+    broker.stop()
