@@ -1,6 +1,6 @@
 #include "broker/partition/partition_log.h"
 
-#include "broker/log/repair.h"
+#include "broker/log/damage.h"
 
 bool partition_offsets(struct partition *partition, struct log_offsets *ret)
 {

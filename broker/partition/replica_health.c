@@ -1,8 +1,8 @@
 #include "broker/partition/replica_health.h"
 
+#include "broker/log/damage.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/set_aside.h"
-#include "broker/log/repair.h"
 #include "broker/partition/registry.h"
 
 struct problem_search {
@@ -50,7 +50,7 @@ static void find_replica_problems(struct partition *partition, void *arg)
 
     if (log != NULL) {
         is_online = !log_is_offline(log);
-        is_damaged = is_damaged || log_has_unchecked_damage(log);
+        is_damaged = is_damaged || log_has_damage(log);
         partition_unpin_log(partition, pin);
     }
     if (is_damaged)
