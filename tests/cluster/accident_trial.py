@@ -403,7 +403,7 @@ class AccidentTrial:
             self.bed.stop(node_id)
         for node_id in sorted(set(BROKERS) - set(accident.empty)):
             done = self.operate("cluster", "recover-quorum", *self.bed.daemons[node_id].disks)
-            if done.returncode:
+            if done.returncode and node_id not in accident.old:  # a backup without the controller's folder may have no metadata
                 raise Violation("no quorum: recover-quorum has failed on node %d: %s" % (node_id, done.stdout[:300]))
         self.counts["quorums founded"] += 1
 
