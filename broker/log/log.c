@@ -554,6 +554,16 @@ void log_epoch_end(struct log *log, int32_t epoch, int32_t current_epoch, int32_
     *ret_end_offset = end;
 }
 
+unsigned log_last_epochs(struct log *log, struct epoch_entry *ret, unsigned count_max)
+{
+    unsigned count;
+
+    pthread_mutex_lock(&log->state_lock);
+    count = epoch_cache_last(log->epochs, log->end_offset, ret, count_max);
+    pthread_mutex_unlock(&log->state_lock);
+    return count;
+}
+
 int32_t log_start_epoch(struct log *log)
 {
     int32_t epoch;

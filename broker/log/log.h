@@ -356,6 +356,9 @@ void log_epoch_end(struct log *log, int32_t epoch, int32_t current_epoch, int32_
 int32_t log_latest_epoch(const struct log *log); /* -1: none */
 /* epoch of the first record; -1 if there is no record or it has no epoch */
 int32_t log_start_epoch(struct log *log);
+/* Lists the last epochs that have records, newest first, and returns their number. */
+struct epoch_entry;
+unsigned log_last_epochs(struct log *log, struct epoch_entry *ret, unsigned count_max);
 
 /* ---- retention ---- */
 

@@ -63,15 +63,13 @@ static void report_model_mark(struct model_broker *broker, const struct metadata
 static void describe_model_log(const struct model_broker *broker, struct replica_log *ret)
 {
     const struct model_log *log = &broker->log;
+    struct epoch_entry epochs[REPLICA_LOG_EPOCHS];
 
     *ret = (struct replica_log){.end_offset = log->end_offset,
                                 .high_watermark = broker->replication.high_watermark};
-    for (unsigned i = epoch_cache_count(log->epochs); i > 0 && ret->epoch_count < REPLICA_LOG_EPOCHS; i--) {
-        struct epoch_entry entry = epoch_cache_entry(log->epochs, i - 1);
-
-        if (entry.start_offset < log->end_offset)
-            ret->epochs[ret->epoch_count++] = (struct replica_epoch){entry.epoch, entry.start_offset};
-    }
+    ret->epoch_count = epoch_cache_last(log->epochs, log->end_offset, epochs, REPLICA_LOG_EPOCHS);
+    for (unsigned i = 0; i < ret->epoch_count; i++)
+        ret->epochs[i] = (struct replica_epoch){epochs[i].epoch, epochs[i].start_offset};
 }
 
 static struct replica_report ask_model_replica(const struct model_broker *asker, int32_t id,

@@ -1,5 +1,6 @@
 /* OffsetForLeaderEpoch: returns the end offset of a leader epoch, so that clients can detect truncation.
  * With the tagged field WantsReplicaLogs, any replica describes its log instead (protocol/replica_log.h). */
+#include "broker/log/files/epoch_cache.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "protocol/error_codes.h"
@@ -39,29 +40,10 @@ static int16_t fill_epoch_end(struct call *call, enum acl_operation operation, s
     return error;
 }
 
-/* Lists the last epochs that have records, newest first. `to` has room for REPLICA_LOG_EPOCHS. */
-static int32_t list_last_epochs(struct log *log, const struct log_offsets *offsets,
-                                struct offset_for_leader_epoch_response_epoch_start *to)
-{
-    int32_t epoch = log_latest_epoch(log), count = 0;
-
-    for (int64_t end = offsets->end; epoch >= 0 && end > offsets->start && count < REPLICA_LOG_EPOCHS;) {
-        int32_t previous = -1;
-        int64_t start = offsets->start;
-
-        if (epoch > 0)
-            log_epoch_end(log, epoch - 1, INT32_MAX, &previous, &start);
-        if (start < end)
-            to[count++] = (struct offset_for_leader_epoch_response_epoch_start){epoch, start};
-        epoch = previous < epoch ? previous : -1;
-        end = start;
-    }
-    return count;
-}
-
 static int16_t describe_replica_log(struct call *call, struct partition *partition,
                                     struct offset_for_leader_epoch_response_replica_log *ret)
 {
+    struct epoch_entry epochs[REPLICA_LOG_EPOCHS];
     struct log_offsets offsets;
     unsigned pin;
     struct log *log;
@@ -76,7 +58,10 @@ static int16_t describe_replica_log(struct call *call, struct partition *partiti
     ret->end_offset = offsets.end;
     ret->high_watermark = offsets.high_watermark;
     ret->is_damaged = (atomic_load(&partition->faults) & (PARTITION_DAMAGED | PARTITION_HAS_GAPS)) != 0;
-    ret->epochs_count = list_last_epochs(log, &offsets, ret->epochs);
+    ret->epochs_count = (int32_t)log_last_epochs(log, epochs, REPLICA_LOG_EPOCHS);
+    for (int32_t i = 0; i < ret->epochs_count; i++)
+        ret->epochs[i] =
+            (struct offset_for_leader_epoch_response_epoch_start){epochs[i].epoch, epochs[i].start_offset};
     partition_unpin_log(partition, pin);
     return KAFKA_NONE;
 }

@@ -238,6 +238,20 @@ void epoch_cache_end(const struct epoch_cache *cache, int32_t epoch, int64_t log
     *ret_end_offset = cache->entries[above].start_offset;
 }
 
+unsigned epoch_cache_last(const struct epoch_cache *cache, int64_t log_end_offset, struct epoch_entry *ret,
+                          unsigned count_max)
+{
+    unsigned count = 0;
+
+    for (unsigned i = epoch_cache_count(cache); i > 0 && count < count_max; i--) {
+        struct epoch_entry entry = epoch_cache_entry(cache, i - 1);
+
+        if (entry.start_offset < log_end_offset)
+            ret[count++] = entry;
+    }
+    return count;
+}
+
 unsigned epoch_cache_count(const struct epoch_cache *cache)
 {
     return cache->count;

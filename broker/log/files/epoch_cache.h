@@ -62,6 +62,10 @@ int32_t epoch_cache_at(const struct epoch_cache *cache, int64_t offset);
 void epoch_cache_end(const struct epoch_cache *cache, int32_t epoch, int64_t log_end_offset,
                      int32_t *ret_epoch, int64_t *ret_end_offset);
 
+/* Lists the last entries that begin below the log end, newest first, and returns their number. */
+unsigned epoch_cache_last(const struct epoch_cache *cache, int64_t log_end_offset, struct epoch_entry *ret,
+                          unsigned count_max);
+
 unsigned epoch_cache_count(const struct epoch_cache *cache);
 struct epoch_entry epoch_cache_entry(const struct epoch_cache *cache, unsigned index); /* index < count */
 
