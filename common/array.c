@@ -13,7 +13,7 @@ bool array_reserve(void *array_variable, size_t *capacity, size_t count, size_t 
     if (count <= *capacity)
         return true;
     memcpy(&array, array_variable, sizeof array); /* the variable's type is not void * */
-    array = reallocarray(array, wanted, element_bytes);
+    array = wanted > SIZE_MAX / element_bytes ? NULL : realloc(array, wanted * element_bytes);
     if (array == NULL)
         return false;
     memcpy(array_variable, &array, sizeof array);

@@ -41,18 +41,13 @@ static bool acl_string_matches(struct str text, struct str wanted)
     return str_is_null(wanted) || str_equal(text, wanted);
 }
 
-static bool begins_with_str(struct str text, struct str start)
-{
-    return text.length >= start.length && memcmp(text.at, start.at, start.length) == 0;
-}
-
 static bool acl_name_matches(const struct acl *acl, const struct acl *filter)
 {
     if (filter->pattern != ACL_MATCH)
         return acl_code_matches(acl->pattern, filter->pattern) && acl_string_matches(acl->name, filter->name);
     if (acl_string_matches(acl->name, filter->name))
         return true;
-    return acl->pattern == ACL_PREFIXED ? begins_with_str(filter->name, acl->name)
+    return acl->pattern == ACL_PREFIXED ? str_has_prefix(filter->name, acl->name)
                                         : str_equal_text(acl->name, ACL_EVERY_NAME);
 }
 

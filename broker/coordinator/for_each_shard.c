@@ -1,15 +1,14 @@
 #include "broker/coordinator/for_each_shard.h"
 
 #include "broker/coordinator/coordinator.h"
+#include "common/os/completion.h"
 #include "protocol/error_codes.h"
-
-#include <semaphore.h>
 
 struct shard_call {
     struct shard_request request;
     void (*fn)(void *arg, struct shard *shard);
     void *arg;
-    sem_t done;
+    struct completion done;
 };
 
 static void run_shard_call(struct shard *shard, struct shard_request *request)
@@ -23,7 +22,7 @@ static void run_shard_call(struct shard *shard, struct shard_request *request)
 static void shard_call_done(struct shard_request *request, int16_t error)
 {
     (void)error;
-    sem_post(&CONTAINER_OF(request, struct shard_call, request)->done);
+    completion_signal(&CONTAINER_OF(request, struct shard_call, request)->done);
 }
 
 void coordinator_for_each_shard(struct coordinator *coordinator, void (*fn)(void *arg, struct shard *shard),
@@ -33,11 +32,8 @@ void coordinator_for_each_shard(struct coordinator *coordinator, void (*fn)(void
         struct shard_call call = {
             .request = {.run = run_shard_call, .sent = shard_call_done}, .fn = fn, .arg = arg};
 
-        sem_init(&call.done, 0, 0);
-        if (coordinator_submit(coordinator, i, &call.request) == KAFKA_NONE) {
-            while (sem_wait(&call.done) != 0) /* interrupted by a signal */
-                ;
-        }
-        sem_destroy(&call.done);
+        completion_init(&call.done);
+        if (coordinator_submit(coordinator, i, &call.request) == KAFKA_NONE)
+            completion_wait(&call.done);
     }
 }

@@ -36,11 +36,6 @@ static const struct special_name {
 
 /* ---- helpers ---- */
 
-static bool name_begins_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 void environment_note_status(struct environment *environment, enum pst_status status)
 {
     if (environment->status == PST_OK)
@@ -127,7 +122,7 @@ const char *environment_file(struct environment *environment, const char *path, 
     }
     while (length > 0 && (text[length - 1] == '\n' || text[length - 1] == '\r'))
         text[--length] = '\0';
-    kept = environment_text(environment, "%s", name_begins_with(text, "\xef\xbb\xbf") ? text + 3 : text);
+    kept = environment_text(environment, "%s", text_starts_with(text, "\xef\xbb\xbf") ? text + 3 : text);
     free(text);
     return kept;
 }
@@ -146,9 +141,9 @@ static const struct special_name *find_special_name(const char *name)
 /* Returns NULL if the name has neither prefix. */
 static const char *without_prefix(const char *name)
 {
-    if (name_begins_with(name, BITNAMI_PREFIX))
+    if (text_starts_with(name, BITNAMI_PREFIX))
         return name + strlen(BITNAMI_PREFIX);
-    return name_begins_with(name, PREFIX) ? name + strlen(PREFIX) : NULL;
+    return text_starts_with(name, PREFIX) ? name + strlen(PREFIX) : NULL;
 }
 
 const char *environment_key(struct environment *environment, const char *name)
@@ -300,7 +295,7 @@ struct environment *environment_new(char *const *variables, struct broker_option
         const char *name = environment->variables[i].name;
         const struct special_name *special = find_special_name(name);
 
-        if (name_begins_with(name, BITNAMI_PREFIX) || (special != NULL && special->is_bitnami))
+        if (text_starts_with(name, BITNAMI_PREFIX) || (special != NULL && special->is_bitnami))
             environment->is_bitnami = true;
     }
     return environment;
@@ -355,7 +350,7 @@ static void read_setting_variable(struct environment *environment, const struct 
     const char *key = environment_key(environment, name);
     const char *plain = environment_get(environment, environment_text(environment, PREFIX "%s", name));
 
-    if (name_begins_with(variable->value, "tcp://") && fnmatch("*_PORT", variable->name, 0) == 0)
+    if (text_starts_with(variable->value, "tcp://") && fnmatch("*_PORT", variable->name, 0) == 0)
         return; /* set by Kubernetes */
     if (environment->is_bitnami && strcmp(variable->name, "KAFKA_LOG_DIR") == 0) {
         buf_append_text(environment->messages,
@@ -363,13 +358,13 @@ static void read_setting_variable(struct environment *environment, const struct 
                         "names the directory of log4j, and not log.dir\n");
         return;
     }
-    if (name_begins_with(variable->name, BITNAMI_PREFIX) && plain != NULL) {
+    if (text_starts_with(variable->name, BITNAMI_PREFIX) && plain != NULL) {
         if (strcmp(plain, variable->value) != 0)
             buf_printf(environment->messages, "warning: %s has no effect: " PREFIX "%s overrides it\n",
                        variable->name, name);
         return;
     }
-    if (name_begins_with(key, LISTENER_PREFIX))
+    if (text_starts_with(key, LISTENER_PREFIX))
         key = respell_listener_key(environment, key);
     environment_set(environment, key, variable->value, variable->name);
 }
@@ -383,9 +378,9 @@ static enum pass pass_of(const char *name, const struct special_name *special)
         return special->kind == SECRET_PATH || special->kind == SECRET_VALUE ? PASS_SECRETS : PASS_ALIASES;
     if (without_prefix(name) == NULL)
         return PASS_ALIASES;
-    if (name_begins_with(without_prefix(name), "CONFIG_PROVIDERS"))
+    if (text_starts_with(without_prefix(name), "CONFIG_PROVIDERS"))
         return PASS_PROVIDERS;
-    return name_begins_with(without_prefix(name), "LISTENER_NAME_") ? PASS_LISTENERS : PASS_SETTINGS;
+    return text_starts_with(without_prefix(name), "LISTENER_NAME_") ? PASS_LISTENERS : PASS_SETTINGS;
 }
 
 enum pst_status environment_read(struct environment *environment)

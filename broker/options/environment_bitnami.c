@@ -281,7 +281,7 @@ static void apply_users(struct environment *environment, const struct listener_a
         login = with_option(environment, login, "", STR_LITERAL("password"), password);
         plain = with_option(environment, plain, "user_", user, password);
         if (!is_controller && !is_client &&
-            strncmp(options->sasl_mechanism_inter_broker_protocol, "SCRAM", 5) == 0)
+            text_starts_with(options->sasl_mechanism_inter_broker_protocol, "SCRAM"))
             users->scram = with_option(environment, users->scram, "", user, password);
         for (int bits = 256; bits <= 512; bits *= 2)
             set_of_listener_by_default(

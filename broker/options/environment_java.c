@@ -71,7 +71,7 @@ static bool next_java_option(struct environment *environment, const char **rest,
     if (equals != NULL)
         *equals = '\0';
     *ret =
-        (struct java_option){strncmp(word, "-D", 2) == 0 ? word + 2 : "", equals == NULL ? "" : equals + 1};
+        (struct java_option){text_starts_with(word, "-D") ? word + 2 : "", equals == NULL ? "" : equals + 1};
     return true;
 }
 

@@ -1,12 +1,12 @@
 #include "broker/options/cluster_options.h"
 #include "broker/peers/peers_internal.h"
+#include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "msg/describe_cluster.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
-#include <semaphore.h>
 #include <unistd.h>
 
 #define ATTEMPT_MS           2000
@@ -21,7 +21,7 @@ struct cluster_id_lookup {
     struct describe_cluster_request body;
     const struct controller_address *address;
     struct peer_connection *connection;
-    sem_t done;
+    struct completion done;
     bool found;
     bool has_our_id;        /* the active controller has this broker's node.id */
     unsigned too_old_count; /* controllers in this round that do not support the request */
@@ -59,7 +59,7 @@ static void note_cluster(struct peer_request *request, link_err_t error, const c
         lookup->ret[response->cluster_id.length] = '\0';
         lookup->found = true;
     }
-    sem_post(&lookup->done);
+    completion_signal(&lookup->done);
 }
 
 static void begin_cluster_id_lookup(void *arg)
@@ -91,12 +91,10 @@ static bool request_cluster_id(struct cluster_id_lookup *lookup, int64_t timeout
                                             .body = &lookup->body,
                                             .timeout_ms = timeout_ms < ATTEMPT_MS ? timeout_ms : ATTEMPT_MS,
                                             .on_response = note_cluster};
-    sem_init(&lookup->done, 0, 0);
+    completion_init(&lookup->done);
     reactor_run(&lookup->peers->reactor, begin_cluster_id_lookup, lookup);
-    while (sem_wait(&lookup->done) != 0) /* interrupted by a signal */
-        ;
+    completion_wait(&lookup->done);
     reactor_run(&lookup->peers->reactor, end_cluster_id_lookup, lookup);
-    sem_destroy(&lookup->done);
     return lookup->found;
 }
 

@@ -46,7 +46,7 @@ static enum pst_status open_peer_credentials(const struct broker_options *option
     struct jaas_module module = {0};
     enum pst_status status = arena == NULL ? PST_NOMEM : PST_OK;
 
-    if (strcmp(mechanism, "PLAIN") != 0 && strncmp(mechanism, "SCRAM-", 6) != 0) {
+    if (strcmp(mechanism, "PLAIN") != 0 && !text_starts_with(mechanism, "SCRAM-")) {
         buf_printf(messages,
                    "%s=%s: brokers can authenticate only with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
                    mechanism_key, mechanism);

@@ -78,9 +78,7 @@ static int64_t quota_clock_ms(const struct quotas *quotas)
 
 static bool is_about_quota(const struct metadata_record_change *change)
 {
-    static const char prefix[] = "quota:";
-
-    return change->key.length > sizeof prefix - 1 && memcmp(change->key.at, prefix, sizeof prefix - 1) == 0;
+    return str_starts_with(change->key, "quota:");
 }
 
 static bool set_all(struct quotas *quotas, const struct metadata_image *image, struct arena *arena)

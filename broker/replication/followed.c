@@ -1,5 +1,7 @@
 #include "broker/replication/followed.h"
 
+#include "common/array.h"
+
 #include <stdlib.h>
 
 #define PAUSE_MIN_US 20000
@@ -53,15 +55,8 @@ static void leave_session(struct followed_set *set, struct followed *followed)
     if (!followed->in_session)
         return;
     followed->in_session = false;
-    if (set->forgotten_count == set->forgotten_capacity) {
-        unsigned capacity = set->forgotten_capacity == 0 ? 16 : set->forgotten_capacity * 2;
-        struct followed_name *grown = realloc(set->forgotten, capacity * sizeof *grown);
-
-        if (grown == NULL)
-            return;
-        set->forgotten = grown;
-        set->forgotten_capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(set->forgotten, set->forgotten_capacity, set->forgotten_count + 1))
+        return;
     set->forgotten[set->forgotten_count++] = (struct followed_name){followed->topic_id, followed->index};
 }
 

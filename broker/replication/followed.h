@@ -40,7 +40,7 @@ struct followed_set {
     /* partitions that the next fetch removes from the session */
     struct followed_name *forgotten;
     unsigned forgotten_count;
-    unsigned forgotten_capacity;
+    size_t forgotten_capacity;
 };
 
 MUST_CHECK enum pst_status followed_set_init(struct followed_set *set);

@@ -2,8 +2,6 @@
 
 #include "protocol/error_codes.h"
 
-#define COPY_BYTES_MAX (64u << 20) /* limit for one group's part of a response */
-
 struct coordinator_call {
     struct shard_request request;
     struct call *call;
@@ -196,26 +194,4 @@ void group_series_begin(struct call *call, const struct call_series_kind *kind, 
 void txn_series_begin(struct call *call, const struct call_series_kind *kind, int32_t count, void *response)
 {
     begin_series(call, call->env->txns, kind, count, response);
-}
-
-bool call_series_copy(struct call_series *series, const struct message_schema *schema, int16_t version,
-                      const void *message, void *ret)
-{
-    struct arena *arena = series->call->arena;
-    struct wire_reader reader;
-    struct buf bytes;
-    uint8_t *copy;
-    bool kept = false;
-
-    buf_init(&bytes, COPY_BYTES_MAX);
-    if (message_encode(schema, version, message, &bytes) == PST_OK) {
-        copy = arena_alloc(arena, bytes.length);
-        if (copy != NULL) {
-            memcpy(copy, bytes.at, bytes.length);
-            reader = wire_reader_of(copy, bytes.length);
-            kept = message_decode(schema, version, &reader, arena, ret) == PST_OK;
-        }
-    }
-    buf_free(&bytes);
-    return kept;
 }

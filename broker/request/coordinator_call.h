@@ -61,9 +61,5 @@ struct call_series_kind {
 void group_series_begin(struct call *call, const struct call_series_kind *kind, int32_t count,
                         void *response);
 void txn_series_begin(struct call *call, const struct call_series_kind *kind, int32_t count, void *response);
-/* Makes a deep copy of a message in the call's arena by encoding and decoding it. Returns false if memory
- * runs out. */
-bool call_series_copy(struct call_series *series, const struct message_schema *schema, int16_t version,
-                      const void *message, void *ret);
 
 #endif

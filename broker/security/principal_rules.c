@@ -25,16 +25,6 @@ static void skip_rule_blanks(struct str *text)
         *text = str_of_bytes(text->at + 1, text->length - 1);
 }
 
-static bool skip_word(struct str *text, const char *word)
-{
-    size_t length = strlen(word);
-
-    if (text->length < length || memcmp(text->at, word, length) != 0)
-        return false;
-    *text = str_of_bytes(text->at + length, text->length - length);
-    return true;
-}
-
 /* Takes everything up to the first unescaped slash. */
 static bool take_up_to_slash(struct str *text, struct str *ret)
 {
@@ -54,9 +44,9 @@ static enum pst_status take_rule(struct str *text, struct principal_rule *ret, s
     struct str pattern, replacement;
 
     *ret = (struct principal_rule){0};
-    if (skip_word(text, "DEFAULT"))
+    if (str_take_prefix(text, "DEFAULT"))
         return PST_OK;
-    if (!skip_word(text, "RULE:") || !take_up_to_slash(text, &pattern) ||
+    if (!str_take_prefix(text, "RULE:") || !take_up_to_slash(text, &pattern) ||
         !take_up_to_slash(text, &replacement)) {
         buf_append_text(reason, "expected DEFAULT, or RULE:pattern/replacement/ with an optional L or U");
         return PST_INVALID;
@@ -78,7 +68,7 @@ static enum pst_status take_rules(struct principal_rules *rules, struct str text
         skip_rule_blanks(&text);
         if (text.length == 0)
             return PST_OK;
-        if (skip_word(&text, ","))
+        if (str_take_prefix(&text, ","))
             continue;
         start = text;
         if (rules->count == RULES_MAX) {

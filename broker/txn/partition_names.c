@@ -1,5 +1,7 @@
 #include "broker/txn/partition_names.h"
 
+#include "common/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -45,22 +47,16 @@ bool partition_names_has(const struct partition_names *list, struct str topic, i
 
 enum pst_status partition_names_add(struct partition_names *list, struct str topic, int32_t index)
 {
-    struct named_partition *items = list->items;
+    struct named_partition *items;
     bool found;
     uint32_t at = named_partition_position(list, topic, index, &found);
     char *name;
 
     if (found)
         return PST_OK;
-    if (list->count == list->capacity) {
-        uint32_t capacity = list->capacity == 0 ? 4 : list->capacity * 2;
-
-        items = realloc(items, capacity * sizeof *items);
-        if (items == NULL)
-            return PST_NOMEM;
-        list->items = items;
-        list->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(list->items, list->capacity, list->count + 1))
+        return PST_NOMEM;
+    items = list->items;
     name = str_dup(topic);
     if (name == NULL)
         return PST_NOMEM;

@@ -18,7 +18,7 @@ struct named_partition {
 struct partition_names {
     struct named_partition *items;
     uint32_t count;
-    uint32_t capacity;
+    size_t capacity;
 };
 
 bool partition_names_has(const struct partition_names *list, struct str topic, int32_t index);

@@ -2,6 +2,7 @@
 #include "client/assignor/consumer_protocol.h"
 #include "client/core/coordinator_call.h"
 #include "client/core/result.h"
+#include "common/array.h"
 #include "msg/consumer_group_describe.h"
 #include "msg/delete_groups.h"
 #include "msg/describe_groups.h"
@@ -34,15 +35,8 @@ static bool take_list(struct group_collector *collector, const struct list_group
     for (int32_t i = 0; i < response->groups_count; i++) {
         const struct list_groups_response_listed_group *from = &response->groups[i];
 
-        if (collector->count == collector->capacity) {
-            size_t capacity = collector->capacity == 0 ? 64 : collector->capacity * 2;
-            struct pst_group_listing *groups = realloc(collector->groups, capacity * sizeof *groups);
-
-            if (groups == NULL)
-                return false;
-            collector->groups = groups;
-            collector->capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(collector->groups, collector->capacity, collector->count + 1))
+            return false;
         collector->groups[collector->count++] = (struct pst_group_listing){
             copy(collector->arena, from->group_id), copy(collector->arena, from->protocol_type),
             copy(collector->arena, from->group_state), copy(collector->arena, from->group_type)};

@@ -51,7 +51,7 @@ void consume_catch_signals(bool is_member)
 static bool take_offset(void *arg, const char *value)
 {
     struct consume *consume = arg;
-    if (strncmp(value, "e@", 2) != 0) {
+    if (!text_starts_with(value, "e@")) {
         consume->start = value;
         return true;
     }

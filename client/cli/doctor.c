@@ -89,7 +89,7 @@ static bool encrypts(const struct doctor *doctor)
 
 static bool client_uses_sasl(const struct doctor *doctor)
 {
-    return strncmp(setting(doctor, "security.protocol"), "SASL_", 5) == 0;
+    return text_starts_with(setting(doctor, "security.protocol"), "SASL_");
 }
 
 /* ---- name and port ---- */
@@ -240,7 +240,8 @@ static const char *certificate_advice(const char *reason)
 /* The user may be here because kcat fails with the same settings. A hint is not a step, so JSON omits it. */
 static void print_scram_hint(const struct doctor *doctor)
 {
-    if (doctor->cli.quiet || doctor->cli.json || strncmp(setting(doctor, "sasl.mechanism"), "SCRAM-", 6) != 0)
+    if (doctor->cli.quiet || doctor->cli.json ||
+        !text_starts_with(setting(doctor, "sasl.mechanism"), "SCRAM-"))
         return;
     cli_printf(
         stdout, "%-7s%-12s %s\n", "hint", "login",

@@ -3,6 +3,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
+#include "common/array.h"
 #include "common/hashmap.h"
 #include "common/str.h"
 
@@ -87,21 +88,15 @@ static bool du_wants_topic(const struct du *du, struct str topic)
 static struct du_row *find_row(struct du *du, const char *name)
 {
     struct du_row *row = hashmap_get(du->index, str_of(name));
-    struct du_row **grown = du->rows;
 
     if (row != NULL)
         return row;
-    if (du->count == du->capacity) {
-        du->capacity = du->capacity == 0 ? 64 : du->capacity * 2;
-        grown = realloc(du->rows, du->capacity * sizeof(struct du_row *));
-    }
     row = calloc(1, sizeof *row);
-    if (grown == NULL || row == NULL || (row->name = strdup(name)) == NULL ||
-        hashmap_put(du->index, str_of(name), row) != PST_OK) {
+    if (!ARRAY_RESERVE(du->rows, du->capacity, du->count + 1) || row == NULL ||
+        (row->name = strdup(name)) == NULL || hashmap_put(du->index, str_of(name), row) != PST_OK) {
         fprintf(stderr, "penstock du: out of memory\n");
         exit(CLI_FAILED);
     }
-    du->rows = grown;
     du->rows[du->count++] = row;
     return row;
 }

@@ -3,6 +3,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "common/array.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -178,15 +179,8 @@ struct group_row *group_rows_get(struct group_rows *rows, const char *topic, int
         else
             high = middle;
     }
-    if (rows->count == rows->capacity) {
-        size_t capacity = rows->capacity == 0 ? 64 : rows->capacity * 2;
-        struct group_row *larger = realloc(rows->rows, capacity * sizeof *larger);
-
-        if (larger == NULL)
-            return NULL;
-        rows->rows = larger;
-        rows->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(rows->rows, rows->capacity, rows->count + 1))
+        return NULL;
     memmove(&rows->rows[low + 1], &rows->rows[low], (rows->count - low) * sizeof *rows->rows);
     rows->count++;
     rows->rows[low] = (struct group_row){.topic = topic, .partition = partition, .offsets = {-1, -1, -1}};

@@ -2,6 +2,7 @@
 #include "protocol/error_codes.h"
 
 #include "client/consumer/consumer.h"
+#include "common/array.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -153,15 +154,8 @@ bool cursor_error_is_retriable(pst_err_t code)
 
 bool parts_add(struct parts *parts, struct cursor *cursor, int64_t offset, int32_t epoch)
 {
-    if (parts->count == parts->capacity) {
-        size_t capacity = parts->capacity == 0 ? 8 : parts->capacity * 2;
-        struct part *items = realloc(parts->items, capacity * sizeof *items);
-
-        if (items == NULL)
-            return false;
-        parts->items = items;
-        parts->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(parts->items, parts->capacity, parts->count + 1))
+        return false;
     cursor->references++;
     parts->items[parts->count++] = (struct part){cursor, cursor->generation, offset, epoch};
     return true;

@@ -1,5 +1,6 @@
 #include "client/consumer/group_client.h"
 
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
@@ -159,11 +160,6 @@ void group_client_send(struct group_client *group, enum membership_step step, co
 
 /* ---- the pump ---- */
 
-static int64_t earlier(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Enforces max.poll.interval.ms. */
 static int64_t watch_polls(struct group_client *group, int64_t now_us)
 {
@@ -234,18 +230,18 @@ static int64_t pump_group_client_once(struct group_client *group)
     next_us = group_client_pump_commits(group, now_us); /* first: a step may end the membership */
     if (group->membership.wanted || group->pattern != NULL)
         next_us =
-            earlier(next_us, earlier(watch_polls(group, now_us), group_client_watch_topics(group, now_us)));
+            min_i64(next_us, min_i64(watch_polls(group, now_us), group_client_watch_topics(group, now_us)));
     do {
         step = membership_next(&group->membership, now_us, &wake_us);
         publish_change(group);
     } while (step != MEMBERSHIP_REST && take_step(group, step));
-    next_us = earlier(next_us, wake_us);
-    next_us = earlier(next_us, group_client_fetch_offsets(group, now_us));
+    next_us = min_i64(next_us, wake_us);
+    next_us = min_i64(next_us, group_client_fetch_offsets(group, now_us));
     signal_left(group);
     if (!group->needs_coordinator)
         return next_us;
     coordinator_seek(&group->coordinator);
-    return group->coordinator.seeking ? next_us : earlier(next_us, group->coordinator.seek_at_us);
+    return group->coordinator.seeking ? next_us : min_i64(next_us, group->coordinator.seek_at_us);
 }
 
 void group_client_pump(struct group_client *group)

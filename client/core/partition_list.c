@@ -1,19 +1,14 @@
 #include "client/core/partition_list.h"
 
+#include "common/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 bool partition_list_add(struct partition_list *list, const char *topic, int32_t partition)
 {
-    if (list->count == list->capacity) {
-        size_t capacity = list->capacity == 0 ? 16 : list->capacity * 2;
-        struct pst_partition_name *items = realloc(list->items, capacity * sizeof *items);
-
-        if (items == NULL)
-            return false;
-        list->items = items;
-        list->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(list->items, list->capacity, list->count + 1))
+        return false;
     list->items[list->count++] = (struct pst_partition_name){topic, partition};
     return true;
 }

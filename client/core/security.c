@@ -306,11 +306,6 @@ static pst_err_t open_credentials(const struct pst_config *config, struct sasl_c
 
 /* ---- security.protocol ---- */
 
-static bool has_prefix(const char *key, const char *prefix)
-{
-    return strncmp(key, prefix, strlen(prefix)) == 0;
-}
-
 /* A user who sets a password or a certificate does not want Kafka's default, PLAINTEXT, which uses
  * neither. */
 static pst_err_t check_protocol_given(const struct pst_config *config, struct pst_error *error)
@@ -322,12 +317,12 @@ static pst_err_t check_protocol_given(const struct pst_config *config, struct ps
 
         if (!config->given[id] || config->text[id][0] == '\0')
             continue;
-        if (has_prefix(key, "sasl."))
+        if (text_starts_with(key, "sasl."))
             return error_set(error, PST_ERR_INVALID_CONFIG,
                              "%s is set, but security.protocol is not: set it to SASL_SSL, or to "
                              "SASL_PLAINTEXT if the listener does not use TLS",
                              key);
-        if (has_prefix(key, "ssl."))
+        if (text_starts_with(key, "ssl."))
             return error_set(error, PST_ERR_INVALID_CONFIG,
                              "%s is set, but security.protocol is not: set it to SSL, or to SASL_SSL for "
                              "SASL authentication",

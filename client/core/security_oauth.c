@@ -136,7 +136,7 @@ static pst_err_t use_endpoint(const struct pst_config *config, const struct jaas
     if (settings.client_id[0] == '\0' || settings.client_secret[0] == '\0')
         return error_set(error, PST_ERR_INVALID_CONFIG, "sasl.oauthbearer.token.endpoint.url needs %s and %s",
                          config_key(OPTION_OAUTH_CLIENT), config_key(OPTION_OAUTH_SECRET));
-    if (strncmp(url, "https:", 6) == 0)
+    if (text_starts_with(url, "https:"))
         code = open_https(config, &settings.tls, error);
     if (code != PST_ERR_NONE)
         return code;
@@ -200,8 +200,8 @@ pst_err_t security_find_tokens(const struct pst_config *config, struct arena *ar
         return code;
     if (source == OPTION_OAUTH_TOKEN)
         ret->tokens = token_fixed(config->text[OPTION_OAUTH_TOKEN]);
-    else if (source == OPTION_OAUTH_URL && strncmp(url, "file:", 5) == 0)
-        ret->tokens = token_file(strncmp(url, "file://", 7) == 0 ? url + 7 : url + 5);
+    else if (source == OPTION_OAUTH_URL && text_starts_with(url, "file:"))
+        ret->tokens = token_file(text_starts_with(url, "file://") ? url + 7 : url + 5);
     else if (source == OPTION_OAUTH_URL)
         return use_endpoint(config, &module, arena, &ret->tokens, error);
     else if (claims_something(&module))

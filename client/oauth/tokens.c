@@ -170,11 +170,7 @@ static void append_list(struct buf *out, struct str value)
  * it. */
 static struct str name_after(struct str name, const char *prefix)
 {
-    size_t length = strlen(prefix);
-
-    return name.length > length && memcmp(name.at, prefix, length) == 0
-               ? str_of_bytes(name.at + length, name.length - length)
-               : str_null();
+    return str_take_prefix(&name, prefix) && name.length > 0 ? name : str_null();
 }
 
 static bool add_claim(struct unsecured *unsecured, const struct jaas_option *option)

@@ -1,6 +1,7 @@
 /* The reactor's side of the producer: sends batches and handles the responses. */
 #include "client/producer/producer.h"
 
+#include "common/array.h"
 #include "msg/produce.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -452,15 +453,8 @@ static struct sending *collect_batches(struct pst_producer *producer, int64_t *n
             sending->producer = producer;
             sending->node = node;
         }
-        if (sending->count == capacity) {
-            size_t more = capacity == 0 ? 16 : capacity * 2;
-            struct batch **batches = realloc(sending->batches, more * sizeof(struct batch *));
-
-            if (batches == NULL)
-                break;
-            sending->batches = batches;
-            capacity = more;
-        }
+        if (!ARRAY_RESERVE(sending->batches, capacity, sending->count + 1))
+            break;
         batch_queue_sent(queue, batch);
         sending->batches[sending->count++] = batch;
         used += bytes;

@@ -134,7 +134,7 @@ static enum pst_status set_cipher_suites(SSL_CTX *ssl, const char *names, struct
                        STR_FORMAT(name));
             status = PST_INVALID;
         } else {
-            add_name(strncmp(found.at, "TLS_", 4) == 0 ? &new : &old, found);
+            add_name(text_starts_with(found.at, "TLS_") ? &new : &old, found);
         }
     }
     if (status == PST_OK && old.length + new.length == 0) {

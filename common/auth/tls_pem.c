@@ -139,22 +139,15 @@ static enum pst_status take_key(BIO *from, const char *password, struct tls_item
     return PST_INVALID;
 }
 
-static bool ends_with(struct str text, const char *end)
-{
-    size_t length = strlen(end);
-
-    return text.length >= length && memcmp(text.at + text.length - length, end, length) == 0;
-}
-
 static enum pst_status take_block(const struct pem_block *block, const char *password, struct tls_items *ret,
                                   struct buf *reason)
 {
-    bool is_key = ends_with(block->label, "PRIVATE KEY");
+    bool is_key = str_ends_with(block->label, "PRIVATE KEY");
     enum pst_status status = PST_NOMEM;
     struct buf lines;
     BIO *from = NULL;
 
-    if (is_key ? password == NULL : !ends_with(block->label, "CERTIFICATE"))
+    if (is_key ? password == NULL : !str_ends_with(block->label, "CERTIFICATE"))
         return PST_OK; /* curve parameters, signing requests, public keys */
     buf_init(&lines, 3 * TLS_STORE_BYTES_MAX);
     write_block(block, &lines);

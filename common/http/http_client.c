@@ -64,7 +64,7 @@ bool http_url_resolve(const struct http_url *base, const char *location, struct 
         return http_url_parse(location, ret);
     while (location[0] != '?' && kept > 0 && (location[0] == '/' || base->target[kept - 1] != '/'))
         kept--;
-    if (strncmp(location, "//", 2) == 0)
+    if (text_starts_with(location, "//"))
         length = asprintf(&text, "%s:%s", scheme, location);
     else
         length = asprintf(&text, "%s://%s%.*s%s", scheme, base->authority, (int)kept, base->target, location);

@@ -1,7 +1,7 @@
 /* Lets a thread wait until another thread has done some work for it.
  *
  * The waiter initializes the completion, hands the work over and waits. It then sees all that the other
- * thread wrote before completion_signal. */
+ * thread wrote before completion_signal. A completion that nobody signals or waits for needs no cleanup. */
 #ifndef PENSTOCK_COMMON_OS_COMPLETION_H
 #define PENSTOCK_COMMON_OS_COMPLETION_H
 

@@ -1,5 +1,7 @@
 #include "common/os/congestion.h"
 
+#include "common/str.h"
+
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdbool.h>
@@ -15,7 +17,7 @@ struct congestion congestion_choose(const char *wanted, const char *by_default)
 
     if (wanted != NULL && wanted[0] != '\0') {
         snprintf(chosen.initial, sizeof chosen.initial, "%s", wanted);
-    } else if (strncmp(by_default, "bbr", 3) == 0) { /* also matches later BBR versions */
+    } else if (text_starts_with(by_default, "bbr")) { /* also matches later BBR versions */
         snprintf(chosen.initial, sizeof chosen.initial, "%s", UNPACED);
         snprintf(chosen.remote, sizeof chosen.remote, "%s", by_default);
     }

@@ -6,10 +6,10 @@
 #include "broker/request/session.h"
 #include "broker/security/audit.h"
 #include "broker/server/socket_server.h"
+#include "common/os/completion.h"
 #include "common/text/json_writer.h"
 
 #include <inttypes.h>
-#include <semaphore.h>
 
 /* A connection's id in the API is "LOOP-ID". It locates the connection, and serves as the cursor for
  * paging. */
@@ -34,7 +34,7 @@ struct loop_task {
     uint64_t after;
     bool (*fn)(struct conn *conn, void *arg);
     void *arg;
-    sem_t done;
+    struct completion done;
 };
 
 static void run_conn_task(struct mail *mail)
@@ -42,7 +42,7 @@ static void run_conn_task(struct mail *mail)
     struct loop_task *task = CONTAINER_OF(mail, struct loop_task, mail);
 
     loop_each_conn(task->loop, task->after, task->fn, task->arg);
-    sem_post(&task->done);
+    completion_signal(&task->done);
 }
 
 static void for_each_loop_conn(struct loop *loop, int64_t after, bool (*fn)(struct conn *conn, void *arg),
@@ -51,11 +51,9 @@ static void for_each_loop_conn(struct loop *loop, int64_t after, bool (*fn)(stru
     struct loop_task task = {
         .mail.deliver = run_conn_task, .loop = loop, .after = (uint64_t)after, .fn = fn, .arg = arg};
 
-    sem_init(&task.done, 0, 0);
+    completion_init(&task.done);
     loop_post(loop, &task.mail);
-    while (sem_wait(&task.done) != 0) /* interrupted by a signal */
-        ;
-    sem_destroy(&task.done);
+    completion_wait(&task.done);
 }
 
 /* ---- listing ---- */

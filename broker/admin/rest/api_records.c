@@ -127,11 +127,9 @@ static bool resume_sources(struct search *search, struct str positions)
 
 static bool has_start(struct str text, const char *start, struct str *ret_rest)
 {
-    size_t length = strlen(start);
-
-    if (text.length < length || memcmp(text.at, start, length) != 0)
+    if (!str_take_prefix(&text, start))
         return false;
-    *ret_rest = str_of_bytes(text.at + length, text.length - length);
+    *ret_rest = text;
     return true;
 }
 

@@ -8,9 +8,9 @@
 #include "broker/request/env.h"
 #include "broker/request/share_lag.h"
 #include "common/arena.h"
+#include "common/os/completion.h"
 #include "common/os/logger.h"
 
-#include <semaphore.h>
 #include <stdlib.h>
 
 /* ---- copying: runs on the coordinator's threads, so it does nothing else ---- */
@@ -111,12 +111,12 @@ static bool add_assigned_topics(const struct lag_snapshot *snapshot, struct seen
 
 struct awaited_share_lags {
     struct share_lag_query query;
-    sem_t done;
+    struct completion done;
 };
 
 static void wake_share_lags_waiter(struct share_lag_query *query)
 {
-    sem_post(&CONTAINER_OF(query, struct awaited_share_lags, query)->done);
+    completion_signal(&CONTAINER_OF(query, struct awaited_share_lags, query)->done);
 }
 
 /* The group's topics and their partitions are in the order of `assigned`, as are the items. */
@@ -159,11 +159,9 @@ static bool read_share_positions(const struct lag_snapshot *snapshot)
             share_lag_add(lag, &group->assigned.items[i].topic_id, group->assigned.items[i].partition);
         lag++;
     }
-    sem_init(&awaited.done, 0, 0);
+    completion_init(&awaited.done);
     share_lag_measure(&awaited.query);
-    while (sem_wait(&awaited.done) != 0)
-        continue; /* after a signal */
-    sem_destroy(&awaited.done);
+    completion_wait(&awaited.done);
     lag = awaited.query.groups;
     for (struct seen_group *group = snapshot->first; group != NULL; group = group->next)
         if (group->is_share)

@@ -7,6 +7,7 @@
 #include "broker/partition/replica_health.h"
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
+#include "common/array.h"
 #include "protocol/error_codes.h"
 
 #include "msg/describe_log_dirs.h"
@@ -53,16 +54,9 @@ static void add_listed_replica(struct replica_list *list, const struct listed_re
 
     if (list->failed || !is_log_wanted(list->call->request, replica->topic, replica->partition))
         return;
-    if (list->count == list->capacity) {
-        size_t capacity = list->capacity == 0 ? 64 : list->capacity * 2;
-        struct listed_replica *grown = realloc(list->replica, capacity * sizeof *grown);
-
-        if (grown == NULL) {
-            list->failed = true;
-            return;
-        }
-        list->replica = grown;
-        list->capacity = capacity;
+    if (!ARRAY_RESERVE(list->replica, list->capacity, list->count + 1)) {
+        list->failed = true;
+        return;
     }
     topic = arena_str_dup(list->call->arena, replica->topic);
     list->failed |= topic == NULL;

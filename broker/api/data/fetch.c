@@ -10,6 +10,7 @@
 #include "broker/request/handlers.h"
 #include "broker/request/leader_hints.h"
 #include "broker/request/session.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include "msg/fetch.h"
@@ -207,11 +208,6 @@ static int16_t find_partition(const struct fetch *fetch, enum acl_operation oper
 
 /* ---- the response ---- */
 
-static int64_t smaller(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void release_segment(void *owner)
 {
     segment_unref(owner);
@@ -393,7 +389,7 @@ static bool is_over_quota(const struct fetch *fetch)
         bytes += length == 0 ? 0 : PART_BYTES + length;
     }
     /* A batch may exceed the quota's burst size. It is sent once the client has been idle long enough. */
-    checked = smaller(bytes, quota_client_burst(throttle->client, QUOTA_FETCH));
+    checked = min_i64(bytes, quota_client_burst(throttle->client, QUOTA_FETCH));
     throttle_use_work(throttle);
     throttle_use(throttle, QUOTA_FETCH, checked);
     is_over = throttle_left_ms(throttle) > 0;
@@ -571,11 +567,11 @@ static void prepare_reader(struct fetch *fetch, const struct fetch_request *requ
     reader->loop = call->loop;
     reader->workers = call->env->workers;
     reader->woken = &call->env->loops[loop_index(call->loop)]->fetches_ready;
-    reader->bytes_max = smaller(request->max_bytes, OPTION_NOW(call->env->options, fetch_max_bytes));
+    reader->bytes_max = min_i64(request->max_bytes, OPTION_NOW(call->env->options, fetch_max_bytes));
     if (call->throttle.client != NULL)
         reader->bytes_max =
-            smaller(reader->bytes_max, quota_client_burst(call->throttle.client, QUOTA_FETCH));
-    reader->bytes_min = smaller(request->min_bytes, reader->bytes_max);
+            min_i64(reader->bytes_max, quota_client_burst(call->throttle.client, QUOTA_FETCH));
+    reader->bytes_min = min_i64(request->min_bytes, reader->bytes_max);
     reader->wait_ms = request->max_wait_ms;
     reader->view = fetch->replica_id >= 0                       ? VIEW_END
                    : request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE

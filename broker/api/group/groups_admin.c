@@ -42,8 +42,8 @@ static void on_describe_groups_response(struct call_series *series, const void *
     struct describe_groups_response *response = series->response;
     described_group *group = &response->groups[series->index];
 
-    if (!call_series_copy(series, &describe_groups_response_described_group_schema, series->call->version,
-                          shard_response, group))
+    if (message_copy(&describe_groups_response_described_group_schema, series->call->version, shard_response,
+                     series->call->arena, group) != PST_OK)
         describe_groups_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
     else if (request->include_authorized_operations && group->error_code == KAFKA_NONE)
         group->authorized_operations = call_operations(series->call, ACL_GROUP, group->group_id);
@@ -218,8 +218,8 @@ static void on_list_groups_response(struct call_series *series, const void *shar
 {
     struct group_list_parts *list = series->response;
 
-    if (!call_series_copy(series, &list_groups_response_schema, 5, shard_response,
-                          &list->parts[series->index]))
+    if (message_copy(&list_groups_response_schema, 5, shard_response, series->call->arena,
+                     &list->parts[series->index]) != PST_OK)
         list->error = KAFKA_UNKNOWN_SERVER_ERROR;
 }
 

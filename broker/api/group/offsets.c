@@ -242,7 +242,8 @@ static void on_offset_fetch_response(struct call_series *series, const void *res
     const wanted_group *wanted = &fetching->wanted[series->index];
     int32_t allowed = fetching->allowed.topics_count;
     fetched_group *group = &fetching->fetched[series->index];
-    bool kept = call_series_copy(series, &offset_fetch_response_group_schema, 9, response, group);
+    bool kept =
+        message_copy(&offset_fetch_response_group_schema, 9, response, series->call->arena, group) == PST_OK;
 
     if (kept && wanted->topics_count < 0)
         group->topics_count = call_sort_topics(series->call, ACL_DESCRIBE, group->topics, group->topics_count,

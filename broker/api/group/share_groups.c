@@ -117,8 +117,8 @@ static void on_share_describe_response(struct call_series *series, const void *r
     const struct share_group_describe_request *request = series->call->request;
     described_group *group = &((described_group *)series->response)[series->index];
 
-    if (!call_series_copy(series, &share_group_describe_response_described_group_schema,
-                          series->call->version, response, group))
+    if (message_copy(&share_group_describe_response_described_group_schema, series->call->version, response,
+                     series->call->arena, group) != PST_OK)
         share_describe_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
     else if (!may_see_group_members(series->call->env, series->call->principal,
                                     &share_group_describe_response_described_group_schema, group))

@@ -38,8 +38,8 @@ static void on_describe_txns_response(struct call_series *series, const void *sh
     struct describe_transactions_response *response = series->response;
     described_txn *txn = &response->transaction_states[series->index];
 
-    if (call_series_copy(series, &describe_transactions_response_transaction_state_schema,
-                         series->call->version, shard_response, txn))
+    if (message_copy(&describe_transactions_response_transaction_state_schema, series->call->version,
+                     shard_response, series->call->arena, txn) == PST_OK)
         txn->topics_count =
             call_sort_topics(series->call, ACL_DESCRIBE, txn->topics, txn->topics_count, sizeof *txn->topics);
     else
@@ -101,8 +101,8 @@ static void on_list_txns_response(struct call_series *series, const void *shard_
 {
     struct txn_list_parts *list = series->response;
 
-    if (!call_series_copy(series, &list_transactions_response_schema, series->call->version, shard_response,
-                          &list->parts[series->index]))
+    if (message_copy(&list_transactions_response_schema, series->call->version, shard_response,
+                     series->call->arena, &list->parts[series->index]) != PST_OK)
         list_txns_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 

@@ -1,5 +1,7 @@
 #include "broker/group/core/offsets.h"
 
+#include "common/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -74,20 +76,6 @@ const struct committed *offsets_find(const struct offsets *offsets, struct str n
     return found ? &topic->partitions[at] : NULL;
 }
 
-/* Makes room for one more element. Returns the array, which may have moved, or NULL if memory runs out. */
-static void *make_offsets_room(void *array, uint32_t count, uint32_t *capacity, size_t element_bytes)
-{
-    uint32_t wanted = *capacity == 0 ? 1 : *capacity * 2;
-    void *grown;
-
-    if (count < *capacity)
-        return array;
-    grown = realloc(array, wanted * element_bytes);
-    if (grown != NULL)
-        *capacity = wanted;
-    return grown;
-}
-
 static struct offsets_topic *topic_get(struct offsets *offsets, struct str name)
 {
     bool found;
@@ -97,10 +85,9 @@ static struct offsets_topic *topic_get(struct offsets *offsets, struct str name)
 
     if (found)
         return &offsets->topics[at];
-    topics = make_offsets_room(offsets->topics, offsets->count, &offsets->capacity, sizeof *topics);
-    if (topics == NULL)
+    if (!ARRAY_RESERVE(offsets->topics, offsets->capacity, offsets->count + 1))
         return NULL;
-    offsets->topics = topics;
+    topics = offsets->topics;
     copy = str_dup(name);
     if (copy == NULL)
         return NULL;
@@ -135,10 +122,9 @@ enum pst_status offsets_put(struct offsets *offsets, struct str name, const stru
     }
     at = find_partition_position(topic, committed->partition, &found);
     if (!found) {
-        partitions = make_offsets_room(topic->partitions, topic->count, &topic->capacity, sizeof *partitions);
-        if (partitions == NULL)
+        if (!ARRAY_RESERVE(topic->partitions, topic->capacity, topic->count + 1))
             goto fail;
-        topic->partitions = partitions;
+        partitions = topic->partitions;
         memmove(&partitions[at + 1], &partitions[at], (topic->count - at) * sizeof *partitions);
         topic->count++;
     } else {

@@ -27,14 +27,14 @@ struct offsets_topic {
     struct str name;
     struct committed *partitions;
     uint32_t count;
-    uint32_t capacity;
+    size_t capacity;
     uint64_t advanced; /* total distance by which commits advanced the offsets; for metrics */
 };
 
 struct offsets {
     struct offsets_topic *topics;
     uint32_t count;
-    uint32_t capacity;
+    size_t capacity;
 };
 
 void offsets_free(struct offsets *offsets);

@@ -217,7 +217,7 @@ int acl_args_read(const struct acls *acls, bool whole, struct acl_args *ret)
     *ret = (struct acl_args){.principal = read_principal(argv[1]), .resource = PST_ACL_RESOURCE_ANY};
     if (ret->principal == NULL)
         return CLI_FAILED;
-    if (whole && strncasecmp(argv[1], "User:", 5) == 0 && strncmp(argv[1], "User:", 5) != 0)
+    if (whole && strncasecmp(argv[1], "User:", 5) == 0 && !text_starts_with(argv[1], "User:"))
         return cli_usage(&acls->cli, "%s would match no user: write User:%s, or the name alone", argv[1],
                          argv[1] + 5);
     if (argc > 2)
@@ -273,7 +273,7 @@ void acl_args_print(const struct pst_acl *acl, FILE *out)
     static name_fn *const name_fns[] = {pst_acl_permission_name, pst_acl_operation_name,
                                         pst_acl_resource_name};
     const int codes[] = {acl->permission, acl->operation, acl->resource};
-    bool is_user = strncmp(acl->principal, "User:", 5) == 0;
+    bool is_user = text_starts_with(acl->principal, "User:");
     char name[32];
 
     for (int i = 0; i < 3; i++) {

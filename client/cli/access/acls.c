@@ -264,7 +264,7 @@ static bool is_listed(const struct acls *acls, const struct pst_acl *acl)
 {
     for (int i = 1; i < acls->cli.argc; i++)
         if (strcmp(acl->principal, acls->cli.argv[i]) == 0 ||
-            (strncmp(acl->principal, "User:", 5) == 0 && strcmp(acl->principal + 5, acls->cli.argv[i]) == 0))
+            (text_starts_with(acl->principal, "User:") && strcmp(acl->principal + 5, acls->cli.argv[i]) == 0))
             return true;
     return acls->cli.argc == 1;
 }

@@ -73,7 +73,7 @@ static const struct cli_flag flags[] = {
 /* Rejects names that could never authenticate. */
 static bool is_user_name(const struct cli *cli, const char *name)
 {
-    if (strncmp(name, "User:", 5) == 0)
+    if (text_starts_with(name, "User:"))
         cli_usage(cli, "%s: give %s alone; the prefix User: is only for ACLs", name, name + 5);
     else if (name[0] == '\0' || strcmp(name, "*") == 0 || strlen(name) > SCRAM_USER_BYTES_MAX)
         cli_usage(cli, "'%.100s' is not a valid user name", name);

@@ -10,8 +10,8 @@
 /* Returns what follows the protocol, or NULL if the value is not one SSL or SASL_SSL listener. */
 static const char *single_listener_address(const char *value)
 {
-    value += strncmp(value, "SASL_", 5) == 0 ? 5 : 0;
-    return strncmp(value, "SSL://", 6) == 0 && strchr(value, ',') == NULL ? value + 6 : NULL;
+    value += text_starts_with(value, "SASL_") ? 5 : 0;
+    return text_starts_with(value, "SSL://") && strchr(value, ',') == NULL ? value + 6 : NULL;
 }
 
 static enum pst_status note_broker_setting(void *arg, const char *key, const char *value, unsigned line)

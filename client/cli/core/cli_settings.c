@@ -42,7 +42,7 @@ bool cli_authenticates_as(const struct cli *cli, const char *user)
     struct buf reason;
     bool same;
 
-    if (strncmp(pst_config_get(cli->config, "security.protocol"), "SASL_", 5) != 0)
+    if (!text_starts_with(pst_config_get(cli->config, "security.protocol"), "SASL_"))
         return false;
     if (jaas.length == 0)
         return strcmp(pst_config_get(cli->config, "sasl.username"), user) == 0;

@@ -11,7 +11,7 @@
 
 bool deserializers_choose(struct deserializers *it, const struct cli *cli, const char *flag)
 {
-    bool is_key = strncmp(flag, "key=", 4) == 0, is_value = strncmp(flag, "value=", 6) == 0;
+    bool is_key = text_starts_with(flag, "key="), is_value = text_starts_with(flag, "value=");
     const char *name = flag + (is_key ? 4 : is_value ? 6 : 0);
     enum decode_format format;
 

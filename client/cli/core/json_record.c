@@ -1,5 +1,6 @@
 #include "client/cli/core/json_record.h"
 
+#include "common/array.h"
 #include "common/text/json_reader.h"
 
 #include <stdio.h>
@@ -100,15 +101,8 @@ static bool read_base64(struct record_parser *parser, struct str *ret)
 
 static bool store_header(struct json_record *it, struct str name, struct str value)
 {
-    if (it->record.header_count == it->header_capacity) {
-        size_t capacity = it->header_capacity == 0 ? 16 : it->header_capacity * 2;
-        struct pst_header *larger = realloc(it->headers, capacity * sizeof *larger);
-
-        if (larger == NULL)
-            return false;
-        it->headers = larger;
-        it->header_capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(it->headers, it->header_capacity, it->record.header_count + 1))
+        return false;
     it->headers[it->record.header_count++] =
         (struct pst_header){name.at, name.length, value.at, value.length};
     it->record.headers = it->headers;

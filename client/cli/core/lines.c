@@ -4,11 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool line_ends_with(const char *text, size_t length, struct str end)
-{
-    return length >= end.length && memcmp(text + length - end.length, end.at, end.length) == 0;
-}
-
 /* getdelim takes a single byte, so this joins pieces that end with the delimiter's last byte. Returns the
  * length, or -1 if memory runs out. */
 static ssize_t read_pieces(struct lines *lines)
@@ -32,7 +27,7 @@ static ssize_t read_pieces(struct lines *lines)
         }
         memcpy(lines->line + length, lines->piece, (size_t)more);
         length += (size_t)more;
-    } while (!line_ends_with(lines->line, length, lines->delimiter));
+    } while (!str_has_suffix(str_of_bytes(lines->line, length), lines->delimiter));
     return (ssize_t)length;
 }
 
@@ -77,7 +72,8 @@ enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_l
     lines->number++;
     lines->bytes += (uint64_t)length;
     *ret_line = lines->line;
-    *ret_length = (size_t)length - (line_ends_with(lines->line, (size_t)length, end) ? end.length : 0);
+    *ret_length =
+        (size_t)length - (str_has_suffix(str_of_bytes(lines->line, (size_t)length), end) ? end.length : 0);
     return lines->delimiter.at != NULL || trim(lines, ret_line, ret_length) ? LINES_MORE : LINES_FAILED;
 }
 

@@ -81,7 +81,7 @@ void node_list_put_address(const struct listed_node *node, int offset, struct bu
 static bool is_loopback_node(const struct listed_node *node)
 {
     return strcmp(node->host, "localhost") == 0 || strcmp(node->host, "::1") == 0 ||
-           strncmp(node->host, "127.", 4) == 0;
+           text_starts_with(node->host, "127.");
 }
 
 /* A node listens on all addresses, unless the others reach it through loopback. */

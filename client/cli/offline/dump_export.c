@@ -4,6 +4,7 @@
  * records of a transaction count. */
 #include "client/cli/core/json_line.h"
 #include "client/cli/offline/dump.h"
+#include "common/array.h"
 #include "protocol/txn_marker.h"
 
 #include <stdlib.h>
@@ -70,16 +71,9 @@ static void note_export_marker(struct dump_export *export, const uint8_t *bytes,
 
     if (batch->record_count == 0 || !txn_marker_read(bytes, batch->size_bytes, &marker))
         return;
-    if (export->marker_count == export->marker_capacity) {
-        size_t capacity = export->marker_capacity == 0 ? 64 : export->marker_capacity * 2;
-        struct export_marker *grown = realloc(export->markers, capacity * sizeof *grown);
-
-        if (grown == NULL) {
-            export->lacks_memory = true;
-            return;
-        }
-        export->markers = grown;
-        export->marker_capacity = capacity;
+    if (!ARRAY_RESERVE(export->markers, export->marker_capacity, export->marker_count + 1)) {
+        export->lacks_memory = true;
+        return;
     }
     export->markers[export->marker_count++] =
         (struct export_marker){batch->producer_id, batch->base_offset, marker.commit};

@@ -114,13 +114,6 @@ static const char *name_of(const char *path)
     return slash == NULL ? path : slash + 1;
 }
 
-static bool path_ends_with(const char *name, const char *suffix)
-{
-    size_t length = strlen(name);
-
-    return length > strlen(suffix) && strcmp(name + length - strlen(suffix), suffix) == 0;
-}
-
 static bool is_link(const char *path)
 {
     struct stat info;
@@ -192,7 +185,7 @@ static int dry_ftruncate(int fd, off_t length)
     if (got < 0 || fstat(fd, &info) != 0)
         return -1;
     path[got] = '\0';
-    if (!path_ends_with(path, ".log")) { /* a transaction index, which the scan refills */
+    if (!text_ends_with(path, ".log")) { /* a transaction index, which the scan refills */
         note_repair("write %s anew", name_of(path));
     } else if (info.st_size > length && is_reserved_space(fd, length)) {
         note_repair("give back %lld reserved bytes of %s", (long long)(info.st_size - length), name_of(path));
@@ -217,17 +210,17 @@ static int dry_sync(int fd)
 
 static int dry_rename(const char *from, const char *to)
 {
-    if (path_ends_with(to, "index")) /* .index, .timeindex */
+    if (text_ends_with(to, "index")) /* .index, .timeindex */
         note_repair("write %s anew", name_of(to));
     return posix_files.rename(from, to);
 }
 
 static int dry_unlink(const char *path)
 {
-    if (path_ends_with(path, ".log")) {
+    if (text_ends_with(path, ".log")) {
         note_repair("drop %s with %lld bytes", name_of(path), (long long)linked_size(path));
         notes.truncated_bytes += notes.listening ? linked_size(path) : 0;
-    } else if (is_link(path) && path_ends_with(path, ".snapshot")) {
+    } else if (is_link(path) && text_ends_with(path, ".snapshot")) {
         note_repair("remove %s", name_of(path));
     }
     return posix_files.unlink(path);
@@ -284,7 +277,7 @@ static char *mirror_partition(struct recover *recover, const char *name, uint64_
 
         if (entry->d_name[0] != '.' || strcmp(entry->d_name, MANIFEST_FILE) == 0)
             made = file != NULL && link != NULL && symlink(file, link) == 0;
-        if (made && path_ends_with(entry->d_name, ".log"))
+        if (made && text_ends_with(entry->d_name, ".log"))
             *ret_bytes += (uint64_t)linked_size(file);
         free(file);
         free(link);
@@ -501,7 +494,7 @@ static uint64_t bytes_to_recover(const char *directory, const char *partition)
     uint64_t bytes = 0;
 
     while (listing != NULL && (entry = readdir(listing)) != NULL) {
-        char *file = path_ends_with(entry->d_name, ".log") ? join_path(path, entry->d_name) : NULL;
+        char *file = text_ends_with(entry->d_name, ".log") ? join_path(path, entry->d_name) : NULL;
 
         bytes += file == NULL ? 0 : (uint64_t)linked_size(file);
         free(file);
@@ -523,7 +516,7 @@ static bool dry_run_partitions(struct recover *recover, struct dirent **names, i
         if (log_dir_name_parse(str_of(names[i]->d_name), &topic, &partition))
             recover->bytes_total += bytes_to_recover(recover->directory, names[i]->d_name);
     for (int i = 0; i < count; i++) {
-        if (path_ends_with(names[i]->d_name, "-delete") && !recover->cli.json)
+        if (text_ends_with(names[i]->d_name, "-delete") && !recover->cli.json)
             cli_printf(stdout, "%s: remove (marked for deletion)\n", names[i]->d_name);
         if (!log_dir_name_parse(str_of(names[i]->d_name), &topic, &partition))
             continue;
