@@ -180,8 +180,9 @@ static bool put_next_finds(struct find *find, const int64_t **next, const int64_
 
     decoder_fetch(&find->display.decoder); /* before the scan, which delays the deletion of its topic */
     if (*first < 0 || *first == INT64_MAX ||
-        !record_scan_open(&scan, find->call->admin->api, metadata_topic_name(find->topic),
-                          (int32_t)find->partition, SCAN_LEADER, *first, *first + 1))
+        !record_scan_open(&scan, find->call->admin->api, find->call->principal,
+                          metadata_topic_name(find->topic), (int32_t)find->partition, SCAN_LEADER, *first,
+                          *first + 1))
         return false;
     scan.reads_uncommitted = find->reads_uncommitted;
     status = record_scan_next(&scan, &batch);

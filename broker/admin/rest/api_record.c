@@ -69,7 +69,8 @@ static const char *reason_of_unreadable_record(enum pst_status status)
 static void explain_missing_record(struct http_call *call, const struct record_scan *scan, int64_t offset,
                                    enum pst_status status)
 {
-    struct readable_range offsets = readable_range_of(call->admin->api, call->values[0], scan->index);
+    struct readable_range offsets =
+        readable_range_of(call->admin->api, call->principal, call->values[0], scan->index);
     const char *reason =
         "there is no record at this offset: it is a transaction marker, or compaction removed it";
 
@@ -108,8 +109,8 @@ static void with_record(struct http_call *call, struct record_display *display, 
         http_problem(call, 400, NULL, "isolation", ISOLATION_VALUES);
         return;
     }
-    if (!record_scan_open(&scan, call->admin->api, call->values[0], (int32_t)index, SCAN_NEAREST, offset,
-                          offset + 1)) {
+    if (!record_scan_open(&scan, call->admin->api, call->principal, call->values[0], (int32_t)index,
+                          SCAN_NEAREST, offset, offset + 1)) {
         http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL, "the partition does not exist");
         return;
     }
@@ -128,7 +129,8 @@ static void with_record(struct http_call *call, struct record_display *display, 
  * leave gaps, so those offsets may hold none. */
 static void put_neighbours(struct http_call *call, const struct record_view *view)
 {
-    struct readable_range offsets = readable_range_of(call->admin->api, call->values[0], view->partition);
+    struct readable_range offsets =
+        readable_range_of(call->admin->api, call->principal, call->values[0], view->partition);
     int64_t offset = view->record->offset;
     bool uncommitted;
 

@@ -47,7 +47,7 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
         if (search_wants_partition(search, i))
             ranges[count++].partition = i;
     }
-    readable_ranges(call->admin->api, search->topic, ranges, count);
+    readable_ranges(call->admin->api, call->principal, search->topic, ranges, count);
     for (size_t i = 0; i < count; i++)
         add_source(search, &ranges[i]);
     if (search->source_count > 0)
@@ -135,8 +135,8 @@ static bool has_start(struct str text, const char *start, struct str *ret_rest)
 
 static void position_at_time(struct search *search, struct search_source *source, int64_t time_ms)
 {
-    source->low =
-        readable_offset_at(search->call->admin->api, search->topic, source->partition, time_ms, source->high);
+    source->low = readable_offset_at(search->call->admin->api, search->call->principal, search->topic,
+                                     source->partition, time_ms, source->high);
     if (source->low >= 0)
         return;
     source->low = source->high;

@@ -1,7 +1,6 @@
 #include "broker/admin/search/leader_fetch.h"
 
 #include "broker/metadata/metadata.h"
-#include "broker/request/call_access.h"
 #include "broker/request/env.h"
 #include "broker/request/peer_calls.h"
 #include "protocol/api.h"
@@ -55,6 +54,7 @@ enum pst_status leader_fetch(const struct api_env *api, const struct leader_fetc
     partition.fetch_offset = reader->offset;
     partition.partition_max_bytes = (int32_t)fetch->length_max;
     message_init(&fetch_request_topic_schema, &topic);
+    topic.topic = fetch->topic; /* not sent, but the permission is checked by name */
     topic.partitions = &partition;
     topic.partitions_count = 1;
     message_init(&fetch_request_schema, &request);
@@ -62,12 +62,14 @@ enum pst_status leader_fetch(const struct api_env *api, const struct leader_fetc
     request.topics = &topic;
     request.topics_count = 1;
     call.broker_id = find_other_leader(api, fetch, &topic.topic_id);
-    if (call.broker_id < 0 || acls_may_be_stale(api))
+    if (call.broker_id < 0)
         return PST_OFFLINE;
     arena = arena_new(FETCH_ARENA_BYTES);
     if (arena == NULL)
         return PST_NOMEM;
-    peer_calls_run(&(struct peer_calls){api, .at = &call, .count = 1, .timeout_ms = FETCH_TIMEOUT_MS}, arena);
+    peer_calls_run(
+        &(struct peer_calls){api, fetch->user, .at = &call, .count = 1, .timeout_ms = FETCH_TIMEOUT_MS},
+        arena);
     if (call.status == PST_OK && response.responses_count == 1 && response.responses[0].partitions_count == 1)
         status = take_fetched_batches(reader, response.responses[0].partitions);
     arena_free(arena);

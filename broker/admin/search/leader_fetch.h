@@ -1,15 +1,16 @@
 /* Fetches batches from the leader of a partition, as a consumer does.
  *
- * The broker sends the request as itself, so the caller must check permissions. Thread: any that may block.
- */
+ * Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_LEADER_FETCH_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_LEADER_FETCH_H
 
 #include "broker/partition/batch_reader.h"
 
 struct api_env;
+struct principal;
 
 struct leader_fetch {
+    const struct principal *user; /* for whom the request is sent */
     struct str topic;
     int32_t partition;
     uint32_t length_max; /* the first batch may be longer */

@@ -29,12 +29,13 @@ static bool read_local_range(const struct api_env *api, struct str topic, struct
     return log != NULL;
 }
 
-void readable_ranges(const struct api_env *api, struct str topic, struct readable_range *ranges, size_t count)
+void readable_ranges(const struct api_env *api, const struct principal *user, struct str topic,
+                     struct readable_range *ranges, size_t count)
 {
     struct leader_offsets offsets;
 
     /* the last stable offset comes first, so that it is not above the high watermark */
-    leader_offsets_begin(&offsets, api, NULL);
+    leader_offsets_begin(&offsets, api, user);
     offsets.reads_committed = true;
     for (struct readable_range *range = ranges; range < ranges + count; range++) {
         range->start = range->last_stable = range->high_watermark = -1;
@@ -44,7 +45,7 @@ void readable_ranges(const struct api_env *api, struct str topic, struct readabl
         leader_offsets_want(&offsets, topic, range->partition, TIME_LATEST, &range->last_stable);
     }
     leader_offsets_end(&offsets);
-    leader_offsets_begin(&offsets, api, NULL);
+    leader_offsets_begin(&offsets, api, user);
     for (struct readable_range *range = ranges; range < ranges + count; range++) {
         if (range->last_stable >= 0 && range->high_watermark < 0)
             leader_offsets_want(&offsets, topic, range->partition, TIME_LATEST, &range->high_watermark);
@@ -54,16 +55,17 @@ void readable_ranges(const struct api_env *api, struct str topic, struct readabl
         range->is_known = range->start >= 0 && range->last_stable >= 0 && range->high_watermark >= 0;
 }
 
-struct readable_range readable_range_of(const struct api_env *api, struct str topic, int32_t partition)
+struct readable_range readable_range_of(const struct api_env *api, const struct principal *user,
+                                        struct str topic, int32_t partition)
 {
     struct readable_range range = {.partition = partition};
 
-    readable_ranges(api, topic, &range, 1);
+    readable_ranges(api, user, topic, &range, 1);
     return range;
 }
 
-int64_t readable_offset_at(const struct api_env *api, struct str topic, int32_t partition, int64_t time_ms,
-                           int64_t end_offset)
+int64_t readable_offset_at(const struct api_env *api, const struct principal *user, struct str topic,
+                           int32_t partition, int64_t time_ms, int64_t end_offset)
 {
     struct readable_range local = {.partition = partition};
     int64_t offset = NOT_ANSWERED;
@@ -71,7 +73,7 @@ int64_t readable_offset_at(const struct api_env *api, struct str topic, int32_t 
 
     if (read_local_range(api, topic, &local))
         return topic_offset_at(api->registry, topic, partition, time_ms, end_offset);
-    leader_offsets_begin(&offsets, api, NULL);
+    leader_offsets_begin(&offsets, api, user);
     /* negative timestamps are special in ListOffsets */
     leader_offsets_want(&offsets, topic, partition, time_ms < 0 ? 0 : time_ms, &offset);
     leader_offsets_end(&offsets);

@@ -1,6 +1,7 @@
 /* What consumers can read of a partition: according to the local replica, or else to its leader.
  *
- * The broker asks leaders as itself, so the caller must check permissions. Thread: any that may block. */
+ * The caller has checked the permissions of `user`, for whom leaders are asked. Thread: any that may block.
+ */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_READABLE_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_READABLE_H
 
@@ -9,6 +10,7 @@
 #include <stdint.h>
 
 struct api_env;
+struct principal;
 
 struct readable_range {
     int32_t partition; /* in */
@@ -18,11 +20,12 @@ struct readable_range {
     int64_t high_watermark;
 };
 
-void readable_ranges(const struct api_env *api, struct str topic, struct readable_range *ranges,
-                     size_t count);
-struct readable_range readable_range_of(const struct api_env *api, struct str topic, int32_t partition);
+void readable_ranges(const struct api_env *api, const struct principal *user, struct str topic,
+                     struct readable_range *ranges, size_t count);
+struct readable_range readable_range_of(const struct api_env *api, const struct principal *user,
+                                        struct str topic, int32_t partition);
 /* Like topic_offset_at. Returns -1 if the leader has not responded. */
-int64_t readable_offset_at(const struct api_env *api, struct str topic, int32_t partition, int64_t time_ms,
-                           int64_t end_offset);
+int64_t readable_offset_at(const struct api_env *api, const struct principal *user, struct str topic,
+                           int32_t partition, int64_t time_ms, int64_t end_offset);
 
 #endif

@@ -36,7 +36,7 @@ void record_scan_begin(struct record_scan *scan, struct partition *partition, in
 /* Retention may have deleted the records at the scan's offset. Returns whether the offset has moved. */
 static bool skip_deleted_records(struct record_scan *scan)
 {
-    struct readable_range range = readable_range_of(scan->api, scan->topic, scan->index);
+    struct readable_range range = readable_range_of(scan->api, scan->user, scan->topic, scan->index);
 
     if (!range.is_known || range.start <= scan->offset)
         return false;
@@ -44,8 +44,9 @@ static bool skip_deleted_records(struct record_scan *scan)
     return true;
 }
 
-bool record_scan_open(struct record_scan *scan, const struct api_env *api, struct str topic, int32_t index,
-                      enum scan_source source, int64_t offset, int64_t end_offset)
+bool record_scan_open(struct record_scan *scan, const struct api_env *api, const struct principal *user,
+                      struct str topic, int32_t index, enum scan_source source, int64_t offset,
+                      int64_t end_offset)
 {
     const struct metadata_image *image = metadata_acquire(api->metadata);
     bool exists = metadata_has_partition(image, topic, index);
@@ -63,6 +64,7 @@ bool record_scan_open(struct record_scan *scan, const struct api_env *api, struc
     }
     record_scan_begin(scan, partition, offset, end_offset);
     scan->api = api;
+    scan->user = user;
     scan->topic = topic;
     scan->index = index;
     if (partition != NULL)
@@ -91,8 +93,10 @@ static uint32_t scan_length_max(const struct record_scan *scan)
 
 static enum pst_status read_scan_view(struct record_scan *scan, enum partition_view view)
 {
-    struct leader_fetch fetch = {
-        .topic = scan->topic, .partition = scan->index, .length_max = scan_length_max(scan)};
+    struct leader_fetch fetch = {.user = scan->user,
+                                 .topic = scan->topic,
+                                 .partition = scan->index,
+                                 .length_max = scan_length_max(scan)};
 
     scan->reader.view = view;
     scan->reader.offset = scan->offset;

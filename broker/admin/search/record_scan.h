@@ -26,6 +26,7 @@ struct record_scan {
 
     /* private */
     const struct api_env *api; /* set by record_scan_open, whose scan holds a reference to `partition` */
+    const struct principal *user;
     struct str topic;
     struct batch_reader reader;
     bool is_unstable; /* the slice lies at or beyond the last stable offset */
@@ -47,11 +48,12 @@ enum scan_source {
     SCAN_LEADER,  /* a follower may lack the newest records */
 };
 
-/* Scans a partition on any broker, from `offset` or from the log start if that is higher. `topic` is
- * borrowed, and the caller has checked the permission to read it. Returns false, and needs no
+/* Scans a partition on any broker, from `offset` or from the log start if that is higher. `topic` and `user`
+ * are borrowed, and the caller has checked the permission to read it. Returns false, and needs no
  * record_scan_end, if the partition does not exist. */
-bool record_scan_open(struct record_scan *scan, const struct api_env *api, struct str topic, int32_t index,
-                      enum scan_source source, int64_t offset, int64_t end_offset);
+bool record_scan_open(struct record_scan *scan, const struct api_env *api, const struct principal *user,
+                      struct str topic, int32_t index, enum scan_source source, int64_t offset,
+                      int64_t end_offset);
 /* Releases the partition of record_scan_open early. The last batch stays valid until record_scan_end. */
 void record_scan_detach(struct record_scan *scan);
 void record_scan_end(struct record_scan *scan);

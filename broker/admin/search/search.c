@@ -364,8 +364,8 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     bool goes_on = true;
 
     /* opened for each piece, because deleting the topic waits for the scan */
-    if (!record_scan_open(&scan, search->call->admin->api, search->topic, source->partition, SCAN_NEAREST,
-                          *offset, end))
+    if (!record_scan_open(&scan, search->call->admin->api, search->call->principal, search->topic,
+                          source->partition, SCAN_NEAREST, *offset, end))
         return false;
     scan.trail = source->trail;
     scan.reads_uncommitted = search->reads_uncommitted;
