@@ -1,6 +1,5 @@
 #include "broker/partition/batch_reader.h"
 
-#include "broker/partition/partition_internal.h"
 #include "broker/partition/partition_log.h"
 #include "common/crc32c.h"
 
@@ -155,9 +154,9 @@ static enum pst_status find_local_slice(struct batch_reader *reader, uint32_t le
 
         reader->read = (struct partition_read){
             .view = reader->view,
+            .shows_expired = reader->shows_expired,
             .fetch = {.offset = reader->offset, .length_max = length_max, .first_whole = true}};
-        status = reader->shows_expired ? partition_read_expired_too(reader->partition, &reader->read)
-                                       : partition_read(reader->partition, &reader->read);
+        status = partition_read(reader->partition, &reader->read);
         *ret_was_cold = warmings > 0;
         if (status != PST_AGAIN || !reader->may_block)
             return status;

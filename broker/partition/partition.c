@@ -300,8 +300,7 @@ static bool view_hides_expired(enum partition_view view)
     return view == VIEW_HIGH_WATERMARK || view == VIEW_LAST_STABLE;
 }
 
-static enum pst_status read_partition_log(struct partition *partition, struct partition_read *read,
-                                          bool hides_expired)
+enum pst_status partition_read(struct partition *partition, struct partition_read *read)
 {
     enum pst_status status;
     unsigned pin;
@@ -315,22 +314,13 @@ static enum pst_status read_partition_log(struct partition *partition, struct pa
         read->offsets = log_offsets(log);
         read->fetch.end_offset = end_of_view(&read->offsets, read->view);
         read->fetch.names_aborted = read->view == VIEW_LAST_STABLE;
-        status = hides_expired ? log_skip_expired(log, &read->fetch) : PST_OK;
+        status = view_hides_expired(read->view) && !read->shows_expired ? log_skip_expired(log, &read->fetch)
+                                                                        : PST_OK;
         if (status == PST_OK)
             status = log_fetch(log, &read->fetch);
     }
     partition_unpin_log(partition, pin);
     return status;
-}
-
-enum pst_status partition_read(struct partition *partition, struct partition_read *read)
-{
-    return read_partition_log(partition, read, view_hides_expired(read->view));
-}
-
-enum pst_status partition_read_expired_too(struct partition *partition, struct partition_read *read)
-{
-    return read_partition_log(partition, read, false);
 }
 
 void partition_warm(struct partition *partition, int64_t offset, enum partition_view view)

@@ -255,6 +255,7 @@ enum partition_view {
 struct partition_read {
     /* in */
     enum partition_view view;
+    bool shows_expired; /* penstock.ttl.ms hides nothing, whatever the view */
     /* out */
     struct log_offsets offsets;
     /* in: offset, length_max, first_whole; out: the result of log_fetch */

@@ -26,10 +26,6 @@ struct log *partition_swap_log(struct partition *partition, struct log *log);
  * have gone to the old log. */
 void partition_publish_high_watermark(struct partition *partition);
 
-/* Like partition_read, but penstock.ttl.ms hides nothing in any view. */
-MUST_CHECK enum pst_status partition_read_expired_too(struct partition *partition,
-                                                      struct partition_read *read);
-
 /* These move completed or failed acks to the list `ended`; the caller holds `lock`.
  * partition_run_ack_callbacks then runs their callbacks, with no lock held. */
 void partition_complete_acks(struct partition *partition, struct list *ended);

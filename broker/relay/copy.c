@@ -5,6 +5,7 @@
 #include "broker/log/files/log_dir.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/relay/copied_batch.h"
 #include "broker/relay/problems.h"
@@ -212,13 +213,9 @@ static int64_t skip_deleted_source(struct topic_copy *copy, int64_t log_start)
 static bool has_local_source_diverged(const struct topic_copy *copy, int32_t *ret_epoch,
                                       int64_t *ret_end_offset)
 {
-    unsigned pin;
-    struct log *source = partition_pin_log(copy->task.source.partition, &pin);
-
-    if (source == NULL)
+    if (!partition_epoch_end(copy->task.source.partition, copy->last_epoch, copy->source_epoch, ret_epoch,
+                             ret_end_offset))
         return false; /* the read fails */
-    log_epoch_end(source, copy->last_epoch, copy->source_epoch, ret_epoch, ret_end_offset);
-    partition_unpin_log(copy->task.source.partition, pin);
     return *ret_epoch != copy->last_epoch || *ret_end_offset < copy->offset;
 }
 

@@ -1,6 +1,7 @@
 #include "broker/request/share_lag.h"
 
 #include "broker/metadata/image/image.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "protocol/error_codes.h"
@@ -33,19 +34,15 @@ static void want_share_log_range(struct share_lag_query *query, const struct sha
 {
     struct str topic = metadata_topic_name(metadata_topic_find_by_id(query->image, &item->topic_id));
     struct partition *partition;
-    struct log *log;
-    unsigned pin;
+    struct log_summary log;
 
     if (leader_offsets_want(&query->offsets, topic, item->partition, TIME_EARLIEST, &ret->start) &&
         leader_offsets_want(&query->offsets, topic, item->partition, TIME_LATEST, &ret->end))
         return;
     if (registry_find_by_id(query->env->registry, &item->topic_id, item->partition, &partition) != PST_OK)
         return;
-    log = partition_check_leader(partition, -1) == KAFKA_NONE ? partition_pin_any_log(partition, &pin) : NULL;
-    if (log != NULL) {
-        *ret = (struct share_log_range){log_offsets(log).start, log_offsets(log).high_watermark};
-        partition_unpin_log(partition, pin);
-    }
+    if (partition_check_leader(partition, -1) == KAFKA_NONE && partition_summarize_log(partition, &log))
+        *ret = (struct share_log_range){log.offsets.start, log.offsets.high_watermark};
     partition_unref(partition);
 }
 

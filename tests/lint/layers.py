@@ -102,6 +102,17 @@ INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 RANK = {folder: rank for rank, folder in enumerate(LAYERS)}
 
 
+# Only these folders may take a partition's log. The others use partition_log.h and batch_reader.h.
+LOG_OWNERS = ("broker/partition/", "broker/replication/", "broker/server/")
+TAKES_LOG = re.compile(r"\bpartition_(pin_log|pin_any_log|log)\(")
+# These files still take it, for several calls that need the same log. Add none.
+LOG_TAKERS = {
+    "broker/admin/rest/api_partitions.c", "broker/admin/stats/topic_facts.c", "broker/api/data/delete_records.c",
+    "broker/api/data/find_offsets.c", "broker/api/data/list_offsets.c", "broker/api/data/offset_for_leader_epoch.c",
+    "broker/relay/task.c", "broker/share/persister.c", "broker/share/state_kind.c", "broker/txn/logged_producers.c",
+}
+
+
 def sources(*folders: str) -> list[Path]:
     return sorted(path.relative_to(ROOT) for folder in folders for path in (ROOT / folder).rglob("*.[ch]"))
 
@@ -116,6 +127,14 @@ def check_includes(path: Path) -> Iterator[str]:
                 yield f"{path} includes {header}, but {why}"
 
 
+def check_log_access(path: Path) -> Iterator[str]:
+    takes_log = TAKES_LOG.search((ROOT / path).read_text(encoding="utf-8")) is not None
+    if takes_log and not str(path).startswith(LOG_OWNERS) and str(path) not in LOG_TAKERS:
+        yield f"{path} takes a partition's log: use batch_reader.h, or add a function to broker/partition/partition_log.h"
+    if not takes_log and str(path) in LOG_TAKERS:
+        yield f"{path} no longer takes a partition's log: remove it from LOG_TAKERS"
+
+
 def table() -> str:
     return "| Folder | Job |\n|---|---|\n" + "".join(f"| `{folder}` | {job} |\n" for folder, job in LAYERS.items())
 
@@ -126,6 +145,7 @@ def problems() -> Iterator[str]:
         modules[str(path.parent)].add(path.stem.removesuffix("_internal"))
         if str(path.parent) in LAYERS:
             yield from check_includes(path)
+            yield from check_log_access(path)
     for folder, names in modules.items():
         if folder not in LAYERS:
             yield f"{folder} is an unknown folder: add it to LAYERS, after the folders that it uses"

@@ -3,6 +3,7 @@
 #include "broker/http/context.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "common/text/prometheus.h"
@@ -37,25 +38,20 @@ struct partition_snapshot {
 static void snapshot_one_partition(struct registry *registry, struct seen_partition *seen)
 {
     struct partition *partition;
-    unsigned pin;
-    struct log *log;
+    struct log_summary log;
 
     if (registry_find(registry, metadata_topic_name(seen->topic), seen->index, &partition) != PST_OK)
         return;
     seen->written_bytes = (int64_t)atomic_load_explicit(&partition->written_bytes, memory_order_relaxed);
     seen->read_bytes = (int64_t)atomic_load_explicit(&partition->read_bytes, memory_order_relaxed);
-    log = partition_pin_any_log(partition, &pin);
-    if (log != NULL) {
-        struct log_offsets offsets = log_offsets(log);
-
+    if (partition_summarize_log(partition, &log)) {
         seen->known = true;
-        seen->dir = log_dir_of(log);
-        seen->offline = log_is_offline(log);
-        seen->mapped = log_is_mapped(log);
-        seen->start = offsets.start;
-        seen->end = offsets.end;
-        seen->size_bytes = log_size_bytes(log);
-        partition_unpin_log(partition, pin);
+        seen->dir = log.dir;
+        seen->offline = log.is_offline;
+        seen->mapped = log.is_mapped;
+        seen->start = log.offsets.start;
+        seen->end = log.offsets.end;
+        seen->size_bytes = log.size_bytes;
     }
     partition_unref(partition);
 }

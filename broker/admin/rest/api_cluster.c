@@ -7,6 +7,7 @@
 #include "broker/http/local_client.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/listeners.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"
@@ -92,13 +93,10 @@ static bool add_partitions(void *arg, const struct metadata_topic *topic)
 static void add_log_bytes(struct partition *partition, void *arg)
 {
     int64_t *bytes = arg;
-    unsigned pin;
-    struct log *log = partition_pin_any_log(partition, &pin);
+    struct log_summary log;
 
-    if (log == NULL)
-        return;
-    *bytes += log_size_bytes(log);
-    partition_unpin_log(partition, pin);
+    if (partition_summarize_log(partition, &log))
+        *bytes += log.size_bytes;
 }
 
 /* Returns the size of this broker's logs. */

@@ -1,6 +1,7 @@
 #include "broker/admin/search/readable.h"
 
 #include "broker/admin/stats/topic_facts.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "broker/request/leader_offsets.h"
@@ -11,22 +12,19 @@
 static bool read_local_range(const struct api_env *api, struct str topic, struct readable_range *range)
 {
     struct partition *partition;
-    struct log *log;
-    unsigned pin;
+    struct log_offsets offsets;
+    bool is_usable;
 
     if (registry_find(api->registry, topic, range->partition, &partition) != PST_OK)
         return false;
-    log = partition_pin_log(partition, &pin);
-    if (log != NULL) {
-        struct log_offsets offsets = log_offsets(log);
-
+    is_usable = partition_offsets(partition, &offsets);
+    if (is_usable) {
         range->start = offsets.start;
         range->last_stable = offsets.last_stable;
         range->high_watermark = offsets.high_watermark;
-        partition_unpin_log(partition, pin);
     }
     partition_unref(partition);
-    return log != NULL;
+    return is_usable;
 }
 
 void readable_ranges(const struct api_env *api, struct str topic, struct readable_range *ranges, size_t count)

@@ -2,6 +2,7 @@
 
 #include "broker/admin/stats/record_age.h"
 #include "broker/metadata/image/image.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "protocol/error_codes.h"
@@ -59,8 +60,7 @@ static void measure_partition_range(struct partition_lag *entry, struct leader_o
 {
     struct partition *partition;
     bool is_remote;
-    struct log *log;
-    unsigned pin;
+    struct log_summary log;
 
     entry->offsets.start = -1;
     entry->offsets.end = -1;
@@ -70,11 +70,9 @@ static void measure_partition_range(struct partition_lag *entry, struct leader_o
     if (is_remote ||
         registry_find(offsets->api->registry, entry->topic, entry->partition, &partition) != PST_OK)
         return;
-    log = partition_pin_any_log(partition, &pin);
-    if (log != NULL) {
-        entry->offsets.start = log_offsets(log).start;
-        entry->offsets.end = log_offsets(log).high_watermark;
-        partition_unpin_log(partition, pin);
+    if (partition_summarize_log(partition, &log)) {
+        entry->offsets.start = log.offsets.start;
+        entry->offsets.end = log.offsets.high_watermark;
     }
     partition_unref(partition);
 }

@@ -1,5 +1,6 @@
 #include "broker/admin/stats/topic_facts.h"
 
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 
 int32_t topic_each_log(struct registry *registry, const struct metadata_topic *topic,
@@ -89,20 +90,13 @@ bool topic_log_config(struct registry *registry, const struct metadata_topic *to
 int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t index, int64_t time_ms,
                         int64_t end_offset)
 {
-    enum pst_status status = PST_NOT_FOUND;
     struct partition *partition;
-    int64_t offset, found_ms;
-    int32_t epoch;
-    struct log *log;
-    unsigned pin;
+    enum pst_status status;
+    int64_t offset;
 
     if (registry_find(registry, topic, index, &partition) != PST_OK)
         return end_offset;
-    log = partition_pin_log(partition, &pin);
-    if (log != NULL) {
-        status = log_find_time(log, time_ms, end_offset, &offset, &found_ms, &epoch);
-        partition_unpin_log(partition, pin);
-    }
+    status = partition_find_time(partition, time_ms, end_offset, &offset);
     partition_unref(partition);
     return status == PST_OK ? offset : end_offset;
 }

@@ -4,6 +4,7 @@
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/partition/dir_moves.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/replica_health.h"
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
@@ -73,16 +74,14 @@ static void add_listed_replica(struct replica_list *list, const struct listed_re
 static void list_partition(struct partition *partition, void *arg)
 {
     struct listed_replica replica = {.topic = partition_topic(partition), .partition = partition->index};
-    unsigned pin;
-    const struct log *log = partition_pin_any_log(partition, &pin);
+    struct log_summary log;
 
-    if (log == NULL)
+    if (!partition_summarize_log(partition, &log))
         return;
-    replica.size_bytes = log_size_bytes(log);
-    replica.end_offset = log_offsets(log).end;
-    replica.dir = log_dir_of(log);
-    replica.is_mapped = log_is_mapped(log);
-    partition_unpin_log(partition, pin);
+    replica.size_bytes = log.size_bytes;
+    replica.end_offset = log.offsets.end;
+    replica.dir = log.dir;
+    replica.is_mapped = log.is_mapped;
     add_listed_replica(arg, &replica);
 }
 

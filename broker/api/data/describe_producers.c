@@ -1,6 +1,7 @@
 /* DescribeProducers: lists the idempotent producers of a partition, which helps to find hanging
  * transactions. */
 #include "broker/metadata/metadata.h"
+#include "broker/partition/partition_log.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/handlers.h"
@@ -10,12 +11,12 @@
 
 #include <stdlib.h>
 
-static int16_t list_producers(struct call *call, struct log *log,
+static int16_t list_producers(struct call *call, struct partition *partition,
                               struct describe_producers_response_partition_response *ret)
 {
     struct log_producer *producers = NULL;
     unsigned count = 0;
-    enum pst_status status = log_producers(log, &producers, &count);
+    enum pst_status status = partition_producers(partition, &producers, &count);
 
     if (status != PST_OK)
         return error_of_status(status);
@@ -60,8 +61,6 @@ static void fill_partition_producers(struct call *call, struct str topic, int32_
                                      struct describe_producers_response_partition_response *ret)
 {
     struct partition *partition;
-    unsigned pin;
-    struct log *log;
 
     message_init(&describe_producers_response_partition_response_schema, ret);
     ret->partition_index = index;
@@ -70,10 +69,8 @@ static void fill_partition_producers(struct call *call, struct str topic, int32_
         explain_no_partition(call, topic, ret);
         return;
     }
-    log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
-    ret->error_code = log == NULL ? KAFKA_KAFKA_STORAGE_ERROR : list_producers(call, log, ret);
-    if (log != NULL)
-        partition_unpin_log(partition, pin);
+    ret->error_code =
+        partition_is_stalled(partition) ? KAFKA_KAFKA_STORAGE_ERROR : list_producers(call, partition, ret);
     partition_unref(partition);
 }
 

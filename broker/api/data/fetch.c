@@ -2,6 +2,7 @@
  * more records, and the response refers to slices of the segment files. */
 #include "broker/api/data/fetch_session.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/partition_reader.h"
 #include "broker/replication/limits.h"
 #include "broker/replication/repairs.h"
@@ -67,20 +68,16 @@ struct fetch {
 /* Checks whether the client's log has diverged from this one (KIP-595; version 12 and later). */
 static int16_t check_divergence(struct fetch_part *part)
 {
+    struct partition *partition = part->reader_part.partition;
     int32_t last = part->want->last_fetched_epoch;
     int64_t end_offset;
     int32_t epoch;
-    unsigned pin;
-    struct log *log;
 
     if (last < 0 || part->fetch->call->version < 12)
         return KAFKA_NONE;
-    log = partition_pin_log(part->reader_part.partition, &pin);
-    if (log == NULL)
+    if (!partition_epoch_end(partition, last, partition_leader_epoch(partition), &epoch, &end_offset) ||
+        !partition_offsets(partition, &part->reader_part.read.offsets))
         return KAFKA_KAFKA_STORAGE_ERROR;
-    log_epoch_end(log, last, partition_leader_epoch(part->reader_part.partition), &epoch, &end_offset);
-    part->reader_part.read.offsets = log_offsets(log);
-    partition_unpin_log(part->reader_part.partition, pin);
     if (epoch == NO_EPOCH)
         return KAFKA_OFFSET_OUT_OF_RANGE;
     part->diverging = epoch != last || end_offset < part->want->offset;
@@ -146,8 +143,7 @@ static bool is_in_rack(void *arg, int32_t broker_id)
 static bool redirects_to_replica(struct fetch_part *part)
 {
     struct fetch *fetch = part->fetch;
-    unsigned pin;
-    struct log *log;
+    struct log_summary log;
 
     if (part->noted || fetch->rack.length == 0 || is_in_rack(fetch, fetch->call->env->node_id))
         return false;
@@ -156,11 +152,8 @@ static bool redirects_to_replica(struct fetch_part *part)
         partition_choose_replica(part->reader_part.partition, part->want->offset, is_in_rack, fetch);
     if (part->preferred_replica < 0)
         return false;
-    log = partition_pin_any_log(part->reader_part.partition, &pin);
-    if (log != NULL) {
-        part->reader_part.read.offsets = log_offsets(log);
-        partition_unpin_log(part->reader_part.partition, pin);
-    }
+    if (partition_summarize_log(part->reader_part.partition, &log))
+        part->reader_part.read.offsets = log.offsets;
     return true;
 }
 

@@ -2,6 +2,7 @@
 
 #include "broker/api/data/produce_outcome.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/txn/add_partitions.h"
 #include "protocol/error_codes.h"
@@ -53,8 +54,7 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
 {
     struct record_batch_info batch;
     enum log_txn_state state;
-    struct log *log;
-    unsigned pin;
+    uint32_t *guard;
 
     *ret_needs_verification = false;
     if (!has_txn_batch(append->bytes, append->size_bytes, &batch))
@@ -65,14 +65,11 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     /* The guard counts markers in this leader's log. After a truncation, the same count could mean
      * different markers. */
     append->leader_epoch = partition_leader_epoch(partition);
-    log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
-    if (log == NULL)
-        return KAFKA_KAFKA_STORAGE_ERROR;
     /* A marker may overtake a remote coordinator's response, or a batch that waits for a move. */
-    if (call->version < VERSION_OF_ADDING)
-        append->txn_guard = log_txn_guard(log, batch.producer_id);
-    state = log_txn_of(log, batch.producer_id, batch.producer_epoch);
-    partition_unpin_log(partition, pin);
+    guard = call->version < VERSION_OF_ADDING ? &append->txn_guard : NULL;
+    if (partition_is_stalled(partition) ||
+        !partition_txn_of(partition, batch.producer_id, batch.producer_epoch, guard, &state))
+        return KAFKA_KAFKA_STORAGE_ERROR;
     switch (state) {
     case LOG_TXN_OPEN: /* a marker may still arrive first; the log then rejects the unverified batch */
         break;
@@ -125,18 +122,6 @@ static void unref_delayed_partitions(struct produce_delayed *first)
     }
 }
 
-/* Keeps the log from accepting later batches of this producer before the retry of this one. */
-static void expect_batch_retry(struct partition *partition, const struct log_append *append)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-
-    if (log == NULL)
-        return;
-    log_await(log, append);
-    partition_unpin_log(partition, pin);
-}
-
 /* Sets the errors of the rejected batches and returns the others, which may be appended. */
 static struct produce_delayed *take_verified(struct produce *produce,
                                              const struct txn_partitions_wanted *wanted, int16_t error)
@@ -165,7 +150,7 @@ static struct produce_delayed *take_verified(struct produce *produce,
             verified = d;
         } else {
             if (refuse_unverified(produce->call, own, d->response))
-                expect_batch_retry(d->partition, &d->append);
+                partition_await_retry(d->partition, &d->append);
             partition_unref(d->partition);
         }
     }

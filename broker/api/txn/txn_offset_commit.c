@@ -7,6 +7,7 @@
 #include "broker/group/core/table.h"
 #include "broker/log/log.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
@@ -207,20 +208,16 @@ static bool begin_guard(struct txn_commit *commit)
 {
     const struct txn_offset_commit_request *request = commit->call->request;
     struct partition *partition;
-    bool is_open = false;
-    struct log *log;
-    unsigned pin;
+    enum log_txn_state state;
+    bool is_open;
 
     if (commit->call->env->peers == NULL ||
         registry_find(commit->call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition,
                       &partition) != PST_OK)
         return false;
-    log = partition_pin_log(partition, &pin);
-    if (log != NULL) {
-        commit->txn_guard = log_txn_guard(log, request->producer_id);
-        is_open = log_txn_of(log, request->producer_id, request->producer_epoch) == LOG_TXN_OPEN;
-        partition_unpin_log(partition, pin);
-    }
+    is_open = partition_txn_of(partition, request->producer_id, request->producer_epoch, &commit->txn_guard,
+                               &state) &&
+              state == LOG_TXN_OPEN;
     partition_unref(partition);
     return is_open;
 }
