@@ -28,6 +28,11 @@ struct work_account {
     char name[];
 };
 
+static inline struct str work_account_name(const struct work_account *account)
+{
+    return str_of_bytes(account->name, account->name_length);
+}
+
 /* Finds or creates an account in the table, and returns a reference. Returns NULL if out of memory. */
 struct work_account *work_account_get(struct hashmap *table, struct str name);
 void work_account_unref(struct work_account *account); /* accepts NULL */

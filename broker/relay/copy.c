@@ -6,6 +6,7 @@
 #include "broker/metadata/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
+#include "broker/quota/work_accounts.h"
 #include "broker/relay/copied_batch.h"
 #include "broker/relay/problems.h"
 #include "broker/relay/remote_read.h"
@@ -330,6 +331,7 @@ static int64_t read_copy_source(struct topic_copy *copy, struct log *log)
         return relay_task_retry(task, problem);
     task->reader.offset = copy->offset;
     copy->remote = (struct remote_read){.peers = env->peers,
+                                        .owner = peers_owner_of(work_account_name(task->account)),
                                         .leader = leader,
                                         .topic_id = task->route.other_id,
                                         .topic = str_of(copy->source),

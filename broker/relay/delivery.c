@@ -1,6 +1,7 @@
 /* README.md explains why these steps deliver each record exactly once. */
 #include "broker/relay/delivery.h"
 
+#include "broker/quota/work_accounts.h"
 #include "broker/relay/outgoing.h"
 #include "broker/relay/problems.h"
 #include "broker/relay/timetable.h"
@@ -408,11 +409,13 @@ static int64_t send_announced_batch(struct delivery *delivery)
         copy = malloc(bytes.length);
     if (copy == NULL)
         return relay_task_retry(&delivery->task, relay_read_problem(status == PST_OK ? PST_NOMEM : status));
-    delivery->produce = (struct internal_produce){.topic_id = batch->target_id,
-                                                  .partition = batch->target_partition,
-                                                  .batch = memcpy(copy, bytes.at, bytes.length),
-                                                  .batch_bytes = (uint32_t)bytes.length,
-                                                  .done = end_delivery_produce};
+    delivery->produce =
+        (struct internal_produce){.topic_id = batch->target_id,
+                                  .partition = batch->target_partition,
+                                  .owner = peers_owner_of(work_account_name(delivery->task.account)),
+                                  .batch = memcpy(copy, bytes.at, bytes.length),
+                                  .batch_bytes = (uint32_t)bytes.length,
+                                  .done = end_delivery_produce};
     delivery->state = DELIVERY_SENDING;
     relay_task_begin(&delivery->task);
     internal_produce(&context->env, &delivery->produce);

@@ -39,6 +39,7 @@ static void ask_remote_start(struct remote_read *read)
                                           .version_max = 9,
                                           .body = &read->list,
                                           .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                          .owner = read->owner,
                                           .on_response = take_remote_start};
     peers_send(read->peers, read->leader, &read->request);
 }
@@ -91,6 +92,7 @@ void remote_read_start(struct remote_read *read)
                                           .version_max = 17,
                                           .body = &read->fetch,
                                           .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                          .owner = read->owner,
                                           .on_response = take_remote_records};
     peers_send(read->peers, read->leader, &read->request);
 }

@@ -13,6 +13,7 @@
 struct remote_read {
     /* in */
     struct peers *peers;
+    uint64_t owner; /* as in struct peer_request */
     int32_t leader;
     struct uuid topic_id;
     struct str topic;

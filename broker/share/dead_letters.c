@@ -1,6 +1,7 @@
 #include "broker/share/dead_letters.h"
 
 #include "broker/options/options.h"
+#include "broker/quota/work_accounts.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/letter_topic.h"
 #include "protocol/error_codes.h"
@@ -314,6 +315,8 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
     *ret = (struct internal_produce){.topic_id = target->id,
                                      .partition = share->key.index % target->partition_count,
                                      .done = dead_letters_produced};
+    if (share->account != NULL)
+        ret->owner = peers_owner_of(work_account_name(share->account));
     return KAFKA_NONE;
 }
 
