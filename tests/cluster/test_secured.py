@@ -2,8 +2,10 @@
 """Controllers, a Penstock broker and an Apache Kafka broker use TLS and SASL between nodes, with an authorizer.
 
 All nodes have the same settings, as in broker/docs/clusters.md."""
+import functools
 import os
 import socket
+import ssl
 import subprocess
 from collections.abc import Iterable
 
@@ -22,7 +24,7 @@ SECURITY = [
     "sasl.mechanism.controller.protocol=PLAIN",
     "sasl.mechanism.inter.broker.protocol=PLAIN",
     'listener.name.controller.plain.sasl.jaas.config=%s user_node="of nodes";' % LOGIN,
-    'listener.name.nodes.plain.sasl.jaas.config=%s user_node="of nodes" user_admin="of admin";' % LOGIN,
+    'listener.name.nodes.plain.sasl.jaas.config=%s user_node="of nodes" user_admin="of admin" user_guest="of guest";' % LOGIN,
     "ssl.keystore.type=PEM", "ssl.keystore.location=%s/broker.pem" % FOLDER,
     "ssl.truststore.type=PEM", "ssl.truststore.location=%s/ca.pem" % FOLDER,
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -87,6 +89,22 @@ def controllers_see_the_forwarded_principal() -> None:
     eventually(lambda: client.create_topic("of-nobody")[0] == 0)
 
 
+def only_cluster_action_makes_a_client_id_a_brokers() -> None:
+    def throttle_ms(user: str, client_id: str) -> int:
+        client = penstock.Client(ours.inner_port)
+        client.socket = ssl.create_default_context(cafile=FOLDER + "/ca.pem").wrap_socket(client.socket, server_hostname="127.0.0.1")
+        client.frame = functools.partial(client.frame, client=client_id)
+        assert ask(client, "SaslHandshake", 1, {"mechanism": "PLAIN"})["errorCode"] == 0
+        assert ask(client, "SaslAuthenticate", 2, {"authBytes": ("\0%s\0of %s" % (user, user)).encode()})["errorCode"] == 0
+        data = [{"name": "shared", "partitionData": [{"index": 0, "records": penstock.batch([b"x" * 50000])}]}]
+        return ask(client, "Produce", 9, {"acks": 1, "timeoutMs": 30000, "topicData": data})["throttleTimeMs"]
+
+    admin("quotas", "set", "-u", "*", "producer_byte_rate=100")
+    eventually(lambda: throttle_ms("admin", "other") > 0)
+    assert throttle_ms("guest", "penstock-2") > 0
+    assert throttle_ms("admin", "penstock-2") == 0
+
+
 subprocess.run([PROGRAM, "certs", FOLDER, "--host", "127.0.0.1", "-q"], check=True)
 nodes.COMMON += "\n".join(SECURITY) + "\n"
 nodes.kafka_responds = takes_connections
@@ -95,4 +113,4 @@ with Cluster() as cluster:
     ours.settings.append(listeners([ours.fixed_port, ours.inner_port]))
     ours.start()
     add_apache(2)
-    penstock.run(nodes_replicate_to_each_other, controllers_see_the_forwarded_principal)
+    penstock.run(nodes_replicate_to_each_other, controllers_see_the_forwarded_principal, only_cluster_action_makes_a_client_id_a_brokers)
