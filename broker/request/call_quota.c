@@ -1,7 +1,6 @@
 /* Client quotas and throttling. The response carries the throttle time and is sent at once; the connection
  * is then muted for that long. */
 #include "broker/peers/peers.h"
-#include "broker/request/call_access.h"
 #include "broker/request/session.h"
 #include "protocol/api.h"
 #include "protocol/message_error.h"
@@ -14,7 +13,8 @@ static bool is_from_other_broker(const struct call *call)
     const struct listener_context *listener = conn_listener_data(call->session->conn);
 
     return call->env->peers != NULL && listener->is_inter_broker && peers_is_client_id(call->client_id) &&
-           call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+           authorize(call->env->authorizer, call->principal, ACL_CLUSTER_ACTION, ACL_CLUSTER,
+                     ACL_CLUSTER_NAME);
 }
 
 /* Inter-broker requests do not count against quotas. Nor do requests before authentication: they would

@@ -51,7 +51,7 @@ static void take_partition_offset(const struct leader_request *request, struct s
             items[i].variant == TIME_MAX_TIMESTAMP ? found->timestamp : found->offset;
 }
 
-static void take_listed_offsets(struct leaders *leaders, const struct leader_request *request,
+static void take_leader_offsets(struct leaders *leaders, const struct leader_request *request,
                                 const struct peer_call *call)
 {
     const struct list_offsets_response *response = call->response;
@@ -67,7 +67,7 @@ void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *
                           const struct principal *user)
 {
     static const struct leader_work work = {API_LIST_OFFSETS, LEADER_OFFSETS_VERSION, build_offsets_request,
-                                            take_listed_offsets};
+                                            take_leader_offsets};
 
     offsets->api = api;
     offsets->reads_committed = false;
