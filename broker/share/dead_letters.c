@@ -403,6 +403,8 @@ void dead_letters_send(struct share_partition *share)
         extra_config_number(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_COPY, share->group->id) != 0;
     letters->now_ms = clock_wall_ms(shares->settings.clock);
     letters->job.run = build_dead_letters;
+    /* Reading large batches can take long, so one user gets one worker at a time. */
+    letters->job.ordering_key = share->account != NULL ? (uintptr_t)share->account : (uintptr_t)share->group;
     letters->mail.deliver = produce_dead_letters;
     share->references++;
     share->is_sending_letters = true;
