@@ -1,7 +1,7 @@
 #include "broker/api/kafka3_configs.h"
 
+#include "broker/metadata/config_rows.h"
 #include "broker/metadata/metadata.h"
-#include "broker/partition/topic_config.h"
 #include "broker/security/audit.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
@@ -19,7 +19,7 @@ static const char *const retired_names[] = {"message.downconversion.enable", "me
 
 static void raise_segment_bytes(struct call *call, struct str topic, struct str *value)
 {
-    int64_t minimum = topic_config_find(STR_LITERAL("segment.bytes"))->min;
+    int64_t minimum = config_rows[TOPIC_SEGMENT_BYTES].min;
     struct audit_text escaped;
     const char *raised;
     int64_t bytes;

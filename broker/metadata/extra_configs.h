@@ -1,4 +1,5 @@
-/* Extra configs: the topic and group settings that Kafka's controllers do not know (extra_configs.def).
+/* Extra configs: the topic and group settings that Kafka's controllers do not know (STORAGE_EXTRA in
+ * config_rows.def).
  *
  * The controllers refuse such names for a topic or a group, but accept any name for a cluster-wide broker
  * setting. So the metadata has them as "penstock.config.topic.<topic id>.<name>" and
@@ -9,43 +10,23 @@
 #ifndef PENSTOCK_BROKER_METADATA_EXTRA_CONFIGS_H
 #define PENSTOCK_BROKER_METADATA_EXTRA_CONFIGS_H
 
-#include "broker/metadata/image/image.h"
-#include "common/buf.h"
+#include "broker/metadata/config_check.h"
 
 #define EXTRA_CONFIGS_MAX     20000 /* of all topics and groups together */
-#define EXTRA_VALUE_BYTES_MAX 1024
-#define EXTRA_GROUP_BYTES_MAX 255 /* a group with a longer id has no extra configs */
-#define EXTRA_LIST_ITEMS_MAX  32
+#define EXTRA_GROUP_BYTES_MAX 255   /* a group with a longer id has no extra configs */
 #define EXTRA_KEY_BYTES_MAX   384
 
+#define EXTRA_IF_KAFKA(item)
+#define EXTRA_IF_EXTRA(item) item,
+
 enum extra_config {
-#define EXTRA_CONFIG(id, ...) EXTRA_##id,
-#include "broker/metadata/extra_configs.def"
-#undef EXTRA_CONFIG
+#define CONFIG(id, resource, storage, ...) EXTRA_IF_##storage(EXTRA_##id)
+#include "broker/metadata/config_rows.def"
+#undef CONFIG
     EXTRA_CONFIG_COUNT
 };
 
-enum extra_type {
-    EXTRA_BOOL,
-    EXTRA_LONG,
-    EXTRA_LONG_LIST,  /* "1000,5000" */
-    EXTRA_TOPIC_NAME, /* empty: none */
-    EXTRA_FILTER,     /* "tag:a|b"; see extra_filter_matches */
-    EXTRA_ORDER,      /* "none" or "key" */
-    EXTRA_INDEX_LIST, /* "key,header:order-id" */
-};
-
-struct extra_config_row {
-    const char *name;
-    enum metadata_resource resource;
-    enum extra_type type;
-    int64_t min; /* of a number, or of each number of a list */
-    int64_t max;
-    const char *initial;
-    const char *text;
-};
-
-extern const struct extra_config_row extra_config_rows[EXTRA_CONFIG_COUNT];
+extern const struct config_row *const extra_config_rows[EXTRA_CONFIG_COUNT];
 
 /* ---- reading ---- */
 
@@ -58,9 +39,11 @@ struct str extra_config_stored(const struct metadata_image *image, enum extra_co
  * missing, or invalid because it was written directly to the controllers. A list comes without brackets:
  * iterate with str_next_item over str_items(value). */
 struct str extra_config_text(const struct metadata_image *image, enum extra_config which, struct str owner);
+/* Returns any setting of a resource as it was set, whatever its storage, or a null string. */
+struct str config_stored(const struct metadata_image *image, const struct config_row *row, struct str owner);
 /* Returns true if a value is stored but invalid. Ask this where the default would lose or reveal records. */
 bool extra_config_is_unusable(const struct metadata_image *image, enum extra_config which, struct str owner);
-/* Like extra_config_text, for EXTRA_LONG and EXTRA_BOOL (0 or 1). */
+/* Like extra_config_text, for a number or a boolean (0 or 1). */
 int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner);
 
 /* Returns true if the filter is empty, or if a header has the filter's name and one of its values.
@@ -71,8 +54,7 @@ bool extra_filter_matches(struct str filter, struct str raw_headers);
 
 /* Returns EXTRA_CONFIG_COUNT if the name is not that of an extra config of this resource type. */
 enum extra_config extra_config_find(enum metadata_resource resource, struct str name);
-/* Returns false if the value is invalid, after appending a message to `reason`, which may be NULL. */
-bool extra_config_is_valid(enum extra_config which, struct str value, struct buf *reason);
+bool extra_config_is_valid(enum extra_config which, struct str value);
 
 /* Returns the name of the broker setting, written to `room`. `topic_id` is read for a topic setting and
  * `group` for a group setting. Returns a null string if the group id is too long. */

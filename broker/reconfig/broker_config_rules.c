@@ -1,6 +1,6 @@
 #include "broker/reconfig/broker_config_rules.h"
 
-#include "broker/partition/topic_config.h"
+#include "broker/metadata/config_check.h"
 #include "broker/reconfig/option_rules.h"
 #include "broker/security/certificates.h"
 #include "protocol/error_codes.h"
@@ -95,7 +95,7 @@ static int16_t check_altered_value(const struct altered_config *config, const st
                    : KAFKA_INVALID_REQUEST;
     if (row->type == OPTION_TYPE_STR && (row->words[0] == '\0' || (row->flags & LIST) == 0))
         return check_word(config, reason);
-    if (topic_config_check_option(row, str_of(config->value), reason) != PST_OK)
+    if (!config_option_is_valid(row, str_of(config->value), reason))
         return KAFKA_INVALID_REQUEST;
     if ((row->flags & PER_LISTENER) == 0 || !str_parse_i64(option_trim(str_of(config->value)), &number) ||
         number != 0)

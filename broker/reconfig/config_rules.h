@@ -1,4 +1,4 @@
-/* Implements the metadata's config validation with the tables of broker options and topic configs. */
+/* Implements the metadata's config validation with the tables of broker options and of other settings. */
 #ifndef PENSTOCK_BROKER_RECONFIG_CONFIG_RULES_H
 #define PENSTOCK_BROKER_RECONFIG_CONFIG_RULES_H
 

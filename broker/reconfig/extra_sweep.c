@@ -19,8 +19,8 @@ static bool next_ignored_extra(const struct metadata_image *image, unsigned *cur
             str_is_null(ret->group) ? metadata_topic_find_by_id(image, &ret->topic_id) : NULL;
 
         *ret_topic = topic;
-        if ((topic != NULL && topic->internal) || ((topic != NULL || !str_is_null(ret->group)) &&
-                                                   !extra_config_is_valid(ret->which, ret->value, NULL)))
+        if ((topic != NULL && topic->internal) ||
+            ((topic != NULL || !str_is_null(ret->group)) && !extra_config_is_valid(ret->which, ret->value)))
             return true;
     }
     return false;
@@ -30,7 +30,7 @@ static void log_ignored_extra(const struct extra_entry *entry, const struct meta
 {
     static const char invalid[] = "the value is invalid, and was written directly to a controller; set it "
                                   "again or delete it through a Penstock broker";
-    const char *name = extra_config_rows[entry->which].name;
+    const char *name = extra_config_rows[entry->which]->name;
 
     if (topic == NULL)
         LOG_WARN("configs.ignored", "group=%.*s name=%s reason=\"%s\"", STR_FORMAT(entry->group), name,

@@ -24,11 +24,6 @@
 #define DELIVERY_HOPS_MAX 32       /* of a chain of waiting topics; also ends a cycle */
 #define REOPEN_US         10000000 /* between attempts to open a log */
 
-static struct str get_topic_config(const void *configs, struct str name)
-{
-    return metadata_config_get(configs, name);
-}
-
 /* A batch that the target refuses would hold up a waiting partition. So the topic accepts only what each
  * topic along the chain of penstock.deliver.to will accept. */
 static void resolve_delivery(const struct replica_manager *replicas, const struct metadata_image *image,
@@ -48,7 +43,7 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
         topic = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, topic);
         if (topic.length == 0)
             return;
-        topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
+        topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
                              replicas->env->options, &target, &min_in_sync);
         bytes =
             target.max_message_bytes < target.segment_bytes ? target.max_message_bytes : target.segment_bytes;
@@ -66,8 +61,8 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
 static void resolve_topic(struct replica_manager *replicas, const struct metadata_image *image,
                           struct str topic, struct log_config *ret, int32_t *ret_min_in_sync)
 {
-    topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
-                         replicas->env->options, ret, ret_min_in_sync);
+    topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic), replicas->env->options,
+                         ret, ret_min_in_sync);
     if (metadata_name_is_internal(topic))
         return;
     ret->ttl_ms = extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);

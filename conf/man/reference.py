@@ -110,20 +110,17 @@ def broker_options(build: str) -> Iterator[tuple[str, str]]:
         yield key, entry(key, description, shown, list(map(labelled, facts)))
 
 
-def topic_settings() -> Iterator[str]:
-    (table,) = ROOT.glob("broker/**/topic_config.def")
-    for row in re.findall(r"^TOPIC_CONFIG\(.*", table.read_text(), re.M):
-        key, kind, low, high, option, default, description = re.fullmatch(
-            r'TOPIC_CONFIG\("(.+?)", (\w+), (.+?), (.+?), (?:NULL|"(.+?)"), "(.*?)", "(.*)"\)', row).groups()
+def settings(storage: str, *resources: str) -> Iterator[str]:
+    """Yields the entries of the rows with this place of storage."""
+    table = (ROOT / "broker/metadata/config_rows.def").read_text()
+    for row in re.findall(rf"^CONFIG\(\w+, (?:{'|'.join(resources)}), {storage}, .*", table, re.M):
+        resource, key, kind, low, high, option, default, description = re.match(
+            r'CONFIG\(\w+, (\w+), \w+, "(.+?)", (\w+), (.+?), (.+?), (?:NULL|"(.+?)"), "(.*?)", "(.*?)"[,)]', row).groups()
         default = f"the broker's [{option}](#{anchor(option)}), normally {code(default)}" if option else code(default)
-        yield entry(key, description, default, [value_range(low, high)] if kind in ("INT", "DOUBLE") else [])
-
-
-def extra_settings() -> Iterator[str]:
-    (table,) = ROOT.glob("broker/**/extra_configs.def")
-    for row in re.findall(r"^EXTRA_CONFIG\(.*", table.read_text(), re.M):
-        resource, key, default, description = re.fullmatch(r'EXTRA_CONFIG\(\w+, (\w+), "(.+?)", [^"]+"(.*?)", "(.*)"\)', row).groups()
-        yield entry(key, description, code(default), [f"a {resource.lower()} setting"])
+        if len(resources) > 1:
+            yield entry(key, description, default, [f"a {resource.lower()} setting"])
+        else:
+            yield entry(key, description, default, [value_range(low, high)] if kind in ("INT", "LONG", "DOUBLE") else [])
 
 
 def anchor(heading: str) -> str:
@@ -135,8 +132,8 @@ def options_page(build: str) -> str:
     for key, text in broker_options(build):
         lengths = {heading: found.end() for heading, pattern in SECTIONS.items() if (found := re.match(pattern, key))}
         sections[max(lengths, key=lengths.get)].append(text)
-    sections["Topic settings"] = list(topic_settings())
-    sections["Penstock's own topic and group settings"] = list(extra_settings())
+    sections["Topic settings"] = list(settings("KAFKA", "TOPIC"))
+    sections["Penstock's own topic and group settings"] = list(settings("EXTRA", "TOPIC", "GROUP"))
     sections = {heading: entries for heading, entries in sections.items() if entries}
     contents = "".join(f"- [{heading}](#{anchor(heading)})\n" for heading in sections)
     return "\n".join([OPTIONS_HEAD, contents, *(f"## {heading}\n\n" + "\n".join(entries) for heading, entries in sections.items())])

@@ -2,6 +2,7 @@
  * accepted value must be accepted again in its printed form.
  *
  * Input: one byte that selects the kind, then a properties file. */
+#include "broker/metadata/config_check.h"
 #include "broker/options/config_providers.h"
 #include "broker/options/listener_options.h"
 #include "broker/options/listeners.h"
@@ -10,6 +11,7 @@
 #include "client/core/config.h"
 #include "common/bug.h"
 #include "common/text/properties.h"
+#include "protocol/error_codes.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>
@@ -90,28 +92,19 @@ static void check_daemon(struct str text)
     options_free(&copy);
 }
 
-struct override {
-    struct str name;
-    struct str value;
-};
-
-static struct str get_override(const void *overrides, struct str name)
-{
-    const struct override *override = overrides;
-
-    return str_equal(override->name, name) ? override->value : str_null();
-}
-
 static enum pst_status check_topic_config(void *arg, const char *key, const char *value, unsigned line)
 {
-    struct override override = {str_of(key), str_of(value)};
+    struct metadata_config setting = {str_of(key), str_of(value)};
+    const struct metadata_configs own = {.type = METADATA_RESOURCE_TOPIC, .count = 1, .configs = &setting};
     struct log_config config;
     int32_t min_in_sync;
 
     (void)line;
-    if (topic_config_check(override.name, override.value, &messages) != PST_OK)
+    for (int i = 0; i < CONFIG_COUNT; i++)
+        config_value_is_valid(&config_rows[i], setting.value, &messages);
+    if (config_check(&own, arg, &messages) != KAFKA_NONE)
         return PST_OK;
-    topic_config_resolve(get_override, &override, arg, &config, &min_in_sync);
+    topic_config_resolve(&own, arg, &config, &min_in_sync);
     BUG_ON(config.segment_bytes <= 0 || config.index_interval_bytes < 0 || min_in_sync < 1);
     return PST_OK;
 }

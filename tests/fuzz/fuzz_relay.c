@@ -66,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     chunk.aborted = calloc(1, sizeof *chunk.aborted); /* producer 0, from offset 0 */
     if (fuzzed.builder != NULL && chunk.aborted != NULL && fuzz_next_part(&reader, &fuzzed.filter)) {
         for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
-            extra_config_is_valid((enum extra_config)i, fuzzed.filter, NULL);
+            extra_config_is_valid((enum extra_config)i, fuzzed.filter);
         chunk.aborted_count = 1;
         buf_append(&chunk.bytes, reader.at, wire_left(&reader));
         fuzz_seal_batches(chunk.bytes.at, chunk.bytes.length);

@@ -85,7 +85,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct str filter;
     struct str batch;
 
-    if (!fuzz_next_part(&reader, &filter) || !extra_config_is_valid(EXTRA_GROUP_SHARE_FILTER, filter, NULL))
+    if (!fuzz_next_part(&reader, &filter) || !extra_config_is_valid(EXTRA_GROUP_SHARE_FILTER, filter))
         return 0;
     rules.filter_length = filter.length;
     memcpy(rules.filter, filter.at, filter.length);

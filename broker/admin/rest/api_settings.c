@@ -7,7 +7,6 @@
 #include "broker/http/local_client.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/options/options.h"
-#include "broker/partition/topic_config.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"
 #include "protocol/api.h"
@@ -53,16 +52,16 @@ static struct owner topic_of_path(const struct http_call *call)
 /* DescribeConfigs lists an extra config that is not set only if the request names it. */
 static void name_topic_settings(struct arena *arena, struct describe_configs_request_resource *resource)
 {
-    unsigned count;
-    const struct topic_config_row *rows = topic_config_rows(&count);
-    struct str *names = arena_array(arena, count + EXTRA_CONFIG_COUNT, sizeof *names);
+    struct str *names = arena_array(arena, CONFIG_COUNT, sizeof *names);
 
     if (names == NULL)
         return;
-    for (unsigned i = 0; i < count + EXTRA_CONFIG_COUNT; i++)
-        names[i] = str_of(i < count ? rows[i].name : extra_config_rows[i - count].name);
     resource->configuration_keys = names;
-    resource->configuration_keys_count = (int32_t)(count + EXTRA_CONFIG_COUNT);
+    resource->configuration_keys_count = 0;
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
+        if (row->resource == METADATA_RESOURCE_TOPIC)
+            names[resource->configuration_keys_count++] = str_of(row->name);
+    }
 }
 
 static bool fetch_settings(struct http_call *call, struct owner owner, struct describe_configs_response *ret)

@@ -2,8 +2,8 @@
 
 #include "broker/admin/stats/topic_facts.h"
 #include "broker/http/context.h"
+#include "broker/metadata/config_rows.h"
 #include "broker/metadata/metadata.h"
-#include "broker/partition/topic_config.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"
 
@@ -12,7 +12,8 @@
 
 static bool names_setting(struct str name, const char *setting)
 {
-    return str_equal_text(name, setting) || str_equal_text(name, topic_config_find(str_of(setting))->option);
+    return str_equal_text(name, setting) ||
+           str_equal_text(name, config_row_find(METADATA_RESOURCE_TOPIC, str_of(setting))->option);
 }
 
 void retention_plan_note(struct retention_plan *plan, struct str name, struct str value)

@@ -3,8 +3,8 @@
 #include "broker/api/admin/config_entries.h"
 #include "broker/http/context.h"
 #include "broker/http/http_call.h"
+#include "broker/metadata/config_rows.h"
 #include "broker/options/options.h"
-#include "broker/partition/topic_config.h"
 #include "broker/request/env.h"
 
 #include <semaphore.h>
@@ -17,13 +17,6 @@ struct defaults_job {
     struct describe_configs_response_result *settings;
     sem_t done;
 };
-
-static struct str no_override(const void *overrides, struct str name)
-{
-    (void)overrides;
-    (void)name;
-    return str_null();
-}
 
 /* Returns the source of the option that determines the value, whatever its unit. */
 static int8_t coarser_source(const struct broker_options *file, const struct option_row *row)
@@ -38,7 +31,7 @@ static int8_t coarser_source(const struct broker_options *file, const struct opt
 static void fill_default(const struct http_call *call, config_entry *setting)
 {
     const struct api_env *env = call->admin->api;
-    const struct topic_config_row *row = topic_config_find(setting->name);
+    const struct config_row *row = config_row_find(METADATA_RESOURCE_TOPIC, setting->name);
     bool own = setting->config_source == SOURCE_TOPIC;
     struct describe_configs_response_synonym *synonyms;
     struct buf text;
@@ -51,7 +44,7 @@ static void fill_default(const struct http_call *call, config_entry *setting)
     if (own)
         synonyms[0] = setting->synonyms[0];
     buf_init(&text, TEXT_BYTES_MAX);
-    topic_config_value(row, no_override, NULL, env->options, &text);
+    config_format(row, str_null(), env->options, &text);
     synonyms[own] = (struct describe_configs_response_synonym){
         .name = str_of(row->option),
         .value = str_of(arena_str_dup(call->arena, buf_view(&text))),

@@ -275,11 +275,6 @@ struct config_lookup {
     sem_t done;
 };
 
-static struct str find_topic_override(const void *configs, struct str name)
-{
-    return metadata_config_get(configs, name);
-}
-
 /* Only the control thread may read the options that are strings. */
 static void look_up_config(struct worker_job *job)
 {
@@ -287,8 +282,7 @@ static void look_up_config(struct worker_job *job)
     const struct metadata_image *image = metadata_acquire(lookup->api->metadata);
     int32_t min_in_sync;
 
-    topic_config_resolve(find_topic_override,
-                         metadata_configs_find(image, METADATA_RESOURCE_TOPIC, lookup->topic),
+    topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, lookup->topic),
                          lookup->api->options, lookup->config, &min_in_sync);
     metadata_release(image);
     sem_post(&lookup->done);

@@ -125,41 +125,47 @@ static bool finish_entry(const struct config_sources *sources, config_entry *ent
     return entry->synonyms != NULL;
 }
 
-static int8_t topic_type(const struct topic_config_row *row)
+static int8_t row_type(const struct config_row *row)
 {
     switch (row->type) {
-    case TOPIC_CONFIG_BOOL:
+    case CONFIG_BOOL:
         return TYPE_BOOLEAN;
-    case TOPIC_CONFIG_INT:
-        return row->max > INT32_MAX ? TYPE_LONG : TYPE_INT;
-    case TOPIC_CONFIG_DOUBLE:
+    case CONFIG_INT:
+        return TYPE_INT;
+    case CONFIG_LONG:
+        return TYPE_LONG;
+    case CONFIG_DOUBLE:
         return TYPE_DOUBLE;
-    case TOPIC_CONFIG_POLICY:
-    case TOPIC_CONFIG_REPLICAS:
-        return TYPE_LIST;
     default:
-        return TYPE_STRING;
+        return config_is_list(row) ? TYPE_LIST : TYPE_STRING;
     }
 }
 
-bool config_entry_of_topic(const struct config_sources *sources, const struct topic_config_row *row,
-                           topic_override_fn get, const void *overrides, config_entry *ret)
+static int8_t own_source(const struct config_row *row)
+{
+    if (row->resource == METADATA_RESOURCE_TOPIC)
+        return SOURCE_TOPIC;
+    return row->resource == METADATA_RESOURCE_GROUP ? SOURCE_GROUP : SOURCE_CLIENT_METRICS;
+}
+
+bool config_entry_of_row(const struct config_sources *sources, const struct config_row *row,
+                         struct str stored, config_entry *ret)
 {
     const struct option_row *option = row->option == NULL ? NULL : options_find(row->option);
     struct buf text;
-    bool own;
 
-    if (!begin_entry(sources, row->name, row->text, ret))
+    if (!begin_entry(sources, row->name, row->text == NULL && option != NULL ? option->text : row->text, ret))
         return false;
     buf_init(&text, VALUE_BYTES_MAX);
-    own = topic_config_value(row, get, overrides, sources->call->env->options, &text);
+    config_format(row, stored, sources->call->env->options, &text);
     ret->value = keep_value(sources->call->arena, &text);
-    ret->config_type = topic_type(row);
-    ret->config_source = own              ? SOURCE_TOPIC
-                         : option != NULL ? option_source(sources, option)
-                                          : SOURCE_DEFAULT;
-    if (sources->synonyms && own)
-        add_synonym(ret, ret->name, ret->value, SOURCE_TOPIC);
+    ret->config_type = row_type(row);
+    if (!str_is_null(stored))
+        ret->config_source = own_source(row);
+    else
+        ret->config_source = option != NULL ? option_source(sources, option) : SOURCE_DEFAULT;
+    if (sources->synonyms && !str_is_null(stored))
+        add_synonym(ret, ret->name, ret->value, ret->config_source);
     if (sources->synonyms && option != NULL && has_value(sources, option))
         add_option_synonyms(sources, option, ret);
     return finish_entry(sources, ret) && !str_is_null(ret->value);
@@ -167,14 +173,22 @@ bool config_entry_of_topic(const struct config_sources *sources, const struct to
 
 static int8_t option_type(const struct option_row *row)
 {
-    return (row->flags & PLUGIN) != 0        ? TYPE_UNKNOWN
-           : (row->flags & SECRET) != 0      ? TYPE_PASSWORD
-           : (row->flags & LIST) != 0        ? TYPE_LIST
-           : row->type == OPTION_TYPE_BOOL   ? TYPE_BOOLEAN
-           : row->type == OPTION_TYPE_STR    ? TYPE_STRING
-           : row->type == OPTION_TYPE_DOUBLE ? TYPE_DOUBLE
-           : row->max > INT32_MAX            ? TYPE_LONG
-                                             : TYPE_INT;
+    if ((row->flags & PLUGIN) != 0)
+        return TYPE_UNKNOWN;
+    if ((row->flags & SECRET) != 0)
+        return TYPE_PASSWORD;
+    if ((row->flags & LIST) != 0)
+        return TYPE_LIST;
+    switch (row->type) {
+    case OPTION_TYPE_BOOL:
+        return TYPE_BOOLEAN;
+    case OPTION_TYPE_STR:
+        return TYPE_STRING;
+    case OPTION_TYPE_DOUBLE:
+        return TYPE_DOUBLE;
+    default:
+        return row->max > INT32_MAX ? TYPE_LONG : TYPE_INT;
+    }
 }
 
 /* Hides the values of a secret. Its sources remain visible. */
@@ -269,91 +283,6 @@ bool config_entry_of_listener(const struct config_sources *sources, const struct
     if (is_value_hidden(sources, setting->row, setting->key))
         hide_value(ret);
     return finish_entry(sources, ret);
-}
-
-/* For a setting that has no broker option. */
-static bool config_entry_of_group_choice(const struct config_sources *sources,
-                                         const struct group_config_row *row, struct str value,
-                                         config_entry *ret)
-{
-    if (!begin_entry(sources, row->name, row->text, ret))
-        return false;
-    ret->value = str_is_null(value) ? str_of(row->fallback) : value;
-    ret->config_source = str_is_null(value) ? SOURCE_DEFAULT : SOURCE_GROUP;
-    ret->config_type =
-        row == &group_config_rows[GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE] ? TYPE_BOOLEAN : TYPE_STRING;
-    if (sources->synonyms)
-        add_synonym(ret, ret->name, value, SOURCE_GROUP);
-    return finish_entry(sources, ret);
-}
-
-bool config_entry_of_group(const struct config_sources *sources, const struct group_config_row *row,
-                           const struct metadata_configs *own, config_entry *ret)
-{
-    const struct option_row *option = row->option == NULL ? NULL : options_find(row->option);
-    struct str value = metadata_config_get(own, str_of(row->name));
-
-    if (option == NULL)
-        return config_entry_of_group_choice(sources, row, value, ret);
-    if (!begin_entry(sources, row->name, option->text, ret))
-        return false;
-    ret->value = str_is_null(value) ? value_in(sources, sources->call->env->options, option) : value;
-    ret->config_source = str_is_null(value) ? option_source(sources, option) : SOURCE_GROUP;
-    ret->config_type = TYPE_INT;
-    if (sources->synonyms) {
-        add_synonym(ret, ret->name, value, SOURCE_GROUP);
-        add_option_synonyms(sources, option, ret);
-    }
-    return finish_entry(sources, ret) && !str_is_null(ret->value);
-}
-
-bool config_entry_of_kept(const struct config_sources *sources, const struct kept_config *row,
-                          struct str value, config_entry *ret)
-{
-    if (!begin_entry(sources, row->name, NULL, ret))
-        return false;
-    ret->value = value;
-    ret->config_source = SOURCE_GROUP;
-    ret->config_type = TYPE_INT;
-    if (sources->synonyms)
-        add_synonym(ret, ret->name, value, SOURCE_GROUP);
-    return finish_entry(sources, ret);
-}
-
-bool config_entry_of_extra(const struct config_sources *sources, const struct extra_config_row *row,
-                           struct str stored, config_entry *ret)
-{
-    int8_t own = row->resource == METADATA_RESOURCE_TOPIC ? SOURCE_TOPIC : SOURCE_GROUP;
-
-    if (!begin_entry(sources, row->name, row->text, ret))
-        return false;
-    ret->value = str_is_null(stored) ? str_of(row->initial) : stored;
-    ret->config_source = str_is_null(stored) ? SOURCE_DEFAULT : own;
-    ret->config_type = row->type == EXTRA_BOOL                                         ? TYPE_BOOLEAN
-                       : row->type == EXTRA_LONG                                       ? TYPE_LONG
-                       : row->type == EXTRA_LONG_LIST || row->type == EXTRA_INDEX_LIST ? TYPE_LIST
-                                                                                       : TYPE_STRING;
-    if (sources->synonyms) {
-        add_synonym(ret, ret->name, stored, own);
-        add_synonym(ret, ret->name, str_of(row->initial), SOURCE_DEFAULT);
-    }
-    return finish_entry(sources, ret);
-}
-
-bool config_entry_of_client_metrics(const struct config_sources *sources,
-                                    const struct client_metrics_row *row, const struct metadata_configs *own,
-                                    config_entry *ret)
-{
-    bool altered = !str_is_null(metadata_config_get(own, str_of(row->name)));
-
-    if (!begin_entry(sources, row->name, row->text, ret))
-        return false;
-    ret->value = client_metrics_value(row, own, sources->call->arena);
-    ret->config_source = altered ? SOURCE_CLIENT_METRICS : SOURCE_DEFAULT;
-    ret->config_type = row->list ? TYPE_LIST : TYPE_INT;
-    if (sources->synonyms && altered)
-        add_synonym(ret, ret->name, ret->value, SOURCE_CLIENT_METRICS);
-    return finish_entry(sources, ret) && !str_is_null(ret->value);
 }
 
 static void add_altered_synonym(config_entry *entry, int8_t source)

@@ -3,12 +3,8 @@
 #ifndef PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
 #define PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
 
-#include "broker/group/core/group_config.h"
-#include "broker/group/core/kept_configs.h"
 #include "broker/metadata/extra_configs.h"
 #include "broker/options/options.h"
-#include "broker/partition/topic_config.h"
-#include "broker/reconfig/client_metrics.h"
 #include "broker/request/call.h"
 
 #include "msg/describe_configs.h"
@@ -51,22 +47,9 @@ struct config_sources {
 void config_sources_init(struct config_sources *sources, struct call *call,
                          const struct metadata_image *image);
 
-/* All of these return false if memory runs out. `get` and `overrides` supply the topic's own settings. */
-bool config_entry_of_topic(const struct config_sources *sources, const struct topic_config_row *row,
-                           topic_override_fn get, const void *overrides, config_entry *ret);
-/* `own` holds the group's own settings, or is NULL. */
-bool config_entry_of_group(const struct config_sources *sources, const struct group_config_row *row,
-                           const struct metadata_configs *own, config_entry *ret);
-/* For a group setting that is stored but has no effect. */
-bool config_entry_of_kept(const struct config_sources *sources, const struct kept_config *row,
-                          struct str value, config_entry *ret);
-/* `stored` is the topic's or group's own value, or null. */
-bool config_entry_of_extra(const struct config_sources *sources, const struct extra_config_row *row,
-                           struct str stored, config_entry *ret);
-/* For a client metrics subscription; `own` is as for groups. */
-bool config_entry_of_client_metrics(const struct config_sources *sources,
-                                    const struct client_metrics_row *row, const struct metadata_configs *own,
-                                    config_entry *ret);
+/* All of these return false if memory runs out. `stored` is the resource's own value, or null. */
+bool config_entry_of_row(const struct config_sources *sources, const struct config_row *row,
+                         struct str stored, config_entry *ret);
 bool config_entry_of_option(const struct config_sources *sources, const struct option_row *row,
                             config_entry *ret);
 bool config_entry_of_listener(const struct config_sources *sources, const struct listener_setting *setting,

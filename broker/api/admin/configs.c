@@ -2,7 +2,6 @@
 #include "broker/api/admin/broker_loggers.h"
 #include "broker/api/admin/config_entries.h"
 #include "broker/api/admin/config_resource.h"
-#include "broker/partition/topic_config.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
@@ -21,38 +20,47 @@ static bool is_config_wanted(const describe_resource *resource, struct str name)
     return resource->configuration_keys_count <= 0;
 }
 
-static struct str get_topic_override(const void *configs, struct str name)
+/* An extra config that is not set is listed only if the request names it, because tools copy the whole list
+ * to other clusters. */
+static bool is_row_listed(const describe_resource *resource, const struct config_row *row, struct str stored)
 {
-    return metadata_config_get(configs, name);
+    if (!str_is_null(stored))
+        return true;
+    return !row->is_hidden && (row->storage == STORAGE_KAFKA || resource->configuration_keys_count > 0);
+}
+
+/* Describes a topic, a group or a subscription. */
+static bool describe_rows(const struct config_sources *sources, const struct metadata_image *image,
+                          const describe_resource *resource, describe_result *result)
+{
+    enum metadata_resource type = (enum metadata_resource)resource->resource_type;
+
+    result->configs = arena_array(sources->call->arena, config_row_count(type), sizeof *result->configs);
+    if (result->configs == NULL)
+        return false;
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
+        struct str stored;
+
+        if (row->resource != type || !is_config_wanted(resource, str_of(row->name)))
+            continue;
+        stored = config_stored(image, row, resource->resource_name);
+        if (is_row_listed(resource, row, stored) &&
+            !config_entry_of_row(sources, row, stored, &result->configs[result->configs_count++]))
+            return false;
+    }
+    return true;
 }
 
 static bool describe_topic_configs(const struct config_sources *sources, const struct metadata_image *image,
                                    const describe_resource *resource, describe_result *result)
 {
-    struct arena *arena = sources->call->arena;
-    const struct metadata_configs *own =
-        metadata_configs_find(image, METADATA_RESOURCE_TOPIC, resource->resource_name);
-    const struct topic_config_row *rows;
-    unsigned count;
+    const char *fault;
 
-    if (metadata_topic_find(image, resource->resource_name) == NULL) {
-        const char *fault = metadata_topic_name_fault(resource->resource_name, arena);
-
-        result->error_code = fault == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_INVALID_TOPIC_EXCEPTION;
-        result->error_message = fault == NULL ? STR_LITERAL("") : str_of(fault);
-        return true;
-    }
-    rows = topic_config_rows(&count);
-    result->configs = arena_array(arena, count, sizeof *result->configs);
-    if (result->configs == NULL)
-        return false;
-    for (unsigned i = 0; i < count; i++) {
-        if (is_config_wanted(resource, str_of(rows[i].name)) &&
-            topic_config_is_listed(&rows[i], get_topic_override, own) &&
-            !config_entry_of_topic(sources, &rows[i], get_topic_override, own,
-                                   &result->configs[result->configs_count++]))
-            return false;
-    }
+    if (metadata_topic_find(image, resource->resource_name) != NULL)
+        return describe_rows(sources, image, resource, result);
+    fault = metadata_topic_name_fault(resource->resource_name, sources->call->arena);
+    result->error_code = fault == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_INVALID_TOPIC_EXCEPTION;
+    result->error_message = fault == NULL ? STR_LITERAL("") : str_of(fault);
     return true;
 }
 
@@ -168,91 +176,6 @@ static bool describe_loggers(struct call *call, const describe_resource *resourc
     return true;
 }
 
-static bool describe_group_configs(const struct config_sources *sources, const struct metadata_image *image,
-                                   const describe_resource *resource, describe_result *result)
-{
-    const struct metadata_configs *own =
-        metadata_configs_find(image, METADATA_RESOURCE_GROUP, resource->resource_name);
-
-    if (resource->resource_name.length == 0) {
-        result->error_code = KAFKA_INVALID_REQUEST;
-        result->error_message = STR_LITERAL("Group name must not be empty");
-        return true;
-    }
-    result->configs = arena_array(sources->call->arena, GROUP_CONFIG_COUNT + (own == NULL ? 0 : own->count),
-                                  sizeof *result->configs);
-    if (result->configs == NULL)
-        return false;
-    for (int i = 0; i < GROUP_CONFIG_COUNT; i++) {
-        if (is_config_wanted(resource, str_of(group_config_rows[i].name)) &&
-            !config_entry_of_group(sources, &group_config_rows[i], own,
-                                   &result->configs[result->configs_count++]))
-            return false;
-    }
-    for (unsigned i = 0; own != NULL && i < own->count; i++) {
-        const struct kept_config *row = kept_config_find(own->configs[i].name);
-
-        if (row != NULL && is_config_wanted(resource, own->configs[i].name) &&
-            !config_entry_of_kept(sources, row, own->configs[i].value,
-                                  &result->configs[result->configs_count++]))
-            return false;
-    }
-    return true;
-}
-
-static bool describe_client_metrics(const struct config_sources *sources, const struct metadata_image *image,
-                                    const describe_resource *resource, describe_result *result)
-{
-    const struct metadata_configs *own =
-        metadata_configs_find(image, METADATA_RESOURCE_CLIENT_METRICS, resource->resource_name);
-
-    if (resource->resource_name.length == 0) {
-        result->error_code = KAFKA_INVALID_REQUEST;
-        result->error_message = STR_LITERAL("Client metrics subscription name must not be empty");
-        return true;
-    }
-    result->configs = arena_array(sources->call->arena, CLIENT_METRICS_CONFIG_COUNT, sizeof *result->configs);
-    if (result->configs == NULL)
-        return false;
-    for (int i = 0; i < CLIENT_METRICS_CONFIG_COUNT; i++) {
-        if (is_config_wanted(resource, str_of(client_metrics_rows[i].name)) &&
-            !config_entry_of_client_metrics(sources, &client_metrics_rows[i], own,
-                                            &result->configs[result->configs_count++]))
-            return false;
-    }
-    return true;
-}
-
-/* Adds the extra configs that are set, or that the request names. The others are left out, because tools copy
- * the whole list to other clusters. */
-static bool add_extra_configs(const struct config_sources *sources, const struct metadata_image *image,
-                              const describe_resource *resource, describe_result *result)
-{
-    size_t count = (size_t)result->configs_count;
-    config_entry *grown = NULL;
-
-    for (int i = 0; i < EXTRA_CONFIG_COUNT && result->error_code == KAFKA_NONE; i++) {
-        const struct extra_config_row *row = &extra_config_rows[i];
-        struct str stored;
-
-        if ((int8_t)row->resource != resource->resource_type ||
-            !is_config_wanted(resource, str_of(row->name)))
-            continue;
-        stored = extra_config_stored(image, (enum extra_config)i, resource->resource_name);
-        if (str_is_null(stored) && resource->configuration_keys_count <= 0)
-            continue;
-        if (grown == NULL) {
-            grown = arena_array(sources->call->arena, count + EXTRA_CONFIG_COUNT, sizeof *grown);
-            if (grown == NULL)
-                return false;
-            result->configs = memcpy(grown, result->configs, count * sizeof *grown);
-        }
-        if (!config_entry_of_extra(sources, row, stored, &grown[result->configs_count++]))
-            return false;
-    }
-    return true;
-}
-
 static bool describe_resource_configs(const struct config_sources *sources,
                                       const struct metadata_image *image, const describe_resource *resource,
                                       describe_result *result)
@@ -270,17 +193,20 @@ static bool describe_resource_configs(const struct config_sources *sources,
     }
     switch (resource->resource_type) {
     case METADATA_RESOURCE_TOPIC:
-        return describe_topic_configs(sources, image, resource, result) &&
-               add_extra_configs(sources, image, resource, result);
+        return describe_topic_configs(sources, image, resource, result);
     case METADATA_RESOURCE_BROKER:
         return describe_broker(sources, resource, result);
     case METADATA_RESOURCE_BROKER_LOGGER:
         return describe_loggers(sources->call, resource, result);
     case METADATA_RESOURCE_GROUP:
-        return describe_group_configs(sources, image, resource, result) &&
-               add_extra_configs(sources, image, resource, result);
     case METADATA_RESOURCE_CLIENT_METRICS:
-        return describe_client_metrics(sources, image, resource, result);
+        if (resource->resource_name.length > 0)
+            return describe_rows(sources, image, resource, result);
+        result->error_code = KAFKA_INVALID_REQUEST;
+        result->error_message = str_of(resource->resource_type == METADATA_RESOURCE_GROUP
+                                           ? "Group name must not be empty"
+                                           : "Client metrics subscription name must not be empty");
+        return true;
     default:
         result->error_code = KAFKA_INVALID_REQUEST;
         result->error_message = str_of(

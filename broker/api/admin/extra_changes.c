@@ -35,9 +35,9 @@ static bool apply_extra_change(struct arena *arena, struct extra_change *change,
     if (wanted->op != METADATA_CONFIG_SET)
         return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
                              arena_printf(arena, "Configuration %s can only be set as a whole, or deleted.",
-                                          extra_config_rows[which].name));
+                                          extra_config_rows[which]->name));
     buf_init(&reason, REASON_BYTES_MAX);
-    is_valid = extra_config_is_valid(which, wanted->value, &reason);
+    is_valid = config_value_is_valid(extra_config_rows[which], wanted->value, &reason);
     if (!is_valid)
         refuse_extras(change->resource, KAFKA_INVALID_CONFIG, arena_str_dup(arena, buf_view(&reason)));
     buf_free(&reason);
@@ -57,7 +57,7 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
     if (others == NULL)
         return lack_extra_memory(resource);
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
-        if (!is_new && extra_config_rows[i].resource == resource->type)
+        if (!is_new && extra_config_rows[i]->resource == resource->type)
             before[i] = extra_config_stored(changes->image, (enum extra_config)i, resource->name);
         change->values[i] = resource->replace ? str_null() : before[i];
     }
@@ -88,7 +88,7 @@ static bool authorize_linked(const struct extra_changes *changes, struct extra_c
     return refuse_extras(change->resource, KAFKA_TOPIC_AUTHORIZATION_FAILED,
                          arena_printf(changes->call->arena,
                                       "Setting %s needs the permission to %s topic %.*s.",
-                                      extra_config_rows[which].name,
+                                      extra_config_rows[which]->name,
                                       operation == ACL_READ ? "read" : "write to", STR_FORMAT(topic)));
 }
 
@@ -145,7 +145,7 @@ static bool check_topic_link(struct extra_changes *changes, struct extra_change 
                              enum extra_config which)
 {
     struct arena *arena = changes->call->arena;
-    const char *name = extra_config_rows[which].name;
+    const char *name = extra_config_rows[which]->name;
     struct str other = change->values[which];
     struct str from = which == EXTRA_TOPIC_DELIVER_TO ? change->resource->name : other;
     struct str to = which == EXTRA_TOPIC_DELIVER_TO ? other : change->resource->name;
@@ -308,7 +308,7 @@ static bool concerns_extras(const struct extra_changes *changes,
             return true;
     }
     for (int i = 0; i < EXTRA_CONFIG_COUNT && !is_new; i++) {
-        if (extra_config_rows[i].resource == resource->type &&
+        if (extra_config_rows[i]->resource == resource->type &&
             !str_is_null(extra_config_stored(changes->image, (enum extra_config)i, resource->name)))
             return true;
     }
@@ -387,7 +387,7 @@ static void log_extra_change(const struct call *call, const struct extra_change 
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
         if (change->is_changed[i])
             made[shown.change_count++] = (struct metadata_config_change){
-                str_of(extra_config_rows[i].name), change->values[i],
+                str_of(extra_config_rows[i]->name), change->values[i],
                 str_is_null(change->values[i]) ? METADATA_CONFIG_DELETE : METADATA_CONFIG_SET};
     }
     change_log_configs(call, &shown);

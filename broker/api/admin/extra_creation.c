@@ -120,7 +120,7 @@ static void list_created_extras(struct arena *arena, const struct extra_change *
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
         if (!str_is_null(change->values[i]))
             configs[result->configs_count++] = (struct create_topics_response_creatable_topic_configs){
-                .name = str_of(extra_config_rows[i].name),
+                .name = str_of(extra_config_rows[i]->name),
                 .value = change->values[i],
                 .config_source = SOURCE_TOPIC};
     }

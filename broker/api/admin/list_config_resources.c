@@ -63,7 +63,7 @@ static void add_extra_groups(struct resource_list *list, const struct metadata_i
                          metadata_configs_find(image, METADATA_RESOURCE_GROUP, entry.group) != NULL;
 
         for (int i = 0; i < (int)entry.which && !is_listed; i++)
-            is_listed = extra_config_rows[i].resource == METADATA_RESOURCE_GROUP &&
+            is_listed = extra_config_rows[i]->resource == METADATA_RESOURCE_GROUP &&
                         !str_is_null(extra_config_stored(image, (enum extra_config)i, entry.group));
         if (!is_listed)
             add_resource(list, entry.group);

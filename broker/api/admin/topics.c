@@ -4,7 +4,6 @@
 #include "broker/api/admin/derived_growth.h"
 #include "broker/api/admin/extra_creation.h"
 #include "broker/options/options.h"
-#include "broker/partition/topic_config.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
@@ -226,10 +225,8 @@ void api_handle_create_topics(struct call *call)
         create_topics_here(call, extras);
 }
 
-static struct str override_of(const void *overrides, struct str name)
+static struct str override_of(const struct create_topics_request_creatable_topic *want, struct str name)
 {
-    const struct create_topics_request_creatable_topic *want = overrides;
-
     for (int32_t i = want->configs_count; i-- > 0;) { /* the last one wins */
         if (str_equal(want->configs[i].name, name))
             return want->configs[i].value;
@@ -242,24 +239,24 @@ static bool describe_created(struct call *call, const struct create_topics_reque
                              struct create_topics_response_creatable_topic_result *result)
 {
     const struct metadata_image *image = call->version < 5 ? NULL : call_image(call);
-    const struct topic_config_row *rows;
     struct config_sources sources;
-    unsigned count;
 
     if (call->version < 5)
         return true;
-    rows = topic_config_rows(&count);
-    result->configs = arena_array(call->arena, count, sizeof *result->configs);
+    result->configs =
+        arena_array(call->arena, config_row_count(METADATA_RESOURCE_TOPIC), sizeof *result->configs);
     if (image == NULL || result->configs == NULL)
         return false;
     config_sources_init(&sources, call, image);
     result->configs_count = 0;
-    for (unsigned i = 0; i < count; i++) {
+    for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
+        struct str stored = override_of(want, str_of(row->name));
         config_entry entry;
 
-        if (!topic_config_is_listed(&rows[i], override_of, want))
+        if (row->resource != METADATA_RESOURCE_TOPIC || row->storage != STORAGE_KAFKA ||
+            (row->is_hidden && str_is_null(stored)))
             continue;
-        if (!config_entry_of_topic(&sources, &rows[i], override_of, want, &entry))
+        if (!config_entry_of_row(&sources, row, stored, &entry))
             return false;
         result->configs[result->configs_count].name = entry.name;
         result->configs[result->configs_count].value = entry.value;

@@ -29,10 +29,6 @@ struct share_config {
 struct share_config share_config_get(struct str group_id, const struct metadata_image *image,
                                      const struct broker_options *options);
 
-/* Parses a value of share.auto.offset.reset into ret->reset and ret->reset_duration_ms. Returns false, with
- * *ret unchanged, if Kafka would reject it. */
-bool share_reset_parse(struct str text, struct share_config *ret);
-
 /* Returns true if share.version allows share groups. A standalone broker always serves them. */
 bool share_groups_enabled(const struct metadata_image *image, bool is_clustered);
 

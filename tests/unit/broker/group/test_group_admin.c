@@ -1,7 +1,7 @@
 /* Listing, describing and deleting groups, and the deletion and expiry of their offsets. */
-#include "broker/group/core/group_config.h"
 #include "broker/group/core/offset_requests.h"
 #include "broker/group/group_requests.h"
+#include "broker/metadata/config_check.h"
 #include "broker/metadata/image/image.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -329,13 +329,15 @@ static void settings_of_a_group_must_fit_together(void **state)
     fixture.options.group_consumer_min_heartbeat_interval_ms = 100;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct metadata_config configs[] = {
-            {STR_LITERAL("consumer.session.timeout.ms"), str_of(rows[i].session)},
-            {STR_LITERAL("consumer.heartbeat.interval.ms"), str_of(rows[i].heartbeat)}};
-        enum pst_status status;
+            {STR_LITERAL("consumer.heartbeat.interval.ms"), str_of(rows[i].heartbeat)},
+            {STR_LITERAL("consumer.session.timeout.ms"), str_of(rows[i].session)}};
+        unsigned first = rows[i].heartbeat == NULL ? 1 : 0;
+        struct metadata_configs own = {
+            .type = METADATA_RESOURCE_GROUP, .count = 2 - first, .configs = &configs[first]};
 
         buf_init(&reason, 1000);
-        status = group_config_check(configs, rows[i].heartbeat == NULL ? 1 : 2, &fixture.options, &reason);
-        assert_int_equal(status, rows[i].reason[0] == 0 ? PST_OK : PST_INVALID);
+        assert_int_equal(config_check(&own, &fixture.options, &reason),
+                         rows[i].reason[0] == 0 ? KAFKA_NONE : KAFKA_INVALID_CONFIG);
         assert_true(str_equal_text(buf_view(&reason), rows[i].reason));
         buf_free(&reason);
     }

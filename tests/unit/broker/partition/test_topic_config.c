@@ -1,9 +1,13 @@
 /* The effective values that result from a topic's overrides and the broker's options. */
 #include "broker/partition/topic_config.h"
 
+#include "broker/metadata/config_check.h"
+#include "protocol/error_codes.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -11,31 +15,29 @@ struct setting {
     const char *name, *value;
 };
 
-/* `overrides` ends with a NULL name. */
-static struct str get(const void *overrides, struct str name)
+static int compare_settings(const void *a, const void *b)
 {
-    for (const struct setting *setting = overrides; setting->name != NULL; setting++) {
-        if (str_equal_text(name, setting->name))
-            return str_of(setting->value);
-    }
-    return str_null();
+    return str_compare(((const struct metadata_config *)a)->name, ((const struct metadata_config *)b)->name);
 }
 
+/* `settings` ends with a NULL name. */
 static struct log_config resolve(const struct setting *settings)
 {
+    struct metadata_config sorted[CONFIG_COUNT];
+    struct metadata_configs own = {.type = METADATA_RESOURCE_TOPIC, .configs = sorted};
     struct broker_options options;
     struct log_config config;
     int32_t min_in_sync;
+    struct buf reason;
 
-    for (const struct setting *setting = settings; setting->name != NULL; setting++) {
-        struct buf reason;
-
-        buf_init(&reason, 1000);
-        assert_int_equal(topic_config_check(str_of(setting->name), str_of(setting->value), &reason), PST_OK);
-        buf_free(&reason);
-    }
+    for (const struct setting *setting = settings; setting->name != NULL; setting++)
+        sorted[own.count++] = (struct metadata_config){str_of(setting->name), str_of(setting->value)};
+    qsort(sorted, own.count, sizeof *sorted, compare_settings);
     assert_int_equal(options_init(&options), PST_OK);
-    topic_config_resolve(get, settings, &options, &config, &min_in_sync);
+    buf_init(&reason, 1000);
+    assert_int_equal(config_check(&own, &options, &reason), KAFKA_NONE);
+    buf_free(&reason);
+    topic_config_resolve(&own, &options, &config, &min_in_sync);
     options_free(&options);
     return config;
 }

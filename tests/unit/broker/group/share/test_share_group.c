@@ -2,6 +2,7 @@
 #include "broker/group/core/share_config.h"
 #include "broker/group/share/share.h"
 #include "broker/group/share/share_change.h"
+#include "broker/metadata/config_check.h"
 #include "protocol/error_codes.h"
 #include "tests/support/group_readers.h"
 
@@ -284,10 +285,13 @@ static void settings_are_parsed_as_in_kafka_and_clamped(void **state)
     static const char *const invalid[] = {
         "", "none", "Earliest", "by_duration:", "by_duration:P1W", "by_duration:1h"};
     struct share_config config;
+    struct buf no_reason;
 
     (void)state;
+    buf_init(&no_reason, 0);
     for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
-        assert_false(share_reset_parse(str_of(invalid[i]), &config));
+        assert_false(config_value_is_valid(&config_rows[GROUP_SHARE_AUTO_OFFSET_RESET], str_of(invalid[i]),
+                                           &no_reason));
     topic_config(&fixture, "g", "share.auto.offset.reset", "by_duration:pt1h30s");
     topic_config(&fixture, "g", "share.delivery.count.limit", "20");
     config = share_config_get(STR_LITERAL("g"), fixture.shard->image, &fixture.options);
