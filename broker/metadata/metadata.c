@@ -4,7 +4,6 @@
 #include "broker/metadata/local_log.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
-#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
@@ -218,16 +217,6 @@ void metadata_create_topics(struct metadata *md, struct metadata_new_topic *topi
                             bool validate_only, struct arena *arena, struct metadata_op *op)
 {
     md->provider->create_topics(md, topics, count, validate_only, arena, op);
-}
-
-void metadata_log_failed_creation(const struct metadata_op *op, const struct metadata_new_topic *topic)
-{
-    int16_t error = op->error != KAFKA_NONE ? op->error : topic->error;
-    const char *text = op->error != KAFKA_NONE ? op->error_text : topic->error_text;
-
-    if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)
-        LOG_WARN("coordinator.topic", "topic=%.*s error=%s reason=\"%s\"", STR_FORMAT(topic->name),
-                 kafka_error_name(error), text == NULL ? kafka_error_text(error) : text);
 }
 
 void metadata_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,

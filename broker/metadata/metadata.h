@@ -203,8 +203,6 @@ struct metadata_new_topic {
  * duplicate names. */
 void metadata_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
                             bool validate_only, struct arena *arena, struct metadata_op *op);
-/* For a topic that a coordinator creates for itself: warns if it has failed, unless the topic exists. */
-void metadata_log_failed_creation(const struct metadata_op *op, const struct metadata_new_topic *topic);
 
 struct metadata_deleted_topic {
     /* in: the name, or the id if the name is null */

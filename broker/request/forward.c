@@ -1,5 +1,6 @@
 #include "broker/request/forward.h"
 
+#include "broker/metadata/own_topics.h"
 #include "broker/options/options.h"
 #include "broker/request/refusals.h"
 #include "broker/security/audit.h"
@@ -184,17 +185,15 @@ void forward_respond(struct forwarding *forwarding, int16_t error, const void *r
 void forward_fill_topic_defaults(const struct broker_options *options,
                                  const struct create_topics_request *request)
 {
-    int64_t partitions = OPTION_NOW(options, num_partitions);
-
     for (int32_t i = 0; i < request->topics_count; i++) {
         struct create_topics_request_creatable_topic *topic = &request->topics[i];
 
         if (topic->assignments_count > 0)
             continue;
-        if (topic->replication_factor == -1 && options->default_replication_factor > 1)
-            topic->replication_factor = (int16_t)options->default_replication_factor;
-        if (topic->num_partitions == -1 && partitions > 1)
-            topic->num_partitions = (int32_t)partitions;
+        if (topic->replication_factor == -1)
+            topic->replication_factor = new_topic_replicas(options);
+        if (topic->num_partitions == -1)
+            topic->num_partitions = new_topic_partitions(options);
     }
 }
 

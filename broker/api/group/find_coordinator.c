@@ -2,7 +2,7 @@
  * id or a share partition. The first request creates the coordinator's topic. */
 #include "broker/coordinator/coordinator.h"
 #include "broker/group/core/table.h"
-#include "broker/options/options.h"
+#include "broker/metadata/own_topics.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "broker/share/state_call.h"
@@ -151,82 +151,25 @@ fail:
     call_fail(call, "out of memory");
 }
 
-#define CONFIGS_MAX 5
-
-struct coordinator_topic_creation {
-    struct metadata_op op;
-    struct call *call;
-    struct metadata_new_topic topic;
-    struct metadata_config configs[CONFIGS_MAX];
-};
-
-/* Another request may have created the topic meanwhile, which is not an error. After any other failure,
- * such as too few brokers, the client retries. */
-static void on_coordinator_topic_created(struct metadata_op *op)
+/* After a failure, such as too few brokers, the client retries. */
+static void on_coordinator_topic_created(void *call)
 {
-    const struct coordinator_topic_creation *creation =
-        CONTAINER_OF(op, struct coordinator_topic_creation, op);
-
-    metadata_log_failed_creation(op, &creation->topic);
-    respond_coordinators(creation->call);
+    respond_coordinators(call);
 }
 
-/* Thread: control. configs[0] is a placeholder, which is replaced with segment.bytes. */
-static void create_topic(struct call *call, struct str name, int64_t partition_count,
-                         int64_t replication_factor, int64_t segment_bytes,
-                         const struct metadata_config *configs, unsigned config_count)
+/* Thread: control. */
+static void create_coordinator_topic(struct call *call)
 {
-    const char *segment = arena_printf(call->arena, "%lld", (long long)segment_bytes);
-    struct coordinator_topic_creation *creation = arena_alloc_zero(call->arena, sizeof *creation);
+    bool of_groups = ((const struct find_coordinator_request *)call->request)->key_type == KEY_GROUP;
+    struct own_topic topic = {.kind = of_groups ? OWN_TOPIC_OFFSETS : OWN_TOPIC_TRANSACTIONS,
+                              .name = str_of(of_groups ? OFFSETS_TOPIC : TXN_TOPIC),
+                              .metadata = call->env->metadata,
+                              .options = call->env->options,
+                              .done = on_coordinator_topic_created,
+                              .arg = call};
 
-    if (segment == NULL || creation == NULL) {
+    if (!own_topic_create(&topic))
         call_fail(call, "out of memory");
-        return;
-    }
-    creation->op.done = on_coordinator_topic_created;
-    creation->call = call;
-    memcpy(creation->configs, configs, config_count * sizeof *configs);
-    creation->configs[0] = (struct metadata_config){STR_LITERAL("segment.bytes"), str_of(segment)};
-    creation->topic = (struct metadata_new_topic){
-        .name = name,
-        .partition_count = (int32_t)partition_count,
-        .replication_factor = metadata_is_standalone(call->env->metadata) ? 1 : (int16_t)replication_factor,
-        .configs = creation->configs,
-        .config_count = (int32_t)config_count};
-    metadata_create_topics(call->env->metadata, &creation->topic, 1, false, call->arena, &creation->op);
-}
-
-static void create_offsets_topic(struct call *call)
-{
-    const struct broker_options *options = call->env->options;
-    struct metadata_config configs[] = {
-        {str_null(), str_null()},
-        {STR_LITERAL("cleanup.policy"), STR_LITERAL("compact")},
-        {STR_LITERAL("compression.type"), STR_LITERAL("producer")},
-    };
-
-    create_topic(call, STR_LITERAL(OFFSETS_TOPIC), options->offsets_topic_num_partitions,
-                 options->offsets_topic_replication_factor, options->offsets_topic_segment_bytes, configs,
-                 sizeof configs / sizeof configs[0]);
-}
-
-static void create_txn_topic(struct call *call)
-{
-    const struct broker_options *options = call->env->options;
-    int64_t min_isr =
-        metadata_is_standalone(call->env->metadata) ? 1 : options->transaction_state_log_min_isr;
-    const char *min_in_sync = arena_printf(call->arena, "%lld", (long long)min_isr);
-    struct metadata_config configs[CONFIGS_MAX] = {
-        {str_null(), str_null()},
-        {STR_LITERAL("cleanup.policy"), STR_LITERAL("compact")},
-        {STR_LITERAL("compression.type"), STR_LITERAL("uncompressed")},
-        {STR_LITERAL("min.insync.replicas"), min_in_sync == NULL ? STR_LITERAL("1") : str_of(min_in_sync)},
-        {STR_LITERAL("unclean.leader.election.enable"), STR_LITERAL("false")},
-    };
-
-    create_topic(call, STR_LITERAL(TXN_TOPIC), options->transaction_state_log_num_partitions,
-                 options->transaction_state_log_replication_factor,
-                 options->transaction_state_log_segment_bytes, configs, sizeof configs / sizeof configs[0]);
 }
 
 /* Returns true if an authorized client looks for a coordinator whose topic is not ready. The image already
@@ -252,11 +195,8 @@ static bool needs_topic(struct call *call)
 
 void api_handle_find_coordinator(struct call *call)
 {
-    const struct find_coordinator_request *request = call->request;
-    int8_t key_type = request->key_type;
-
     if (needs_topic(call))
-        call_on_control(call, key_type == KEY_GROUP ? create_offsets_topic : create_txn_topic);
+        call_on_control(call, create_coordinator_topic);
     else
         respond_coordinators(call);
 }
