@@ -1,6 +1,6 @@
 #include "broker/api/auto_create.h"
 
-#include "broker/options/options.h"
+#include "broker/metadata/own_topics.h"
 #include "broker/request/change_log.h"
 #include "broker/request/forward.h"
 #include "common/os/logger.h"
@@ -36,12 +36,6 @@ static void on_topics_auto_created(struct forwarding *forwarding, int16_t error,
     creation->done(forwarding->call, creation->errors);
 }
 
-/* Returns -1 if the option is not set, which leaves the choice to the controller. */
-static int32_t chosen_number(const struct broker_options *options, const char *key, int64_t value)
-{
-    return options_is_set(options, options_find(key)) ? (int32_t)value : -1;
-}
-
 void auto_create_topics(struct call *call, const struct metadata_new_topic *topics, unsigned count,
                         void (*done)(struct call *call, const int16_t *errors), const int16_t *errors)
 {
@@ -59,11 +53,10 @@ void auto_create_topics(struct call *call, const struct metadata_new_topic *topi
     for (unsigned i = 0; i < count; i++) {
         if (metadata_name_is_internal(topics[i].name)) /* its coordinator creates it on demand */
             continue;
-        wanted[creation->request.topics_count++] = (struct create_topics_request_creatable_topic){
-            .name = topics[i].name,
-            .num_partitions = chosen_number(options, "num.partitions", OPTION_NOW(options, num_partitions)),
-            .replication_factor = (int16_t)chosen_number(options, "default.replication.factor",
-                                                         options->default_replication_factor)};
+        wanted[creation->request.topics_count++] =
+            (struct create_topics_request_creatable_topic){.name = topics[i].name,
+                                                           .num_partitions = new_topic_partitions(options),
+                                                           .replication_factor = new_topic_replicas(options)};
     }
     creation->done = done;
     creation->errors = errors;
