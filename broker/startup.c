@@ -142,6 +142,7 @@ static enum pst_status start_shares(struct api_env *api)
                                        .peers = api->peers,
                                        .workers = api->workers,
                                        .control = api->control,
+                                       .authorizer = api->authorizer,
                                        .node_id = api->node_id};
 
     return shares_start(&settings, &api->shares);
@@ -162,7 +163,7 @@ static enum pst_status start_relay(struct broker *broker)
     struct api_env *api = &broker->api;
     const struct internal_producer env = {api->clock, api->metadata, api->registry, api->peers, api->node_id};
 
-    api->relay = relay_new(&env, broker->log_env.files);
+    api->relay = relay_new(&env, broker->log_env.files, api->authorizer);
     return api->relay == NULL ? PST_NOMEM : follow_metadata(broker, relay_follow, api->relay);
 }
 
@@ -264,6 +265,16 @@ static void epochs_settled(void *arg)
     metadata_unfence(broker->api.metadata, &start->op);
 }
 
+/* The ACLs change before the image does, so that no link reaches a new topic on an old permission. */
+static enum pst_status follow_acls(struct broker *broker)
+{
+    const struct metadata_image *image = metadata_acquire(broker->api.metadata);
+
+    acl_authorizer_follow(broker->authorizer, image, NULL);
+    metadata_release(image);
+    return metadata_subscribe_early(broker->api.metadata, acl_authorizer_follow, broker->authorizer);
+}
+
 static enum pst_status follow_security(struct broker *broker)
 {
     enum pst_status status = follow_metadata(broker, logins_follow, broker->api.logins);
@@ -271,7 +282,7 @@ static enum pst_status follow_security(struct broker *broker)
     if (status == PST_OK)
         status = follow_metadata(broker, quotas_follow, broker->api.quotas);
     if (status == PST_OK && broker->authorizer != NULL)
-        status = follow_metadata(broker, acl_authorizer_follow, broker->authorizer);
+        status = follow_acls(broker);
     return status;
 }
 
@@ -393,8 +404,10 @@ static void broker_registered(struct metadata_op *op)
         status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
     if (status == PST_OK)
         status = metadata_subscribe(broker->api.metadata, options_follow, broker);
-    broker->extra_sweep = (struct extra_sweep){
-        .metadata = broker->api.metadata, .control = broker->api.control, .node_id = broker->api.node_id};
+    broker->extra_sweep = (struct extra_sweep){.metadata = broker->api.metadata,
+                                               .control = broker->api.control,
+                                               .options = broker->options,
+                                               .node_id = broker->api.node_id};
     if (status == PST_OK)
         status = follow_metadata(broker, extra_sweep_follow, &broker->extra_sweep);
     if (status == PST_OK)

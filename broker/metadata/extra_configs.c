@@ -97,9 +97,10 @@ static bool parse_extra_key(struct str key, struct extra_entry *ret)
         if (rest.at[owner.length] != '.' || memcmp(rest.at + owner.length + 1, row->name, length) != 0)
             continue;
         *ret = (struct extra_entry){.key = key, .which = (enum extra_config)i};
-        if (!of_topic)
-            ret->group = owner;
-        return !of_topic || (owner.length == UUID_TEXT_LENGTH && uuid_parse(owner, &ret->topic_id));
+        if (of_topic)
+            return owner.length == UUID_TEXT_LENGTH && uuid_parse(owner, &ret->topic_id);
+        ret->group = owner;
+        return owner.length <= EXTRA_GROUP_BYTES_MAX;
     }
     return false;
 }
@@ -126,21 +127,24 @@ bool extra_config_next(const struct metadata_image *image, unsigned *cursor, str
     return false;
 }
 
+/* Returns a null string if the owner can have no extra configs. */
+static struct str key_of_owner(const struct metadata_image *image, enum extra_config which, struct str owner,
+                               char room[EXTRA_KEY_BYTES_MAX])
+{
+    const struct metadata_topic *topic;
+
+    if (extra_config_rows[which]->resource != METADATA_RESOURCE_TOPIC)
+        return extra_config_key(which, NULL, owner, room);
+    topic = metadata_topic_find(image, owner);
+    return topic == NULL || topic->internal ? str_null() : extra_config_key(which, &topic->id, owner, room);
+}
+
 struct str extra_config_stored(const struct metadata_image *image, enum extra_config which, struct str owner)
 {
     const struct metadata_configs *all = cluster_wide_configs(image);
-    const struct metadata_topic *topic = NULL;
     char room[EXTRA_KEY_BYTES_MAX];
-    struct str key;
+    struct str key = all == NULL ? str_null() : key_of_owner(image, which, owner, room);
 
-    if (all == NULL)
-        return str_null();
-    if (extra_config_rows[which]->resource == METADATA_RESOURCE_TOPIC) {
-        topic = metadata_topic_find(image, owner);
-        if (topic == NULL || topic->internal)
-            return str_null();
-    }
-    key = extra_config_key(which, topic == NULL ? NULL : &topic->id, owner, room);
     return str_is_null(key) ? key : metadata_config_get(all, key);
 }
 
@@ -178,4 +182,71 @@ struct str config_stored(const struct metadata_image *image, const struct config
     if (row->storage == STORAGE_EXTRA)
         return extra_config_stored(image, extra_config_find(row->resource, str_of(row->name)), owner);
     return metadata_config_get(metadata_configs_find(image, row->resource, owner), str_of(row->name));
+}
+
+struct str extra_entry_owner(const struct metadata_image *image, const struct extra_entry *entry)
+{
+    const struct metadata_topic *topic;
+
+    if (!str_is_null(entry->group))
+        return entry->group;
+    topic = metadata_topic_find_by_id(image, &entry->topic_id);
+    return topic == NULL || topic->internal ? str_null() : metadata_topic_name(topic);
+}
+
+/* ---- notes ---- */
+
+static const char *const note_suffixes[EXTRA_NOTE_COUNT] = {
+    [EXTRA_NOTE_USER] = ".user", [EXTRA_NOTE_TOPIC] = ".topic.id", [EXTRA_NOTE_UNUSED] = ".unused.since"};
+
+struct str extra_note_key(struct str key, enum extra_note note, char room[EXTRA_KEY_BYTES_MAX])
+{
+    memmove(room, key.at, key.length);
+    return str_of_bytes(room, (size_t)(stpcpy(room + key.length, note_suffixes[note]) - room));
+}
+
+struct str extra_note_at(const struct metadata_image *image, struct str key, enum extra_note note)
+{
+    char room[EXTRA_KEY_BYTES_MAX];
+
+    return metadata_config_get(cluster_wide_configs(image), extra_note_key(key, note, room));
+}
+
+struct str extra_note_of(const struct metadata_image *image, enum extra_config which, struct str owner,
+                         enum extra_note note)
+{
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct str key = key_of_owner(image, which, owner, room);
+
+    return str_is_null(key) ? key : extra_note_at(image, key, note);
+}
+
+static struct str without_note_suffix(struct str key)
+{
+    for (int i = 0; i < EXTRA_NOTE_COUNT; i++) {
+        size_t length = strlen(note_suffixes[i]);
+
+        if (key.length > length && memcmp(key.at + key.length - length, note_suffixes[i], length) == 0)
+            return str_of_bytes(key.at, key.length - length);
+    }
+    return key;
+}
+
+/* A key is written after its topic, in the same log. So an image with the key and without the topic has seen
+ * the deletion. */
+bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret)
+{
+    const struct metadata_configs *all = cluster_wide_configs(image);
+    struct extra_entry entry;
+
+    while (all != NULL && *cursor < all->count) {
+        *ret = all->configs[(*cursor)++].name;
+        if (!parse_extra_key(without_note_suffix(*ret), &entry))
+            continue;
+        if (str_is_null(entry.group) && metadata_topic_find_by_id(image, &entry.topic_id) == NULL)
+            return true;
+        if (entry.key.length < ret->length && str_is_null(metadata_config_get(all, entry.key)))
+            return true;
+    }
+    return false;
 }

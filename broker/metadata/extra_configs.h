@@ -74,4 +74,29 @@ struct extra_entry {
 /* Iterates over all stored extra configs. Start with *cursor = 0; returns false at the end. */
 bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
 
+/* ---- notes: what the broker records about a stored extra config ----
+ *
+ * A note is a broker setting whose name is that of the extra config and a suffix. Earlier releases ignore
+ * notes, so they may change an extra config and leave them behind. */
+
+enum extra_note {
+    EXTRA_NOTE_USER,   /* who has set it (extra_user.h) */
+    EXTRA_NOTE_TOPIC,  /* the topic that a link without a user may reach (topic_links.h) */
+    EXTRA_NOTE_UNUSED, /* since when its group is missing, in milliseconds since 1970 */
+    EXTRA_NOTE_COUNT
+};
+
+/* `key` is that of the extra config, and may be in `room` already. */
+struct str extra_note_key(struct str key, enum extra_note note, char room[EXTRA_KEY_BYTES_MAX]);
+/* Returns a null string if there is no such note. */
+struct str extra_note_at(const struct metadata_image *image, struct str key, enum extra_note note);
+/* The same by the topic's name or the group id. */
+struct str extra_note_of(const struct metadata_image *image, enum extra_config which, struct str owner,
+                         enum extra_note note);
+/* Iterates, like extra_config_next, over the keys that have no use: extra configs of deleted topics, and
+ * notes without their extra config. */
+bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret);
+/* Returns the group id or the topic's name, or a null string if the topic is deleted or internal. */
+struct str extra_entry_owner(const struct metadata_image *image, const struct extra_entry *entry);
+
 #endif

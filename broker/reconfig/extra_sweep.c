@@ -1,12 +1,14 @@
 #include "broker/reconfig/extra_sweep.h"
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/topic_links.h"
+#include "broker/options/options.h"
+#include "broker/share/letter_topic.h"
 #include "common/crc32c.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #define SWEPT_AT_ONCE 1000
-#define ARENA_BYTES   (1u << 20)
+#define ARENA_BYTES   (2u << 20)
 
 /* ---- settings that are ignored ---- */
 
@@ -68,21 +70,35 @@ static bool changes_broker_configs(const struct metadata_delta *delta)
     return false;
 }
 
-/* ---- settings of deleted topics ---- */
+/* ---- links without a user ---- */
 
-/* A key is written after its topic, in the same log. So an image with the key and without the topic has seen
- * the deletion. */
-static bool next_stale_key(const struct metadata_image *image, unsigned *cursor, struct str *ret)
+/* A broker that has just started may have an old image, in which an earlier registration is unfenced. */
+static bool binds_links(const struct extra_sweep *sweep, const struct metadata_image *image)
 {
-    struct extra_entry entry;
+    if (sweep->options->authorizer_class_name[0] == '\0')
+        return false;
+    return metadata_is_standalone(sweep->metadata) ||
+           (metadata_broker_is_active(image, sweep->node_id) &&
+            metadata_broker_find(image, sweep->node_id)->epoch == metadata_broker_epoch(sweep->metadata));
+}
 
-    while (extra_config_next(image, cursor, &entry)) {
-        *ret = entry.key;
-        if (str_is_null(entry.group) && metadata_topic_find_by_id(image, &entry.topic_id) == NULL)
+/* A dead letter topic that the broker has yet to create is bound once it exists. */
+static bool next_unbound_link(const struct extra_sweep *sweep, const struct metadata_image *image,
+                              unsigned *cursor, struct extra_entry *ret)
+{
+    while (extra_config_next(image, cursor, ret)) {
+        struct str owner = extra_config_is_link(ret->which) ? extra_entry_owner(image, ret) : str_null();
+
+        if (str_is_null(owner) || !topic_link_is_unbound(image, ret->which, owner))
+            continue;
+        if (ret->which != EXTRA_GROUP_DEAD_LETTERS_TOPIC || metadata_topic_find(image, ret->value) != NULL ||
+            !letter_topic_is_creatable(sweep->options, ret->value))
             return true;
     }
     return false;
 }
+
+/* ---- writing ---- */
 
 static bool is_sweeping_broker(const struct extra_sweep *sweep, const struct metadata_image *image)
 {
@@ -95,13 +111,43 @@ static bool is_sweeping_broker(const struct extra_sweep *sweep, const struct met
     return metadata_is_standalone(sweep->metadata);
 }
 
-/* After a failure the next deletion or change of the brokers tries again. */
+static void add_sweep_write(struct extra_sweep *sweep, struct str key, struct str value)
+{
+    const char *copy = arena_str_dup(sweep->arena, key);
+
+    if (copy != NULL)
+        sweep->writes[sweep->write_count++] = (struct metadata_config){str_of_bytes(copy, key.length), value};
+}
+
+static void list_sweep_writes(struct extra_sweep *sweep, const struct metadata_image *image)
+{
+    bool binds = binds_links(sweep, image);
+    bool removes = is_sweeping_broker(sweep, image);
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct extra_entry link;
+    struct str key;
+
+    for (unsigned cursor = 0;
+         binds && sweep->write_count < SWEPT_AT_ONCE && next_unbound_link(sweep, image, &cursor, &link);) {
+        struct str binding = topic_link_binding(image, link.value, sweep->arena);
+
+        if (!str_is_null(binding))
+            add_sweep_write(sweep, extra_note_key(link.key, EXTRA_NOTE_TOPIC, room), binding);
+    }
+    for (unsigned cursor = 0;
+         removes && sweep->write_count < SWEPT_AT_ONCE && extra_stale_key_next(image, &cursor, &key);)
+        add_sweep_write(sweep, key, str_null());
+}
+
+/* After a failure, the next change of the topics, the brokers or their settings tries again. */
 static void end_extra_sweep(struct metadata_op *op)
 {
     struct extra_sweep *sweep = CONTAINER_OF(op, struct extra_sweep, op);
 
     if (op->error != KAFKA_NONE)
-        LOG_WARN("configs.sweep", "error=%s effect=\"the settings of a deleted topic stay in the metadata\"",
+        LOG_WARN("configs.sweep",
+                 "error=%s effect=\"the settings of deleted topics stay in the metadata, and links without a "
+                 "user are not bound to their topics yet\"",
                  kafka_error_name(op->error));
     arena_free(sweep->arena);
     sweep->arena = NULL;
@@ -114,39 +160,51 @@ static void run_extra_sweep(struct worker_job *job)
 {
     struct extra_sweep *sweep = CONTAINER_OF(job, struct extra_sweep, job);
     const struct metadata_image *image = metadata_acquire(sweep->metadata);
-    struct metadata_config *stale = NULL;
-    unsigned count = 0;
-    struct str key;
 
     sweep->arena = arena_new(ARENA_BYTES);
-    if (sweep->arena != NULL)
-        stale = arena_array(sweep->arena, SWEPT_AT_ONCE, sizeof *stale);
-    for (unsigned cursor = 0;
-         stale != NULL && count < SWEPT_AT_ONCE && next_stale_key(image, &cursor, &key);) {
-        stale[count].name = str_of(arena_str_dup(sweep->arena, key));
-        count += !str_is_null(stale[count].name);
-    }
+    sweep->writes =
+        sweep->arena == NULL ? NULL : arena_array(sweep->arena, SWEPT_AT_ONCE, sizeof *sweep->writes);
+    sweep->write_count = 0;
+    if (sweep->writes != NULL)
+        list_sweep_writes(sweep, image);
     metadata_release(image);
-    sweep->is_wanted_again = count == SWEPT_AT_ONCE;
+    sweep->is_wanted_again = sweep->write_count == SWEPT_AT_ONCE;
     sweep->op = (struct metadata_op){.done = end_extra_sweep};
-    if (count == 0)
+    if (sweep->write_count == 0)
         end_extra_sweep(&sweep->op);
     else
-        metadata_store_extra_configs(sweep->metadata, stale, count, sweep->arena, &sweep->op);
+        metadata_store_extra_configs(sweep->metadata, sweep->writes, sweep->write_count, sweep->arena,
+                                     &sweep->op);
+}
+
+static bool creates_or_deletes_topics(const struct metadata_delta *delta)
+{
+    for (unsigned i = 0; i < delta->topic_count; i++) {
+        if (delta->topics[i].before == NULL || delta->topics[i].after == NULL)
+            return true;
+    }
+    return false;
+}
+
+static bool has_sweep_work(const struct extra_sweep *sweep, const struct metadata_image *image)
+{
+    unsigned key_cursor = 0, link_cursor = 0;
+    struct extra_entry link;
+    struct str key;
+
+    return (is_sweeping_broker(sweep, image) && extra_stale_key_next(image, &key_cursor, &key)) ||
+           (binds_links(sweep, image) && next_unbound_link(sweep, image, &link_cursor, &link));
 }
 
 void extra_sweep_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
     struct extra_sweep *sweep = arg;
-    unsigned cursor = 0;
-    struct str key;
 
     if (delta == NULL || changes_broker_configs(delta))
         report_ignored_extras(sweep, image);
-    if (delta != NULL && !delta->brokers_changed &&
-        (delta->topic_count == 0 || delta->topics[0].after != NULL))
+    else if (!delta->brokers_changed && !creates_or_deletes_topics(delta))
         return;
-    if (!is_sweeping_broker(sweep, image) || !next_stale_key(image, &cursor, &key))
+    if (!has_sweep_work(sweep, image))
         return;
     sweep->is_wanted_again = true;
     if (sweep->is_busy)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 static bool add_relay_link(struct relay_links *links, enum extra_config setting, struct str owner,
-                           struct str value)
+                           struct str value, enum link_state state)
 {
     bool delivers = setting == EXTRA_TOPIC_DELIVER_TO;
     struct relay_link *grown;
@@ -15,7 +15,7 @@ static bool add_relay_link(struct relay_links *links, enum extra_config setting,
         return false;
     links->at = grown;
     grown[links->count++] = (struct relay_link){
-        .setting = setting, .from = delivers ? owner : value, .to = delivers ? value : owner};
+        .setting = setting, .from = delivers ? owner : value, .to = delivers ? value : owner, .state = state};
     return true;
 }
 
@@ -31,28 +31,27 @@ static bool sort_relay_links(struct relay_links *links)
     return true;
 }
 
-bool relay_links_read(struct relay_links *ret, const struct metadata_image *image)
+bool relay_links_read(struct relay_links *ret, const struct metadata_image *image,
+                      const struct authorizer *authorizer)
 {
     struct extra_entry entry;
 
     *ret = (struct relay_links){0};
     for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
-        const struct metadata_topic *topic;
         struct str name;
         struct str value;
 
         if (entry.which != EXTRA_TOPIC_DELIVER_TO && entry.which != EXTRA_TOPIC_COPY_OF)
             continue;
-        topic = metadata_topic_find_by_id(image, &entry.topic_id);
-        if (topic == NULL || topic->internal)
+        name = extra_entry_owner(image, &entry);
+        if (str_is_null(name))
             continue;
-        name = metadata_topic_name(topic);
+        value = entry.value;
         /* No topic has such a name, and the two differ so that they close no cycle. */
-        value = !extra_config_is_unusable(image, entry.which, name)
-                    ? extra_config_text(image, entry.which, name)
-                : entry.which == EXTRA_TOPIC_DELIVER_TO ? STR_LITERAL("invalid target")
-                                                        : STR_LITERAL("invalid source");
-        if (!add_relay_link(ret, entry.which, name, value))
+        if (!extra_config_is_valid(entry.which, value))
+            value = str_of(entry.which == EXTRA_TOPIC_DELIVER_TO ? "invalid target" : "invalid source");
+        if (!add_relay_link(ret, entry.which, name, value,
+                            topic_link_state(image, authorizer, entry.which, name)))
             return false;
     }
     return sort_relay_links(ret);
@@ -67,7 +66,7 @@ bool relay_links_set(struct relay_links *links, enum extra_config setting, struc
             links->at[kept++] = links->at[i];
     }
     links->count = kept;
-    return add_relay_link(links, setting, owner, value) && sort_relay_links(links);
+    return add_relay_link(links, setting, owner, value, LINK_ALLOWED) && sort_relay_links(links);
 }
 
 void relay_links_free(struct relay_links *links)
@@ -107,7 +106,7 @@ bool relay_links_reach(struct relay_links *links, struct str from, struct str to
         reaches = str_equal(topic, to);
         for (unsigned i = first_link_from(links, topic);
              i < links->count && str_equal(links->at[i].from, topic); i++) {
-            if (links->at[i].search != links->searches)
+            if (links->at[i].search != links->searches && links->at[i].state == LINK_ALLOWED)
                 pending[count++] = links->at[i].to;
             links->at[i].search = links->searches;
         }

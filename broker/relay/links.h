@@ -2,13 +2,14 @@
 #ifndef PENSTOCK_BROKER_RELAY_LINKS_H
 #define PENSTOCK_BROKER_RELAY_LINKS_H
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/topic_links.h"
 
 struct relay_link {
     enum extra_config setting; /* EXTRA_TOPIC_DELIVER_TO of `from`, or EXTRA_TOPIC_COPY_OF of `to` */
     struct str from;           /* names of topics, which need not exist; borrowed */
     struct str to;
-    unsigned search; /* private: the last search that has followed this link */
+    enum link_state state; /* a link that is not allowed moves nothing, so it closes no cycle */
+    unsigned search;       /* private: the last search that has followed this link */
 };
 
 struct relay_links {
@@ -23,7 +24,8 @@ static inline struct str relay_link_owner(const struct relay_link *link)
 }
 
 /* Both return false if out of memory. relay_links_free is needed in any case. */
-MUST_CHECK bool relay_links_read(struct relay_links *ret, const struct metadata_image *image);
+MUST_CHECK bool relay_links_read(struct relay_links *ret, const struct metadata_image *image,
+                                 const struct authorizer *authorizer);
 /* Applies a setting of the topic `owner`. An empty value removes the link. */
 MUST_CHECK bool relay_links_set(struct relay_links *links, enum extra_config setting, struct str owner,
                                 struct str value);

@@ -36,6 +36,7 @@ struct planned_task {
 
 struct relay {
     struct relay_context context;
+    const struct authorizer *authorizer; /* NULL: none */
     struct mail replan;
     _Atomic bool is_replan_posted;
     _Atomic bool is_stopping;
@@ -150,6 +151,8 @@ static const char *find_link_problem(const struct metadata_image *image, struct 
     bool delivers = link->setting == EXTRA_TOPIC_DELIVER_TO;
     struct str owner = relay_link_owner(link);
 
+    if (link->state != LINK_ALLOWED)
+        return topic_link_problem(link->state);
     if (extra_config_is_unusable(image, link->setting, owner) ||
         extra_config_is_unusable(image, delivers ? EXTRA_TOPIC_DELIVER_DELAY_MS : EXTRA_TOPIC_COPY_FILTER,
                                  owner))
@@ -157,12 +160,21 @@ static const char *find_link_problem(const struct metadata_image *image, struct 
     return relay_links_reach(links, link->to, link->from) ? relay_cycle_problem : NULL;
 }
 
+/* The tasks of a link that is not allowed learn nothing of the topic at its other end. */
+static const struct metadata_topic *find_linked_topic(const struct metadata_image *image,
+                                                      const struct relay_link *link, struct str name)
+{
+    if (link->state != LINK_ALLOWED && !str_equal(name, relay_link_owner(link)))
+        return NULL;
+    return metadata_topic_find(image, name);
+}
+
 /* Partition n of the source goes to partition n of the target, modulo the target's count. */
 static void plan_relay_link(struct relay *relay, const struct metadata_image *image,
                             const struct relay_link *link, const char *problem)
 {
-    const struct metadata_topic *from = metadata_topic_find(image, link->from);
-    const struct metadata_topic *to = metadata_topic_find(image, link->to);
+    const struct metadata_topic *from = find_linked_topic(image, link, link->from);
+    const struct metadata_topic *to = find_linked_topic(image, link, link->to);
     bool has_target = to != NULL && to->partition_count > 0;
     struct relay_route route = {.problem = problem};
 
@@ -210,7 +222,7 @@ static void plan_relay_tasks(struct relay *relay)
     struct relay_links links;
 
     relay->replan_at_us = INT64_MAX;
-    if (relay_links_read(&links, image)) {
+    if (relay_links_read(&links, image, relay->authorizer)) {
         relay->plan++;
         for (unsigned i = 0; i < links.count; i++)
             plan_relay_link(relay, image, &links.at[i], find_link_problem(image, &links, &links.at[i]));
@@ -312,7 +324,7 @@ void relay_follow(void *arg, const struct metadata_image *image, const struct me
 {
     struct relay *relay = arg;
 
-    if (delta != NULL && delta->topic_count == 0 && delta->config_count == 0)
+    if (delta != NULL && delta->topic_count == 0 && delta->config_count == 0 && delta->record_count == 0)
         return;
     pthread_mutex_lock(&relay->lock);
     if (!relay->is_started && !atomic_load(&relay->is_stopping) && has_relay_links(image)) {
@@ -329,7 +341,8 @@ void relay_follow(void *arg, const struct metadata_image *image, const struct me
 
 /* ---- lifecycle ---- */
 
-struct relay *relay_new(const struct internal_producer *env, const struct file_ops *files)
+struct relay *relay_new(const struct internal_producer *env, const struct file_ops *files,
+                        const struct authorizer *authorizer)
 {
     struct relay *relay = calloc(1, sizeof *relay);
 
@@ -337,6 +350,7 @@ struct relay *relay_new(const struct internal_producer *env, const struct file_o
         return NULL;
     relay->context.env = *env;
     relay->context.files = files;
+    relay->authorizer = authorizer;
     relay_chunk_init(&relay->context.chunk);
     relay->replan.deliver = deliver_relay_replan;
     relay->stop.deliver = deliver_relay_stop;

@@ -7,10 +7,12 @@
 #include "broker/replication/internal_producer.h"
 #include "common/meter/durations.h"
 
+struct authorizer;
 struct relay;
 
 /* Returns NULL if out of memory. */
-struct relay *relay_new(const struct internal_producer *env, const struct file_ops *files);
+struct relay *relay_new(const struct internal_producer *env, const struct file_ops *files,
+                        const struct authorizer *authorizer);
 /* A metadata subscriber, which must come after the one that gives the partitions their roles. `arg` is the
  * relay. */
 void relay_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);

@@ -1,5 +1,6 @@
 #include "broker/share/dead_letters.h"
 
+#include "broker/metadata/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/batch_scan.h"
@@ -201,6 +202,11 @@ static const char *advice_on_letter_error(int16_t error)
         return "a group cannot read its own dead letter topic: change errors.deadletterqueue.topic.name";
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
         return "give the brokers' principal WRITE on the dead letter topic";
+    case KAFKA_GROUP_AUTHORIZATION_FAILED:
+        return "the user who set errors.deadletterqueue.topic.name may not write to that topic, or the user "
+               "who turned copies on may not read the source: allow it, or set them again as another user";
+    case KAFKA_INCONSISTENT_TOPIC_ID:
+        return topic_link_problem(LINK_TOPIC_REPLACED);
     case KAFKA_MESSAGE_TOO_LARGE:
     case KAFKA_RECORD_LIST_TOO_LARGE:
         return "raise max.message.bytes of the dead letter topic";
@@ -294,7 +300,11 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
     struct str name = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
     const struct metadata_topic *target = metadata_topic_find(image, name);
     const char *prefix = shares_of(share)->settings.options->errors_deadletterqueue_topic_name_prefix;
+    enum link_state link = dead_letter_link_state(image, shares_of(share)->settings.authorizer,
+                                                  share->group->id, str_of(share->topic));
 
+    if (link != LINK_ALLOWED)
+        return link == LINK_TOPIC_REPLACED ? KAFKA_INCONSISTENT_TOPIC_ID : KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (name.length < strlen(prefix) || memcmp(name.at, prefix, strlen(prefix)) != 0)
         return KAFKA_POLICY_VIOLATION;
     if (target == NULL)

@@ -23,6 +23,7 @@ struct shares_settings { /* the fields of struct api_env with the same names; an
     struct peers *peers; /* NULL on a standalone broker */
     struct workers *workers;
     struct workers *control;
+    const struct authorizer *authorizer; /* NULL: none */
     int32_t node_id;
 };
 

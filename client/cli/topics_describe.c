@@ -4,6 +4,7 @@
 #include "client/cli/cluster/topic_settings.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
+#include "client/cli/topics_links.h"
 
 #include <inttypes.h>
 
@@ -18,6 +19,7 @@ struct description {
     struct layout layout;
     struct offset_range *ranges; /* one per row */
     size_t next_row;             /* of the topic that is printed next */
+    struct topics_links links;
     int code;
 };
 
@@ -67,9 +69,12 @@ static int64_t sum_row_bytes(const struct layout_row *rows, size_t count)
     return bytes;
 }
 
-static void print_topic_json(const struct pst_topic_info *topic, const struct layout_row *rows,
-                             const struct offset_range *ranges, const struct pst_resource_configs *settings)
+static void print_topic_json(struct description *description, size_t topic_index,
+                             const struct pst_resource_configs *settings)
 {
+    const struct pst_topic_info *topic = &description->layout.topics->topics[topic_index];
+    const struct layout_row *rows = &description->layout.rows[description->next_row];
+    const struct offset_range *ranges = &description->ranges[description->next_row];
     struct buf *json = json_line_begin();
 
     json_put_text(json, "topic", str_of(topic->name));
@@ -104,6 +109,7 @@ static void print_topic_json(const struct pst_topic_info *topic, const struct la
         }
         json_close(json, '}');
     }
+    topics_links_put(&description->links, &description->layout, topic_index, json);
     json_line_end(stdout);
 }
 
@@ -120,9 +126,12 @@ static void print_described_setting(const struct pst_config_value *value)
                text[0] != '\0' ? "  " : "", text, value->source == PST_SOURCE_TOPIC ? "" : "  (default)");
 }
 
-static void print_topic(const struct pst_topic_info *topic, const struct layout_row *rows,
-                        const struct offset_range *ranges, const struct pst_resource_configs *settings)
+static void print_topic(struct description *description, size_t topic_index,
+                        const struct pst_resource_configs *settings)
 {
+    const struct pst_topic_info *topic = &description->layout.topics->topics[topic_index];
+    const struct layout_row *rows = &description->layout.rows[description->next_row];
+    const struct offset_range *ranges = &description->ranges[description->next_row];
     int64_t bytes = sum_row_bytes(rows, topic->partition_count);
     char size[UNITS_TEXT_BYTES];
 
@@ -134,6 +143,7 @@ static void print_topic(const struct pst_topic_info *topic, const struct layout_
     for (size_t i = 0; i < settings->value_count; i++)
         if (is_described_setting(&settings->values[i]))
             print_described_setting(&settings->values[i]);
+    topics_links_print(&description->links, &description->layout, topic_index);
     for (size_t i = 0; i < topic->partition_count; i++) {
         const struct pst_partition_info *p = rows[i].info;
 
@@ -155,16 +165,14 @@ static void print_described_topic(void *arg, size_t topic_index, const struct ps
     struct description *description = arg;
     const struct layout *layout = &description->layout;
     const struct pst_topic_info *topic = &layout->topics->topics[topic_index];
-    size_t first = description->next_row;
 
-    description->next_row += topic->partition_count;
     if (topic->code != 0) {
         cli_report_code(layout->cli, topic->code, NULL, "%s", topic->name);
         description->code = CLI_FAILED;
     } else {
-        (layout->cli->json ? print_topic_json : print_topic)(topic, &layout->rows[first],
-                                                             &description->ranges[first], settings);
+        (layout->cli->json ? print_topic_json : print_topic)(description, topic_index, settings);
     }
+    description->next_row += topic->partition_count;
 }
 
 int topics_describe(void *arg)
@@ -179,6 +187,7 @@ int topics_describe(void *arg)
         fetch_offset_ranges(&description);
         is_read = topic_settings_each(cli, description.layout.topics, print_described_topic, &description);
     }
+    topics_links_free(&description.links);
     layout_free(&description.layout);
     return is_read ? description.code : CLI_FAILED;
 }

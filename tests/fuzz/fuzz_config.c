@@ -3,6 +3,7 @@
  *
  * Input: one byte that selects the kind, then a properties file. */
 #include "broker/metadata/config_check.h"
+#include "broker/metadata/extra_user.h"
 #include "broker/options/config_providers.h"
 #include "broker/options/listener_options.h"
 #include "broker/options/listeners.h"
@@ -92,6 +93,27 @@ static void check_daemon(struct str text)
     options_free(&copy);
 }
 
+/* Any text may be parsed as a note, and a note about any value and user reads as it was written. */
+static void check_user_note(struct str value, struct str name)
+{
+    const struct principal principal = {
+        .type = STR_LITERAL("User"), .name = name, .host = STR_LITERAL("::1")};
+    struct arena *arena = arena_new(1u << 20);
+    struct extra_user user;
+    struct str note;
+
+    BUG_ON(arena == NULL);
+    extra_user_parse(name, value, &user);
+    note =
+        value.length > EXTRA_VALUE_BYTES_MAX ? str_null() : extra_user_format(arena, value, &principal, true);
+    if (!str_is_null(note)) {
+        BUG_ON(memchr(note.at, '$', note.length) != NULL || !extra_user_parse(note, value, &user));
+        BUG_ON(!user.was_checked || !str_equal(user.principal.name, name) ||
+               !str_equal(user.principal.host, principal.host));
+    }
+    arena_free(arena);
+}
+
 static enum pst_status check_topic_config(void *arg, const char *key, const char *value, unsigned line)
 {
     struct metadata_config setting = {str_of(key), str_of(value)};
@@ -100,6 +122,7 @@ static enum pst_status check_topic_config(void *arg, const char *key, const char
     int32_t min_in_sync;
 
     (void)line;
+    check_user_note(setting.name, setting.value);
     for (int i = 0; i < CONFIG_COUNT; i++)
         config_value_is_valid(&config_rows[i], setting.value, &messages);
     if (config_check(&own, arg, &messages) != KAFKA_NONE)

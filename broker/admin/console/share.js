@@ -26,7 +26,7 @@ export function ShareDelivery({ group }) {
     const sum = (name) => count(alone === false && !partitions.length ? null : partitions.reduce((total, partition) => total + partition[name], 0));
     return html`
       ${partitions.filter((p) => p.dead_letter_error).slice(0, NOTES_MAX).map((p) => html`<p class="note bad">
-        The dead letters of ${p.topic} ${p.partition} cannot be written (${p.dead_letter_error}). They wait until the dead letter topic exists, has errors.deadletterqueue.group.enable=true and accepts writes.</p>`)}
+        The dead letters of ${p.topic} ${p.partition} cannot be written (${p.dead_letter_error}). They wait until the dead letter topic exists, has errors.deadletterqueue.group.enable=true and accepts writes from the user who named it.</p>`)}
       ${partitions.filter((p) => p.blocked_ms >= BLOCKED_MS).slice(0, NOTES_MAX).map((p) => html`<p class="note"><span>
         The <a href=${link(['topics', p.topic, 'records', p.partition, p.start_offset])}>record at offset ${p.start_offset}</a> of ${p.topic} ${p.partition} has held back newer records for ${span(p.blocked_ms)}.</span></p>`)}
       <dl class="numbers">

@@ -1,5 +1,7 @@
 #include "broker/api/admin/config_entries.h"
 
+#include "protocol/link_entry.h"
+
 #include <stdio.h>
 
 #define VALUE_BYTES_MAX 65536
@@ -168,6 +170,30 @@ bool config_entry_of_row(const struct config_sources *sources, const struct conf
         add_synonym(ret, ret->name, ret->value, ret->config_source);
     if (sources->synonyms && option != NULL && has_value(sources, option))
         add_option_synonyms(sources, option, ret);
+    return finish_entry(sources, ret) && !str_is_null(ret->value);
+}
+
+bool config_entry_of_link(const struct config_sources *sources, const struct metadata_image *image,
+                          const struct link_end *end, config_entry *ret)
+{
+    const struct call *call = sources->call;
+    struct link_description link;
+    struct buf text;
+
+    if (!begin_entry(sources, LINK_ENTRY_NAME, NULL, ret))
+        return false;
+    link_end_describe(end, image, call->env->authorizer, call->principal, &link);
+    buf_init(&text, VALUE_BYTES_MAX);
+    buf_printf(&text, "%s\n%s\n%s\n", end->is_incoming ? "in" : "out", extra_config_rows[end->which]->name,
+               link.problem == NULL ? "" : link.problem);
+    if (link.user.length > 0 && memchr(link.user.at, '\n', link.user.length) == NULL)
+        buf_append_str(&text, link.user);
+    buf_append_text(&text, "\n");
+    buf_append_str(&text, link.other);
+    ret->value = keep_value(call->arena, &text);
+    ret->config_source = SOURCE_DEFAULT;
+    ret->config_type = TYPE_STRING;
+    ret->read_only = true;
     return finish_entry(sources, ret) && !str_is_null(ret->value);
 }
 

@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
 #define PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/request/call.h"
 
@@ -42,6 +42,7 @@ struct config_sources {
     struct describe_configs_response_synonym *room;
     bool synonyms;
     bool documentation;
+    struct link_ends links; /* read when the request first asks for them */
 };
 
 void config_sources_init(struct config_sources *sources, struct call *call,
@@ -50,6 +51,9 @@ void config_sources_init(struct config_sources *sources, struct call *call,
 /* All of these return false if memory runs out. `stored` is the resource's own value, or null. */
 bool config_entry_of_row(const struct config_sources *sources, const struct config_row *row,
                          struct str stored, config_entry *ret);
+/* Describes a link in the form of protocol/link_entry.h. */
+bool config_entry_of_link(const struct config_sources *sources, const struct metadata_image *image,
+                          const struct link_end *end, config_entry *ret);
 bool config_entry_of_option(const struct config_sources *sources, const struct option_row *row,
                             config_entry *ret);
 bool config_entry_of_listener(const struct config_sources *sources, const struct listener_setting *setting,

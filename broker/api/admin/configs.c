@@ -5,6 +5,7 @@
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
+#include "protocol/link_entry.h"
 
 #include "msg/describe_configs.h"
 
@@ -29,13 +30,14 @@ static bool is_row_listed(const describe_resource *resource, const struct config
     return !row->is_hidden && (row->storage == STORAGE_KAFKA || resource->configuration_keys_count > 0);
 }
 
-/* Describes a topic, a group or a subscription. */
+/* Describes a topic, a group or a subscription. Leaves room for `spare` more entries. */
 static bool describe_rows(const struct config_sources *sources, const struct metadata_image *image,
-                          const describe_resource *resource, describe_result *result)
+                          const describe_resource *resource, size_t spare, describe_result *result)
 {
     enum metadata_resource type = (enum metadata_resource)resource->resource_type;
 
-    result->configs = arena_array(sources->call->arena, config_row_count(type), sizeof *result->configs);
+    result->configs =
+        arena_array(sources->call->arena, config_row_count(type) + spare, sizeof *result->configs);
     if (result->configs == NULL)
         return false;
     for (const struct config_row *row = config_rows; row < config_rows + CONFIG_COUNT; row++) {
@@ -51,13 +53,32 @@ static bool describe_rows(const struct config_sources *sources, const struct met
     return true;
 }
 
-static bool describe_topic_configs(const struct config_sources *sources, const struct metadata_image *image,
+static bool describe_rows_and_links(struct config_sources *sources, const struct metadata_image *image,
+                                    const describe_resource *resource, describe_result *result)
+{
+    struct link_ends ends = {0};
+
+    if (resource->configuration_keys_count > 0 && is_config_wanted(resource, STR_LITERAL(LINK_ENTRY_NAME))) {
+        if (sources->links.at == NULL && !link_ends_read(image, sources->call->arena, &sources->links))
+            return false;
+        ends = link_ends_of(&sources->links, resource->resource_name);
+    }
+    if (!describe_rows(sources, image, resource, ends.count, result))
+        return false;
+    for (size_t i = 0; i < ends.count; i++) {
+        if (!config_entry_of_link(sources, image, &ends.at[i], &result->configs[result->configs_count++]))
+            return false;
+    }
+    return true;
+}
+
+static bool describe_topic_configs(struct config_sources *sources, const struct metadata_image *image,
                                    const describe_resource *resource, describe_result *result)
 {
     const char *fault;
 
     if (metadata_topic_find(image, resource->resource_name) != NULL)
-        return describe_rows(sources, image, resource, result);
+        return describe_rows_and_links(sources, image, resource, result);
     fault = metadata_topic_name_fault(resource->resource_name, sources->call->arena);
     result->error_code = fault == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_INVALID_TOPIC_EXCEPTION;
     result->error_message = fault == NULL ? STR_LITERAL("") : str_of(fault);
@@ -176,9 +197,8 @@ static bool describe_loggers(struct call *call, const describe_resource *resourc
     return true;
 }
 
-static bool describe_resource_configs(const struct config_sources *sources,
-                                      const struct metadata_image *image, const describe_resource *resource,
-                                      describe_result *result)
+static bool describe_resource_configs(struct config_sources *sources, const struct metadata_image *image,
+                                      const describe_resource *resource, describe_result *result)
 {
     const char *text;
 
@@ -201,7 +221,7 @@ static bool describe_resource_configs(const struct config_sources *sources,
     case METADATA_RESOURCE_GROUP:
     case METADATA_RESOURCE_CLIENT_METRICS:
         if (resource->resource_name.length > 0)
-            return describe_rows(sources, image, resource, result);
+            return describe_rows(sources, image, resource, 0, result);
         result->error_code = KAFKA_INVALID_REQUEST;
         result->error_message = str_of(resource->resource_type == METADATA_RESOURCE_GROUP
                                            ? "Group name must not be empty"

@@ -1,5 +1,6 @@
 #include "broker/api/admin/extra_changes.h"
 
+#include "broker/metadata/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/request/change_log.h"
 #include "broker/request/lookup.h"
@@ -44,6 +45,20 @@ static bool apply_extra_change(struct arena *arena, struct extra_change *change,
     return is_valid;
 }
 
+/* The broker moves records on the permissions of the users of these settings. */
+static bool acts_for_its_user(enum extra_config which)
+{
+    return extra_config_is_link(which) || which == EXTRA_GROUP_DEAD_LETTERS_COPY;
+}
+
+/* Whether a setting that the request names is written even if it looks unchanged. In a cluster, this broker's
+ * image may be behind. And a user takes a link over by setting it again. */
+static bool is_always_written(const struct extra_changes *changes, const struct extra_change *change,
+                              enum extra_config which)
+{
+    return !change->resource->replace && (changes->call->env->peers != NULL || acts_for_its_user(which));
+}
+
 /* Leaves the resource with its other changes. */
 static bool split_extra_changes(const struct extra_changes *changes, struct extra_change *change, bool is_new)
 {
@@ -68,8 +83,8 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
             others[other_count++] = resource->changes[i];
         else if (!apply_extra_change(arena, change, which, &resource->changes[i]))
             return false;
-        else /* written even if it looks unchanged, because this broker's image may be behind */
-            change->is_changed[which] = changes->call->env->peers != NULL && !resource->replace;
+        else
+            change->is_changed[which] = is_always_written(changes, change, which);
     }
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
         change->is_changed[i] |= !str_equal(before[i], change->values[i]);
@@ -132,7 +147,7 @@ static bool note_request_link(struct extra_changes *changes, struct extra_change
         struct relay_links *links = arena_alloc_zero(arena, sizeof *links);
 
         if (links == NULL || arena_on_clear(arena, free_request_links, links) != PST_OK ||
-            !relay_links_read(links, changes->image))
+            !relay_links_read(links, changes->image, changes->call->env->authorizer))
             return lack_extra_memory(change->resource);
         changes->links = links;
     }
@@ -338,6 +353,24 @@ static bool admit_extra_alteration(const struct extra_changes *changes, struct e
     return resource->error == KAFKA_NONE;
 }
 
+static bool note_extra_users(const struct extra_changes *changes, struct extra_change *change)
+{
+    const struct call *call = changes->call;
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        if (!change->is_changed[i] || str_is_null(change->values[i]) ||
+            !acts_for_its_user((enum extra_config)i))
+            continue;
+        change->users[i] =
+            extra_user_format(call->arena, change->values[i], call->principal, call->env->authorizer != NULL);
+        if (str_is_null(change->users[i]))
+            return refuse_extras(change->resource, KAFKA_POLICY_VIOLATION,
+                                 "The broker cannot record the user with the setting: the user's name is too "
+                                 "long, or the request is.");
+    }
+    return true;
+}
+
 struct extra_change *extra_changes_take(struct extra_changes *changes,
                                         struct metadata_altered_resource *resource, bool is_new)
 {
@@ -360,7 +393,8 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
     if ((!is_new && !admit_extra_alteration(changes, change)) ||
         !split_extra_changes(changes, change, is_new) ||
         !(resource->type == METADATA_RESOURCE_TOPIC ? check_extra_topic(changes, change)
-                                                    : check_extra_group(changes, change)))
+                                                    : check_extra_group(changes, change)) ||
+        !note_extra_users(changes, change))
         return NULL;
     change->next = changes->first;
     changes->first = change;
@@ -413,21 +447,46 @@ static void end_extra_store(struct metadata_op *op)
     changes->stored(changes);
 }
 
+struct extra_writes {
+    struct metadata_config *at;
+    unsigned count;
+};
+
+static bool add_extra_write(struct arena *arena, struct str key, struct str value,
+                            struct extra_writes *writes)
+{
+    const char *copy = arena_str_dup(arena, key);
+
+    writes->at[writes->count++] = (struct metadata_config){str_of_bytes(copy, key.length), value};
+    return copy != NULL;
+}
+
+/* A change ends the notes about the old value. */
+static bool list_setting_writes(const struct extra_changes *changes, const struct extra_change *change,
+                                enum extra_config which, struct extra_writes *writes)
+{
+    struct arena *arena = changes->call->arena;
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct str key = extra_config_key(which, &change->topic_id, change->resource->name, room);
+    bool fits = add_extra_write(arena, key, change->values[which], writes);
+
+    for (int i = 0; fits && i < EXTRA_NOTE_COUNT; i++) {
+        enum extra_note note = (enum extra_note)i;
+        struct str value = note == EXTRA_NOTE_USER ? change->users[which] : str_null();
+
+        if (!str_is_null(value) || !str_is_null(extra_note_at(changes->image, key, note)))
+            fits = add_extra_write(arena, extra_note_key(key, note, room), value, writes);
+    }
+    return fits;
+}
+
 /* Returns false if out of memory. */
-static bool list_extra_writes(const struct extra_changes *changes, struct metadata_config *writes)
+static bool list_extra_writes(const struct extra_changes *changes, struct extra_writes *writes)
 {
     for (const struct extra_change *change = changes->first; change != NULL; change = change->next) {
         for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++) {
-            char *room;
-
-            if (!change->is_changed[i])
-                continue;
-            room = arena_alloc(changes->call->arena, EXTRA_KEY_BYTES_MAX);
-            if (room == NULL)
+            if (change->is_changed[i] && !list_setting_writes(changes, change, (enum extra_config)i, writes))
                 return false;
-            *writes++ = (struct metadata_config){
-                extra_config_key((enum extra_config)i, &change->topic_id, change->resource->name, room),
-                change->values[i]};
         }
     }
     return true;
@@ -435,8 +494,8 @@ static bool list_extra_writes(const struct extra_changes *changes, struct metada
 
 void extra_changes_store(struct extra_changes *changes)
 {
-    struct metadata_config *writes;
-    unsigned count = 0;
+    struct extra_writes writes = {0};
+    size_t count = 0;
 
     for (const struct extra_change *change = changes->first; change != NULL; change = change->next)
         count += count_extra_writes(change);
@@ -445,10 +504,10 @@ void extra_changes_store(struct extra_changes *changes)
         return;
     }
     changes->op.done = end_extra_store;
-    writes = arena_array(changes->call->arena, count, sizeof *writes);
-    if (writes != NULL && list_extra_writes(changes, writes)) {
-        metadata_store_extra_configs(changes->call->env->metadata, writes, count, changes->call->arena,
-                                     &changes->op);
+    writes.at = arena_array(changes->call->arena, count * (1 + EXTRA_NOTE_COUNT), sizeof *writes.at);
+    if (writes.at != NULL && list_extra_writes(changes, &writes)) {
+        metadata_store_extra_configs(changes->call->env->metadata, writes.at, writes.count,
+                                     changes->call->arena, &changes->op);
         return;
     }
     changes->op.error = KAFKA_UNKNOWN_SERVER_ERROR;

@@ -17,6 +17,7 @@ struct extra_change {
     struct uuid topic_id;                       /* for a new topic, the handler sets it before storing */
     struct str values[EXTRA_CONFIG_COUNT];      /* after the change; null: not set */
     bool is_changed[EXTRA_CONFIG_COUNT];
+    struct str users[EXTRA_CONFIG_COUNT]; /* the EXTRA_NOTE_USER of each changed value; null: none */
 };
 
 struct extra_changes { /* begins zeroed, except for `call` */

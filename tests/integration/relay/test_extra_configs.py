@@ -137,7 +137,7 @@ def they_survive_a_kill_and_end_with_their_topic() -> None:
     assert own_settings(client, TOPIC, "b") == {"penstock.deliver.to": "c"}
     before = mentions()
     assert client.delete_topic("b") == 0
-    wait_for(lambda: mentions() == before + 1, "the record that removes the setting", 60)
+    wait_for(lambda: mentions() == before + 2, "the records that remove the setting and its user", 60)
     create_known(client, "b")
 
 

@@ -1,0 +1,21 @@
+/* How DescribeConfigs lists the links into and out of a topic.
+ *
+ * If the request names the key LINK_ENTRY_NAME for a topic, Penstock adds a read-only entry of that name for
+ * each link. Apache Kafka ignores the key. The entry's value has the fields below, separated by line feeds.
+ * A field that is unknown, or that the user may not see, is empty. */
+#ifndef PENSTOCK_PROTOCOL_LINK_ENTRY_H
+#define PENSTOCK_PROTOCOL_LINK_ENTRY_H
+
+#define LINK_ENTRY_NAME "penstock.links"
+
+enum link_entry_field {
+    LINK_ENTRY_DIRECTION, /* "in" or "out" */
+    LINK_ENTRY_SETTING,   /* such as "penstock.copy.of" */
+    LINK_ENTRY_PROBLEM,
+    LINK_ENTRY_USER,
+    LINK_ENTRY_OTHER, /* the topic or group at the other end; it is last because a group id may hold a line
+                         feed */
+    LINK_ENTRY_FIELDS
+};
+
+#endif

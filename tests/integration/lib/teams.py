@@ -1,0 +1,47 @@
+"""A broker with ACLs on which alice and bob log in with SASL. Clients of the first listener are the administrator."""
+import os
+import subprocess
+from collections.abc import Iterable
+
+from http_api import AUTHORIZER, plain_users
+from messages import ask
+from penstock import BUILD, TMP, Client
+from permissions import acl_filter, creation
+from relaying import RelayBroker
+
+SECURITY = ["listeners=PLAINTEXT://127.0.0.1:0,USERS://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",
+            *plain_users("USERS", "admin", "alice", "bob"), "penstock.http.auth.listener=USERS", "super.users=User:ANONYMOUS;User:admin"]
+PREFIXED = 4
+
+
+def grant(admin: Client, user: str, *rights: str) -> None:
+    """Replaces the user's ACLs. A right is "READ Topic t"; a name that ends in a dot is a prefix."""
+    principal = "User:" + user
+    ask(admin, "DeleteAcls", 3, {"filters": [acl_filter(None) | {"principalFilter": principal}]})
+    wanted = [creation(right, "127.0.0.1") | {"principal": principal} | ({"resourcePatternType": PREFIXED} if right.endswith(".") else {})
+              for right in rights]
+    assert all(one["errorCode"] == 0 for one in ask(admin, "CreateAcls", 3, {"creations": wanted})["results"])
+
+
+def log_in(port: int, user: str) -> Client:
+    client = Client(port, 120)
+    ask(client, "SaslHandshake", 1, {"mechanism": "PLAIN"})
+    assert ask(client, "SaslAuthenticate", 1, {"authBytes": b"\0%s\0secret" % user.encode()})["errorCode"] == 0
+    return client
+
+
+class TeamBroker(RelayBroker):
+    login = "admin:secret"
+
+    def __init__(self, name: str, settings: Iterable[str] = (), has_authorizer: bool = True) -> None:
+        super().__init__(name, [*SECURITY, *settings, *([AUTHORIZER] if has_authorizer else [])])
+
+    def client_of(self, user: str) -> Client:
+        return log_in(self.port_of("USERS"), user)
+
+    def command_of(self, user: str, *words: str) -> str:
+        path = os.path.join(TMP, user + ".properties")
+        with open(path, "w") as file:
+            file.write("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=%s\nsasl.password=secret\n" % user)
+        return subprocess.run([os.path.join(BUILD, "penstock"), *words, "-F", path, "-b", "127.0.0.1:%d" % self.port_of("USERS")],
+                              check=True, capture_output=True, text=True, timeout=120).stdout
