@@ -52,6 +52,11 @@ bool extra_config_is_valid(enum extra_config which, struct str value)
     return !str_is_null(value) && config_value_is_valid(extra_config_rows[which], value, &no_reason);
 }
 
+bool extra_value_has_reference(struct str value)
+{
+    return value.length > 0 && memmem(value.at, value.length, "${", 2) != NULL;
+}
+
 /* ---- keys ---- */
 
 struct str extra_config_key(enum extra_config which, const struct uuid *topic_id, struct str group,

@@ -55,6 +55,9 @@ bool extra_filter_matches(struct str filter, struct str raw_headers);
 /* Returns EXTRA_CONFIG_COUNT if the name is not that of an extra config of this resource type. */
 enum extra_config extra_config_find(enum metadata_resource resource, struct str name);
 bool extra_config_is_valid(enum extra_config which, struct str value);
+/* Kafka's nodes resolve "${provider:path:key}" in every cluster-wide broker setting, and apply none of these
+ * settings if that fails. Requests therefore refuse such a value, but one that is stored stays in effect. */
+bool extra_value_has_reference(struct str value);
 
 /* Returns the name of the broker setting, written to `room`. `topic_id` is read for a topic setting and
  * `group` for a group setting. Returns a null string if the group id is too long. */

@@ -2,6 +2,7 @@
 
 #include "broker/metadata/topic_links.h"
 #include "broker/options/options.h"
+#include "broker/security/audit.h"
 #include "broker/share/letter_topic.h"
 #include "common/crc32c.h"
 #include "common/os/logger.h"
@@ -10,54 +11,59 @@
 #define SWEPT_AT_ONCE 1000
 #define ARENA_BYTES   (2u << 20)
 
-/* ---- settings that are ignored ---- */
+/* ---- settings that a request would refuse ---- */
 
-/* *ret_topic is NULL for a setting of a group. */
-static bool next_ignored_extra(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret,
-                               const struct metadata_topic **ret_topic)
+static const char internal_topic_fault[] = "an internal topic has only Kafka's settings";
+static const char reference_fault[] =
+    "the value contains ${, so Apache Kafka's nodes may apply no cluster-wide setting; change it";
+
+/* Returns NULL for a setting that is in order, or whose topic is deleted. */
+static const char *find_stored_fault(const struct metadata_image *image, const struct extra_entry *entry)
 {
-    while (extra_config_next(image, cursor, ret)) {
-        const struct metadata_topic *topic =
-            str_is_null(ret->group) ? metadata_topic_find_by_id(image, &ret->topic_id) : NULL;
-
-        *ret_topic = topic;
-        if ((topic != NULL && topic->internal) ||
-            ((topic != NULL || !str_is_null(ret->group)) && !extra_config_is_valid(ret->which, ret->value)))
-            return true;
-    }
-    return false;
+    if (str_is_null(extra_entry_owner(image, entry)))
+        return metadata_topic_find_by_id(image, &entry->topic_id) == NULL ? NULL : internal_topic_fault;
+    if (!extra_config_is_valid(entry->which, entry->value))
+        return "the value is invalid, and was written directly to a controller; set it again or delete it "
+               "through a Penstock broker";
+    return extra_value_has_reference(entry->value) ? reference_fault : NULL;
 }
 
-static void log_ignored_extra(const struct extra_entry *entry, const struct metadata_topic *topic)
+static void log_stored_fault(const struct metadata_image *image, const struct extra_entry *entry,
+                             const char *fault)
 {
-    static const char invalid[] = "the value is invalid, and was written directly to a controller; set it "
-                                  "again or delete it through a Penstock broker";
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &entry->topic_id);
+    const char *kind = topic == NULL ? "group" : "topic";
     const char *name = extra_config_rows[entry->which]->name;
+    struct audit_text escaped;
+    const char *owner = audit_escape(topic == NULL ? entry->group : metadata_topic_name(topic), &escaped);
 
-    if (topic == NULL)
-        LOG_WARN("configs.ignored", "group=%.*s name=%s reason=\"%s\"", STR_FORMAT(entry->group), name,
-                 invalid);
-    else if (!topic->internal)
-        LOG_WARN("configs.ignored", "topic=%s name=%s reason=\"%s\"", topic->name, name, invalid);
+    if (fault == reference_fault)
+        LOG_WARN("configs.reference", "%s=%s name=%s reason=\"%s\"", kind, owner, name, fault);
+    else if (fault == internal_topic_fault)
+        LOG_WARN(
+            "configs.ignored",
+            "%s=%s name=%s reason=\"%s; delete the cluster-wide broker setting %.*s through a controller\"",
+            kind, owner, name, fault, STR_FORMAT(entry->key));
     else
-        LOG_WARN("configs.ignored",
-                 "topic=%s name=%s reason=\"an internal topic has only Kafka's settings; delete the "
-                 "cluster-wide broker setting %.*s through a controller\"",
-                 topic->name, name, STR_FORMAT(entry->key));
+        LOG_WARN("configs.ignored", "%s=%s name=%s reason=\"%s\"", kind, owner, name, fault);
 }
 
 /* Logs them again only if they have changed. */
-static void report_ignored_extras(struct extra_sweep *sweep, const struct metadata_image *image)
+static void report_stored_faults(struct extra_sweep *sweep, const struct metadata_image *image)
 {
-    const struct metadata_topic *topic;
     struct extra_entry entry;
     uint32_t crc = 0;
 
-    for (unsigned cursor = 0; next_ignored_extra(image, &cursor, &entry, &topic);)
-        crc = crc32c(crc32c(crc, entry.key.at, entry.key.length), entry.value.at, entry.value.length);
-    for (unsigned cursor = 0;
-         crc != sweep->ignored_crc && next_ignored_extra(image, &cursor, &entry, &topic);)
-        log_ignored_extra(&entry, topic);
+    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
+        if (find_stored_fault(image, &entry) != NULL)
+            crc = crc32c(crc32c(crc, entry.key.at, entry.key.length), entry.value.at, entry.value.length);
+    }
+    for (unsigned cursor = 0; crc != sweep->ignored_crc && extra_config_next(image, &cursor, &entry);) {
+        const char *fault = find_stored_fault(image, &entry);
+
+        if (fault != NULL)
+            log_stored_fault(image, &entry, fault);
+    }
     sweep->ignored_crc = crc;
 }
 
@@ -201,7 +207,7 @@ void extra_sweep_follow(void *arg, const struct metadata_image *image, const str
     struct extra_sweep *sweep = arg;
 
     if (delta == NULL || changes_broker_configs(delta))
-        report_ignored_extras(sweep, image);
+        report_stored_faults(sweep, image);
     else if (!delta->brokers_changed && !creates_or_deletes_topics(delta))
         return;
     if (!has_sweep_work(sweep, image))

@@ -4,8 +4,8 @@
  *   notes without their extra config. In a cluster the unfenced broker with the lowest id removes them.
  * - With an authorizer, a link without a user is bound to the topic that it names (metadata/topic_links.h).
  *   Every unfenced broker does that, because the one with the lowest id may run an earlier release.
- * - Every broker logs those that Penstock would have refused, but that were written directly to the
- *   controllers. */
+ * - Every broker logs those that Penstock would have refused, but that an earlier release has stored, or
+ *   that were written directly to the controllers. */
 #ifndef PENSTOCK_BROKER_RECONFIG_EXTRA_SWEEP_H
 #define PENSTOCK_BROKER_RECONFIG_EXTRA_SWEEP_H
 

@@ -37,6 +37,12 @@ static bool apply_extra_change(struct arena *arena, struct extra_change *change,
         return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
                              arena_printf(arena, "Configuration %s can only be set as a whole, or deleted.",
                                           extra_config_rows[which]->name));
+    if (extra_value_has_reference(wanted->value))
+        return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
+                             arena_printf(arena,
+                                          "Configuration %s must not contain ${, which Apache Kafka's nodes "
+                                          "would resolve as a reference to a config provider.",
+                                          extra_config_rows[which]->name));
     buf_init(&reason, REASON_BYTES_MAX);
     is_valid = config_value_is_valid(extra_config_rows[which], wanted->value, &reason);
     if (!is_valid)

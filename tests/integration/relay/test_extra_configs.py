@@ -56,10 +56,11 @@ def bad_values_are_refused(client: Client) -> None:
     create_known(client, "dlq.v")
     for kind, name, bad in ((TOPIC, "penstock.ttl.ms", ("", "-2", "1e3", "9" * 20)),
                             (TOPIC, "penstock.deliver.to", ("a b", "__consumer_offsets", "v", "x" * 250)),
-                            (TOPIC, "penstock.copy.filter", ("tag", ":a", "tag:", "tag:a||b", "tag:" + "x" * 2000)),
-                            (TOPIC, "penstock.index", ("header:", "key,,key", "value")), (TOPIC, "errors.deadletterqueue.group.enable", ("yes",)),
+                            (TOPIC, "penstock.copy.filter", ("tag", ":a", "tag:", "tag:a||b", "tag:" + "x" * 2000, "tag:${file:/a:b}")),
+                            (TOPIC, "penstock.index", ("header:", "key,,key", "value", "header:${env:A}")), (TOPIC, "errors.deadletterqueue.group.enable", ("yes",)),
                             (GROUP, "penstock.share.retry.backoff.ms", ("1,x", "600001", "1," * 32 + "1")), (GROUP, "penstock.share.order", ("value",)),
                             (GROUP, "errors.deadletterqueue.topic.name", ("v", "dlq.missing", "dlq.v")),
+                            (GROUP, "penstock.share.filter", ("tag:${file:/a:b}", "${env:A}")),
                             (GROUP, "penstock.ttl.ms", ("1",)), (TOPIC, "penstock.other", ("1",))):
         for value in bad:
             error, text = alter(client, kind, "v", {name: value})
