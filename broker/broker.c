@@ -385,6 +385,7 @@ enum pst_status broker_stop(struct broker *broker)
         log_manager_begin_shutdown(broker->api.logs);
     disk_watch_stop(broker->disk_watch);
     key_indexer_stop(&broker->key_indexer);
+    unused_settings_stop(&broker->unused_settings);
     http_server_shut(broker->http);
     series_stop(broker->admin.series);
     socket_server_stop(&broker->network);
@@ -465,6 +466,10 @@ int64_t broker_tick(struct broker *broker)
     }
     readiness_update(&broker->api, &broker->health);
     key_indexer_tick(&broker->key_indexer, &broker->api);
+    unused_settings_tick(&broker->unused_settings,
+                         &(struct unused_settings_env){broker->api.clock, broker->options,
+                                                       broker->api.metadata, broker->api.control,
+                                                       broker->api.groups});
     certificates_watch(broker->api.certificates, broker->api.workers, broker->log_env.clock);
     if (!log_manager_is_online(broker->api.logs))
         broker->health.state = HEALTH_FAILED;

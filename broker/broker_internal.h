@@ -6,6 +6,7 @@
 #include "broker/http/context.h"
 #include "broker/reconfig/config_rules.h"
 #include "broker/reconfig/extra_sweep.h"
+#include "broker/reconfig/unused_settings.h"
 #include "broker/security/acl/acl_authorizer.h"
 #include "broker/server/cluster.h"
 #include "broker/server/disk_watch.h"
@@ -30,6 +31,7 @@ struct broker {
     struct marker_router marker_router;
     struct replica_manager replicas;
     struct extra_sweep extra_sweep;
+    struct unused_settings unused_settings;
     struct key_indexer key_indexer;
     struct health health;
     struct disk_watch *disk_watch;

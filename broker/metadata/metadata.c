@@ -1,6 +1,5 @@
 #include "broker/metadata/metadata_internal.h"
 
-#include "broker/metadata/extra_configs.h"
 #include "broker/metadata/local_log.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
@@ -31,6 +30,7 @@ enum pst_status metadata_base_init(struct metadata *md, const struct metadata_pr
     md->provider = provider;
     pthread_mutex_init(&md->image_lock, NULL);
     list_init(&md->completed);
+    list_init(&md->extra_reservations);
     atomic_init(&md->broker_epoch, -1);
     atomic_init(&md->seen_offset, -1);
     md->settings = *settings;
@@ -239,15 +239,5 @@ void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, str
 void metadata_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
                                   struct arena *arena, struct metadata_op *op)
 {
-    const struct metadata_configs *all =
-        metadata_configs_find(md->image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
-    unsigned added = 0;
-
-    for (unsigned i = 0; i < count; i++)
-        added += !str_is_null(configs[i].value) && str_is_null(metadata_config_get(all, configs[i].name));
-    if (added > 0 && added + (all == NULL ? 0 : all->count) > EXTRA_CONFIGS_MAX)
-        metadata_complete_with(md, op, KAFKA_POLICY_VIOLATION,
-                               "The cluster has too many such settings; delete some first.");
-    else
-        md->provider->store_extra_configs(md, configs, count, arena, op);
+    md->provider->store_extra_configs(md, configs, count, arena, op);
 }

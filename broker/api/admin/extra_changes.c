@@ -7,7 +7,9 @@
 #include "broker/share/letter_topic.h"
 #include "protocol/error_codes.h"
 
-#define REASON_BYTES_MAX 4096
+#define REASON_BYTES_MAX  4096
+/* A controller writes at most 10,000 records for one request, and a setting and its user take two. */
+#define EXTRA_CHANGES_MAX 5000
 
 /* Always returns false. */
 static bool refuse_extras(struct metadata_altered_resource *resource, int16_t error, const char *text)
@@ -92,8 +94,12 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
         else
             change->is_changed[which] = is_always_written(changes, change, which);
     }
-    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
-        change->is_changed[i] |= !str_equal(before[i], change->values[i]);
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        if (!str_equal(before[i], change->values[i]))
+            change->is_changed[i] = true;
+        if (str_is_null(before[i]) != str_is_null(change->values[i]))
+            change->growth += str_is_null(before[i]) ? 1 : -1;
+    }
     resource->changes = others;
     resource->change_count = other_count;
     return true;
@@ -359,13 +365,21 @@ static bool admit_extra_alteration(const struct extra_changes *changes, struct e
     return resource->error == KAFKA_NONE;
 }
 
+/* A user who may alter the cluster's settings could fill the table directly at a controller. */
+static bool has_limited_room(const struct call *call)
+{
+    return !authorize(call->env->authorizer, call->principal, ACL_ALTER_CONFIGS, ACL_CLUSTER,
+                      ACL_CLUSTER_NAME);
+}
+
 static bool note_extra_users(const struct extra_changes *changes, struct extra_change *change)
 {
     const struct call *call = changes->call;
 
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
-        if (!change->is_changed[i] || str_is_null(change->values[i]) ||
-            !acts_for_its_user((enum extra_config)i))
+        if (!change->is_changed[i] || str_is_null(change->values[i]))
+            continue;
+        if (!acts_for_its_user((enum extra_config)i) && !has_limited_room(call))
             continue;
         change->users[i] =
             extra_user_format(call->arena, change->values[i], call->principal, call->env->authorizer != NULL);
@@ -374,6 +388,54 @@ static bool note_extra_users(const struct extra_changes *changes, struct extra_c
                                  "The broker cannot record the user with the setting: the user's name is too "
                                  "long, or the request is.");
     }
+    return true;
+}
+
+static unsigned count_extra_writes(const struct extra_change *change)
+{
+    unsigned count = 0;
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++) {
+        if (change->is_changed[i])
+            count++;
+    }
+    return count;
+}
+
+/* Returns NULL if out of memory. */
+static struct extra_reservation *begin_extra_reservation(const struct call *call)
+{
+    struct str note;
+
+    if (!has_limited_room(call))
+        return extra_reservation_new(call->env->metadata, str_null(), call->arena);
+    note = extra_user_format(call->arena, STR_LITERAL(""), call->principal, true);
+    return str_is_null(note)
+               ? NULL
+               : extra_reservation_new(call->env->metadata, extra_user_encoded_name(note), call->arena);
+}
+
+/* This comes before the rest of the request is served, so that a refusal leaves no topic without its
+ * settings. */
+static bool reserve_extra_room(struct extra_changes *changes, struct extra_change *change)
+{
+    unsigned write_count = changes->write_count + count_extra_writes(change);
+    const char *refusal = NULL;
+
+    if (changes->call->env->peers != NULL && write_count > EXTRA_CHANGES_MAX)
+        return refuse_extras(
+            change->resource, KAFKA_POLICY_VIOLATION,
+            "The request changes too many penstock.* and errors.* settings; send several smaller ones.");
+    if (change->growth > 0) {
+        if (changes->reservation == NULL)
+            changes->reservation = begin_extra_reservation(changes->call);
+        if (changes->reservation == NULL)
+            return lack_extra_memory(change->resource);
+        refusal = extra_reserve(changes->reservation, (unsigned)change->growth);
+    }
+    if (refusal != NULL)
+        return refuse_extras(change->resource, KAFKA_POLICY_VIOLATION, refusal);
+    changes->write_count = write_count;
     return true;
 }
 
@@ -400,7 +462,7 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
         !split_extra_changes(changes, change, is_new) ||
         !(resource->type == METADATA_RESOURCE_TOPIC ? check_extra_topic(changes, change)
                                                     : check_extra_group(changes, change)) ||
-        !note_extra_users(changes, change))
+        !note_extra_users(changes, change) || !reserve_extra_room(changes, change))
         return NULL;
     change->next = changes->first;
     changes->first = change;
@@ -408,15 +470,6 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
 }
 
 /* ---- storing ---- */
-
-static unsigned count_extra_writes(const struct extra_change *change)
-{
-    unsigned count = 0;
-
-    for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++)
-        count += change->is_changed[i];
-    return count;
-}
 
 static void log_extra_change(const struct call *call, const struct extra_change *change)
 {
@@ -437,6 +490,7 @@ static void end_extra_store(struct metadata_op *op)
 {
     struct extra_changes *changes = CONTAINER_OF(op, struct extra_changes, op);
 
+    extra_reservation_end(changes->reservation);
     for (const struct extra_change *change = changes->first; change != NULL; change = change->next) {
         if (count_extra_writes(change) == 0)
             continue;

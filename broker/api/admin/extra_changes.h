@@ -6,7 +6,7 @@
 #define PENSTOCK_BROKER_API_ADMIN_EXTRA_CHANGES_H
 
 #include "broker/metadata/extra_configs.h"
-#include "broker/metadata/metadata.h"
+#include "broker/metadata/extra_room.h"
 #include "broker/relay/links.h"
 #include "broker/request/call.h"
 
@@ -17,6 +17,7 @@ struct extra_change {
     struct uuid topic_id;                       /* for a new topic, the handler sets it before storing */
     struct str values[EXTRA_CONFIG_COUNT];      /* after the change; null: not set */
     bool is_changed[EXTRA_CONFIG_COUNT];
+    int growth;                           /* how many more settings the resource has after the change */
     struct str users[EXTRA_CONFIG_COUNT]; /* the EXTRA_NOTE_USER of each changed value; null: none */
 };
 
@@ -29,13 +30,15 @@ struct extra_changes { /* begins zeroed, except for `call` */
     const struct metadata_image *image;
     struct relay_links *links;
     bool knows_read_rights;
-    bool may_read_all; /* the user may read every topic; valid if knows_read_rights */
+    bool may_read_all;                     /* the user may read every topic; valid if knows_read_rights */
+    struct extra_reservation *reservation; /* NULL until the request adds a setting */
+    unsigned write_count;                  /* of settings, so far */
     struct metadata_op op;
 };
 
-/* Removes the extra configs from resource->changes, and validates and authorizes them. Sets resource->error
- * if they are refused, or if a broker resource names a reserved setting. `is_new` means that the request
- * creates the topic. Returns the change, or NULL if there is none to store. */
+/* Removes the extra configs from resource->changes, validates and authorizes them, and reserves their room.
+ * Sets resource->error if they are refused, or if a broker resource names a reserved setting. `is_new` means
+ * that the request creates the topic. Returns the change, or NULL if there is none to store. */
 struct extra_change *extra_changes_take(struct extra_changes *changes,
                                         struct metadata_altered_resource *resource, bool is_new);
 /* Stores the changes of the resources without an error, all or none, and calls `stored`. A failure becomes

@@ -2,6 +2,7 @@
 import os
 import subprocess
 from collections.abc import Iterable
+from pathlib import Path
 
 from http_api import AUTHORIZER, plain_users
 from messages import ask
@@ -38,6 +39,9 @@ class TeamBroker(RelayBroker):
 
     def client_of(self, user: str) -> Client:
         return log_in(self.port_of("USERS"), user)
+
+    def metadata_log(self) -> bytes:
+        return b"".join(path.read_bytes() for path in Path(self.dir, "__cluster_metadata-0").glob("*.log"))
 
     def command_of(self, user: str, *words: str) -> str:
         path = os.path.join(TMP, user + ".properties")
