@@ -9,13 +9,13 @@
 #include "client/cli/core/print.h"
 #include "client/cli/offline/accept_loss.h"
 
+#include "broker/log/damage.h"
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/log.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/log/repair.h"
 #include "broker/metadata/metadata.h"
 #include "common/os/logger.h"
 
@@ -380,7 +380,7 @@ static enum pst_status open_partition(const struct recover *recover, const char 
     if (opening.recovery_point < 0)
         opening.recovery_point = 0;
     status = log_open(&env, NULL, &opening, &config, &log, ret_text);
-    if (status == PST_OK && log_has_unchecked_damage(log))
+    if (status == PST_OK && log_has_damage(log))
         note_repair("report missing or damaged records");
     notes.listening = false;
     if (status == PST_OK && log_close(log) != PST_OK)

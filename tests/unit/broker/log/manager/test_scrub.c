@@ -1,7 +1,7 @@
 /* The scrub keeps to its rate, rests between passes, and continues after a restart. */
+#include "broker/log/damage.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/log/repair.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
@@ -61,7 +61,7 @@ static uint64_t batches_after(int64_t seconds)
 
 static bool is_damaged(int32_t partition)
 {
-    return log_has_unchecked_damage(log_manager_find(manager, TOPIC, partition));
+    return log_has_damage(log_manager_find(manager, TOPIC, partition));
 }
 
 static int set_up(void **state)
