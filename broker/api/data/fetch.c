@@ -614,6 +614,8 @@ void api_handle_fetch(struct call *call)
         call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) == KAFKA_NONE;
     fetch->refused = fetch->replica_id >= 0 && !fetch->is_from_broker;
     fetch->context.is_privileged = fetch->replica_id >= 0 && fetch->is_from_broker;
+    if (fetch->context.new_session)
+        fetch->context.user = str_hash(call->principal->name);
     if (fetch->is_from_broker) { /* client quotas do not apply between brokers */
         quota_client_unref(call->throttle.client);
         call->throttle.client = NULL;

@@ -30,8 +30,16 @@ struct session_partition {
     int32_t fetch_epoch;         /* session epoch of the last fetch that checked it */
 };
 
+/* What the sessions of one user hold. The followers count as one more user. */
+struct fetch_user {
+    uint64_t key;
+    unsigned sessions;
+    unsigned partitions;
+};
+
 struct fetch_session {
-    struct list link; /* least recently used first */
+    struct fetch_user *user; /* NULL until the session is in the cache */
+    struct list link;        /* least recently used first */
     int32_t id;
     int32_t epoch; /* expected of the next request */
     bool topic_ids;
@@ -48,6 +56,7 @@ struct fetch_sessions {
     pthread_mutex_t lock;
     struct list sessions; /* least recently used first */
     struct hashmap *by_id;
+    struct hashmap *users; /* those that have sessions */
     unsigned count;
     unsigned slots_max;
 };
@@ -73,6 +82,44 @@ static struct str want_key(const struct fetch_want *want, bool topic_ids, char t
 static struct str session_id_key(const int32_t *id)
 {
     return str_of_bytes(id, sizeof *id);
+}
+
+static uint64_t fetch_user_key(const struct fetch_context *context)
+{
+    return context->is_privileged ? UINT64_MAX : context->user;
+}
+
+static struct fetch_user *find_fetch_user(const struct fetch_sessions *sessions, uint64_t key)
+{
+    return hashmap_get(sessions->users, str_of_bytes(&key, sizeof key));
+}
+
+/* Returns false if out of memory. */
+static bool charge_fetch_session(struct fetch_sessions *sessions, struct fetch_session *session, uint64_t key)
+{
+    struct fetch_user *user = find_fetch_user(sessions, key);
+
+    if (user == NULL) {
+        user = calloc(1, sizeof *user);
+        if (user == NULL || hashmap_put(sessions->users, str_of_bytes(&key, sizeof key), user) != PST_OK) {
+            free(user);
+            return false;
+        }
+        user->key = key;
+    }
+    user->sessions++;
+    user->partitions += session->count;
+    session->user = user;
+    return true;
+}
+
+static void discharge_fetch_session(struct fetch_sessions *sessions, const struct fetch_session *session)
+{
+    struct fetch_user *user = session->user;
+
+    user->partitions -= session->count;
+    if (--user->sessions == 0)
+        free(hashmap_remove(sessions->users, str_of_bytes(&user->key, sizeof user->key)));
 }
 
 static void partition_free(struct session_partition *partition)
@@ -168,6 +215,7 @@ static void sessions_drop(struct fetch_sessions *sessions, struct fetch_session 
     hashmap_remove(sessions->by_id, session_id_key(&session->id));
     list_remove(&session->link);
     sessions->count--;
+    discharge_fetch_session(sessions, session);
     session_free(session);
 }
 
@@ -185,7 +233,10 @@ enum pst_status fetch_sessions_new(const struct clock *clock, unsigned slots_max
     if (sessions == NULL)
         return PST_NOMEM;
     sessions->by_id = hashmap_new();
-    if (sessions->by_id == NULL) {
+    sessions->users = hashmap_new();
+    if (sessions->by_id == NULL || sessions->users == NULL) {
+        hashmap_free(sessions->by_id);
+        hashmap_free(sessions->users);
         free(sessions);
         return PST_NOMEM;
     }
@@ -204,6 +255,7 @@ void fetch_sessions_free(struct fetch_sessions *sessions)
     while (!list_is_empty(&sessions->sessions))
         sessions_drop(sessions, CONTAINER_OF(sessions->sessions.next, struct fetch_session, link));
     hashmap_free(sessions->by_id);
+    hashmap_free(sessions->users);
     pthread_mutex_destroy(&sessions->lock);
     free(sessions);
 }
@@ -335,7 +387,14 @@ static enum pst_status continue_session(struct fetch_sessions *sessions, const s
         context->error = KAFKA_FETCH_SESSION_TOPIC_ID_ERROR;
         return PST_OK;
     }
+    session->user->partitions -= session->count;
     session_apply_request(session, request, version);
+    session->user->partitions += session->count;
+    if (!session->is_privileged && session->user->partitions > FETCH_USER_PARTITIONS_MAX) {
+        sessions_drop(sessions, session);
+        context->error = KAFKA_FETCH_SESSION_ID_NOT_FOUND;
+        return PST_OK;
+    }
     /* the client removed all partitions: the session ends, and the response is empty */
     if (session->count == 0) {
         sessions_drop(sessions, session);
@@ -440,6 +499,36 @@ static bool make_session_room(struct fetch_sessions *sessions, bool is_privilege
     return false;
 }
 
+/* Evicts the least recently used consumer session of a user who has at least two more than `own`. */
+static bool take_slot_of_larger_user(struct fetch_sessions *sessions, unsigned own)
+{
+    if (sessions->count - own < own + 2) /* spares the search if one user has most sessions */
+        return false;
+    LIST_FOR_EACH (link, &sessions->sessions) {
+        struct fetch_session *session = CONTAINER_OF(link, struct fetch_session, link);
+
+        if (!session->is_privileged && session->user->sessions >= own + 2) {
+            sessions_drop(sessions, session);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool admit_fetch_session(struct fetch_sessions *sessions, const struct fetch_context *context,
+                                unsigned count)
+{
+    const struct fetch_user *user = find_fetch_user(sessions, fetch_user_key(context));
+    struct fetch_user own = user == NULL ? (struct fetch_user){0} : *user;
+
+    if (count == 0 || count > FETCH_SESSION_PARTITIONS_MAX)
+        return false;
+    if (!context->is_privileged && own.partitions + count > FETCH_USER_PARTITIONS_MAX)
+        return false;
+    return make_session_room(sessions, context->is_privileged) ||
+           take_slot_of_larger_user(sessions, own.sessions);
+}
+
 static int32_t unused_id(struct fetch_sessions *sessions)
 {
     int32_t id = 0;
@@ -472,8 +561,7 @@ static int32_t create_session(struct fetch_sessions *sessions, const struct fetc
     struct fetch_session *session;
 
     drop_dead_replicas(sessions);
-    if (count == 0 || count > FETCH_SESSION_PARTITIONS_MAX ||
-        !make_session_room(sessions, context->is_privileged))
+    if (!admit_fetch_session(sessions, context, count))
         return NO_SESSION;
     session = session_new(context);
     if (session == NULL)
@@ -494,6 +582,10 @@ static int32_t create_session(struct fetch_sessions *sessions, const struct fetc
     if (session->id == NO_SESSION ||
         hashmap_put(sessions->by_id, session_id_key(&session->id), session) != PST_OK)
         goto fail;
+    if (!charge_fetch_session(sessions, session, fetch_user_key(context))) {
+        hashmap_remove(sessions->by_id, session_id_key(&session->id));
+        goto fail;
+    }
     list_push_back(&sessions->sessions, &session->link);
     sessions->count++;
     return session->id;

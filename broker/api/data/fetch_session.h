@@ -9,7 +9,8 @@
  * copied. The only locks taken under it are those of watches and the partitions' waiter locks.
  *
  * Limits: max.incremental.fetch.session.cache.slots sessions of FETCH_SESSION_PARTITIONS_MAX partitions
- * each. */
+ * each. The consumers of one user have FETCH_USER_PARTITIONS_MAX partitions in all. If the cache is full, a
+ * user takes a slot from one who has at least two more. */
 #ifndef PENSTOCK_BROKER_API_DATA_FETCH_SESSION_H
 #define PENSTOCK_BROKER_API_DATA_FETCH_SESSION_H
 
@@ -24,6 +25,7 @@
 #include <stdint.h>
 
 #define FETCH_SESSION_PARTITIONS_MAX 100000 /* a larger fetch is served without a session */
+#define FETCH_USER_PARTITIONS_MAX    1000000
 
 struct fetch_sessions;
 struct fetch_request;
@@ -48,6 +50,7 @@ struct fetch_context {
     bool topic_ids;   /* version 13 and later */
     bool is_replica;
     bool is_privileged; /* set by the caller for an authorized follower: it may evict a consumer's session */
+    uint64_t user;      /* set by the caller: a hash of the principal's name */
     int32_t session_id;
     int32_t session_epoch;    /* of the session after this request */
     struct fetch_want *wants; /* in the arena, in serving order */

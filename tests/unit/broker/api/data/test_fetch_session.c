@@ -30,6 +30,7 @@ struct client {
     int16_t version;
     bool is_replica;
     bool is_privileged;
+    uint64_t user;
     int32_t session_id;
     int32_t epoch;
 };
@@ -113,6 +114,7 @@ static struct fetch_context begin(const struct client *client, const char *wants
     }
     assert_int_equal(fetch_session_begin(sessions, &request, client->version, arena, &context), PST_OK);
     context.is_privileged = client->is_privileged;
+    context.user = client->user;
     return context;
 }
 
@@ -288,6 +290,53 @@ static void a_full_cache_evicts_only_long_idle_sessions(void **state)
     assert_string_equal(fetch(&clients[1], "", NULL), "error 70");
 }
 
+static void a_user_takes_a_slot_from_one_who_has_more(void **state)
+{
+    struct client alice[SLOTS];
+    struct client bob[2] = {{.version = BY_NAME, .user = 2}, {.version = BY_NAME, .user = 2}};
+
+    (void)state;
+    for (int i = 0; i < SLOTS; i++) {
+        alice[i] = (struct client){.version = BY_NAME, .user = 1};
+        assert_string_equal(fetch(&alice[i], "a0@0", NULL), "a0");
+    }
+    for (int i = 0; i < 2; i++) {
+        assert_string_equal(fetch(&bob[i], "a0@0", NULL), "a0");
+        assert_int_equal(bob[i].session_id != 0, i == 0);
+    }
+    assert_string_equal(fetch(&alice[0], "", NULL), "error 70");
+    assert_string_equal(fetch(&alice[1], "", NULL), "");
+}
+
+static int32_t open_large_session(struct fetch_sessions *cache, uint64_t user, struct fetch_result *results)
+{
+    struct fetch_context context = {.new_session = true, .topic_ids = true, .user = user};
+
+    return fetch_session_end(cache, &context, results, FETCH_SESSION_PARTITIONS_MAX);
+}
+
+static void the_sessions_of_one_user_have_a_limit_of_partitions(void **state)
+{
+    struct fetch_want *wants = calloc(FETCH_SESSION_PARTITIONS_MAX, sizeof *wants);
+    struct fetch_result *results = calloc(FETCH_SESSION_PARTITIONS_MAX, sizeof *results);
+    struct fetch_sessions *cache;
+
+    (void)state;
+    assert_true(wants != NULL && results != NULL);
+    assert_int_equal(fetch_sessions_new(&now.clock, 100, &cache), PST_OK);
+    for (int32_t i = 0; i < FETCH_SESSION_PARTITIONS_MAX; i++) {
+        wants[i].partition = i;
+        results[i].want = &wants[i];
+    }
+    for (int i = 0; i < FETCH_USER_PARTITIONS_MAX / FETCH_SESSION_PARTITIONS_MAX; i++)
+        assert_true(open_large_session(cache, 1, results) > 0);
+    assert_int_equal(open_large_session(cache, 1, results), 0);
+    assert_true(open_large_session(cache, 2, results) > 0);
+    fetch_sessions_free(cache);
+    free(results);
+    free(wants);
+}
+
 static void followers_evict_consumers_but_not_each_other(void **state)
 {
     struct client consumers[SLOTS];
@@ -417,6 +466,8 @@ int main(void)
         TEST(a_session_may_close_or_advance_while_a_fetch_waits),
         TEST(a_session_ends_when_its_client_wants_it),
         TEST(a_full_cache_evicts_only_long_idle_sessions),
+        TEST(a_user_takes_a_slot_from_one_who_has_more),
+        TEST(the_sessions_of_one_user_have_a_limit_of_partitions),
         TEST(followers_evict_consumers_but_not_each_other),
         TEST(clients_from_before_sessions_get_none),
         TEST(followers_check_only_changed_partitions),
