@@ -3,7 +3,7 @@
 #include "broker/metadata/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/security/audit.h"
-#include "broker/share/letter_topic.h"
+#include "broker/share/dead_letter_topic.h"
 #include "common/crc32c.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -98,7 +98,7 @@ static bool next_unbound_link(const struct extra_sweep *sweep, const struct meta
         if (str_is_null(owner) || !topic_link_is_unbound(image, ret->which, owner))
             continue;
         if (ret->which != EXTRA_GROUP_DEAD_LETTERS_TOPIC || metadata_topic_find(image, ret->value) != NULL ||
-            !letter_topic_is_creatable(sweep->options, ret->value))
+            !dead_letter_topic_is_creatable(sweep->options, ret->value))
             return true;
     }
     return false;

@@ -298,10 +298,11 @@ bool config_entry_of_listener(const struct config_sources *sources, const struct
     ret->value = value_of_setting(sources, setting);
     if (str_is_null(ret->value))
         return false;
-    ret->config_source = !str_is_null(metadata_config_get(sources->this_broker, name)) ? SOURCE_DYNAMIC_BROKER
-                         : !str_is_null(metadata_config_get(sources->all_brokers, name))
-                             ? SOURCE_DYNAMIC_DEFAULT_BROKER
-                             : SOURCE_STATIC_BROKER;
+    ret->config_source = SOURCE_STATIC_BROKER;
+    if (!str_is_null(metadata_config_get(sources->this_broker, name)))
+        ret->config_source = SOURCE_DYNAMIC_BROKER;
+    else if (!str_is_null(metadata_config_get(sources->all_brokers, name)))
+        ret->config_source = SOURCE_DYNAMIC_DEFAULT_BROKER;
     ret->config_type = option_type(setting->row);
     ret->read_only = true; /* as in Kafka, which knows only the keys without a listener prefix */
     if (sources->synonyms)

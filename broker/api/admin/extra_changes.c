@@ -4,7 +4,7 @@
 #include "broker/options/options.h"
 #include "broker/request/change_log.h"
 #include "broker/request/lookup.h"
-#include "broker/share/letter_topic.h"
+#include "broker/share/dead_letter_topic.h"
 #include "protocol/error_codes.h"
 
 #define REASON_BYTES_MAX  4096
@@ -212,11 +212,14 @@ static bool would_be_compacted(const struct extra_changes *changes,
         const struct metadata_config_change *change = &resource->changes[i];
         bool names_it = str_list_has(change->value, STR_LITERAL("compact"));
 
-        if (str_equal_text(change->name, "cleanup.policy"))
-            compacts = change->op == METADATA_CONFIG_SET        ? names_it
-                       : change->op == METADATA_CONFIG_APPEND   ? compacts || names_it
-                       : change->op == METADATA_CONFIG_SUBTRACT ? compacts && !names_it
-                                                                : false;
+        if (!str_equal_text(change->name, "cleanup.policy"))
+            continue;
+        if (change->op == METADATA_CONFIG_APPEND)
+            compacts = compacts || names_it;
+        else if (change->op == METADATA_CONFIG_SUBTRACT)
+            compacts = compacts && !names_it;
+        else
+            compacts = change->op == METADATA_CONFIG_SET && names_it;
     }
     return compacts;
 }
@@ -259,7 +262,7 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
 }
 
 /* A copy shows a record of any topic that the group will ever read. */
-static bool authorize_letter_copies(struct extra_changes *changes, struct extra_change *change)
+static bool authorize_dead_letter_copies(struct extra_changes *changes, struct extra_change *change)
 {
     struct str copies = change->values[EXTRA_GROUP_DEAD_LETTERS_COPY];
     bool sets_topic = change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
@@ -283,7 +286,7 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
     if (change->resource->name.length == 0 || change->resource->name.length > EXTRA_GROUP_BYTES_MAX)
         return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
                              "These settings need a group id of 1 to 255 bytes.");
-    if (!authorize_letter_copies(changes, change))
+    if (!authorize_dead_letter_copies(changes, change))
         return false;
     if (topic.length == 0 || (!change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
                               !change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY]))
@@ -297,7 +300,7 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
                          "Invalid value %.*s for configuration errors.deadletterqueue.topic.name: "
                          "The name must begin with %s (errors.deadletterqueue.topic.name.prefix)",
                          STR_FORMAT(topic), prefix));
-    if (letter_topic_is_creatable(changes->call->env->options, topic) &&
+    if (dead_letter_topic_is_creatable(changes->call->env->options, topic) &&
         metadata_topic_find(changes->image, topic) == NULL)
         return true;
     return extra_config_number(changes->image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, topic) != 0 ||

@@ -1,16 +1,16 @@
-#include "broker/share/letter_topic.h"
+#include "broker/share/dead_letter_topic.h"
 
 #include "broker/options/options.h"
 #include "broker/share/host.h"
 #include "broker/share/state_topic.h"
 
-bool letter_topic_is_creatable(const struct broker_options *options, struct str name)
+bool dead_letter_topic_is_creatable(const struct broker_options *options, struct str name)
 {
     return OPTION_NOW(options, errors_deadletterqueue_auto_create) && name.length > 0 &&
            (name.length < 2 || memcmp(name.at, "__", 2) != 0);
 }
 
-void letter_topic_create(struct shares *shares, struct str name)
+void dead_letter_topic_create(struct shares *shares, struct str name)
 {
     if (!shares->is_stopped)
         share_topic_create(shares, OWN_TOPIC_DEAD_LETTERS, name, &shares->is_creating_letter_topic);
