@@ -47,7 +47,7 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
         if (search_wants_partition(search, i))
             ranges[count++].partition = i;
     }
-    readable_ranges(call->admin->api, search->topic, ranges, count);
+    readable_ranges(call->admin->api, call->principal, search->topic, ranges, count);
     for (size_t i = 0; i < count; i++)
         add_source(search, &ranges[i]);
     if (search->source_count > 0)
@@ -127,18 +127,16 @@ static bool resume_sources(struct search *search, struct str positions)
 
 static bool has_start(struct str text, const char *start, struct str *ret_rest)
 {
-    size_t length = strlen(start);
-
-    if (text.length < length || memcmp(text.at, start, length) != 0)
+    if (!str_take_prefix(&text, start))
         return false;
-    *ret_rest = str_of_bytes(text.at + length, text.length - length);
+    *ret_rest = text;
     return true;
 }
 
 static void position_at_time(struct search *search, struct search_source *source, int64_t time_ms)
 {
-    source->low =
-        readable_offset_at(search->call->admin->api, search->topic, source->partition, time_ms, source->high);
+    source->low = readable_offset_at(search->call->admin->api, search->call->principal, search->topic,
+                                     source->partition, time_ms, source->high);
     if (source->low >= 0)
         return;
     source->low = source->high;
