@@ -1,6 +1,6 @@
 #include "broker/api/kafka3_configs.h"
 
-#include "broker/metadata/config_rows.h"
+#include "broker/metadata/configs/config_rows.h"
 #include "broker/metadata/metadata.h"
 #include "broker/security/audit.h"
 #include "common/os/logger.h"

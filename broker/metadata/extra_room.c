@@ -1,7 +1,7 @@
 #include "broker/metadata/extra_room.h"
 
-#include "broker/metadata/extra_configs.h"
-#include "broker/metadata/extra_user.h"
+#include "broker/metadata/configs/extra_configs.h"
+#include "broker/metadata/configs/extra_user.h"
 #include "broker/metadata/metadata_internal.h"
 #include "common/hashmap.h"
 

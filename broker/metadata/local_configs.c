@@ -1,7 +1,7 @@
 /* Alters configurations. The rules, error codes and messages are those of Kafka's controller. */
 #include "broker/metadata/local.h"
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 

@@ -1,6 +1,6 @@
 #include "broker/metadata/own_topics.h"
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/options/options.h"
 #include "common/os/logger.h"
 #include "common/os/workers.h"

@@ -1,9 +1,10 @@
-/* Computes a log's settings from those of its topic (metadata/config_rows.h) and the broker's options. */
+/* Computes a log's settings from those of its topic (metadata/configs/config_rows.h) and the broker's
+ * options. */
 #ifndef PENSTOCK_BROKER_PARTITION_TOPIC_CONFIG_H
 #define PENSTOCK_BROKER_PARTITION_TOPIC_CONFIG_H
 
 #include "broker/log/log.h"
-#include "broker/metadata/config_rows.h"
+#include "broker/metadata/configs/config_rows.h"
 #include "broker/options/options.h"
 
 /* `own` holds the topic's own settings, or is NULL. Thread: control. */

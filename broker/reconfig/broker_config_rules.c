@@ -1,6 +1,6 @@
 #include "broker/reconfig/broker_config_rules.h"
 
-#include "broker/metadata/config_check.h"
+#include "broker/metadata/configs/config_check.h"
 #include "broker/reconfig/option_rules.h"
 #include "broker/security/certificates.h"
 #include "protocol/error_codes.h"

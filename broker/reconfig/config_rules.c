@@ -1,6 +1,6 @@
 #include "broker/reconfig/config_rules.h"
 
-#include "broker/metadata/config_check.h"
+#include "broker/metadata/configs/config_check.h"
 #include "protocol/error_codes.h"
 
 #define REASON_BYTES_MAX 4096

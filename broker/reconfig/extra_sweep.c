@@ -1,6 +1,6 @@
 #include "broker/reconfig/extra_sweep.h"
 
-#include "broker/metadata/topic_links.h"
+#include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/security/audit.h"
 #include "broker/share/dead_letter_topic.h"

@@ -2,8 +2,9 @@
  *
  * - Those of deleted topics are keyed by topic id, so they only take up room until they are removed, like
  *   notes without their extra config. In a cluster the unfenced broker with the lowest id removes them.
- * - With an authorizer, a link without a user is bound to the topic that it names (metadata/topic_links.h).
- *   Every unfenced broker does that, because the one with the lowest id may run an earlier release.
+ * - With an authorizer, a link without a user is bound to the topic that it names
+ * (metadata/configs/topic_links.h). Every unfenced broker does that, because the one with the lowest id may
+ * run an earlier release.
  * - Every broker logs those that Penstock would have refused, but that an earlier release has stored, or
  *   that were written directly to the controllers. */
 #ifndef PENSTOCK_BROKER_RECONFIG_EXTRA_SWEEP_H

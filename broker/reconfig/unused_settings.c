@@ -4,7 +4,7 @@
 #include "broker/coordinator/for_each_shard.h"
 #include "broker/group/core/group.h"
 #include "broker/group/core/table.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/options/options.h"
 #include "broker/security/audit.h"
 #include "common/os/logger.h"

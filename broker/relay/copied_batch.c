@@ -1,6 +1,6 @@
 #include "broker/relay/copied_batch.h"
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "protocol/error_codes.h"
 
 #define GZIP_BATCH_BYTES  (256u << 10) /* gzip is slow, so it gets less in a step */

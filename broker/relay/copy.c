@@ -3,7 +3,7 @@
 #include "broker/relay/copy.h"
 
 #include "broker/log/files/log_dir.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_RELAY_LINKS_H
 #define PENSTOCK_BROKER_RELAY_LINKS_H
 
-#include "broker/metadata/topic_links.h"
+#include "broker/metadata/configs/topic_links.h"
 
 struct relay_link {
     enum extra_config setting; /* EXTRA_TOPIC_DELIVER_TO of `from`, or EXTRA_TOPIC_COPY_OF of `to` */

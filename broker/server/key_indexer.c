@@ -1,7 +1,7 @@
 #include "broker/server/key_indexer.h"
 
 #include "broker/log/lookup/lookup.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
 

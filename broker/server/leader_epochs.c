@@ -1,6 +1,6 @@
 #include "broker/server/leader_epochs.h"
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
 #include "broker/relay/copy_position.h"

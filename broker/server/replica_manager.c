@@ -2,7 +2,7 @@
 
 #include "broker/log/damage.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/dir_moves.h"
 #include "broker/partition/leader_eligibility.h"

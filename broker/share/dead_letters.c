@@ -1,6 +1,6 @@
 #include "broker/share/dead_letters.h"
 
-#include "broker/metadata/topic_links.h"
+#include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/dead_letter_topic.h"

@@ -4,7 +4,7 @@
 #define PENSTOCK_BROKER_SHARE_SERVED_GROUP_H
 
 #include "broker/group/core/share_config.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/share/host.h"
 #include "broker/share/in_flight.h"
 

@@ -2,8 +2,8 @@
  * accepted value must be accepted again in its printed form.
  *
  * Input: one byte that selects the kind, then a properties file. */
-#include "broker/metadata/config_check.h"
-#include "broker/metadata/extra_user.h"
+#include "broker/metadata/configs/config_check.h"
+#include "broker/metadata/configs/extra_user.h"
 #include "broker/options/config_providers.h"
 #include "broker/options/listener_options.h"
 #include "broker/options/listeners.h"

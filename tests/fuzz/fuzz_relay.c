@@ -1,7 +1,7 @@
 /* What the relay reads: batches from a log or from another broker, with their scheduling headers and progress
  * records, and the values of extra configs. The input is a value as one part, and then batches. The target
  * corrects the CRCs. */
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/relay/outgoing.h"
 #include "broker/relay/progress.h"
 #include "common/bug.h"

@@ -8,7 +8,7 @@
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
 #include "broker/http/other_brokers.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/options/options.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"

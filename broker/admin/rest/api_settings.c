@@ -5,7 +5,7 @@
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/options/options.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"

@@ -3,7 +3,7 @@
 #include "broker/group/core/share_config.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/request/env.h"
 #include "broker/share/figures.h"
 #include "common/text/json_writer.h"

@@ -1,6 +1,5 @@
 #include "broker/admin/rest/api_topics.h"
 
-#include "broker/admin/rest/api_topic_links.h"
 #include "broker/admin/rest/topic_relay.h"
 #include "broker/admin/stats/remote_logs.h"
 #include "broker/admin/stats/series.h"
@@ -99,7 +98,7 @@ static void respond_topic(struct http_call *call, const struct metadata_topic *t
     json_open(&call->response_body, NULL, '{');
     put_topic(call, &remote);
     topic_relay_put(call->admin->api, call->principal, topic, &call->response_body);
-    api_topic_links_put(call, metadata_topic_name(topic));
+    topic_links_put(call, metadata_topic_name(topic));
     json_open(&call->response_body, "operations", '[');
     for (int i = ACL_READ; i <= ACL_OPERATION_MAX; i++) {
         if ((operations & (int32_t)ACL_BIT(i)) != 0)

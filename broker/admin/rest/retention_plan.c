@@ -2,7 +2,7 @@
 
 #include "broker/admin/stats/topic_facts.h"
 #include "broker/http/context.h"
-#include "broker/metadata/config_rows.h"
+#include "broker/metadata/configs/config_rows.h"
 #include "broker/metadata/metadata.h"
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"

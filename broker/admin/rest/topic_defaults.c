@@ -3,7 +3,7 @@
 #include "broker/api/admin/config_entries.h"
 #include "broker/http/context.h"
 #include "broker/http/http_call.h"
-#include "broker/metadata/config_rows.h"
+#include "broker/metadata/configs/config_rows.h"
 #include "broker/options/options.h"
 #include "broker/request/env.h"
 

@@ -1,4 +1,4 @@
-/* The fields "delivery" and "copy" of a topic. */
+/* The fields "delivery", "copy" and "links" of a topic. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_TOPIC_RELAY_H
 #define PENSTOCK_BROKER_ADMIN_REST_TOPIC_RELAY_H
 
@@ -7,10 +7,16 @@
 #include "broker/security/principal.h"
 #include "common/buf.h"
 
-/* Writes both fields into an open JSON object. Each is null unless the topic has that setting. "copy" covers
- * the partitions that this broker leads, and is null without any. "delivery" covers all partitions, so the
- * function waits for the other leaders, and the caller must have checked Describe on the topic. */
+struct http_call;
+
+/* Writes "delivery" and "copy" into an open JSON object. Each is null unless the topic has that setting.
+ * "copy" covers the partitions that this broker leads, and is null without any. "delivery" covers all
+ * partitions, so the function waits for the other leaders, and the caller must have checked Describe on the
+ * topic. */
 void topic_relay_put(const struct api_env *env, const struct principal *user,
                      const struct metadata_topic *topic, struct buf *to);
+/* Writes "links" into the open JSON object of the response. It is null if memory runs out. The caller must
+ * have checked Describe on the topic. */
+void topic_links_put(struct http_call *call, struct str topic);
 
 #endif

@@ -1,6 +1,6 @@
 #include "broker/admin/stats/delivery_state.h"
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/request/leader_offsets.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

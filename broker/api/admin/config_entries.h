@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
 #define PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
 
-#include "broker/metadata/topic_links.h"
+#include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/request/call.h"
 

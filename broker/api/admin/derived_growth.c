@@ -1,6 +1,6 @@
 #include "broker/api/admin/derived_growth.h"
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/request/forward.h"
 #include "broker/request/lookup.h"
 #include "protocol/api.h"

@@ -1,6 +1,6 @@
 #include "broker/api/admin/extra_changes.h"
 
-#include "broker/metadata/topic_links.h"
+#include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/request/change_log.h"
 #include "broker/request/lookup.h"

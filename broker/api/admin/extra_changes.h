@@ -1,11 +1,11 @@
-/* The changes that one request makes to extra configs (broker/metadata/extra_configs.h).
+/* The changes that one request makes to extra configs (broker/metadata/configs/extra_configs.h).
  *
  * A handler takes them out of the request, serves or forwards the rest as usual, and then stores the changes
  * of the resources that have succeeded. Everything lives in the call's arena. Thread: control. */
 #ifndef PENSTOCK_BROKER_API_ADMIN_EXTRA_CHANGES_H
 #define PENSTOCK_BROKER_API_ADMIN_EXTRA_CHANGES_H
 
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/extra_room.h"
 #include "broker/relay/links.h"
 #include "broker/request/call.h"

@@ -1,5 +1,5 @@
 /* ListConfigResources: the resources that have, or can have, their own settings. */
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"

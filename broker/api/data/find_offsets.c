@@ -5,7 +5,7 @@
 #include "broker/api/data/find_offsets.h"
 
 #include "broker/log/lookup/lookup.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/lookup.h"

@@ -1,8 +1,8 @@
-/* The timing of a group's members, from its settings (metadata/config_rows.def). Thread: any. */
+/* The timing of a group's members, from its settings (metadata/configs/config_rows.def). Thread: any. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_GROUP_CONFIG_H
 #define PENSTOCK_BROKER_GROUP_CORE_GROUP_CONFIG_H
 
-#include "broker/metadata/config_rows.h"
+#include "broker/metadata/configs/config_rows.h"
 #include "broker/options/options.h"
 
 /* Returns the effective value of a number, clamped to the broker's limits. A heartbeat interval that is not

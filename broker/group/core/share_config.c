@@ -1,6 +1,6 @@
 #include "broker/group/core/share_config.h"
 
-#include "broker/metadata/config_rows.h"
+#include "broker/metadata/configs/config_rows.h"
 
 struct share_config share_config_get(struct str group_id, const struct metadata_image *image,
                                      const struct broker_options *options)

@@ -3,7 +3,7 @@
 #include "broker/group/core/group_config.h"
 #include "broker/group/share/share.h"
 #include "broker/group/share/simple_assignor.h"
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

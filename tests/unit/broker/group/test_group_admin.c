@@ -1,7 +1,7 @@
 /* Listing, describing and deleting groups, and the deletion and expiry of their offsets. */
 #include "broker/group/core/offset_requests.h"
 #include "broker/group/group_requests.h"
-#include "broker/metadata/config_check.h"
+#include "broker/metadata/configs/config_check.h"
 #include "broker/metadata/image/image.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"

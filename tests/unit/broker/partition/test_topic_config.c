@@ -1,7 +1,7 @@
 /* The effective values that result from a topic's overrides and the broker's options. */
 #include "broker/partition/topic_config.h"
 
-#include "broker/metadata/config_check.h"
+#include "broker/metadata/configs/config_check.h"
 #include "protocol/error_codes.h"
 
 #include <setjmp.h>

@@ -2,7 +2,7 @@
 #include "broker/group/core/share_config.h"
 #include "broker/group/share/share.h"
 #include "broker/group/share/share_change.h"
-#include "broker/metadata/config_check.h"
+#include "broker/metadata/configs/config_check.h"
 #include "protocol/error_codes.h"
 #include "tests/support/group_readers.h"
 

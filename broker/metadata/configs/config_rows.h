@@ -1,7 +1,7 @@
 /* The settings of topics, groups and client metrics subscriptions: one row for each, in config_rows.def.
  * Thread: any, unless noted otherwise. */
-#ifndef PENSTOCK_BROKER_METADATA_CONFIG_ROWS_H
-#define PENSTOCK_BROKER_METADATA_CONFIG_ROWS_H
+#ifndef PENSTOCK_BROKER_METADATA_CONFIGS_CONFIG_ROWS_H
+#define PENSTOCK_BROKER_METADATA_CONFIGS_CONFIG_ROWS_H
 
 #include "broker/metadata/image/image.h"
 #include "common/buf.h"
@@ -10,7 +10,7 @@ struct broker_options;
 
 enum config_id {
 #define CONFIG(id, ...) id,
-#include "broker/metadata/config_rows.def"
+#include "broker/metadata/configs/config_rows.def"
 #undef CONFIG
     CONFIG_COUNT
 };
@@ -83,7 +83,6 @@ int64_t config_option_number(const struct broker_options *options, const char *k
 
 /* ---- parts of values; each returns false for another form ---- */
 
-bool config_cut_prefix(struct str *text, const char *prefix);
 bool config_parse_bool(struct str value, bool *ret);
 /* Parses "by_duration:PT1H". */
 bool config_parse_duration(struct str value, int64_t *ret_ms);

@@ -1,6 +1,6 @@
-#include "broker/metadata/extra_user.h"
+#include "broker/metadata/configs/extra_user.h"
 
-#include "broker/metadata/config_check.h"
+#include "broker/metadata/configs/config_check.h"
 
 #define NOTE_BYTES_MAX (3 * (EXTRA_VALUE_BYTES_MAX + EXTRA_USER_BYTES_MAX) + 16)
 

@@ -1,9 +1,9 @@
 /* Validates the settings of config_rows.h. For a setting that Kafka knows, the error codes and the messages
  * are Kafka's. Each function appends to `reason` why it refuses. Thread: any, unless noted otherwise. */
-#ifndef PENSTOCK_BROKER_METADATA_CONFIG_CHECK_H
-#define PENSTOCK_BROKER_METADATA_CONFIG_CHECK_H
+#ifndef PENSTOCK_BROKER_METADATA_CONFIGS_CONFIG_CHECK_H
+#define PENSTOCK_BROKER_METADATA_CONFIGS_CONFIG_CHECK_H
 
-#include "broker/metadata/config_rows.h"
+#include "broker/metadata/configs/config_rows.h"
 
 #define EXTRA_VALUE_BYTES_MAX 1024
 #define EXTRA_LIST_ITEMS_MAX  32

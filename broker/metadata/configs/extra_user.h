@@ -3,8 +3,8 @@
  * Its form is "VALUE,checked,HOST,User:NAME". VALUE is what the user has set, so that the note does not pass
  * to a value that an earlier release has stored since. The second field is "unchecked" if the broker had no
  * authorizer. The fields are percent-encoded, because Kafka resolves references in a broker setting. */
-#ifndef PENSTOCK_BROKER_METADATA_EXTRA_USER_H
-#define PENSTOCK_BROKER_METADATA_EXTRA_USER_H
+#ifndef PENSTOCK_BROKER_METADATA_CONFIGS_EXTRA_USER_H
+#define PENSTOCK_BROKER_METADATA_CONFIGS_EXTRA_USER_H
 
 #include "broker/security/principal.h"
 #include "common/arena.h"

@@ -1,4 +1,4 @@
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 
 #include "protocol/record_batch.h"
 
@@ -9,7 +9,7 @@
 /* No name may end in another name of its resource type, because a group id can contain dots. */
 const struct config_row *const extra_config_rows[EXTRA_CONFIG_COUNT] = {
 #define CONFIG(id, resource, storage, ...) EXTRA_IF_##storage(&config_rows[id])
-#include "broker/metadata/config_rows.def"
+#include "broker/metadata/configs/config_rows.def"
 #undef CONFIG
 };
 
@@ -81,15 +81,15 @@ struct str extra_config_key(enum extra_config which, const struct uuid *topic_id
 
 bool extra_key_is_reserved(struct str key)
 {
-    return config_cut_prefix(&key, TOPIC_PREFIX) || config_cut_prefix(&key, GROUP_PREFIX);
+    return str_take_prefix(&key, TOPIC_PREFIX) || config_cut_prefix(&key, GROUP_PREFIX);
 }
 
 static bool parse_extra_key(struct str key, struct extra_entry *ret)
 {
     struct str rest = key;
-    bool of_topic = config_cut_prefix(&rest, TOPIC_PREFIX);
+    bool of_topic = str_take_prefix(&rest, TOPIC_PREFIX);
 
-    if (!of_topic && !config_cut_prefix(&rest, GROUP_PREFIX))
+    if (!of_topic && !str_take_prefix(&rest, GROUP_PREFIX))
         return false;
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
         const struct config_row *row = extra_config_rows[i];

@@ -1,4 +1,4 @@
-#include "broker/metadata/config_check.h"
+#include "broker/metadata/configs/config_check.h"
 
 #include "broker/options/options.h"
 #include "common/text/regex.h"
@@ -128,7 +128,7 @@ static bool is_usable_topic_name(struct str name)
             return false;
     }
     return name.length <= TOPIC_BYTES_MAX && !str_equal_text(name, ".") && !str_equal_text(name, "..") &&
-           !config_cut_prefix(&name, "__");
+           !str_take_prefix(&name, "__");
 }
 
 static bool is_valid_filter(struct str filter)
@@ -209,7 +209,7 @@ static bool list_item_fits(const struct config_row *row, struct str item, struct
     case CONFIG_LONG_LIST:
         return whole_number_fits(row, item, reason);
     case CONFIG_INDEX_LIST:
-        return str_equal_text(item, "key") || (config_cut_prefix(&header, "header:") && header.length > 0) ||
+        return str_equal_text(item, "key") || (str_take_prefix(&header, "header:") && header.length > 0) ||
                refuse_config_value(row, item, "Expected key or header:NAME", reason);
     case CONFIG_MATCH_LIST:
         if (is_client_match(item))

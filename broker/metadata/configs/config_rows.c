@@ -1,4 +1,4 @@
-#include "broker/metadata/config_rows.h"
+#include "broker/metadata/configs/config_rows.h"
 
 #include "broker/options/options.h"
 #include "common/text/iso_duration.h"
@@ -20,7 +20,7 @@ const struct config_row config_rows[CONFIG_COUNT] = {
      .option = fallback,                                                                                     \
      .initial = value,                                                                                       \
      .text = __VA_ARGS__},
-#include "broker/metadata/config_rows.def"
+#include "broker/metadata/configs/config_rows.def"
 #undef CONFIG
 };
 
@@ -46,16 +46,6 @@ unsigned config_row_count(enum metadata_resource resource)
 
 /* ---- parts of values ---- */
 
-bool config_cut_prefix(struct str *text, const char *prefix)
-{
-    size_t length = strlen(prefix);
-
-    if (text->length < length || memcmp(text->at, prefix, length) != 0)
-        return false;
-    *text = str_of_bytes(text->at + length, text->length - length);
-    return true;
-}
-
 bool config_parse_bool(struct str value, bool *ret)
 {
     *ret = value.length == strlen("true") && strncasecmp(value.at, "true", value.length) == 0;
@@ -67,7 +57,7 @@ bool config_parse_duration(struct str value, int64_t *ret_ms)
 {
     char upper[DURATION_BYTES_MAX] = "";
 
-    if (!config_cut_prefix(&value, "by_duration:") || value.length >= sizeof upper)
+    if (!str_take_prefix(&value, "by_duration:") || value.length >= sizeof upper)
         return false;
     for (size_t i = 0; i < value.length; i++)
         upper[i] = (char)toupper((unsigned char)value.at[i]);

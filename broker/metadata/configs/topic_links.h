@@ -6,11 +6,11 @@
  * topic that had the name when a broker with an authorizer first saw the link (reconfig/extra_sweep.h).
  *
  * `owner` is the topic or group that has the setting. Thread: any. */
-#ifndef PENSTOCK_BROKER_METADATA_TOPIC_LINKS_H
-#define PENSTOCK_BROKER_METADATA_TOPIC_LINKS_H
+#ifndef PENSTOCK_BROKER_METADATA_CONFIGS_TOPIC_LINKS_H
+#define PENSTOCK_BROKER_METADATA_CONFIGS_TOPIC_LINKS_H
 
-#include "broker/metadata/extra_configs.h"
-#include "broker/metadata/extra_user.h"
+#include "broker/metadata/configs/extra_configs.h"
+#include "broker/metadata/configs/extra_user.h"
 #include "broker/security/authorizer.h"
 
 enum link_state {

@@ -7,10 +7,10 @@
  *
  * A lookup is a binary search and allocates nothing. A change appears in a metadata delta as a change of the
  * broker resource "". Strings point into the image or are static. Thread: any. */
-#ifndef PENSTOCK_BROKER_METADATA_EXTRA_CONFIGS_H
-#define PENSTOCK_BROKER_METADATA_EXTRA_CONFIGS_H
+#ifndef PENSTOCK_BROKER_METADATA_CONFIGS_EXTRA_CONFIGS_H
+#define PENSTOCK_BROKER_METADATA_CONFIGS_EXTRA_CONFIGS_H
 
-#include "broker/metadata/config_check.h"
+#include "broker/metadata/configs/config_check.h"
 
 #define EXTRA_CONFIGS_MAX     20000 /* of all topics and groups together */
 #define EXTRA_GROUP_BYTES_MAX 255   /* a group with a longer id has no extra configs */
@@ -21,7 +21,7 @@
 
 enum extra_config {
 #define CONFIG(id, resource, storage, ...) EXTRA_IF_##storage(EXTRA_##id)
-#include "broker/metadata/config_rows.def"
+#include "broker/metadata/configs/config_rows.def"
 #undef CONFIG
     EXTRA_CONFIG_COUNT
 };

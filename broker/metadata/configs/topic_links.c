@@ -1,4 +1,4 @@
-#include "broker/metadata/topic_links.h"
+#include "broker/metadata/configs/topic_links.h"
 
 #include <stdlib.h>
 
