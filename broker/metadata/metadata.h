@@ -203,8 +203,6 @@ struct metadata_new_topic {
  * duplicate names. */
 void metadata_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
                             bool validate_only, struct arena *arena, struct metadata_op *op);
-/* For a topic that a coordinator creates for itself: warns if it has failed, unless the topic exists. */
-void metadata_log_failed_creation(const struct metadata_op *op, const struct metadata_new_topic *topic);
 
 struct metadata_deleted_topic {
     /* in: the name, or the id if the name is null */
@@ -266,7 +264,8 @@ void metadata_alter_configs(struct metadata *md, struct metadata_altered_resourc
                             bool validate_only, struct arena *arena, struct metadata_op *op);
 
 /* Sets the cluster-wide broker settings that hold extra configs (extra_configs.h), all or none. A null value
- * removes one. With controllers, this broker's own principal makes the change. */
+ * removes one. With controllers, this broker's own principal makes the change. The caller reserves the room
+ * for a user's settings (extra_room.h). */
 void metadata_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
                                   struct arena *arena, struct metadata_op *op);
 

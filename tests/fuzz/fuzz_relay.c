@@ -1,7 +1,7 @@
 /* What the relay reads: batches from a log or from another broker, with their scheduling headers and progress
  * records, and the values of extra configs. The input is a value as one part, and then batches. The target
  * corrects the CRCs. */
-#include "broker/metadata/extra_configs.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/relay/outgoing.h"
 #include "broker/relay/progress.h"
 #include "common/bug.h"
@@ -86,7 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_init(&bytes, INT32_MAX);
     if (fuzzed.builder != NULL && fuzz_next_part(&reader, &fuzzed.filter)) {
         for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
-            extra_config_is_valid((enum extra_config)i, fuzzed.filter, NULL);
+            extra_config_is_valid((enum extra_config)i, fuzzed.filter);
         buf_append(&bytes, reader.at, wire_left(&reader));
         fuzz_seal_batches(bytes.at, bytes.length);
         read_fuzzed_batches(&fuzzed, &bytes);

@@ -1,12 +1,15 @@
 #include "broker/api/admin/extra_changes.h"
 
+#include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/request/change_log.h"
 #include "broker/request/lookup.h"
-#include "broker/share/letter_topic.h"
+#include "broker/share/dead_letter_topic.h"
 #include "protocol/error_codes.h"
 
-#define REASON_BYTES_MAX 4096
+#define REASON_BYTES_MAX  4096
+/* A controller writes at most 10,000 records for one request, and a setting and its user take two. */
+#define EXTRA_CHANGES_MAX 5000
 
 /* Always returns false. */
 static bool refuse_extras(struct metadata_altered_resource *resource, int16_t error, const char *text)
@@ -35,13 +38,33 @@ static bool apply_extra_change(struct arena *arena, struct extra_change *change,
     if (wanted->op != METADATA_CONFIG_SET)
         return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
                              arena_printf(arena, "Configuration %s can only be set as a whole, or deleted.",
-                                          extra_config_rows[which].name));
+                                          extra_config_rows[which]->name));
+    if (extra_value_has_reference(wanted->value))
+        return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
+                             arena_printf(arena,
+                                          "Configuration %s must not contain ${, which Apache Kafka's nodes "
+                                          "would resolve as a reference to a config provider.",
+                                          extra_config_rows[which]->name));
     buf_init(&reason, REASON_BYTES_MAX);
-    is_valid = extra_config_is_valid(which, wanted->value, &reason);
+    is_valid = config_value_is_valid(extra_config_rows[which], wanted->value, &reason);
     if (!is_valid)
         refuse_extras(change->resource, KAFKA_INVALID_CONFIG, arena_str_dup(arena, buf_view(&reason)));
     buf_free(&reason);
     return is_valid;
+}
+
+/* The broker moves records on the permissions of the users of these settings. */
+static bool acts_for_its_user(enum extra_config which)
+{
+    return extra_config_is_link(which) || which == EXTRA_GROUP_DEAD_LETTERS_COPY;
+}
+
+/* Whether a setting that the request names is written even if it looks unchanged. In a cluster, this broker's
+ * image may be behind. And a user takes a link over by setting it again. */
+static bool is_always_written(const struct extra_changes *changes, const struct extra_change *change,
+                              enum extra_config which)
+{
+    return !change->resource->replace && (changes->call->env->peers != NULL || acts_for_its_user(which));
 }
 
 /* Leaves the resource with its other changes. */
@@ -57,7 +80,7 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
     if (others == NULL)
         return lack_extra_memory(resource);
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
-        if (!is_new && extra_config_rows[i].resource == resource->type)
+        if (!is_new && extra_config_rows[i]->resource == resource->type)
             before[i] = extra_config_stored(changes->image, (enum extra_config)i, resource->name);
         change->values[i] = resource->replace ? str_null() : before[i];
     }
@@ -68,11 +91,15 @@ static bool split_extra_changes(const struct extra_changes *changes, struct extr
             others[other_count++] = resource->changes[i];
         else if (!apply_extra_change(arena, change, which, &resource->changes[i]))
             return false;
-        else /* written even if it looks unchanged, because this broker's image may be behind */
-            change->is_changed[which] = changes->call->env->peers != NULL && !resource->replace;
+        else
+            change->is_changed[which] = is_always_written(changes, change, which);
     }
-    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++)
-        change->is_changed[i] |= !str_equal(before[i], change->values[i]);
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        if (!str_equal(before[i], change->values[i]))
+            change->is_changed[i] = true;
+        if (str_is_null(before[i]) != str_is_null(change->values[i]))
+            change->growth += str_is_null(before[i]) ? 1 : -1;
+    }
     resource->changes = others;
     resource->change_count = other_count;
     return true;
@@ -88,7 +115,7 @@ static bool authorize_linked(const struct extra_changes *changes, struct extra_c
     return refuse_extras(change->resource, KAFKA_TOPIC_AUTHORIZATION_FAILED,
                          arena_printf(changes->call->arena,
                                       "Setting %s needs the permission to %s topic %.*s.",
-                                      extra_config_rows[which].name,
+                                      extra_config_rows[which]->name,
                                       operation == ACL_READ ? "read" : "write to", STR_FORMAT(topic)));
 }
 
@@ -132,7 +159,7 @@ static bool note_request_link(struct extra_changes *changes, struct extra_change
         struct relay_links *links = arena_alloc_zero(arena, sizeof *links);
 
         if (links == NULL || arena_on_clear(arena, free_request_links, links) != PST_OK ||
-            !relay_links_read(links, changes->image))
+            !relay_links_read(links, changes->image, changes->call->env->authorizer))
             return lack_extra_memory(change->resource);
         changes->links = links;
     }
@@ -145,7 +172,7 @@ static bool check_topic_link(struct extra_changes *changes, struct extra_change 
                              enum extra_config which)
 {
     struct arena *arena = changes->call->arena;
-    const char *name = extra_config_rows[which].name;
+    const char *name = extra_config_rows[which]->name;
     struct str other = change->values[which];
     struct str from = which == EXTRA_TOPIC_DELIVER_TO ? change->resource->name : other;
     struct str to = which == EXTRA_TOPIC_DELIVER_TO ? other : change->resource->name;
@@ -185,11 +212,14 @@ static bool would_be_compacted(const struct extra_changes *changes,
         const struct metadata_config_change *change = &resource->changes[i];
         bool names_it = str_list_has(change->value, STR_LITERAL("compact"));
 
-        if (str_equal_text(change->name, "cleanup.policy"))
-            compacts = change->op == METADATA_CONFIG_SET        ? names_it
-                       : change->op == METADATA_CONFIG_APPEND   ? compacts || names_it
-                       : change->op == METADATA_CONFIG_SUBTRACT ? compacts && !names_it
-                                                                : false;
+        if (!str_equal_text(change->name, "cleanup.policy"))
+            continue;
+        if (change->op == METADATA_CONFIG_APPEND)
+            compacts = compacts || names_it;
+        else if (change->op == METADATA_CONFIG_SUBTRACT)
+            compacts = compacts && !names_it;
+        else
+            compacts = change->op == METADATA_CONFIG_SET && names_it;
     }
     return compacts;
 }
@@ -232,7 +262,7 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
 }
 
 /* A copy shows a record of any topic that the group will ever read. */
-static bool authorize_letter_copies(struct extra_changes *changes, struct extra_change *change)
+static bool authorize_dead_letter_copies(struct extra_changes *changes, struct extra_change *change)
 {
     struct str copies = change->values[EXTRA_GROUP_DEAD_LETTERS_COPY];
     bool sets_topic = change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
@@ -256,7 +286,7 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
     if (change->resource->name.length == 0 || change->resource->name.length > EXTRA_GROUP_BYTES_MAX)
         return refuse_extras(change->resource, KAFKA_INVALID_CONFIG,
                              "These settings need a group id of 1 to 255 bytes.");
-    if (!authorize_letter_copies(changes, change))
+    if (!authorize_dead_letter_copies(changes, change))
         return false;
     if (topic.length == 0 || (!change->is_changed[EXTRA_GROUP_DEAD_LETTERS_TOPIC] &&
                               !change->is_changed[EXTRA_GROUP_DEAD_LETTERS_COPY]))
@@ -270,7 +300,7 @@ static bool check_extra_group(struct extra_changes *changes, struct extra_change
                          "Invalid value %.*s for configuration errors.deadletterqueue.topic.name: "
                          "The name must begin with %s (errors.deadletterqueue.topic.name.prefix)",
                          STR_FORMAT(topic), prefix));
-    if (letter_topic_is_creatable(changes->call->env->options, topic) &&
+    if (dead_letter_topic_is_creatable(changes->call->env->options, topic) &&
         metadata_topic_find(changes->image, topic) == NULL)
         return true;
     return extra_config_number(changes->image, EXTRA_TOPIC_DEAD_LETTERS_ENABLE, topic) != 0 ||
@@ -308,7 +338,7 @@ static bool concerns_extras(const struct extra_changes *changes,
             return true;
     }
     for (int i = 0; i < EXTRA_CONFIG_COUNT && !is_new; i++) {
-        if (extra_config_rows[i].resource == resource->type &&
+        if (extra_config_rows[i]->resource == resource->type &&
             !str_is_null(extra_config_stored(changes->image, (enum extra_config)i, resource->name)))
             return true;
     }
@@ -338,6 +368,80 @@ static bool admit_extra_alteration(const struct extra_changes *changes, struct e
     return resource->error == KAFKA_NONE;
 }
 
+/* A user who may alter the cluster's settings could fill the table directly at a controller. */
+static bool has_limited_room(const struct call *call)
+{
+    return !authorize(call->env->authorizer, call->principal, ACL_ALTER_CONFIGS, ACL_CLUSTER,
+                      ACL_CLUSTER_NAME);
+}
+
+static bool note_extra_users(const struct extra_changes *changes, struct extra_change *change)
+{
+    const struct call *call = changes->call;
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
+        if (!change->is_changed[i] || str_is_null(change->values[i]))
+            continue;
+        if (!acts_for_its_user((enum extra_config)i) && !has_limited_room(call))
+            continue;
+        change->users[i] =
+            extra_user_format(call->arena, change->values[i], call->principal, call->env->authorizer != NULL);
+        if (str_is_null(change->users[i]))
+            return refuse_extras(change->resource, KAFKA_POLICY_VIOLATION,
+                                 "The broker cannot record the user with the setting: the user's name is too "
+                                 "long, or the request is.");
+    }
+    return true;
+}
+
+static unsigned count_extra_writes(const struct extra_change *change)
+{
+    unsigned count = 0;
+
+    for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++) {
+        if (change->is_changed[i])
+            count++;
+    }
+    return count;
+}
+
+/* Returns NULL if out of memory. */
+static struct extra_reservation *begin_extra_reservation(const struct call *call)
+{
+    struct str note;
+
+    if (!has_limited_room(call))
+        return extra_reservation_new(call->env->metadata, str_null(), call->arena);
+    note = extra_user_format(call->arena, STR_LITERAL(""), call->principal, true);
+    return str_is_null(note)
+               ? NULL
+               : extra_reservation_new(call->env->metadata, extra_user_encoded_name(note), call->arena);
+}
+
+/* This comes before the rest of the request is served, so that a refusal leaves no topic without its
+ * settings. */
+static bool reserve_extra_room(struct extra_changes *changes, struct extra_change *change)
+{
+    unsigned write_count = changes->write_count + count_extra_writes(change);
+    const char *refusal = NULL;
+
+    if (changes->call->env->peers != NULL && write_count > EXTRA_CHANGES_MAX)
+        return refuse_extras(
+            change->resource, KAFKA_POLICY_VIOLATION,
+            "The request changes too many penstock.* and errors.* settings; send several smaller ones.");
+    if (change->growth > 0) {
+        if (changes->reservation == NULL)
+            changes->reservation = begin_extra_reservation(changes->call);
+        if (changes->reservation == NULL)
+            return lack_extra_memory(change->resource);
+        refusal = extra_reserve(changes->reservation, (unsigned)change->growth);
+    }
+    if (refusal != NULL)
+        return refuse_extras(change->resource, KAFKA_POLICY_VIOLATION, refusal);
+    changes->write_count = write_count;
+    return true;
+}
+
 struct extra_change *extra_changes_take(struct extra_changes *changes,
                                         struct metadata_altered_resource *resource, bool is_new)
 {
@@ -360,7 +464,8 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
     if ((!is_new && !admit_extra_alteration(changes, change)) ||
         !split_extra_changes(changes, change, is_new) ||
         !(resource->type == METADATA_RESOURCE_TOPIC ? check_extra_topic(changes, change)
-                                                    : check_extra_group(changes, change)))
+                                                    : check_extra_group(changes, change)) ||
+        !note_extra_users(changes, change) || !reserve_extra_room(changes, change))
         return NULL;
     change->next = changes->first;
     changes->first = change;
@@ -368,15 +473,6 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
 }
 
 /* ---- storing ---- */
-
-static unsigned count_extra_writes(const struct extra_change *change)
-{
-    unsigned count = 0;
-
-    for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++)
-        count += change->is_changed[i];
-    return count;
-}
 
 static void log_extra_change(const struct call *call, const struct extra_change *change)
 {
@@ -387,7 +483,7 @@ static void log_extra_change(const struct call *call, const struct extra_change 
     for (int i = 0; i < EXTRA_CONFIG_COUNT; i++) {
         if (change->is_changed[i])
             made[shown.change_count++] = (struct metadata_config_change){
-                str_of(extra_config_rows[i].name), change->values[i],
+                str_of(extra_config_rows[i]->name), change->values[i],
                 str_is_null(change->values[i]) ? METADATA_CONFIG_DELETE : METADATA_CONFIG_SET};
     }
     change_log_configs(call, &shown);
@@ -397,6 +493,7 @@ static void end_extra_store(struct metadata_op *op)
 {
     struct extra_changes *changes = CONTAINER_OF(op, struct extra_changes, op);
 
+    extra_reservation_end(changes->reservation);
     for (const struct extra_change *change = changes->first; change != NULL; change = change->next) {
         if (count_extra_writes(change) == 0)
             continue;
@@ -413,21 +510,46 @@ static void end_extra_store(struct metadata_op *op)
     changes->stored(changes);
 }
 
+struct extra_writes {
+    struct metadata_config *at;
+    unsigned count;
+};
+
+static bool add_extra_write(struct arena *arena, struct str key, struct str value,
+                            struct extra_writes *writes)
+{
+    const char *copy = arena_str_dup(arena, key);
+
+    writes->at[writes->count++] = (struct metadata_config){str_of_bytes(copy, key.length), value};
+    return copy != NULL;
+}
+
+/* A change ends the notes about the old value. */
+static bool list_setting_writes(const struct extra_changes *changes, const struct extra_change *change,
+                                enum extra_config which, struct extra_writes *writes)
+{
+    struct arena *arena = changes->call->arena;
+    char room[EXTRA_KEY_BYTES_MAX];
+    struct str key = extra_config_key(which, &change->topic_id, change->resource->name, room);
+    bool fits = add_extra_write(arena, key, change->values[which], writes);
+
+    for (int i = 0; fits && i < EXTRA_NOTE_COUNT; i++) {
+        enum extra_note note = (enum extra_note)i;
+        struct str value = note == EXTRA_NOTE_USER ? change->users[which] : str_null();
+
+        if (!str_is_null(value) || !str_is_null(extra_note_at(changes->image, key, note)))
+            fits = add_extra_write(arena, extra_note_key(key, note, room), value, writes);
+    }
+    return fits;
+}
+
 /* Returns false if out of memory. */
-static bool list_extra_writes(const struct extra_changes *changes, struct metadata_config *writes)
+static bool list_extra_writes(const struct extra_changes *changes, struct extra_writes *writes)
 {
     for (const struct extra_change *change = changes->first; change != NULL; change = change->next) {
         for (int i = 0; i < EXTRA_CONFIG_COUNT && change->resource->error == KAFKA_NONE; i++) {
-            char *room;
-
-            if (!change->is_changed[i])
-                continue;
-            room = arena_alloc(changes->call->arena, EXTRA_KEY_BYTES_MAX);
-            if (room == NULL)
+            if (change->is_changed[i] && !list_setting_writes(changes, change, (enum extra_config)i, writes))
                 return false;
-            *writes++ = (struct metadata_config){
-                extra_config_key((enum extra_config)i, &change->topic_id, change->resource->name, room),
-                change->values[i]};
         }
     }
     return true;
@@ -435,8 +557,8 @@ static bool list_extra_writes(const struct extra_changes *changes, struct metada
 
 void extra_changes_store(struct extra_changes *changes)
 {
-    struct metadata_config *writes;
-    unsigned count = 0;
+    struct extra_writes writes = {0};
+    size_t count = 0;
 
     for (const struct extra_change *change = changes->first; change != NULL; change = change->next)
         count += count_extra_writes(change);
@@ -445,10 +567,10 @@ void extra_changes_store(struct extra_changes *changes)
         return;
     }
     changes->op.done = end_extra_store;
-    writes = arena_array(changes->call->arena, count, sizeof *writes);
-    if (writes != NULL && list_extra_writes(changes, writes)) {
-        metadata_store_extra_configs(changes->call->env->metadata, writes, count, changes->call->arena,
-                                     &changes->op);
+    writes.at = arena_array(changes->call->arena, count * (1 + EXTRA_NOTE_COUNT), sizeof *writes.at);
+    if (writes.at != NULL && list_extra_writes(changes, &writes)) {
+        metadata_store_extra_configs(changes->call->env->metadata, writes.at, writes.count,
+                                     changes->call->arena, &changes->op);
         return;
     }
     changes->op.error = KAFKA_UNKNOWN_SERVER_ERROR;
