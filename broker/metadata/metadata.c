@@ -1,10 +1,8 @@
 #include "broker/metadata/metadata_internal.h"
 
-#include "broker/metadata/extra_configs.h"
 #include "broker/metadata/local_log.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
-#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
@@ -32,6 +30,7 @@ enum pst_status metadata_base_init(struct metadata *md, const struct metadata_pr
     md->provider = provider;
     pthread_mutex_init(&md->image_lock, NULL);
     list_init(&md->completed);
+    list_init(&md->extra_reservations);
     atomic_init(&md->broker_epoch, -1);
     atomic_init(&md->seen_offset, -1);
     md->settings = *settings;
@@ -220,16 +219,6 @@ void metadata_create_topics(struct metadata *md, struct metadata_new_topic *topi
     md->provider->create_topics(md, topics, count, validate_only, arena, op);
 }
 
-void metadata_log_failed_creation(const struct metadata_op *op, const struct metadata_new_topic *topic)
-{
-    int16_t error = op->error != KAFKA_NONE ? op->error : topic->error;
-    const char *text = op->error != KAFKA_NONE ? op->error_text : topic->error_text;
-
-    if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)
-        LOG_WARN("coordinator.topic", "topic=%.*s error=%s reason=\"%s\"", STR_FORMAT(topic->name),
-                 kafka_error_name(error), text == NULL ? kafka_error_text(error) : text);
-}
-
 void metadata_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
                                  unsigned count, struct metadata_op *op)
 {
@@ -250,15 +239,5 @@ void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, str
 void metadata_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
                                   struct arena *arena, struct metadata_op *op)
 {
-    const struct metadata_configs *all =
-        metadata_configs_find(md->image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
-    unsigned added = 0;
-
-    for (unsigned i = 0; i < count; i++)
-        added += !str_is_null(configs[i].value) && str_is_null(metadata_config_get(all, configs[i].name));
-    if (added > 0 && added + (all == NULL ? 0 : all->count) > EXTRA_CONFIGS_MAX)
-        metadata_complete_with(md, op, KAFKA_POLICY_VIOLATION,
-                               "The cluster has too many such settings; delete some first.");
-    else
-        md->provider->store_extra_configs(md, configs, count, arena, op);
+    md->provider->store_extra_configs(md, configs, count, arena, op);
 }

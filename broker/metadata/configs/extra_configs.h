@@ -1,4 +1,5 @@
-/* Extra configs: the topic and group settings that Kafka's controllers do not know (extra_configs.def).
+/* Extra configs: the topic and group settings that Kafka's controllers do not know (STORAGE_EXTRA in
+ * config_rows.def).
  *
  * The controllers refuse such names for a topic or a group, but accept any name for a cluster-wide broker
  * setting. So the metadata has them as "penstock.config.topic.<topic id>.<name>" and
@@ -6,46 +7,26 @@
  *
  * A lookup is a binary search and allocates nothing. A change appears in a metadata delta as a change of the
  * broker resource "". Strings point into the image or are static. Thread: any. */
-#ifndef PENSTOCK_BROKER_METADATA_EXTRA_CONFIGS_H
-#define PENSTOCK_BROKER_METADATA_EXTRA_CONFIGS_H
+#ifndef PENSTOCK_BROKER_METADATA_CONFIGS_EXTRA_CONFIGS_H
+#define PENSTOCK_BROKER_METADATA_CONFIGS_EXTRA_CONFIGS_H
 
-#include "broker/metadata/image/image.h"
-#include "common/buf.h"
+#include "broker/metadata/configs/config_check.h"
 
 #define EXTRA_CONFIGS_MAX     20000 /* of all topics and groups together */
-#define EXTRA_VALUE_BYTES_MAX 1024
-#define EXTRA_GROUP_BYTES_MAX 255 /* a group with a longer id has no extra configs */
-#define EXTRA_LIST_ITEMS_MAX  32
+#define EXTRA_GROUP_BYTES_MAX 255   /* a group with a longer id has no extra configs */
 #define EXTRA_KEY_BYTES_MAX   384
 
+#define EXTRA_IF_KAFKA(item)
+#define EXTRA_IF_EXTRA(item) item,
+
 enum extra_config {
-#define EXTRA_CONFIG(id, ...) EXTRA_##id,
-#include "broker/metadata/extra_configs.def"
-#undef EXTRA_CONFIG
+#define CONFIG(id, resource, storage, ...) EXTRA_IF_##storage(EXTRA_##id)
+#include "broker/metadata/configs/config_rows.def"
+#undef CONFIG
     EXTRA_CONFIG_COUNT
 };
 
-enum extra_type {
-    EXTRA_BOOL,
-    EXTRA_LONG,
-    EXTRA_LONG_LIST,  /* "1000,5000" */
-    EXTRA_TOPIC_NAME, /* empty: none */
-    EXTRA_FILTER,     /* "tag:a|b"; see extra_filter_matches */
-    EXTRA_ORDER,      /* "none" or "key" */
-    EXTRA_INDEX_LIST, /* "key,header:order-id" */
-};
-
-struct extra_config_row {
-    const char *name;
-    enum metadata_resource resource;
-    enum extra_type type;
-    int64_t min; /* of a number, or of each number of a list */
-    int64_t max;
-    const char *initial;
-    const char *text;
-};
-
-extern const struct extra_config_row extra_config_rows[EXTRA_CONFIG_COUNT];
+extern const struct config_row *const extra_config_rows[EXTRA_CONFIG_COUNT];
 
 /* ---- reading ---- */
 
@@ -58,9 +39,11 @@ struct str extra_config_stored(const struct metadata_image *image, enum extra_co
  * missing, or invalid because it was written directly to the controllers. A list comes without brackets:
  * iterate with str_next_item over str_items(value). */
 struct str extra_config_text(const struct metadata_image *image, enum extra_config which, struct str owner);
+/* Returns any setting of a resource as it was set, whatever its storage, or a null string. */
+struct str config_stored(const struct metadata_image *image, const struct config_row *row, struct str owner);
 /* Returns true if a value is stored but invalid. Ask this where the default would lose or reveal records. */
 bool extra_config_is_unusable(const struct metadata_image *image, enum extra_config which, struct str owner);
-/* Like extra_config_text, for EXTRA_LONG and EXTRA_BOOL (0 or 1). */
+/* Like extra_config_text, for a number or a boolean (0 or 1). */
 int64_t extra_config_number(const struct metadata_image *image, enum extra_config which, struct str owner);
 
 /* Returns true if the filter is empty, or if a header has the filter's name and one of its values.
@@ -71,8 +54,10 @@ bool extra_filter_matches(struct str filter, struct str raw_headers);
 
 /* Returns EXTRA_CONFIG_COUNT if the name is not that of an extra config of this resource type. */
 enum extra_config extra_config_find(enum metadata_resource resource, struct str name);
-/* Returns false if the value is invalid, after appending a message to `reason`, which may be NULL. */
-bool extra_config_is_valid(enum extra_config which, struct str value, struct buf *reason);
+bool extra_config_is_valid(enum extra_config which, struct str value);
+/* Kafka's nodes resolve "${provider:path:key}" in every cluster-wide broker setting, and apply none of these
+ * settings if that fails. Requests therefore refuse such a value, but one that is stored stays in effect. */
+bool extra_value_has_reference(struct str value);
 
 /* Returns the name of the broker setting, written to `room`. `topic_id` is read for a topic setting and
  * `group` for a group setting. Returns a null string if the group id is too long. */
@@ -91,5 +76,30 @@ struct extra_entry {
 
 /* Iterates over all stored extra configs. Start with *cursor = 0; returns false at the end. */
 bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
+
+/* ---- notes: what the broker records about a stored extra config ----
+ *
+ * A note is a broker setting whose name is that of the extra config and a suffix. Earlier releases ignore
+ * notes, so they may change an extra config and leave them behind. */
+
+enum extra_note {
+    EXTRA_NOTE_USER,   /* who has set it (extra_user.h) */
+    EXTRA_NOTE_TOPIC,  /* the topic that a link without a user may reach (topic_links.h) */
+    EXTRA_NOTE_UNUSED, /* since when its group is missing, in milliseconds since 1970 */
+    EXTRA_NOTE_COUNT
+};
+
+/* `key` is that of the extra config, and may be in `room` already. */
+struct str extra_note_key(struct str key, enum extra_note note, char room[EXTRA_KEY_BYTES_MAX]);
+/* Returns a null string if there is no such note. */
+struct str extra_note_at(const struct metadata_image *image, struct str key, enum extra_note note);
+/* The same by the topic's name or the group id. */
+struct str extra_note_of(const struct metadata_image *image, enum extra_config which, struct str owner,
+                         enum extra_note note);
+/* Iterates, like extra_config_next, over the keys that have no use: extra configs of deleted topics, and
+ * notes without their extra config. */
+bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret);
+/* Returns the group id or the topic's name, or a null string if the topic is deleted or internal. */
+struct str extra_entry_owner(const struct metadata_image *image, const struct extra_entry *entry);
 
 #endif
