@@ -81,7 +81,7 @@ struct str extra_config_key(enum extra_config which, const struct uuid *topic_id
 
 bool extra_key_is_reserved(struct str key)
 {
-    return str_take_prefix(&key, TOPIC_PREFIX) || config_cut_prefix(&key, GROUP_PREFIX);
+    return str_take_prefix(&key, TOPIC_PREFIX) || str_take_prefix(&key, GROUP_PREFIX);
 }
 
 static bool parse_extra_key(struct str key, struct extra_entry *ret)
