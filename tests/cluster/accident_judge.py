@@ -27,11 +27,15 @@ def excusable(acknowledged: list[Acknowledged]) -> list[Acknowledged]:
     return [entry for entry in acknowledged.copy() if entry.surveys < Surveys.count and not entry.is_excused]
 
 
-def excuse_records(writer: PipelinedWriter, survey: Survey) -> int:
-    """Excuses what lies beyond the last acknowledged record on any disk; what is missing before it is compaction's work, or a violation."""
-    held, entries = survey.held(writer.name), excusable(writer.acknowledged)
+def beyond(writer: PipelinedWriter, held: set[tuple[int, Record]]) -> list[Acknowledged]:
+    """Returns what follows the last acknowledged record of `held`. What is missing before it is compaction's work, or a violation."""
+    entries = excusable(writer.acknowledged)
     last = max((entry.offset for entry in entries if (entry.offset, entry.record) in held), default=-1)
-    return excuse([entry for entry in entries if entry.offset > last])
+    return [entry for entry in entries if entry.offset > last]
+
+
+def excuse_records(writer: PipelinedWriter, survey: Survey) -> int:
+    return excuse(beyond(writer, survey.held(writer.name)))
 
 
 def excuse_commits(commits: Commits, survey: Survey) -> int:
@@ -88,12 +92,10 @@ def wrong_keys(writer: TableWriter, wanted: list[Acknowledged], log: list[Batch]
     return sorted(wrong, key=lambda entry: entry.offset)
 
 
-def excuse_set_aside(routes: Routes, writer: PipelinedWriter, aside: set[Record]) -> int:
-    """After a forced election. Compaction may have removed a tombstone, and the older records of its key, before they could be set aside."""
-    present = set(records_of(fetch_log(routes, routes.leader(writer.topic, writer.partition), writer.topic, writer.partition)))
+def excuse_set_aside(writer: PipelinedWriter, survey: Survey, absent: int, aside: set[Record]) -> int:
+    """After a forced election, for what only the absent node held. Compaction may have removed deleted keys before they were set aside."""
     keys = {key for key, _ in aside} | {key for key, value in writer.sent.copy() if value is None}
-    missing = [entry for entry in excusable(writer.acknowledged) if (entry.offset, entry.record) not in present]
-    return excuse([entry for entry in missing if entry.record[0] in keys])
+    return excuse([entry for entry in beyond(writer, survey.held(writer.name, without=absent)) if entry.record[0] in keys])
 
 
 def check_commits(routes: Routes, commits: Commits) -> list[str]:

@@ -300,12 +300,16 @@ class AccidentTrial:
             if node_id not in (*accident.power, *accident.kill):
                 self.bed.drives[node_id].resume()
 
+    def write_back(self, accident: Accident) -> None:
+        """Each kernel has last written at another time. The worst case is that the late node keeps most."""
+        for node_id in sorted(self.chance.sample(accident.power, len(accident.power)), key=accident.late.__contains__):
+            if (self.chance.random() < 0.8 or node_id in accident.late) and node_id not in accident.stall:
+                self.bed.drives[node_id].sync()
+            time.sleep(self.chance.uniform(0.4, 0.9))
+
     def strike(self, accident: Accident) -> None:
         bed = self.bed
-        for node_id in self.chance.sample(accident.power, len(accident.power)):  # each kernel has written back at another time
-            if self.chance.random() < 0.8 and node_id not in accident.stall:
-                bed.drives[node_id].sync()
-            time.sleep(self.chance.uniform(0.2, 0.8))
+        self.write_back(accident)
         victims = [node_id for node_id in bed.running() if node_id in (*accident.power, *accident.kill)]
         if victims:
             say("nodes %s go down, %s without power" % (victims, list(accident.power) or "none"))
@@ -457,7 +461,7 @@ class AccidentTrial:
             self.counts["records on no disk"] += sum(judge.excuse_records(writer, survey) for writer in self.writers)
             self.counts["offsets on no disk"] += judge.excuse_commits(self.commits[0], survey)
         if self.is_forced:
-            self.excuse_set_aside()
+            self.excuse_set_aside(accident, survey)
         checks = [lambda writer=writer: judge.check_records(routes, writer, survey) for writer in self.writers]
         checks += [lambda: judge.check_commits(routes, self.commits[0]), lambda: judge.check_controllers(bed)]
         found = next(filter(None, map(bed.verdict, checks)), []) or self.check_transactions(survey)
@@ -467,13 +471,12 @@ class AccidentTrial:
             shutil.rmtree(folder)
         return bed.verdict(self.check_status)
 
-    def excuse_set_aside(self) -> None:
+    def excuse_set_aside(self, accident: Accident, survey: Survey) -> None:
         for writer in self.writers:
             aside = self.set_aside(writer.name)
             for found in judge.check_export(self.bed, self.aside_folders(writer.name), aside) if aside else []:
                 raise Violation(found)
-            excused = self.bed.wait(lambda: [judge.excuse_set_aside(self.bed.routes, writer, aside)], "the log of " + writer.name)[0]
-            self.counts["records set aside"] += excused
+            self.counts["records set aside"] += judge.excuse_set_aside(writer, survey, accident.late[0], aside)
         groups = {group_of(record) for index in range(PARTITIONS) for record in self.set_aside("%s-%d" % (judge.OFFSETS, index))}
         judge.excuse([entry for entry in judge.excusable(self.commits[0].acknowledged) if entry.record[0] in groups])
 
