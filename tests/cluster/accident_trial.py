@@ -263,8 +263,9 @@ class AccidentTrial:
             time.sleep(0.5)
             value = ",".join("%d:%d" % (self.round + number, 1000 + index) for index in range(500))
             with contextlib.suppress(*TRANSIENT):
-                self.bed.routes.ask_any("IncrementalAlterConfigs", 1, {"resources": [{"resourceType": 2, "resourceName": self.writers[0].topic, "configs": [
-                    {"name": "follower.replication.throttled.replicas", "configOperation": 0, "value": value}]}]})
+                self.bed.routes.ask_any("IncrementalAlterConfigs", 1, {"resources": [{
+                    "resourceType": 2, "resourceName": self.writers[0].topic,
+                    "configs": [{"name": "follower.replication.throttled.replicas", "configOperation": 0, "value": value}]}]})
 
     def fill_disks(self, accident: Accident) -> None:
         if not accident.full:
