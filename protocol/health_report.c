@@ -39,9 +39,10 @@ static const struct {
     [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_DEGRADED, NULL, NULL,
                                 "requests have been failing with broker errors for a minute: see the "
                                 "broker's log"},
-    [CHECK_SET_ASIDE] = {"set_aside", HEALTH_LEVEL_AT_RISK, "log directory holds", "log directories hold",
-                         "committed records that were set aside: read them with `penstock dump --export "
-                         "DIR/*.aside-committed-*`, then remove these folders"},
+    [CHECK_SET_ASIDE] =
+        {"set_aside", HEALTH_LEVEL_AT_RISK, "log directory holds", "log directories hold",
+         "committed records that were set aside: read each folder DIR/*.aside-committed-* with "
+         "`penstock dump --export`, then remove it"},
     [CHECK_DISK_LOW] = {"disk_low", HEALTH_LEVEL_AT_RISK, "log directory has", "log directories have",
                         "less than 10 % free space"},
     [CHECK_DISK_FILLING] = {"disk_filling", HEALTH_LEVEL_AT_RISK, NULL, NULL,

@@ -41,7 +41,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "A replica in {{ $labels.dir }} on {{ $labels.instance }} had to give up committed records"
-          action: Read them with `penstock dump --export DIR/*.aside-committed-*` before they expire, then remove these folders.
+          action: Read each folder DIR/*.aside-committed-* with `penstock dump --export` before it expires, then remove it.
       - alert: PenstockDamagedRecords
         expr: penstock_damaged_replicas > 0
         for: 5m

@@ -357,7 +357,7 @@ tests:
           - exp_labels: {severity: page, instance: a, dir: /d}
             exp_annotations:
               summary: A replica in /d on a had to give up committed records
-              action: Read them with `penstock dump --export DIR/*.aside-committed-*` before they expire, then remove these folders.
+              action: Read each folder DIR/*.aside-committed-* with `penstock dump --export` before it expires, then remove it.
       - alertname: PenstockDamagedRecords
         eval_time: 10m
         exp_alerts:

@@ -96,13 +96,10 @@ void api_handle_offset_for_leader_epoch(struct call *call)
 {
     const struct offset_for_leader_epoch_request *request = call->request;
     enum acl_operation operation = call_operation(call);
+    bool is_denied = request->forces_election &&
+                     call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) != KAFKA_NONE;
 
     CALL_RESPONSE(offset_for_leader_epoch_response, response);
-    if (request->forces_election &&
-        call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) != KAFKA_NONE) {
-        call_refuse(call, KAFKA_CLUSTER_AUTHORIZATION_FAILED);
-        return;
-    }
     response.has_replica_logs = request->wants_replica_logs;
     response.topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response.topics);
     if (response.topics == NULL)
@@ -123,7 +120,9 @@ void api_handle_offset_for_leader_epoch(struct call *call)
 
             message_init(&offset_for_leader_epoch_response_epoch_end_offset_schema, end);
             end->partition = topic->partitions[k].partition;
-            if (request->wants_replica_logs)
+            if (is_denied)
+                end->error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+            else if (request->wants_replica_logs)
                 end->error_code = fill_replica_log(call, operation, topic->topic, &topic->partitions[k], end);
             else
                 end->error_code = fill_epoch_end(call, operation, topic->topic, &topic->partitions[k], end);

@@ -244,7 +244,7 @@ int moves_elect(const struct move_request *request, bool unclean)
                 print_planned_election(cli, &layout.rows[i]);
         is_done = !cli_executes(cli, request->execute) || run_elections(&layout, unclean);
     } else if (is_done && !cli->json) {
-        puts(unclean ? "every partition has a leader"
+        puts(unclean ? "every partition that this user may describe has a leader"
                      : "every preferred leader that is in sync leads already");
     }
     layout_free(&layout);

@@ -1105,6 +1105,8 @@ def differences(kafka, ours, path=""):
                 differences(kafka.get(name, "(not there)"), ours.get(name, "(not there)"), path + "." + name)]
     if path.endswith("rrorMessage") and (kafka is None or str(kafka).startswith(GENERAL_TEXT)):
         return []  # Penstock's message is more detailed
+    if path in (".reportsHealth", ".hasController") and kafka == "(not there)":
+        return []  # tagged fields that Penstock adds to DescribeLogDirs
     return [] if kafka == ours else [(path, kafka, ours)]
 
 

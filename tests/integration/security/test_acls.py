@@ -111,6 +111,13 @@ def permissions_apply_from_the_next_request():
     assert other.produce("t", data)[0] == NOTHING
 
 
+def only_a_broker_may_tell_replicas_to_stop_waiting():
+    request = {"wantsReplicaLogs": True, "forcesElection": True, "topics": [{"topic": "t", "partitions": [{"partition": 0}]}]}
+    for address, error in ("127.0.0.1", NOTHING), ("127.0.0.2", CLUSTER_REFUSED):
+        response = ask(From(address), "OffsetForLeaderEpoch", 4, request)
+        assert response["topics"][0]["partitions"][0]["errorCode"] == error, response
+
+
 def refusals_and_changes_are_logged():
     text = broker.text()
     assert 'acl.refused principal="User:ANONYMOUS" host=127.0.0.2 operation=READ resource=TOPIC name="t" api=Fetch ' \
@@ -151,5 +158,6 @@ def many_entries_cost_little():
 
 
 run(the_first_acl_closes_a_resource, entries_are_found_by_filters, an_unreadable_request_closes_the_connection,
-    permissions_apply_from_the_next_request, refusals_and_changes_are_logged, acls_survive_a_kill, many_entries_cost_little)
+    permissions_apply_from_the_next_request, only_a_broker_may_tell_replicas_to_stop_waiting,
+    refusals_and_changes_are_logged, acls_survive_a_kill, many_entries_cost_little)
 broker.stop()
