@@ -94,7 +94,8 @@ MUTANTS = {
     "share: a new leader starts again": of_share_rules(
         "broker/share/persister.c", "item->start_offset, sorted.at, sorted.count, share->log_end);", "0, NULL, 0, share->log_end);", "delivered again"),
     "share: a lookup misses records": of_share_rules(
-        "broker/log/lookup/lookup.c", "if (record.offset >= lookup->offset &&", "if (record.offset % 5 && record.offset >= lookup->offset &&", "the lookup of"),
+        "broker/log/lookup/lookup.c", "if (record.offset >= lookup->offset &&", "if (record.offset % 5 && record.offset >= lookup->offset &&",
+        "the lookup of"),
 }
 
 
