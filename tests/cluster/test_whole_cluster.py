@@ -248,7 +248,8 @@ def a_broker_whose_acls_may_be_outdated_does_not_act_at_other_brokers() -> None:
     eventually(lambda: (first.get("/topics/guarded.later")["delivery"] or {}).get("waiting") == 0, 120)
     cluster.controllers[0].signal(signal.SIGSTOP)
     eventually(lambda: "ACLs may be outdated" in first.ask("POST", "/topics/guarded/records", record)[1].get("detail", ""), 60)
-    assert first.get("/topics/guarded/records")[-1]["end"]["partitions_left_out"] == 1 and not first.get("/groups")["complete"]
+    assert first.get("/topics/open/records")[-1]["end"]["partitions_left_out"] == 2 and not first.get("/groups")["complete"]
+    assert first.ask("GET", "/topics/guarded/records")[0] == 503
     assert [first.get("/topics/guarded")[name] for name in ("bytes", "end_offsets_total")] == [None, None]
     assert [one["bytes"] is None for one in first.get("/cluster")["brokers"]] == [False, True, True]
     delivery = first.get("/topics/guarded.later")["delivery"]

@@ -52,7 +52,12 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
         add_source(search, &ranges[i]);
     if (search->source_count > 0)
         return true;
-    http_problem(call, 404, NULL, "partition", "none of the requested partitions exists and is online");
+    if (search->left_out == 0)
+        http_problem(call, 404, NULL, "partition", "none of the requested partitions exists");
+    else
+        http_problem(
+            call, 503, NULL, "partition",
+            "none of the requested partitions can be read from this broker now; check the cluster's health");
     return false;
 }
 
