@@ -7,7 +7,9 @@
 #include "common/list.h"
 #include "common/os/work_step.h"
 
+struct principal;
 struct quota_client;
+struct quotas;
 
 struct work_account {
     unsigned suspended_readers; /* see batch_reader_suspend */
@@ -23,7 +25,10 @@ struct work_account {
     /* private */
     unsigned references;
     struct hashmap *table;
-    struct quota_client *quota;
+    struct quota_client *quota; /* with a principal, the cache of quotas_client */
+    struct quotas *quotas;
+    struct principal *principal;
+    struct str client_id;
     size_t name_length;
     char name[];
 };
@@ -33,6 +38,10 @@ struct work_account *work_account_get(struct hashmap *table, struct str name);
 void work_account_unref(struct work_account *account); /* accepts NULL */
 /* Sets the limits to which later work is charged, and takes its own reference. NULL: there are none. */
 void work_account_set_quota(struct work_account *account, struct quota_client *quota);
+/* Instead of that, for work without a connection: looks up the user's limits at each charge. Only the first
+ * call has an effect. It copies the user, and borrows the rest. Returns false if out of memory. */
+MUST_CHECK bool work_account_set_user(struct work_account *account, struct quotas *quotas,
+                                      const struct principal *user, struct str client_id);
 /* Charges the thread's time, and pauses the account if that exceeds the quota. */
 void work_account_charge(struct work_account *account, int64_t now_us, int64_t used_us);
 

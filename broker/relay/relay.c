@@ -114,16 +114,26 @@ static struct relay_task *start_relay_task(struct relay *relay, const struct tas
     return NULL;
 }
 
-/* Tasks take turns by the topic that their records come from. */
-static bool assign_task_account(struct relay_task *task, const struct task_key *key)
+/* Tasks take turns by the user who has set the link. If that tells nobody apart, they take turns by the topic
+ * that their records come from. */
+static bool assign_task_account(struct relay_task *task, const struct task_key *key,
+                                const struct extra_user *user)
 {
     const struct uuid *from = key->source_partition < 0 ? &key->topic_id : &task->route.other_id;
+    struct str topic = str_of_bytes(from, sizeof *from);
+    char anonymous[sizeof *from + 1] = {0}; /* differs from the account of links without a user */
 
-    return relay_task_set_account(task, str_of_bytes(from, sizeof *from), NULL);
+    if (user == NULL)
+        return relay_task_set_account(task, topic, NULL);
+    if (!str_equal(user->principal.name, principal_anonymous.name))
+        return relay_task_set_account(task, user->full_name, &user->principal);
+    memcpy(anonymous, topic.at, topic.length);
+    return relay_task_set_account(task, str_of_bytes(anonymous, sizeof anonymous), &user->principal);
 }
 
 static void plan_relay_task(struct relay *relay, const struct metadata_topic *owner, int32_t partition,
-                            int32_t source_partition, const struct relay_route *route)
+                            int32_t source_partition, const struct relay_route *route,
+                            const struct extra_user *user)
 {
     const struct internal_producer *env = &relay->context.env;
     struct task_key key = {owner->id, partition, source_partition};
@@ -143,12 +153,12 @@ static void plan_relay_task(struct relay *relay, const struct metadata_topic *ow
         (source_partition < 0 || uuid_equal(&task->route.other_id, &route->other_id))) {
         task->route = *route;
         relay_task_hurry(task); /* the other topic may have a new leader or new settings */
-        if (assign_task_account(task, &key))
+        if (assign_task_account(task, &key, user))
             return;
     }
     replace_planned_task(relay, planned, NULL);
     replace_planned_task(relay, planned, start_relay_task(relay, &key, route));
-    if (planned->task != NULL && !assign_task_account(planned->task, &key))
+    if (planned->task != NULL && !assign_task_account(planned->task, &key, user))
         replace_planned_task(relay, planned, NULL);
     if (planned->task == NULL)
         replan_soon(relay);
@@ -188,6 +198,9 @@ static void plan_relay_link(struct relay *relay, const struct metadata_image *im
     const struct metadata_topic *to = find_linked_topic(image, link, link->to);
     bool has_target = to != NULL && to->partition_count > 0;
     struct relay_route route = {.problem = problem};
+    struct extra_user found;
+    const struct extra_user *user =
+        topic_link_user(image, link->setting, relay_link_owner(link), &found) ? &found : NULL;
 
     if (link->setting == EXTRA_TOPIC_DELIVER_TO) {
         route.default_delay_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_DELAY_MS, link->from);
@@ -197,7 +210,7 @@ static void plan_relay_link(struct relay *relay, const struct metadata_image *im
             route.problem = relay_target_problem(KAFKA_UNKNOWN_TOPIC_ID);
         for (int32_t i = 0; from != NULL && i < from->partition_count; i++) {
             route.other_partition = has_target ? i % to->partition_count : 0;
-            plan_relay_task(relay, from, i, -1, &route);
+            plan_relay_task(relay, from, i, -1, &route, user);
         }
     } else if (has_target) {
         if (from != NULL)
@@ -207,7 +220,7 @@ static void plan_relay_link(struct relay *relay, const struct metadata_image *im
         /* Without a source, one task reports that. */
         for (; route.other_partition < (from == NULL ? 1 : from->partition_count); route.other_partition++)
             plan_relay_task(relay, to, route.other_partition % to->partition_count, route.other_partition,
-                            &route);
+                            &route, user);
     }
 }
 

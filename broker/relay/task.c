@@ -155,7 +155,7 @@ struct relay_task *relay_task_new(const struct relay_task_kind *kind, struct rel
     return task;
 }
 
-bool relay_task_set_account(struct relay_task *task, struct str name, struct quota_client *quota)
+bool relay_task_set_account(struct relay_task *task, struct str name, const struct principal *user)
 {
     struct work_account *account = work_account_get(task->context->accounts, name);
 
@@ -165,8 +165,8 @@ bool relay_task_set_account(struct relay_task *task, struct str name, struct quo
         work_account_unref(account);
     if (account == NULL || account != task->account)
         return false;
-    work_account_set_quota(account, quota);
-    return true;
+    return user == NULL ||
+           work_account_set_user(account, task->context->quotas, user, STR_LITERAL(RELAY_CLIENT_ID));
 }
 
 void relay_task_release(struct relay_task *task)

@@ -14,7 +14,7 @@
 
 #define RELAY_SLICE_BYTES (512u << 10) /* per read; a larger batch is still read whole */
 
-struct quotas;
+#define RELAY_CLIENT_ID   "relay" /* for quotas */
 
 /* What all tasks share. */
 struct relay_context {
@@ -105,9 +105,10 @@ struct relay_task {
 struct relay_task *relay_task_new(const struct relay_task_kind *kind, struct relay_context *context,
                                   struct partition *partition, int32_t leader_epoch,
                                   const struct relay_route *route);
-/* Makes the task take turns with the others of this name, and charges its work to `quota`, which may be NULL.
- * Returns false if out of memory, or if the task has another name already. */
-MUST_CHECK bool relay_task_set_account(struct relay_task *task, struct str name, struct quota_client *quota);
+/* Makes the task take turns with the others of this name, and charges its work to the quota of `user`, who
+ * may be NULL. Returns false if out of memory, or if the task has another name already. */
+MUST_CHECK bool relay_task_set_account(struct relay_task *task, struct str name,
+                                       const struct principal *user);
 /* Ends the task. It is freed when its operation and its mail have ended. */
 void relay_task_release(struct relay_task *task);
 /* Causes a step soon, even during a pause. */

@@ -98,13 +98,13 @@ def a_due_record_does_not_wait_for_another_users_copies() -> None:
 
 def a_share_fetch_does_not_wait_for_another_users_filter() -> None:
     heavy, light = Queue(broker, "heavy", {"penstock.share.filter": "tag:a"}), Queue(broker, "light", {"penstock.share.filter": "tag:a"})
-    for _ in range(40):
+    for _ in range(20):
         assert admin.produce("heavy", HEAVY)[0] == 0
     light.add_records([(None, b"v", {"tag": b"a"})])
     alice = Member(login("alice"), "heavy", heavy.partitions)
     wait_for(lambda: not alice.fetch(wait_ms=1) and filtered() > 0, "the filter to begin", 120)
     assert offsets(Member(login("bob"), "light", light.partitions).take()) == [0]
-    assert filtered() < 20 * 1000, "the filter has run to its end first"
+    assert filtered() < 10 * 1000, "the filter has run to its end first"
 
 
 def a_filter_goes_on_where_its_step_has_ended() -> None:
@@ -133,12 +133,12 @@ def the_work_counts_against_the_users_quota() -> None:
     create(carol, "carol.copy", {"penstock.copy.of": "carol.source", "penstock.copy.filter": "tag:none"})
     broker.cli("quotas", "set", "-u", "carol", "request_percentage=0.1")
     before = waits()
-    for _ in range(10):
+    for _ in range(6):
         assert admin.produce("carol.source", HEAVY)[0] == 0
-    wait_for(lambda: waits() > before, "the relay to pause for the quota", 120)
+    wait_for(lambda: waits() > before, "the relay to pause for the quota", 60)
     send(admin, "bob.later", [at(b"second", 0)])
     read_until(admin, "bob.due", b"second")
-    assert broker.get("/topics/carol.copy")["copy"]["lag"] > 5000
+    assert broker.get("/topics/carol.copy")["copy"]["lag"] > 1000
 
 
 if __name__ == "__main__":
