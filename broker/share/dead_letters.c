@@ -2,6 +2,7 @@
 
 #include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
+#include "broker/quota/work_accounts.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/dead_letter_topic.h"
 #include "protocol/error_codes.h"
@@ -324,6 +325,8 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
     *ret = (struct internal_produce){.topic_id = target->id,
                                      .partition = share->key.index % target->partition_count,
                                      .done = dead_letters_produced};
+    if (share->account != NULL)
+        ret->owner = peers_owner_of(work_account_name(share->account));
     return KAFKA_NONE;
 }
 
