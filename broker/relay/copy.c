@@ -31,7 +31,7 @@ struct topic_copy {
     bool is_reading; /* `remote` has been started, and its result is not used yet */
     int64_t poll_ms;
     struct remote_read remote;
-    int64_t last_stable; /* of the source, at the last read */
+    int64_t last_stable; /* of the source; -1: not known in this epoch */
     struct copied_batch batch;
 };
 
@@ -43,6 +43,19 @@ static void free_topic_copy(struct relay_task *task)
 static struct copy_source source_of_copy(const struct topic_copy *copy)
 {
     return (struct copy_source){copy->task.route.other_id, copy->task.route.other_partition};
+}
+
+static void count_waiting_copies(struct relay_task *task)
+{
+    struct topic_copy *copy = CONTAINER_OF(task, struct topic_copy, task);
+    struct log_offsets offsets;
+
+    if (!copy->is_open || task->route.problem != NULL)
+        return;
+    if (task->source.partition != NULL && partition_offsets(task->source.partition, &offsets))
+        copy->last_stable = offsets.last_stable;
+    if (copy->last_stable >= 0)
+        atomic_store(&task->waiting, copy->last_stable > copy->offset ? copy->last_stable - copy->offset : 0);
 }
 
 /* ---- the position ---- */
@@ -79,6 +92,7 @@ static const char *open_topic_copy(struct topic_copy *copy, struct log *log, int
         return NULL;
     copy->source_epoch = source_epoch;
     copy->epoch_max = INT32_MAX;
+    copy->last_stable = -1;
     problem = load_copy_position(copy, log);
     copy->is_open = problem == NULL;
     return problem;
@@ -142,7 +156,7 @@ static int64_t commit_copied_batch(struct topic_copy *copy, struct log *log)
         problem = append_copied_batch(copy, log);
     if (problem == NULL && (batch->count == 0 || !batch->is_too_large))
         copy->offset = task->reader.offset;
-    atomic_store(&task->waiting, copy->last_stable > copy->offset ? copy->last_stable - copy->offset : 0);
+    count_waiting_copies(task);
     copied_batch_end(batch);
     if (batch->is_too_large)
         return relay_task_retry_rarely(task, relay_target_problem(KAFKA_MESSAGE_TOO_LARGE));
@@ -247,7 +261,6 @@ static int64_t copy_local_source(struct topic_copy *copy, struct log *log)
         return skip_deleted_source(copy, reader->read.offsets.start);
     if (status != PST_OK)
         return relay_task_retry(task, relay_read_problem(status));
-    copy->last_stable = reader->read.offsets.last_stable;
     return copy_from_slice(copy, log);
 }
 
@@ -371,5 +384,7 @@ static int64_t step_topic_copy(struct relay_task *task, struct log *log)
     return wait_ms == TASK_NEVER ? 1 : wait_ms; /* the source may have grown since the slice was read */
 }
 
-const struct relay_task_kind relay_copy_kind = {
-    .size_bytes = sizeof(struct topic_copy), .step = step_topic_copy, .free = free_topic_copy};
+const struct relay_task_kind relay_copy_kind = {.size_bytes = sizeof(struct topic_copy),
+                                                .step = step_topic_copy,
+                                                .count_waiting = count_waiting_copies,
+                                                .free = free_topic_copy};

@@ -111,6 +111,8 @@ static void deliver_task_wakeup(struct mail *mail)
     struct relay_task *task = CONTAINER_OF(mail, struct relay_task, woken);
 
     atomic_store(&task->is_woken, false);
+    if (!task->has_ended && task->kind->count_waiting != NULL)
+        task->kind->count_waiting(task);
     continue_relay_task(task);
 }
 

@@ -51,6 +51,9 @@ struct relay_task_kind {
      * milliseconds until the next step, or TASK_NEVER. A change of a watched partition or of the route, and
      * the end of an operation, also cause a step. There is none during an operation. */
     int64_t (*step)(struct relay_task *task, struct log *log);
+    /* May be NULL. Updates `waiting` when a watched partition has changed, because the step may come much
+     * later. */
+    void (*count_waiting)(struct relay_task *task);
     void (*free)(struct relay_task *task); /* frees what the task owns */
 };
 

@@ -91,7 +91,7 @@ def a_due_record_does_not_wait_for_another_users_copies() -> None:
     send(bob, "bob.later", [at(b"now", 0)])
     read_until(bob, "bob.due", b"now")
     unfinished = [name for name in names if broker.get("/topics/" + name, login="admin:secret")["copy"]["lag"] != 0]
-    assert unfinished, "the copies have run to their end first"
+    assert len(unfinished) > 20, "the copies have run to their end first"
     for name in names:
         assert alice.delete_topic(name) == 0
 
@@ -138,7 +138,7 @@ def the_work_counts_against_the_users_quota() -> None:
     wait_for(lambda: waits() > before, "the relay to pause for the quota", 60)
     send(admin, "bob.later", [at(b"second", 0)])
     read_until(admin, "bob.due", b"second")
-    assert broker.get("/topics/carol.copy")["copy"]["lag"] > 1000
+    assert broker.get("/topics/carol.copy")["copy"]["lag"] >= 4000
 
 
 if __name__ == "__main__":
