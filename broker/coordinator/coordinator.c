@@ -191,7 +191,7 @@ static void take_update(struct mail *mail)
 {
     struct image_update *update = CONTAINER_OF(mail, struct image_update, mail);
     struct shard_thread *thread = update->thread;
-    const struct coordinator_guest *guest = thread->coordinator->settings.guest;
+    const struct coordinator_hooks *hooks = thread->coordinator->settings.hooks;
     const struct metadata_image *before = thread->image;
     const struct metadata_topic *topic =
         metadata_topic_find(update->image, internal_topic(thread->coordinator));
@@ -210,8 +210,8 @@ static void take_update(struct mail *mail)
         if (update->deleted_count > 0)
             shard_topics_deleted(slot->shard, update->deleted, update->deleted_count);
     }
-    if (guest != NULL && update->is_applied)
-        guest->image_changed(guest->arg);
+    if (hooks != NULL && update->is_applied)
+        hooks->image_changed(hooks->arg);
     metadata_release(before);
     free(update);
 }
@@ -312,7 +312,7 @@ static void *thread_main(void *arg)
 {
     struct shard_thread *thread = arg;
     struct coordinator *coordinator = thread->coordinator;
-    const struct coordinator_guest *guest = coordinator->settings.guest;
+    const struct coordinator_hooks *hooks = coordinator->settings.hooks;
 
     while (!atomic_load(&coordinator->stopping)) {
         int64_t now_ms = coordinator_time_ms(coordinator);
@@ -323,10 +323,10 @@ static void *thread_main(void *arg)
 
             due_ms = slot_due_ms < due_ms ? slot_due_ms : due_ms;
         }
-        if (guest != NULL) {
-            int64_t guest_due_ms = guest->serve(guest->arg, now_ms);
+        if (hooks != NULL) {
+            int64_t hooks_due_ms = hooks->serve(hooks->arg, now_ms);
 
-            due_ms = guest_due_ms < due_ms ? guest_due_ms : due_ms;
+            due_ms = hooks_due_ms < due_ms ? hooks_due_ms : due_ms;
         }
         mailbox_wait(thread->box, due_ms <= now_ms ? 0 : (int)(due_ms - now_ms));
         mailbox_deliver(thread->box);
@@ -365,7 +365,7 @@ enum pst_status coordinator_start(const struct coordinator_settings *settings, s
     if (coordinator == NULL)
         return PST_NOMEM;
     coordinator->settings = *settings;
-    coordinator->is_running = settings->guest == NULL;
+    coordinator->is_running = settings->hooks == NULL;
     pthread_mutex_init(&coordinator->start_lock, NULL);
     coordinator->env = (struct shard_env){.kind = settings->kind,
                                           .clock = settings->clock,
@@ -384,7 +384,7 @@ enum pst_status coordinator_start(const struct coordinator_settings *settings, s
         coordinator->threads[i].coordinator = coordinator;
         coordinator->threads[i].index = i;
         status = mailbox_new(&coordinator->threads[i].box);
-        if (status == PST_OK && settings->guest == NULL)
+        if (status == PST_OK && settings->hooks == NULL)
             status = start_shard_thread(&coordinator->threads[i]);
     }
     if (status != PST_OK) {

@@ -19,7 +19,7 @@ struct registry;
 
 /* Other work that runs on the thread of a coordinator with one thread, so that it reaches the shards without
  * waking another thread. */
-struct coordinator_guest {
+struct coordinator_hooks {
     /* Called in each turn, after the shards. Returns the monotonic time in ms at which to call it again. */
     int64_t (*serve)(void *arg, int64_t now_ms);
     /* Called when the registry has applied a new metadata image. */
@@ -36,9 +36,9 @@ struct coordinator_settings { /* all pointers must outlive the coordinator */
     struct workers *workers;
     unsigned thread_count;
     bool is_clustered; /* false on a standalone broker, which leads every partition */
-    /* May be NULL. With a guest, the thread starts only when the topic exists or coordinator_run is called.
+    /* May be NULL. With hooks, the thread starts only when the topic exists or coordinator_run is called.
      */
-    const struct coordinator_guest *guest;
+    const struct coordinator_hooks *hooks;
 };
 
 /* Starts the threads. There are no shards before the first coordinator_image_changed. Fails with PST_NOMEM
@@ -51,10 +51,10 @@ void coordinator_stop(struct coordinator *coordinator);
 /* Call it after the workers have finished. Accepts NULL. */
 void coordinator_free(struct coordinator *coordinator);
 
-/* Starts the thread of a coordinator with a guest, unless it is running. Returns false if it cannot be
+/* Starts the thread of a coordinator with hooks, unless it is running. Returns false if it cannot be
  * started or the coordinator has stopped. Any thread. */
 MUST_CHECK bool coordinator_run(struct coordinator *coordinator);
-/* Delivers mail on the guest's thread, once coordinator_run has succeeded. Mail that arrives after the thread
+/* Delivers mail on that thread, once coordinator_run has succeeded. Mail that arrives after the thread
  * has ended is delivered by coordinator_stop or coordinator_free. Any thread. */
 void coordinator_post(struct coordinator *coordinator, struct mail *mail);
 

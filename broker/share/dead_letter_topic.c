@@ -1,7 +1,7 @@
 #include "broker/share/dead_letter_topic.h"
 
 #include "broker/options/options.h"
-#include "broker/share/host.h"
+#include "broker/share/share_thread.h"
 #include "broker/share/state_topic.h"
 
 bool dead_letter_topic_is_creatable(const struct broker_options *options, struct str name)

@@ -2,7 +2,7 @@
 
 #include "broker/share/persister.h"
 #include "broker/share/share_session.h"
-#include "broker/share/upkeep.h"
+#include "broker/share/share_turn.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "broker/share/shares.h"
 
+#include "broker/share/share_turn.h"
 #include "broker/share/state_kind.h"
-#include "broker/share/upkeep.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -91,7 +91,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     if (shares == NULL)
         return PST_NOMEM;
     shares->settings = *settings;
-    shares->guest = (struct coordinator_guest){serve_shares, shares_image_changed, shares};
+    shares->hooks = (struct coordinator_hooks){serve_shares, shares_image_changed, shares};
     shares->state_replaced = share_state_replaced;
     shares->groups = hashmap_new();
     list_init(&shares->retrying);
@@ -100,7 +100,7 @@ enum pst_status shares_start(const struct shares_settings *settings, struct shar
     shares->reader = BATCH_READER(.reads_headers = true);
     shares->accounts = hashmap_new();
     shares->turn = 1;
-    coordinator.guest = &shares->guest;
+    coordinator.hooks = &shares->hooks;
     status = shares->groups == NULL || shares->accounts == NULL
                  ? PST_NOMEM
                  : coordinator_start(&coordinator, &shares->coordinator);

@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_BROKER_SHARE_SHARES_H
 #define PENSTOCK_BROKER_SHARE_SHARES_H
 
-#include "broker/share/host.h"
+#include "broker/share/share_thread.h"
 
 /* Subscribes to the metadata. Call it on the control thread, after the registry has subscribed. Fails with
  * PST_NOMEM, PST_IO or PST_FULL; *ret may then be set, and must be stopped and freed as usual. */

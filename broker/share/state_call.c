@@ -1,7 +1,7 @@
 #include "broker/share/state_call.h"
 
 #include "broker/peers/peers.h"
-#include "broker/share/host.h"
+#include "broker/share/share_thread.h"
 #include "broker/share/state_kind.h"
 #include "broker/share/state_messages.h"
 #include "broker/share/state_table.h"

@@ -1,6 +1,6 @@
 #include "broker/share/state_topic.h"
 
-#include "broker/share/host.h"
+#include "broker/share/share_thread.h"
 #include "broker/share/state_item.h"
 
 static void end_share_topic_creation(void *is_creating)

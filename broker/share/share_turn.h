@@ -1,7 +1,7 @@
 /* The life of share partitions: their creation, what is done for them at the end of each turn, and their end.
  * Thread: the share thread. */
-#ifndef PENSTOCK_BROKER_SHARE_UPKEEP_H
-#define PENSTOCK_BROKER_SHARE_UPKEEP_H
+#ifndef PENSTOCK_BROKER_SHARE_SHARE_TURN_H
+#define PENSTOCK_BROKER_SHARE_SHARE_TURN_H
 
 #include "broker/share/share_partition.h"
 

@@ -3,8 +3,8 @@
  * It is the thread of the share coordinator. Once the broker stops, whichever thread stops it takes its
  * place, and is_stopped is set. Unless a comment says otherwise, only the share thread may use anything here.
  */
-#ifndef PENSTOCK_BROKER_SHARE_HOST_H
-#define PENSTOCK_BROKER_SHARE_HOST_H
+#ifndef PENSTOCK_BROKER_SHARE_SHARE_THREAD_H
+#define PENSTOCK_BROKER_SHARE_SHARE_THREAD_H
 
 #include "broker/coordinator/coordinator.h"
 #include "broker/metadata/metadata.h"
@@ -31,7 +31,7 @@ struct shares_settings { /* the fields of struct api_env with the same names; an
 struct shares {
     struct shares_settings settings;
     struct coordinator *coordinator; /* any thread */
-    struct coordinator_guest guest;
+    struct coordinator_hooks hooks;
     _Atomic bool is_closed; /* any thread: shares_post accepts no more mail */
     _Atomic bool is_used;   /* any thread: shares_post has accepted mail */
     bool is_stopped;

@@ -1,4 +1,4 @@
-#include "broker/share/upkeep.h"
+#include "broker/share/share_turn.h"
 
 #include "broker/share/dead_letters.h"
 #include "broker/share/persister.h"

@@ -1,4 +1,4 @@
-#include "broker/share/host.h"
+#include "broker/share/share_thread.h"
 
 bool shares_post(struct shares *shares, struct mail *mail)
 {
