@@ -111,6 +111,8 @@ static void deliver_task_wakeup(struct mail *mail)
     struct relay_task *task = CONTAINER_OF(mail, struct relay_task, woken);
 
     atomic_store(&task->is_woken, false);
+    if (!task->has_ended && task->kind->count_waiting != NULL)
+        task->kind->count_waiting(task);
     continue_relay_task(task);
 }
 
@@ -155,7 +157,7 @@ struct relay_task *relay_task_new(const struct relay_task_kind *kind, struct rel
     return task;
 }
 
-bool relay_task_set_account(struct relay_task *task, struct str name, struct quota_client *quota)
+bool relay_task_set_account(struct relay_task *task, struct str name, const struct principal *user)
 {
     struct work_account *account = work_account_get(task->context->accounts, name);
 
@@ -165,8 +167,8 @@ bool relay_task_set_account(struct relay_task *task, struct str name, struct quo
         work_account_unref(account);
     if (account == NULL || account != task->account)
         return false;
-    work_account_set_quota(account, quota);
-    return true;
+    return user == NULL ||
+           work_account_set_user(account, task->context->quotas, user, STR_LITERAL(RELAY_CLIENT_ID));
 }
 
 void relay_task_release(struct relay_task *task)
