@@ -2,7 +2,7 @@
 import json
 
 from http_api import AUTHORIZER
-from penstock import Client, run, wait_for
+from penstock import run, wait_for
 from relaying import GROUP, TOPIC, Sent, alter, at, create, read, read_until, send, values
 from share_client import REJECT, SETTINGS, Member, Queue, offsets
 from teams import TeamBroker, grant
