@@ -2,6 +2,7 @@
 
 #include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
+#include "broker/quota/work_accounts.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/dead_letter_topic.h"
 #include "protocol/error_codes.h"
@@ -324,6 +325,8 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
     *ret = (struct internal_produce){.topic_id = target->id,
                                      .partition = share->key.index % target->partition_count,
                                      .done = dead_letters_produced};
+    if (share->account != NULL)
+        ret->owner = peers_owner_of(work_account_name(share->account));
     return KAFKA_NONE;
 }
 
@@ -413,6 +416,8 @@ void dead_letters_send(struct share_partition *share)
         extra_config_number(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_COPY, share->group->id) != 0;
     letters->now_ms = clock_wall_ms(shares->settings.clock);
     letters->job.run = build_dead_letters;
+    /* Reading large batches can take long, so one user gets one worker at a time. */
+    letters->job.ordering_key = share->account != NULL ? (uintptr_t)share->account : (uintptr_t)share->group;
     letters->mail.deliver = produce_dead_letters;
     share->references++;
     share->is_sending_letters = true;
