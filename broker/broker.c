@@ -15,6 +15,7 @@
 #include "broker/metadata/quorum_state.h"
 #include "broker/options/cluster_options.h"
 #include "broker/partition/dir_moves.h"
+#include "broker/partition/partition_pins.h"
 #include "broker/partition/registry.h"
 #include "broker/quota/quotas.h"
 #include "broker/reconfig/dynamic_options.h"
@@ -334,14 +335,13 @@ static void forget_partition(struct partition *partition, void *arg)
     (void)partition_exchange_log(partition, NULL); /* the log manager closes the log */
 }
 
-/* Drains and ends the control thread. A metadata operation may be waiting for requests to release a
- * partition. Those requests end on their loops, which have stopped, so this function delivers the loops'
- * mail meanwhile. */
+/* Drains and ends the control thread, including the jobs that wait for a log to be unpinned. Requests end on
+ * their loops, which have stopped, so this function delivers the loops' mail meanwhile. */
 static void finish_metadata_ops(struct broker *broker)
 {
     if (broker->api.control == NULL)
         return;
-    while (workers_backlog(broker->api.control) > 0) {
+    while (workers_backlog(broker->api.control) > 0 || !pin_waits_are_done()) {
         for (unsigned i = 0; i < broker->network.loop_count; i++)
             loop_deliver_late(broker->network.loops[i]);
         usleep(200);

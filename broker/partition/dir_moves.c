@@ -4,6 +4,7 @@
 #include "broker/log/manager/log_move.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_pins.h"
 #include "broker/partition/registry.h"
 #include "common/meter/pace.h"
 #include "common/os/clock.h"
@@ -30,6 +31,8 @@ struct move {
     bool switching;         /* written by the control thread, under the mutex */
     enum pst_status status; /* result of the copy */
     bool moved;             /* control thread only */
+    bool has_old_log;       /* after the switch, while readers have it pinned; control thread only */
+    struct pin_wait old_pins;
     struct worker_job copying;
     struct worker_job finishing;
     struct metadata_directory_assignment target; /* the argument of the metadata operation */
@@ -56,6 +59,16 @@ static void set_switching(struct move *move, bool switching)
     pthread_mutex_unlock(&move->moves->mutex);
 }
 
+static void remove_old_log(struct move *move)
+{
+    if (!move->has_old_log)
+        return;
+    move->has_old_log = false;
+    log_move_remove_source(move->copy);
+    LOG_INFO("partition.moved", "topic=%s partition=%d dir=%s", move->topic, move->partition,
+             log_dir_path(log_manager_dir(move->moves->settings.logs, log_move_dir(move->copy))));
+}
+
 /* Appends wait during the switch. A failure or a shutdown in the middle leaves the partition where it was. */
 static void switch_over(struct move *move, struct partition *partition)
 {
@@ -65,16 +78,16 @@ static void switch_over(struct move *move, struct partition *partition)
     set_switching(move, true);
     move->moved = log_move_finish(move->copy, &move->topic_id, partition_leader_epoch(partition), &log,
                                   &text) == PST_OK;
-    if (move->moved) {
-        (void)partition_exchange_log(partition, log); /* the move owns the old log */
-        log_move_remove_source(move->copy);
-        LOG_INFO("partition.moved", "topic=%s partition=%d dir=%s", move->topic, move->partition,
-                 log_dir_path(log_dir_of(log)));
-    } else {
-        partition_notify(partition); /* appends are accepted again */
-    }
     free(text);
-    set_switching(move, false);
+    if (!move->moved) {
+        partition_notify(partition); /* appends are accepted again */
+        set_switching(move, false);
+        return;
+    }
+    (void)partition_exchange_log(partition, log); /* the move owns the old log */
+    move->has_old_log = true;
+    if (partition_await_unpinned(partition, &move->old_pins))
+        remove_old_log(move);
 }
 
 /* ---- steps of a move ---- */
@@ -113,6 +126,14 @@ static void end_move(struct move *move)
     free(move);
 }
 
+static void end_unpinned_move(struct pin_wait *wait)
+{
+    struct move *move = CONTAINER_OF(wait, struct move, old_pins);
+
+    remove_old_log(move);
+    end_move(move);
+}
+
 static void report_move_failure(const struct move *move, const char *reason)
 {
     LOG_WARN("partition.move.failed", "topic=%s partition=%d reason=\"%s\"", move->topic, move->partition,
@@ -136,7 +157,8 @@ static void on_directory_assigned(struct metadata_op *op)
         if (!move->moved) /* the metadata now names the wrong directory */
             settings->move_failed(settings->arg);
     }
-    end_move(move);
+    if (!move->has_old_log)
+        end_move(move);
 }
 
 /* Assigning such a replica to a real directory would let the controllers elect it. */
@@ -222,6 +244,7 @@ static enum pst_status begin_move(struct dir_moves *moves, const struct partitio
     move->from = log_dir_of(partition_log(partition));
     move->copying.run = run_copy;
     move->finishing.run = run_finish;
+    move->old_pins = (struct pin_wait){.pool = moves->settings.control, .done = end_unpinned_move};
     if (move->topic == NULL ||
         log_move_new(moves->settings.logs, partition_log(partition), dir, &move->copy) != PST_OK) {
         free(move->topic);
@@ -280,6 +303,8 @@ static int16_t begin_to(struct dir_moves *moves, const struct partition *partiti
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (move != NULL && log_move_dir(move->copy) == dir)
         return KAFKA_NONE;
+    if (move != NULL && move->moved) /* its old folder is still there; Kafka's tools retry this error */
+        return KAFKA_REPLICA_NOT_AVAILABLE;
     if (move != NULL)
         cancel_move(move);
     if (log_dir_of(partition_log(partition)) == log_manager_dir(moves->settings.logs, dir))
@@ -324,6 +349,7 @@ void dir_moves_forget(struct dir_moves *moves, const struct partition *partition
 
         if (move->partition != partition->index || !uuid_equal(&move->topic_id, &partition->topic_id))
             continue;
+        remove_old_log(move);
         cancel_move(move);
         log_move_forget(move->copy);
     }

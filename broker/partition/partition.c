@@ -63,13 +63,12 @@ void partition_unref(struct partition *partition)
     free(partition);
 }
 
-void partition_wait_unused(struct partition *partition)
+void partition_set_deleted(struct partition *partition)
 {
+    atomic_store(&partition->deleted, true);
     partition_dismiss(partition);
     partition_cancel_all_acks(partition);
     partition_notify(partition);
-    while (atomic_load_explicit(&partition->references, memory_order_acquire) > 1)
-        usleep(200); /* requests hold references for microseconds, and parked fetches were just woken */
 }
 
 int32_t partition_min_in_sync(struct partition *partition)
@@ -87,57 +86,10 @@ struct str partition_topic(const struct partition *partition)
     return str_of_bytes(partition->topic, partition->topic_length);
 }
 
-/* ---- the log ---- */
-
-/* Pins are counted in one of two counters. An exchange stores the new log, directs new pins to the other
- * counter, and waits for the first to reach zero. A thread that still increments the first counter
- * afterwards chose it before the exchange, but loads the log after incrementing and so gets the new one. */
-struct log *partition_pin_any_log(struct partition *partition, unsigned *ret_pin)
+/* A deleted partition gives up its log. */
+static enum pst_status status_without_log(const struct partition *partition)
 {
-    unsigned pin = atomic_load(&partition->pin_generation) & 1;
-    struct log *log;
-
-    atomic_fetch_add(&partition->pins[pin], 1);
-    log = atomic_load(&partition->log);
-    *ret_pin = pin;
-    if (log == NULL)
-        partition_unpin_log(partition, pin);
-    return log;
-}
-
-struct log *partition_pin_log(struct partition *partition, unsigned *ret_pin)
-{
-    struct log *log = partition_pin_any_log(partition, ret_pin);
-
-    if (log == NULL || !log_is_offline(log))
-        return log;
-    partition_unpin_log(partition, *ret_pin);
-    return NULL;
-}
-
-void partition_unpin_log(struct partition *partition, unsigned pin)
-{
-    atomic_fetch_sub(&partition->pins[pin], 1);
-}
-
-struct log *partition_log(const struct partition *partition)
-{
-    return atomic_load_explicit(&partition->log, memory_order_relaxed);
-}
-
-struct log *partition_exchange_log(struct partition *partition, struct log *log)
-{
-    struct log *before = partition_swap_log(partition, log);
-
-    partition_notify(partition);
-    for (int i = 0; i < 2; i++) { /* Drain both counters: a thread may have chosen its counter long ago. */
-        unsigned pin = atomic_fetch_add(&partition->pin_generation, 1) & 1;
-
-        while (atomic_load(&partition->pins[pin]) > 0)
-            usleep(200); /* a pin ends with its request or its sync */
-    }
-    partition_publish_high_watermark(partition);
-    return before;
+    return atomic_load(&partition->deleted) ? PST_NOT_FOUND : PST_OFFLINE;
 }
 
 enum pst_status partition_status(struct partition *partition)
@@ -147,7 +99,7 @@ enum pst_status partition_status(struct partition *partition)
     if (atomic_load_explicit(&partition->deleted, memory_order_acquire))
         return PST_NOT_FOUND;
     if (partition_pin_log(partition, &pin) == NULL)
-        return PST_OFFLINE;
+        return status_without_log(partition);
     partition_unpin_log(partition, pin);
     return PST_OK;
 }
@@ -198,7 +150,7 @@ static void append_to_log(struct partition *partition, struct log_append *append
     for (unsigned i = 0; i < count; i++)
         if (appends[i].leader_epoch == PARTITION_ANY_EPOCH)
             appends[i].leader_epoch = partition_leader_epoch(partition);
-    if (log != NULL && !partition_is_led(partition)) {
+    if (!partition_is_led(partition) && (log != NULL || atomic_load(&partition->deleted))) {
         refusal = APPEND_STALE_LEADER;
     } else if (log != NULL && log_dir_is_stalled(log_dir_of(log)) && !atomic_load(&partition->deleted)) {
         refusal = APPEND_MOVING;
@@ -307,7 +259,7 @@ enum pst_status partition_read(struct partition *partition, struct partition_rea
     struct log *log = partition_pin_log(partition, &pin);
 
     if (log == NULL)
-        return PST_OFFLINE;
+        return status_without_log(partition);
     if (atomic_load_explicit(&partition->deleted, memory_order_acquire)) {
         status = PST_NOT_FOUND;
     } else {

@@ -86,7 +86,8 @@ struct partition {
     int32_t in_sync;                 /* the last result of isr_size */
     struct list pending_acks;        /* waiting for followers, sorted by end_offset */
     struct log *_Atomic log;         /* NULL if it could not be opened */
-    _Atomic unsigned pin_generation; /* the lowest bit selects the counter for new pins */
+    _Atomic unsigned next_pin;       /* selects the counter for new pins */
+    _Atomic unsigned pin_wait_count; /* see partition_pins.h */
     _Atomic unsigned pins[2];        /* number of pins on the log */
     pthread_mutex_t waiters_lock;
     struct list waiters;           /* struct partition_waiter */
@@ -106,9 +107,9 @@ void partition_unref(struct partition *partition); /* accepts NULL */
 /* Detaches all change sets (partition_waiter.lose) and rejects new ones. Call it before the registry drops
  * its reference. */
 void partition_dismiss(struct partition *partition);
-/* Dismisses and wakes all waiters, then blocks until the caller holds the last reference. The control
- * thread calls it after removing the partition from the registry. */
-void partition_wait_unused(struct partition *partition);
+/* Sets `deleted`, dismisses and wakes all waiters, and cancels the pending acks. The control thread calls it
+ * after removing the partition from the registry. Others may keep their references as long as they like. */
+void partition_set_deleted(struct partition *partition);
 
 struct str partition_topic(const struct partition *partition);
 int32_t partition_min_in_sync(struct partition *partition); /* min.insync.replicas, in a cluster */
@@ -280,8 +281,8 @@ void partition_unpin_log(struct partition *partition, unsigned pin);
 /* Returns the log without pinning it, even an offline one, or NULL if it could not be opened. Call it on
  * the control thread, or while that thread cannot run. */
 struct log *partition_log(const struct partition *partition);
-/* Replaces the log, wakes all waiters, and returns the old log once it is no longer pinned. Blocks;
- * control thread. */
+/* Replaces the log, wakes all waiters, and returns the old log, which may still be pinned: see
+ * partition_pins.h. Control thread. */
 struct log *partition_exchange_log(struct partition *partition, struct log *log);
 
 /* ---- as leader ---- */

@@ -108,7 +108,7 @@ void partition_await_ack(struct partition *partition, struct pending_ack *ack)
     }
     log = partition_pin_log(partition, &ack->pin);
     if (log == NULL) {
-        ack->done(ack, KAFKA_KAFKA_STORAGE_ERROR);
+        ack->done(ack, partition->deleted ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_KAFKA_STORAGE_ERROR);
         return;
     }
     ack->partition = partition;

@@ -6,6 +6,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/partition/dir_moves.h"
 #include "broker/partition/leader_eligibility.h"
+#include "broker/partition/partition_pins.h"
 #include "broker/partition/registry.h"
 #include "broker/partition/topic_config.h"
 #include "broker/replication/fetchers.h"
@@ -286,6 +287,31 @@ static bool is_registered(const struct replica_manager *replicas, const struct m
     return true;
 }
 
+/* A partition that has left the registry. Its folder cannot be used again until its log is deleted. */
+struct dropped_partition {
+    struct list link;
+    struct replica_manager *replicas;
+    struct partition *partition;
+    struct log *log;
+    bool is_copied_again;
+    bool is_awaited; /* by a new replica of the same name */
+    struct pin_wait pins;
+};
+
+/* Returns true if the replica is created only after the log of its predecessor is deleted. */
+static bool await_predecessor(struct replica_manager *replicas, struct str topic, int32_t index)
+{
+    LIST_FOR_EACH (link, &replicas->dropped) {
+        struct dropped_partition *dropped = CONTAINER_OF(link, struct dropped_partition, link);
+
+        if (dropped->partition->index != index || !str_equal(partition_topic(dropped->partition), topic))
+            continue;
+        dropped->is_awaited = true;
+        return true;
+    }
+    return false;
+}
+
 static unsigned add_range(struct replica_manager *replicas, const struct metadata_image *image,
                           const struct metadata_topic *topic, struct part_range range,
                           const struct metadata_topic *before)
@@ -297,7 +323,7 @@ static unsigned add_range(struct replica_manager *replicas, const struct metadat
 
     for (int32_t i = range.from; i < range.to; i++) {
         if (!has_replica(replicas, topic->partitions[i]) || had_replica(replicas, before, i) ||
-            is_registered(replicas, topic, i))
+            is_registered(replicas, topic, i) || await_predecessor(replicas, name, i))
             continue;
         if (added++ == 0) {
             resolve_topic(replicas, image, name, &config, &min_in_sync);
@@ -471,21 +497,90 @@ void replica_manager_tick(struct replica_manager *replicas)
     workers_submit(replicas->env->control, &control->job);
 }
 
-/* The partition has already left the registry, and the remaining holders see `deleted`. Waits until they
- * have released it, then deletes its log. */
+/* ---- deleting replicas ---- */
+
+static void delete_dropped_log(const struct dropped_partition *dropped)
+{
+    const struct api_env *env = dropped->replicas->env;
+    const struct partition *partition = dropped->partition;
+
+    dir_moves_forget(env->moves, partition);
+    if (dropped->log == NULL)
+        return;
+    if (log_manager_delete(env->logs, dropped->log) == PST_OK)
+        LOG_INFO("partition.deleted", "topic=%s partition=%d", partition->topic, partition->index);
+    else
+        LOG_ERROR("partition.delete.failed", "topic=%s partition=%d", partition->topic, partition->index);
+}
+
+/* The empty log of a replica that is copied again counts as incomplete until it has caught up. If the broker
+ * crashes in between, the metadata still has the mark that caused the copy. */
+static void create_successor(const struct dropped_partition *dropped)
+{
+    struct replica_manager *replicas = dropped->replicas;
+    const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
+    const struct metadata_topic *topic = metadata_topic_find(image, partition_topic(dropped->partition));
+    int32_t index = dropped->partition->index;
+    struct partition *successor;
+
+    if (topic != NULL && index < topic->partition_count && replicas->env->health->state != HEALTH_STOPPING)
+        create_replica_range(replicas, image, topic, (struct part_range){index, index + 1});
+    metadata_release(image);
+    if (dropped->is_copied_again &&
+        registry_find_by_id(replicas->env->registry, &dropped->partition->topic_id, index, &successor) ==
+            PST_OK) {
+        atomic_store(&successor->faults, PARTITION_INCOMPLETE);
+        partition_unref(successor);
+    }
+    replica_dirs_changed(&replicas->dirs);
+}
+
+static void free_dropped_partition(struct dropped_partition *dropped)
+{
+    partition_unref(dropped->partition);
+    free(dropped);
+}
+
+static void finish_drop(struct pin_wait *wait)
+{
+    struct dropped_partition *dropped = CONTAINER_OF(wait, struct dropped_partition, pins);
+
+    list_remove(&dropped->link);
+    delete_dropped_log(dropped);
+    log_manager_forget_deleted(dropped->replicas->env->logs);
+    if (dropped->is_awaited || dropped->is_copied_again)
+        create_successor(dropped);
+    free_dropped_partition(dropped);
+}
+
+/* Takes over the registry's reference. Deletes the log at once, or else as soon as it is unpinned. Unless the
+ * replica is copied again, the caller then calls log_manager_forget_deleted. */
+static void begin_drop(struct replica_manager *replicas, struct partition *partition, bool is_copied_again)
+{
+    struct dropped_partition *dropped = malloc(sizeof *dropped);
+
+    BUG_ON(dropped == NULL); /* a new topic must not get the old log; the next start renames its folder */
+    partition_set_deleted(partition);
+    *dropped = (struct dropped_partition){.replicas = replicas,
+                                          .partition = partition,
+                                          .log = partition_exchange_log(partition, NULL),
+                                          .is_copied_again = is_copied_again,
+                                          .pins = {.pool = replicas->env->control, .done = finish_drop}};
+    list_push_back(&replicas->dropped, &dropped->link);
+    if (!partition_await_unpinned(partition, &dropped->pins))
+        return;
+    if (is_copied_again) {
+        finish_drop(&dropped->pins);
+        return;
+    }
+    list_remove(&dropped->link);
+    delete_dropped_log(dropped);
+    free_dropped_partition(dropped);
+}
+
 static void drop_partition(struct partition *partition, void *arg)
 {
-    struct replica_manager *replicas = arg;
-    struct log *log = partition_log(partition);
-
-    atomic_store_explicit(&partition->deleted, true, memory_order_release);
-    partition_wait_unused(partition);
-    dir_moves_forget(replicas->env->moves, partition);
-    if (log != NULL && log_manager_delete(replicas->env->logs, log) != PST_OK)
-        LOG_ERROR("partition.delete.failed", "topic=%s partition=%d", partition->topic, partition->index);
-    else if (log != NULL)
-        LOG_INFO("partition.deleted", "topic=%s partition=%d", partition->topic, partition->index);
-    partition_unref(partition);
+    begin_drop(arg, partition, false);
 }
 
 /* Returns false if the log has to stay, because it could not be set aside. */
@@ -501,32 +596,19 @@ static bool save_replica(const struct replica_manager *replicas, const struct uu
     return status == PST_OK;
 }
 
-/* The empty log counts as incomplete until it has caught up. If the broker crashes in between, the
- * metadata still has the mark that caused the copy. */
 static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t index)
 {
     struct replica_manager *replicas = CONTAINER_OF(dirs, struct replica_manager, dirs);
-    const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
-    const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
-    struct partition *partition = topic == NULL || !save_replica(replicas, topic_id, index)
-                                      ? NULL
-                                      : registry_take(replicas->env->registry, topic_id, index);
+    struct partition *partition;
 
-    if (partition != NULL) {
-        LOG_WARN("partition.recopy",
-                 "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is set aside "
-                 "and copied from the leader\"",
-                 partition->topic, index);
-        drop_partition(partition, replicas);
-        log_manager_forget_deleted(replicas->env->logs);
-        create_replica_range(replicas, image, topic, (struct part_range){index, index + 1});
-        if (registry_find_by_id(replicas->env->registry, topic_id, index, &partition) == PST_OK) {
-            atomic_store(&partition->faults, PARTITION_INCOMPLETE);
-            partition_unref(partition);
-        }
-        replica_dirs_changed(dirs);
-    }
-    metadata_release(image);
+    if (!save_replica(replicas, topic_id, index))
+        return;
+    partition = registry_take(replicas->env->registry, topic_id, index);
+    LOG_WARN("partition.recopy",
+             "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is set aside "
+             "and copied from the leader\"",
+             partition->topic, index);
+    begin_drop(replicas, partition, true);
 }
 
 struct reconfiguring {
@@ -743,6 +825,7 @@ void replica_manager_init(struct replica_manager *replicas, const struct api_env
     *replicas = (struct replica_manager){
         .env = env, .making.run = create_pending_replicas, .reopen_at_us = INT64_MAX};
     list_init(&replicas->pending);
+    list_init(&replicas->dropped);
     replica_dirs_init(&replicas->dirs, env);
     replicas->dirs.copy_again = copy_replica_again;
 }

@@ -26,6 +26,7 @@ struct replica_manager {
     bool serving;                 /* the existing logs have been opened */
     struct list pending;          /* partitions of large topics that have yet to be created, in order */
     struct worker_job making;     /* queued while that list is not empty */
+    struct list dropped;          /* partitions whose logs are deleted once they are unpinned */
     struct topic_creation_progress progress;
     struct replica_dirs dirs;
 };

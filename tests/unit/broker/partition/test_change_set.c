@@ -125,7 +125,8 @@ static void a_deleted_partition_is_detached_and_reported(void **state)
     EXPECT_CHANGED(0, 1, 2, 3);
     change_set_wait(changes, &waiter);
     assert_true(change_set_covers(&watched[1], partitions[1]));
-    partition_wait_unused(partitions[1]); /* returns, because the set holds no reference */
+    partition_set_deleted(partitions[1]);
+    assert_int_equal(partitions[1]->references, 1); /* the set holds none */
     assert_int_equal(wakes, 1);
     assert_false(change_set_covers(&watched[1], partitions[1]));
     EXPECT_CHANGED(1);
@@ -161,7 +162,7 @@ static void *replace_first(void *arg)
         partitions[0] = after;
         pthread_mutex_unlock(&registry);
         partition_wake(before, EVENT_FOR_FOLLOWERS);
-        partition_wait_unused(before);
+        partition_set_deleted(before);
         partition_unref(before);
     }
     return NULL;
@@ -187,7 +188,7 @@ static void entries_and_partitions_may_be_removed_concurrently(void **state)
 
 static void *dismiss(void *partition)
 {
-    partition_wait_unused(partition);
+    partition_set_deleted(partition);
     return NULL;
 }
 

@@ -333,7 +333,7 @@ static void a_deleted_partition_ends_the_waiting(void **state)
     assert_int_equal(done.times, 1);
     assert_int_equal(done.status[0], PST_OK);
     assert_int_equal(done.status[1], PST_NOT_FOUND);
-    partition_wait_unused(partitions[1]); /* no reference is left */
+    assert_int_equal(partitions[1]->references, 1);
 }
 
 static void a_log_may_be_exchanged_while_it_waits(void **state)

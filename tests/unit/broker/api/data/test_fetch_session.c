@@ -380,7 +380,7 @@ static void followers_check_only_changed_partitions(void **state)
     change_set_unref(context.changes);
 
     for (int i = 0; i < FOLLOWED; i++) {
-        partition_wait_unused(followed[i]);
+        partition_set_deleted(followed[i]);
         partition_unref(followed[i]);
         followed[i] = NULL;
     }
