@@ -34,7 +34,8 @@ void handle_get_health(struct http_call *call)
     int state = call->health->state;
     int membership = call->health->membership;
     bool is_stalled = call->health->has_stalled_dir;
-    bool is_ready = state == HEALTH_SERVING && membership == MEMBERSHIP_FULL && !is_stalled;
+    bool is_behind = call->health->is_control_behind;
+    bool is_ready = state == HEALTH_SERVING && membership == MEMBERSHIP_FULL && !is_stalled && !is_behind;
 
     switch ((enum health_state)state) {
     case HEALTH_STARTING:
@@ -44,9 +45,12 @@ void handle_get_health(struct http_call *call)
         describe_recovery(call->health, &call->response_body);
         break;
     case HEALTH_SERVING:
-        buf_append_text(&call->response_body, is_stalled
-                                                  ? "stalled: the disk of a log directory does not respond\n"
-                                                  : memberships[membership]);
+        if (is_stalled)
+            buf_append_text(&call->response_body, "stalled: the disk of a log directory does not respond\n");
+        else if (is_behind)
+            buf_append_text(&call->response_body, "behind: the control thread applies no metadata\n");
+        else
+            buf_append_text(&call->response_body, memberships[membership]);
         break;
     case HEALTH_FAILED:
         buf_append_text(&call->response_body, "every log directory has failed\n");

@@ -4,6 +4,7 @@
 #include "broker/http/http_internal.h"
 #include "broker/http/http_quota.h"
 #include "broker/http/http_tls.h"
+#include "broker/request/call_access.h"
 #include "common/os/clock.h"
 
 #include <event2/buffer.h>
@@ -138,13 +139,23 @@ static bool check_parameters(struct http_call *call)
     return true;
 }
 
+/* Monitoring must work while the broker is behind. */
+static bool trusts_acls(struct http_call *call)
+{
+    if (call->route->audience == HTTP_FOR_SCRAPERS || !acls_lock_out(call->admin->api, call->principal))
+        return true;
+    http_header(call, "Retry-After", "5");
+    http_problem(call, 503, NULL, NULL, "this broker's ACLs may be out of date; use another broker");
+    return false;
+}
+
 static void run_handler(struct worker_job *job)
 {
     struct http_call *call = &CONTAINER_OF(job, struct http_exchange, job)->call;
 
-    if (call->route->audience == HTTP_FOR_LOGINS
-            ? check_parameters(call)
-            : http_login(call) && may_run(call) && check_parameters(call) && http_quota_begin(call))
+    if (call->route->audience == HTTP_FOR_LOGINS ? check_parameters(call)
+                                                 : http_login(call) && trusts_acls(call) && may_run(call) &&
+                                                       check_parameters(call) && http_quota_begin(call))
         call->route->handler(call);
 }
 

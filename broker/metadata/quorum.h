@@ -79,6 +79,7 @@ struct quorum_metadata {
     _Atomic bool has_failed;
     bool has_ended;                 /* the broker has left, so all waits end */
     char text[METADATA_REASON_MAX]; /* why the provider has failed */
+    _Atomic bool is_behind;         /* see quorum_set_behind; any thread */
 };
 
 static inline struct quorum_metadata *quorum_metadata_of(struct metadata *md)

@@ -23,3 +23,13 @@ void quorum_want_fence(struct metadata *md, bool wanted)
 {
     lifecycle_want_fence(quorum_metadata_of(md)->lifecycle, wanted);
 }
+
+void quorum_set_behind(struct metadata *md, bool is_behind)
+{
+    atomic_store(&quorum_metadata_of(md)->is_behind, is_behind);
+}
+
+bool quorum_is_behind(struct metadata *md)
+{
+    return !metadata_is_standalone(md) && atomic_load(&quorum_metadata_of(md)->is_behind);
+}

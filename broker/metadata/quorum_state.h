@@ -20,5 +20,9 @@ const char *quorum_failure(struct metadata *md);
 /* While `wanted`, the heartbeats ask the controllers to fence this broker. Never blocks; only in a cluster.
  */
 void quorum_want_fence(struct metadata *md, bool wanted);
+/* Records that the control thread does not apply what the controllers send. Only in a cluster. */
+void quorum_set_behind(struct metadata *md, bool is_behind);
+/* Returns false for a standalone broker, whose changes take effect only when that thread applies them. */
+bool quorum_is_behind(struct metadata *md);
 
 #endif

@@ -25,8 +25,12 @@ int32_t call_sort_topics(const struct call *call, enum acl_operation operation, 
 
 #define STALE_ACLS_MS 10000
 
-/* Returns true if this broker has not heard from a controller for STALE_ACLS_MS, and so may have missed a
- * change of the ACLs. It must then not use its own permissions at other brokers on behalf of a user. */
+/* Returns true if this broker has not heard from a controller for STALE_ACLS_MS, or if its control thread is
+ * behind. It may have missed a change of the ACLs. It must then not use its own permissions at other brokers
+ * on behalf of a user. */
 bool acls_may_be_stale(const struct api_env *api);
+/* Returns true if the user must go to another broker, because the control thread of this one is behind. That
+ * spares super users and the nodes, which have ClusterAction. Any thread. */
+bool acls_lock_out(const struct api_env *api, const struct principal *principal);
 
 #endif

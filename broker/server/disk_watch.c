@@ -4,6 +4,7 @@
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/partition/registry.h"
+#include "broker/request/call_access.h"
 #include "broker/server/disk_probe.h"
 #include "broker/server/health.h"
 #include "broker/server/replica_dirs.h"
@@ -16,8 +17,9 @@
 #include <unistd.h>
 
 #define WATCH_TICK_MS    500
-#define SILENT_DISK_MS   1000 /* then the pools replace threads */
-#define CONTROL_STUCK_MS 3000
+#define SILENT_DISK_MS   1000   /* then the pools replace threads */
+#define CONTROL_STUCK_MS 3000   /* while a disk is stalled */
+#define CONTROL_BUSY_MS  120000 /* the longest job that may delay the metadata */
 
 /* What the probes say about the worst disk. */
 struct disks_state {
@@ -43,7 +45,11 @@ struct disk_watch {
 
     struct worker_job control_ping;
     _Atomic bool is_control_pinged;
-    int64_t stuck_ms; /* for how long the control thread or `rescue` has hung during a stall */
+    _Atomic clockid_t control_cpu_clock; /* set by the first ping */
+    int64_t control_cpu_ns;
+    int64_t control_silent_ms; /* since the ping was sent */
+    int64_t control_idle_ms;   /* the last part of that time, in which the thread has not run */
+    int64_t stuck_ms;          /* for how long the control thread or `rescue` has hung during a stall */
     _Atomic bool wants_fence;
 
     /* Starting a thread can hang too, if a page fault on the stalled disk holds the lock of the address
@@ -61,6 +67,7 @@ struct disk_watch {
     _Atomic bool has_changed;           /* a stall has begun or ended since the last follow-up began */
     _Atomic unsigned reset_connections; /* not logged yet */
     bool is_fence_logged;               /* `follow_up` only */
+    bool is_behind_logged;              /* `follow_up` only */
 
     unsigned dir_count;
     struct watched_dir dirs[];
@@ -101,6 +108,22 @@ static void log_stall(struct watched_dir *watched)
         LOG_INFO("log.dir.responds", "dir=%s", log_dir_path(dir));
 }
 
+static void log_control_thread(struct disk_watch *watch)
+{
+    bool is_behind = watch->settings.api->health->is_control_behind;
+
+    if (watch->is_behind_logged == is_behind)
+        return;
+    watch->is_behind_logged = is_behind;
+    if (is_behind)
+        LOG_ERROR("control.behind",
+                  "reason=\"the control thread applies no metadata\" effect=\"the broker is not ready; in a "
+                  "cluster it asks to be fenced, and with an authorizer it serves no ordinary user\" "
+                  "help=\"check the disks, and restart the broker if this lasts\"");
+    else
+        LOG_INFO("control.responds", "effect=\"the broker applies metadata again\"");
+}
+
 static void log_watch_events(struct disk_watch *watch)
 {
     unsigned reset_connections = atomic_exchange(&watch->reset_connections, 0);
@@ -108,6 +131,7 @@ static void log_watch_events(struct disk_watch *watch)
 
     for (unsigned i = 0; i < watch->dir_count; i++)
         log_stall(&watch->dirs[i]);
+    log_control_thread(watch);
     if (reset_connections > 0)
         LOG_WARN(
             "network.stuck",
@@ -171,23 +195,57 @@ static void run_rescue(struct worker_job *job)
 
 static void answer_control_ping(struct worker_job *job)
 {
-    atomic_store(&CONTAINER_OF(job, struct disk_watch, control_ping)->is_control_pinged, false);
+    struct disk_watch *watch = CONTAINER_OF(job, struct disk_watch, control_ping);
+    clockid_t cpu_clock;
+
+    if (pthread_getcpuclockid(pthread_self(), &cpu_clock) == 0)
+        watch->control_cpu_clock = cpu_clock;
+    atomic_store(&watch->is_control_pinged, false);
+}
+
+/* Returns whether the control thread has used the CPU since the last call. */
+static bool has_control_run(struct disk_watch *watch)
+{
+    int64_t before_ns = watch->control_cpu_ns;
+    struct timespec used;
+
+    if (clock_gettime(watch->control_cpu_clock, &used) == 0)
+        watch->control_cpu_ns = used.tv_sec * INT64_C(1000000000) + used.tv_nsec;
+    return watch->control_cpu_ns != before_ns;
+}
+
+/* A long job, such as the deletion of thousands of partitions, keeps the thread running, and gets more time
+ * than one that hangs. Time is counted in ticks, so a pause of the whole process does not count. */
+static bool is_control_behind(struct disk_watch *watch)
+{
+    const struct api_env *api = watch->settings.api;
+    bool is_silent = atomic_exchange(&watch->is_control_pinged, true);
+
+    if (!is_silent)
+        workers_submit(api->control, &watch->control_ping);
+    watch->control_silent_ms = is_silent ? watch->control_silent_ms + WATCH_TICK_MS : 0;
+    if (!is_silent || has_control_run(watch))
+        watch->control_idle_ms = 0;
+    else
+        watch->control_idle_ms += WATCH_TICK_MS;
+    if (!is_silent || api->health->state != HEALTH_SERVING)
+        return false;
+    return api->health->is_control_behind || watch->control_idle_ms >= STALE_ACLS_MS ||
+           watch->control_silent_ms >= CONTROL_BUSY_MS;
 }
 
 /* The broker stays fenced until the stall ends, so that the leaderships move only once. */
 static void hand_over_leaderships(struct disk_watch *watch, bool is_stalled, bool is_rescued)
 {
     const struct api_env *api = watch->settings.api;
-    bool has_answered = !atomic_load(&watch->is_control_pinged);
+    bool has_answered = watch->control_silent_ms == 0;
 
     watch->stuck_ms = is_stalled && !(has_answered && is_rescued) ? watch->stuck_ms + WATCH_TICK_MS : 0;
     watch->wants_fence = is_stalled && (watch->wants_fence || watch->stuck_ms >= CONTROL_STUCK_MS);
-    quorum_want_fence(api->metadata, watch->wants_fence);
-    if (!is_stalled || !has_answered)
-        return;
-    atomic_store(&watch->is_control_pinged, true);
-    workers_submit(api->control, &watch->control_ping);
-    replica_dirs_tick(watch->settings.replica_dirs); /* the thread that normally does this may be stuck */
+    quorum_set_behind(api->metadata, api->health->is_control_behind);
+    quorum_want_fence(api->metadata, watch->wants_fence || api->health->is_control_behind);
+    if (is_stalled && has_answered) /* the thread that normally does this may be stuck */
+        replica_dirs_tick(watch->settings.replica_dirs);
 }
 
 static struct disks_state probe_disks(struct disk_watch *watch)
@@ -233,8 +291,12 @@ static void run_watch_tick(struct disk_watch *watch)
 {
     const struct api_env *api = watch->settings.api;
     struct disks_state disks = probe_disks(watch);
-    bool is_rescued = start_rescue(watch, disks);
+    bool is_behind = is_control_behind(watch);
+    bool is_rescued;
 
+    if (atomic_exchange(&api->health->is_control_behind, is_behind) != is_behind)
+        watch->has_changed = true; /* the follow-up logs it */
+    is_rescued = start_rescue(watch, disks);
     api->health->has_stalled_dir = disks.is_stalled;
     if (api->peers != NULL)
         hand_over_leaderships(watch, disks.is_stalled, is_rescued);
@@ -269,6 +331,7 @@ enum pst_status disk_watch_start(const struct disk_watch_settings *settings, str
         return PST_NOMEM;
     watch->settings = *settings;
     watch->control_ping.run = answer_control_ping;
+    watch->control_cpu_clock = CLOCK_MONOTONIC; /* until then the thread counts as running */
     watch->rescue.run = run_rescue;
     watch->follow_up.run = run_follow_up;
     pthread_mutex_init(&watch->lock, NULL);

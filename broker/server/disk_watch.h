@@ -1,4 +1,5 @@
-/* Notices a stalled disk, and keeps the rest of the broker working meanwhile.
+/* Notices a stalled disk, and keeps the rest of the broker working meanwhile. Also watches the control
+ * thread.
  *
  * Any other thread may hang on the disk or on a lock, so the watch has a thread of its own, which does
  * not touch a disk, log or allocate. It acts in stages:
@@ -8,6 +9,10 @@
  * and jobs wait without a thread, readiness fails, and replica_dirs.h withdraws its replicas. The connections
  * of stuck loops are reset.
  * 4. If the control thread hangs too, or no thread can be started, the broker asks to be fenced.
+ *
+ * With or without a stalled disk, the control thread is behind once it has hung for STALE_ACLS_MS, or has
+ * worked for two minutes without reaching a queued job. Readiness then fails. A member of a cluster also asks
+ * to be fenced, and stops trusting its ACLs (call_access.h).
  *
  * Thread: the one that starts and stops the broker. */
 #ifndef PENSTOCK_BROKER_SERVER_DISK_WATCH_H

@@ -52,7 +52,8 @@ struct isolation {
 
 struct health {
     struct isolation isolation;
-    _Atomic bool has_stalled_dir; /* written by disk_watch.h */
+    _Atomic bool has_stalled_dir; /* this and the next are written by disk_watch.h */
+    _Atomic bool is_control_behind;
     struct voters voters;
     _Atomic int membership;         /* enum health_membership, while serving */
     bool was_in_sync;               /* at some time since the start; private to readiness.c */
