@@ -21,24 +21,8 @@ struct str avro_name(const struct avro_schema *schema);
 const char *avro_to_json(const struct avro_schema *schema, struct str bytes, const struct str *fields,
                          struct buf *to);
 
-/* What a scalar needs to contain a text. */
-struct avro_needs {
-    uint8_t digits; /* in a row */
-    bool may_be_number;
-};
-struct avro_needs avro_needs_of(struct str text);
-
-/* Like avro_to_json, but fills the empty buffer only with the numbers, times and bytes, separated by commas.
- * May leave out those that cannot contain the text. */
-const char *avro_to_scalars(const struct avro_schema *schema, struct str bytes, struct avro_needs needs,
-                            struct buf *to);
-
-/* Where a text can occur in the JSON of a schema's values. */
-enum avro_place {
-    AVRO_IN_STRINGS, /* which the binary encoding holds unchanged, so a search need not decode anything */
-    AVRO_IN_SCALARS, /* or in what avro_to_scalars writes */
-    AVRO_ANYWHERE,
-};
-enum avro_place avro_place_of(const struct avro_schema *schema, struct str text);
+/* Returns true if the text can occur in the JSON of the schema's values only within strings. The binary
+ * encoding holds those unchanged, so a search for the text need not decode anything. */
+bool avro_is_only_in_strings(const struct avro_schema *schema, struct str text);
 
 #endif

@@ -6,8 +6,6 @@
 
 #include <endian.h>
 
-#define YEAR_DIGITS 4u
-
 struct avro_reader {
     const uint8_t *at;
     const uint8_t *end;
@@ -260,18 +258,13 @@ static bool read_avro_value(struct avro_reader *reader, const struct avro_type *
     }
 }
 
-static struct avro_reader avro_reader_of(struct str bytes)
-{
-    return (struct avro_reader){.at = (const uint8_t *)bytes.at,
-                                .end = (const uint8_t *)bytes.at + bytes.length,
-                                .values_left = decode_values_max(bytes.length)};
-}
-
 const char *avro_to_json(const struct avro_schema *schema, struct str bytes, const struct str *fields,
                          struct buf *to)
 {
     const struct avro_type *root = schema->root;
-    struct avro_reader reader = avro_reader_of(bytes);
+    struct avro_reader reader = {.at = (const uint8_t *)bytes.at,
+                                 .end = (const uint8_t *)bytes.at + bytes.length,
+                                 .values_left = decode_values_max(bytes.length)};
 
     if (root->kind == AVRO_BYTES) { /* Confluent's serializers leave out the length in this one case */
         write_avro_bytes(root, bytes, to);
@@ -282,145 +275,4 @@ const char *avro_to_json(const struct avro_schema *schema, struct str bytes, con
         return DECODE_LEFT_OVER;
     }
     return to->status == PST_OK ? NULL : DECODE_TOO_LARGE;
-}
-
-/* ---- only the scalars ---- */
-
-/* A search spends its time here, so the position is an argument, which stays in a register. The functions
- * return the position after the value, or NULL if the data is invalid. */
-
-struct avro_scan {
-    struct avro_reader reader; /* its position is only set for read_avro_scalar */
-    struct avro_needs needs;
-    uint64_t short_below; /* a smaller magnitude has too few digits */
-    struct buf *to;
-};
-
-static inline const uint8_t *scan_avro_long(const struct avro_scan *scan, const uint8_t *at, int64_t *ret)
-{
-    uint64_t value = 0;
-    size_t used;
-
-    if (at < scan->reader.end && *at < 0x80) {
-        *ret = zigzag_decode(*at);
-        return at + 1;
-    }
-    used = uvarint_load(at, scan->reader.end, VARINT_BYTES_MAX, &value);
-    *ret = zigzag_decode(value);
-    return used == 0 ? NULL : at + used;
-}
-
-static inline const uint8_t *scan_avro_string(const struct avro_scan *scan, const uint8_t *at)
-{
-    int64_t length;
-
-    at = scan_avro_long(scan, at, &length);
-    return at == NULL || (uint64_t)length > (uint64_t)(scan->reader.end - at) ? NULL : at + length;
-}
-
-/* Returns true only if write_avro_integer would write nothing that meets the needs. */
-static inline bool cannot_match(const struct avro_scan *scan, const struct avro_type *type, int64_t value)
-{
-    if (type->logical == AVRO_PLAIN && !scan->needs.may_be_number)
-        return true;
-    if (type->logical != AVRO_PLAIN &&
-        (scan->needs.digits <= YEAR_DIGITS || scan->needs.digits <= type->decimals))
-        return false;
-    return (value < 0 ? -(uint64_t)value : (uint64_t)value) < scan->short_below ||
-           ((type->logical == AVRO_TIMESTAMP || type->logical == AVRO_LOCAL_TIMESTAMP) &&
-            emit_is_timestamp(value, type->decimals));
-}
-
-static const uint8_t *scan_avro_record(struct avro_scan *scan, const uint8_t *at,
-                                       const struct avro_type *type, unsigned depth);
-static const uint8_t *scan_avro_blocks(struct avro_scan *scan, const uint8_t *at,
-                                       const struct avro_type *type, unsigned depth);
-
-static ALWAYS_INLINE const uint8_t *scan_avro_value(struct avro_scan *scan, const uint8_t *at,
-                                                    const struct avro_type *type, unsigned depth)
-{
-    int64_t number;
-
-    while (type->kind != AVRO_STRING) {
-        if (type->kind == AVRO_RECORD)
-            return scan_avro_record(scan, at, type, depth);
-        if (type->kind == AVRO_ARRAY || type->kind == AVRO_MAP)
-            return scan_avro_blocks(scan, at, type, depth);
-        if (type->kind == AVRO_NULL)
-            return at;
-        if (type->kind == AVRO_INT || type->kind == AVRO_LONG) {
-            at = scan_avro_long(scan, at, &number);
-            if (at == NULL || (type->kind == AVRO_INT && number != (int32_t)number))
-                return NULL;
-            if (!cannot_match(scan, type, number)) {
-                write_avro_integer(type, number, scan->to);
-                emit_char(scan->to, ',');
-            }
-            return at;
-        }
-        if (type->kind == AVRO_BOOLEAN)
-            return at < scan->reader.end && *at <= 1 ? at + 1 : NULL;
-        if (type->kind != AVRO_ENUM && type->kind != AVRO_UNION) {
-            bool is_real = type->kind == AVRO_FLOAT || type->kind == AVRO_DOUBLE;
-
-            scan->reader.at = at;
-            if (!read_avro_scalar(&scan->reader, type,
-                                  is_real && !scan->needs.may_be_number ? NULL : scan->to))
-                return NULL;
-            emit_char(scan->to, ',');
-            return scan->reader.at;
-        }
-        at = scan_avro_long(scan, at, &number);
-        if (at == NULL || (uint64_t)number >= type->count)
-            return NULL;
-        if (type->kind == AVRO_ENUM)
-            return at;
-        type = type->members[number].type;
-    }
-    return scan_avro_string(scan, at);
-}
-
-static const uint8_t *scan_avro_record(struct avro_scan *scan, const uint8_t *at,
-                                       const struct avro_type *type, unsigned depth)
-{
-    const struct avro_member *end = type->members + type->count;
-
-    scan->reader.values_left -= (int64_t)type->count;
-    if (scan->reader.values_left < 0 || depth >= DECODE_DEPTH_MAX)
-        return NULL;
-    for (const struct avro_member *field = type->members; at != NULL && field < end; field++)
-        at = scan_avro_value(scan, at, field->type, depth + 1);
-    return at;
-}
-
-static const uint8_t *scan_avro_blocks(struct avro_scan *scan, const uint8_t *at,
-                                       const struct avro_type *type, unsigned depth)
-{
-    int64_t count, size;
-
-    while ((at = scan_avro_long(scan, at, &count)) != NULL && count != 0) {
-        if (depth >= DECODE_DEPTH_MAX || (count < 0 && (at = scan_avro_long(scan, at, &size)) == NULL))
-            return NULL;
-        for (uint64_t left = count < 0 ? -(uint64_t)count : (uint64_t)count; left > 0; left--) {
-            if (--scan->reader.values_left < 0 ||
-                (type->kind == AVRO_MAP && (at = scan_avro_string(scan, at)) == NULL) ||
-                (at = scan_avro_value(scan, at, type->items, depth + 1)) == NULL)
-                return NULL;
-        }
-    }
-    return at;
-}
-
-const char *avro_to_scalars(const struct avro_schema *schema, struct str bytes, struct avro_needs needs,
-                            struct buf *to)
-{
-    struct avro_scan scan = {.reader = avro_reader_of(bytes), .needs = needs, .to = to};
-
-    if (needs.digits >= 2) /* a decimal digit is worth more than 3.32 bits */
-        scan.short_below = UINT64_C(1) << (needs.digits > 20 ? 63 : (needs.digits - 1) * 332 / 100);
-    if (schema->root->kind != AVRO_BYTES &&
-        scan_avro_value(&scan, scan.reader.at, schema->root, 0) == scan.reader.end && to->status == PST_OK)
-        return NULL;
-    buf_reset(to);
-    return avro_to_json(schema, bytes, NULL, to); /* which says what is wrong */
 }

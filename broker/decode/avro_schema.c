@@ -342,31 +342,15 @@ static bool has_any_of(struct str text, const char *characters)
 }
 
 /* Text without quotes lies either inside one JSON string or between two strings. */
-enum avro_place avro_place_of(const struct avro_schema *schema, struct str text)
+bool avro_is_only_in_strings(const struct avro_schema *schema, struct str text)
 {
     /* the bytes are those of U+FFFD, which stands for invalid UTF-8 */
     if (has_any_of(text, "\"\\\xef") || consists_of(str_of_bytes(text.at, text.length > 0), "\xbf\xbd") ||
         memmem(schema->words.at, schema->words.length, text.at, text.length) != NULL ||
         (has_any_of(text, "{}[],:") && consists_of(text, "0123456789+-.{}[],:aeflnrstu")))
-        return AVRO_ANYWHERE;
-    if (consists_of(text, "0123456789+-.:TZabcdef") ||
-        (schema->has_base64 &&
-         consists_of(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=")))
-        return AVRO_IN_SCALARS;
-    return AVRO_IN_STRINGS;
-}
-
-struct avro_needs avro_needs_of(struct str text)
-{
-    struct avro_needs needs = {.may_be_number = consists_of(text, "0123456789+-.e")};
-    size_t run = 0;
-
-    for (size_t i = 0; i < text.length; i++) {
-        if (run > 0 && text.at[i] == '-')
-            needs.may_be_number = false;
-        run = text.at[i] >= '0' && text.at[i] <= '9' ? run + 1 : 0;
-        if (run > needs.digits && run <= UINT8_MAX)
-            needs.digits = (uint8_t)run;
-    }
-    return needs;
+        return false;
+    if (consists_of(text, "0123456789+-.:TZabcdef"))
+        return false;
+    return !schema->has_base64 ||
+           !consists_of(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=");
 }

@@ -287,12 +287,9 @@ static void decode_avro(const struct decoding *it, struct decoder_slot *slot, st
     if (it->focus != NULL && !str_is_null(it->focus->text)) {
         if (slot->focus_text != it->focus->text.at) {
             slot->focus_text = it->focus->text.at;
-            slot->place = avro_place_of(avro, it->focus->text);
-            slot->needs = avro_needs_of(it->focus->text);
+            slot->is_only_in_strings = avro_is_only_in_strings(avro, it->focus->text);
         }
-        if (slot->place == AVRO_IN_SCALARS)
-            end_decoding(it, DECODE_AVRO, avro_to_scalars(avro, bytes, slot->needs, it->to));
-        if (slot->place != AVRO_ANYWHERE)
+        if (slot->is_only_in_strings)
             return;
     }
     it->result->type_name = avro_name(avro);

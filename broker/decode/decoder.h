@@ -79,9 +79,8 @@ struct decoder {
         struct schema *schema; /* NULL: the slot is free */
         uint64_t used;
         int64_t retry_us;       /* of a failure */
-        const char *focus_text; /* the last text whose place was looked up */
-        enum avro_place place;
-        struct avro_needs needs;
+        const char *focus_text; /* the last text for which the next field was computed */
+        bool is_only_in_strings;
     } slots[DECODER_SLOTS];
     uint64_t uses;
     struct decoder_lookup {

@@ -362,13 +362,6 @@ void emit_timestamp(struct buf *to, int64_t ticks, unsigned decimals, bool is_ut
         emit_signed(to, ticks);
 }
 
-bool emit_is_timestamp(int64_t ticks, unsigned decimals)
-{
-    /* an int64 of nanoseconds spans only the years 1677 to 2262 */
-    return decimals == 9 || (ticks >= FIRST_DAY * DAY_SECONDS * ticks_per_second[decimals] &&
-                             ticks < (LAST_DAY + 1) * DAY_SECONDS * ticks_per_second[decimals]);
-}
-
 bool emit_instant(struct buf *to, int64_t seconds, int64_t nanoseconds)
 {
     unsigned decimals = 9;

@@ -77,8 +77,6 @@ void emit_uuid(struct buf *to, const uint8_t bytes[16]);
 void emit_date(struct buf *to, int64_t days);
 void emit_time_of_day(struct buf *to, int64_t ticks, unsigned decimals);
 void emit_timestamp(struct buf *to, int64_t ticks, unsigned decimals, bool is_utc);
-/* Returns whether emit_timestamp writes a time, and not a number. */
-bool emit_is_timestamp(int64_t ticks, unsigned decimals);
 /* Uses as few decimals as possible. Writes nothing and returns false if the time is out of range. */
 bool emit_instant(struct buf *to, int64_t seconds, int64_t nanoseconds);
 

@@ -25,22 +25,14 @@ static void decode_avro_value(const struct avro_schema *schema, struct str value
         BUG_ON(json_checked(buf_view(&json)).length != json.length || !decode_is_text(buf_view(&json)));
         /* an escape such as \n is not meant to be found by its letter */
         if (text.length > 0 && holds_text(buf_view(&json), text) && !holds_text(value, text) &&
-            !holds_text(buf_view(&json), STR_LITERAL("\\")) && avro_place_of(schema, text) != AVRO_ANYWHERE) {
-            buf_reset(&json);
-            BUG_ON(avro_place_of(schema, text) == AVRO_IN_STRINGS ||
-                   avro_to_scalars(schema, value, avro_needs_of(text), &json) != NULL ||
-                   !holds_text(buf_view(&json), text));
-        }
+            !holds_text(buf_view(&json), STR_LITERAL("\\")))
+            BUG_ON(avro_is_only_in_strings(schema, text));
     }
     buf_reset(&json);
     if (avro_to_json(schema, value, (struct str[]){text, str_null()}, &json) == NULL)
         BUG_ON(str_is_null(json_checked(buf_view(&json))));
     else
         BUG_ON(is_valid);
-    buf_reset(&json);
-    /* the two readers accept the same values, unless the JSON is too large */
-    if (problem == NULL || strcmp(problem, DECODE_TOO_LARGE) != 0)
-        BUG_ON((avro_to_scalars(schema, value, avro_needs_of(text), &json) == NULL) != is_valid);
     buf_free(&json);
 }
 
