@@ -10,7 +10,8 @@ struct json_walk {
     const struct json_path *path;
     json_select_fn fn;
     void *arg;
-    bool is_ended; /* by fn */
+    bool is_ended;          /* by fn */
+    const char *non_finite; /* the last NaN or Infinity */
 };
 
 /* The scan_json functions return the end of what starts at `at`, or NULL if it is invalid. */
@@ -65,6 +66,22 @@ static const char *scan_json_scalar(const char *at, const char *end)
     if (at != NULL && at < end && (*at == 'e' || *at == 'E'))
         at = scan_json_digits(at + 1 + (at + 1 < end && (at[1] == '+' || at[1] == '-')), end);
     return at;
+}
+
+/* These are not JSON, but Python and Jackson write them. */
+static const char *scan_non_finite(struct json_walk *walk, const char *at)
+{
+    static const char *const words[] = {"NaN", "Infinity", "-Infinity"};
+
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        size_t length = strlen(words[i]);
+
+        if ((size_t)(walk->end - at) >= length && memcmp(at, words[i], length) == 0) {
+            walk->non_finite = at;
+            return at + length;
+        }
+    }
+    return NULL;
 }
 
 static bool has_escapes(struct str quoted)
@@ -143,10 +160,12 @@ static const char *scan_json_value(struct json_walk *walk, const char *at, uint6
         return NULL;
     after = *at == '{' || *at == '[' ? scan_json_container(walk, at, states & ~selected, depth)
                                      : scan_json_scalar(at, walk->end);
+    if (after == NULL && walk->fn != NULL)
+        after = scan_non_finite(walk, at);
     /* "12 apples" is not the number 12 */
     if (after != NULL && depth == 0 && scan_json_space(after, walk->end) != walk->end)
         return NULL;
-    if (after != NULL && selected != 0)
+    if (after != NULL && selected != 0 && (walk->non_finite == NULL || walk->non_finite < at))
         walk->is_ended = walk->fn(walk->arg, str_of_bytes(at, (size_t)(after - at)));
     return walk->is_ended ? NULL : after;
 }
@@ -159,7 +178,7 @@ enum pst_status json_select(struct str document, const struct json_path *path, j
         return PST_INVALID;
     walk.end = document.at + document.length;
     if (scan_json_value(&walk, scan_json_space(document.at, walk.end), 1, 0) != NULL)
-        return PST_NOT_FOUND;
+        return walk.non_finite == NULL ? PST_NOT_FOUND : PST_INVALID;
     return walk.is_ended ? PST_OK : PST_INVALID;
 }
 

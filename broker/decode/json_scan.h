@@ -11,7 +11,8 @@
 typedef bool (*json_select_fn)(void *arg, struct str value);
 
 /* Calls fn with each value that the path selects. Returns PST_OK if fn ended the selection, PST_NOT_FOUND at
- * the end of the document, and PST_INVALID if it is not JSON or deeper than JSON_PATH_DEPTH_MAX. */
+ * the end of the document, and PST_INVALID if it is not JSON or deeper than JSON_PATH_DEPTH_MAX. A NaN or an
+ * Infinity makes the document invalid, but fn still gets the values that contain none. */
 enum pst_status json_select(struct str document, const struct json_path *path, json_select_fn fn, void *arg);
 /* Returns the document without the whitespace around it, or a null string if it is not JSON. */
 struct str json_checked(struct str document);

@@ -1,7 +1,5 @@
 #include "common/text/json_path.h"
 
-#include "common/text/json_reader.h"
-
 #define UNSUPPORTED_STEP                                                                                     \
     "expected ['name'], [3] or [*]; filters, slices, unions and negative indexes are not supported"
 
@@ -115,7 +113,10 @@ static bool parse_decimal(struct str text, struct decimal *ret)
             ret->first = ret->first == NULL ? at : ret->first;
             ret->last = at;
         }
-        power += ret->first == NULL ? -(int)after_point : !after_point;
+        if (ret->first == NULL && after_point)
+            power--;
+        else if (ret->first != NULL && !after_point)
+            power++;
     }
     ret->exponent = power;
     return has_digits;
@@ -127,13 +128,22 @@ static int compare_magnitudes(struct decimal a, struct decimal b)
     if (a.exponent != b.exponent)
         return a.exponent < b.exponent ? -1 : 1;
     for (;; a.first++, b.first++) {
-        a.first += *a.first == '.';
-        b.first += *b.first == '.';
+        if (*a.first == '.')
+            a.first++;
+        if (*b.first == '.')
+            b.first++;
         if (*a.first != *b.first)
             return *a.first < *b.first ? -1 : 1;
         if (a.first == a.last || b.first == b.last)
             return (a.first != a.last) - (b.first != b.last);
     }
+}
+
+static int sign_of_decimal(struct decimal number)
+{
+    if (number.first == NULL)
+        return 0;
+    return number.is_negative ? -1 : 1;
 }
 
 bool json_numbers_compare(struct str left, struct str right, int *ret_order)
@@ -143,57 +153,13 @@ bool json_numbers_compare(struct str left, struct str right, int *ret_order)
 
     if (left.length == 0 || right.length == 0 || !parse_decimal(left, &a) || !parse_decimal(right, &b))
         return false;
-    sign_a = a.first == NULL ? 0 : a.is_negative ? -1 : 1;
-    sign_b = b.first == NULL ? 0 : b.is_negative ? -1 : 1;
+    sign_a = sign_of_decimal(a);
+    sign_b = sign_of_decimal(b);
     *ret_order = sign_a != sign_b || sign_a == 0 ? sign_a - sign_b : sign_a * compare_magnitudes(a, b);
     return true;
 }
 
-static bool are_equal_numbers(struct str left, struct str right)
-{
-    int order;
-
-    return json_numbers_compare(left, right, &order) && order == 0;
-}
-
-/* ---- the document ---- */
-
-struct path_walk {
-    const struct json_path *path;
-    struct json_reader reader;
-    struct str wanted;
-    bool found;
-    bool is_undecided;
-};
-
-static char next_json_character(struct json_reader *reader)
-{
-    while (reader->at < reader->end && memchr(" \t\r\n", *reader->at, 4) != NULL)
-        reader->at++;
-    return reader->at < reader->end ? *reader->at : '\0';
-}
-
-/* Skips an object or an array of any depth. */
-static void skip_json_container(struct json_reader *reader)
-{
-    size_t depth = 0;
-    bool in_string = false;
-
-    do {
-        char c = *reader->at++;
-
-        if (in_string && c == '\\' && reader->at < reader->end)
-            reader->at++;
-        else if (c == '"')
-            in_string = !in_string;
-        else if (!in_string && (c == '{' || c == '['))
-            depth++;
-        else if (!in_string && (c == '}' || c == ']'))
-            depth--;
-    } while (depth > 0 && reader->at < reader->end);
-    if (depth > 0)
-        json_fail(reader, "unterminated object or array");
-}
+/* ---- walking a document ---- */
 
 uint64_t json_path_child_states(const struct json_path *path, uint64_t states, struct str name, int64_t index)
 {
@@ -210,62 +176,4 @@ uint64_t json_path_child_states(const struct json_path *path, uint64_t states, s
             next |= UINT64_C(2) << i;
     }
     return next;
-}
-
-static void compare_json_scalar(struct path_walk *walk, bool is_selected)
-{
-    struct json_reader *reader = &walk->reader;
-    const char *from = reader->at;
-    struct decimal number;
-    struct str text;
-
-    if (from < reader->end && *from == '"') {
-        walk->found = json_text(reader, &text) && is_selected && str_equal(text, walk->wanted);
-        return;
-    }
-    if (!json_skip(reader))
-        return;
-    text = str_of_bytes(from, (size_t)(reader->at - from));
-    if (!str_equal_text(text, "true") && !str_equal_text(text, "false") && !str_equal_text(text, "null") &&
-        !parse_decimal(text, &number))
-        walk->is_undecided = true; /* NaN, for example, or plain text: the rest may still match */
-    walk->found = is_selected && (str_equal(text, walk->wanted) || are_equal_numbers(text, walk->wanted));
-}
-
-static void walk_json_value(struct path_walk *walk, uint64_t states, unsigned depth)
-{
-    struct json_reader *reader = &walk->reader;
-    bool is_selected = (states >> walk->path->count & 1) != 0;
-    char open = next_json_character(reader);
-    struct str name = str_null();
-
-    if (open != '{' && open != '[') {
-        compare_json_scalar(walk, is_selected);
-        return;
-    }
-    if (is_selected && walk->wanted.length > 0 && walk->wanted.at[0] == open)
-        walk->is_undecided = true;
-    states &= ~(UINT64_C(1) << walk->path->count);
-    if (states == 0 || depth == JSON_PATH_DEPTH_MAX) {
-        walk->is_undecided = walk->is_undecided || states != 0;
-        skip_json_container(reader);
-        return;
-    }
-    json_enter(reader, open);
-    for (int64_t index = 0; !walk->found && json_more(reader, open == '{' ? '}' : ']'); index++) {
-        if (open == '[' || json_name(reader, &name))
-            walk_json_value(walk, json_path_child_states(walk->path, states, name, open == '[' ? index : -1),
-                            depth + 1);
-    }
-}
-
-enum pst_status json_path_equals(const struct json_path *path, char *document, size_t length,
-                                 struct str wanted)
-{
-    struct path_walk walk = {.path = path, .reader = json_reader_of(document, length), .wanted = wanted};
-
-    walk_json_value(&walk, 1, 0);
-    if (walk.found)
-        return PST_OK;
-    return json_end(&walk.reader) && !walk.is_undecided ? PST_NOT_FOUND : PST_INVALID;
 }

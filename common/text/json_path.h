@@ -1,4 +1,4 @@
-/* Tests a JSON document against a JSONPath and a value, in one pass and without building a tree.
+/* Parses a JSONPath, which json_select in broker/decode/json_scan.h evaluates.
  *
  * Supported steps: .name  ['name']  ["name"]  [3]  .*  [*]  and .. before any of them.  Any thread. */
 #ifndef PENSTOCK_COMMON_TEXT_JSON_PATH_H
@@ -25,15 +25,6 @@ struct json_path {
 const char *json_path_parse(struct str text, struct json_path *ret);
 /* The same for what follows the $. */
 const char *json_path_add_steps(struct str text, struct json_path *path);
-
-/* Tests whether any value that the path selects equals `wanted`. Strings are compared without their
- * quotes, numbers by their exact decimal value, and true, false and null by name. Overwrites the document.
- *
- * Returns PST_OK on a match and PST_NOT_FOUND if there is none. Returns PST_INVALID if the result is
- * unknown: the document is not JSON or is too deep, or `wanted` would have to be compared with an object
- * or an array. */
-MUST_CHECK enum pst_status json_path_equals(const struct json_path *path, char *document, size_t length,
-                                            struct str wanted);
 
 /* For code that walks a document itself. A set of states has bit N set if the first N steps lead to a value,
  * so the document has the states 1. Returns the states of a field (given a name and the index -1) or of an

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#define JSON_BYTES_MAX     (16u << 20) /* the largest value that is parsed as JSON */
+#define JSON_BYTES_MAX     (16u << 20) /* the largest text whose escapes are decoded */
 #define SCRATCH_BYTES_KEPT (1u << 20)
 #define SHORT_BYTES_MAX    48u
 
@@ -112,10 +112,12 @@ static enum pst_status find_in_bytes(struct str bytes, struct str wanted, struct
 /* Strips a schema registry's prefix (0 and an id, or 1 and a GUID) and a byte order mark. */
 static struct str json_document_of(struct str bytes)
 {
-    size_t skipped = bytes.length > 5 && bytes.at[0] == 0    ? 5
-                     : bytes.length > 17 && bytes.at[0] == 1 ? 17
-                                                             : 0;
+    size_t skipped = 0;
 
+    if (bytes.length > 5 && bytes.at[0] == 0)
+        skipped = 5;
+    else if (bytes.length > 17 && bytes.at[0] == 1)
+        skipped = 17;
     return json_without_mark(str_of_bytes(bytes.at + skipped, bytes.length - skipped));
 }
 
@@ -199,11 +201,36 @@ static enum pst_status find_in_headers(struct record_filter *filter, struct str 
     return status;
 }
 
+struct path_comparison {
+    struct record_filter *filter;
+    bool is_undecided;
+};
+
+/* Strings are compared without their quotes, numbers by their exact value, and other scalars by name. */
+static bool equals_wanted(void *arg, struct str value)
+{
+    struct path_comparison *comparison = arg;
+    struct str wanted = comparison->filter->equals;
+    char kind = json_kind(value);
+    int order;
+
+    if (kind == '{' || kind == '[') {
+        comparison->is_undecided |= kind == json_kind(wanted);
+        return false;
+    }
+    if (kind != '"')
+        return str_equal(value, wanted) || (json_numbers_compare(value, wanted, &order) && order == 0);
+    value = json_unquote_into(value, &comparison->filter->scratch);
+    comparison->is_undecided |= str_is_null(value);
+    return !str_is_null(value) && str_equal(value, wanted);
+}
+
 static enum pst_status find_at_path(struct record_filter *filter, const struct record *record)
 {
     struct str value, fields[2] = {{0}};
+    struct path_comparison comparison = {.filter = filter};
     struct decoded decoded;
-    char *copy;
+    enum pst_status status;
 
     if (str_is_null(filter->path))
         return PST_OK;
@@ -213,9 +240,8 @@ static enum pst_status find_at_path(struct record_filter *filter, const struct r
     value = str_is_null(decoded.json) ? record->value : decoded.json;
     if (value.length == 0)
         return decoded.problem != NULL ? PST_INVALID : PST_NOT_FOUND;
-    value = json_document_of(value);
-    copy = copy_for_reader(filter, value);
-    return copy == NULL ? PST_FULL : json_path_equals(&filter->steps, copy, value.length, filter->equals);
+    status = json_select(json_document_of(value), &filter->steps, equals_wanted, &comparison);
+    return status == PST_NOT_FOUND && comparison.is_undecided ? PST_INVALID : status;
 }
 
 /* Returns false if the record does not match, whatever the other tests return. */

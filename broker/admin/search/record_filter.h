@@ -22,7 +22,7 @@ struct record_filter {
     struct decoder *decoder;    /* borrowed; the caller sets it, and keeps it ready for each record */
     int32_t partition;          /* the caller sets it to the record's */
     int64_t undecided;          /* counts records that may match but could not be tested */
-    struct buf scratch;         /* a copy of the value that is being parsed as JSON */
+    struct buf scratch;         /* text whose JSON escapes are decoded */
 };
 
 /* Parses the parameters key, value, header, match, path, equals and where, and borrows their strings. Returns

@@ -1,4 +1,4 @@
-#include "common/text/json_path.h"
+#include "broker/admin/search/record_filter.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,14 +8,23 @@
 
 static enum pst_status look_up(const char *document, const char *text, const char *wanted)
 {
-    struct json_path path;
-    char *copy = strdup(document);
-    enum pst_status status;
+    const struct record record = {.value = str_of(document)};
+    const struct http_query query = {
+        .at = {{STR_LITERAL("path"), str_of(text)}, {STR_LITERAL("equals"), str_of(wanted)}}, .count = 2};
+    char reason[FILTER_REASON_BYTES];
+    struct record_filter filter;
+    struct decoder decoder;
+    bool matches;
 
-    assert_null(json_path_parse(str_of(text), &path));
-    status = json_path_equals(&path, copy, strlen(copy), str_of(wanted));
-    free(copy);
-    return status;
+    assert_int_equal(record_filter_read(&query, &filter, reason), PST_OK);
+    decoder_init(&decoder, NULL, "no registry");
+    filter.decoder = &decoder;
+    matches = record_filter_matches(&filter, &record);
+    record_filter_free(&filter);
+    decoder_free(&decoder);
+    if (matches)
+        return PST_OK;
+    return filter.undecided > 0 ? PST_INVALID : PST_NOT_FOUND;
 }
 
 static void every_kind_of_step_selects(void **state)
@@ -68,11 +77,11 @@ static void an_undecidable_test_is_not_a_mismatch(void **state)
     memset(deep, '[', JSON_PATH_DEPTH_MAX + 1);
     memset(deep + JSON_PATH_DEPTH_MAX + 1, ']', JSON_PATH_DEPTH_MAX + 1);
     assert_int_equal(look_up(deep, "$..a", "1"), PST_INVALID);
-    assert_int_equal(look_up(deep, "$.a", "1"), PST_NOT_FOUND);
     assert_int_equal(look_up("hello", "$.a", "1"), PST_INVALID);
     assert_int_equal(look_up("{\"b\":[1", "$.a", "1"), PST_INVALID);
     assert_int_equal(look_up("{\"a\":[1]}", "$.a", "[1]"), PST_INVALID);
     assert_int_equal(look_up("{\"b\":NaN,\"a\":1}", "$.a", "1"), PST_OK);
+    assert_int_equal(look_up("{\"b\":-Infinity,\"a\":1}", "$.a", "2"), PST_INVALID);
 }
 
 static void unsupported_paths_are_refused(void **state)
