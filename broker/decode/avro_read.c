@@ -112,6 +112,16 @@ static void write_avro_bytes(const struct avro_type *type, struct str bytes, str
         emit_base64(to, bytes);
 }
 
+static inline bool read_avro_encoding(struct avro_reader *reader, const struct avro_type *type,
+                                      struct str *ret)
+{
+    if (type->kind == AVRO_BYTES)
+        return read_avro_bytes(reader, ret);
+    if (type->kind == AVRO_FIXED)
+        return read_avro_fixed(reader, type->count, ret);
+    return read_avro_fixed(reader, type->kind == AVRO_FLOAT ? 4 : 8, ret);
+}
+
 static inline bool read_avro_scalar(struct avro_reader *reader, const struct avro_type *type, struct buf *to)
 {
     struct str bytes;
@@ -125,12 +135,7 @@ static inline bool read_avro_scalar(struct avro_reader *reader, const struct avr
         return type->kind == AVRO_LONG || number == (int32_t)number ||
                fail_avro(reader, "an int is too large");
     }
-    if (type->kind == AVRO_BYTES ? !read_avro_bytes(reader, &bytes)
-                                 : !read_avro_fixed(reader,
-                                                    type->kind == AVRO_FIXED   ? type->count
-                                                    : type->kind == AVRO_FLOAT ? 4
-                                                                               : 8,
-                                                    &bytes))
+    if (!read_avro_encoding(reader, type, &bytes))
         return false;
     if (to != NULL && type->kind == AVRO_FLOAT)
         emit_float(to, avro_le32(bytes.at));
@@ -188,7 +193,7 @@ static bool read_avro_item(struct avro_reader *reader, const struct avro_type *t
         return false;
     if (to != NULL)
         emit_char(to, ',');
-    return to == NULL || to->status == PST_OK || fail_avro(reader, DECODE_TOO_LARGE);
+    return true;
 }
 
 /* Arrays and maps are blocks of items. A negative count is followed by the size of its block. */
@@ -218,8 +223,10 @@ static bool read_avro_value(struct avro_reader *reader, const struct avro_type *
     const struct avro_member *member = NULL;
     struct str bytes;
 
-    if (--reader->values_left < 0 || depth > DECODE_DEPTH_MAX)
-        return fail_avro(reader, reader->values_left < 0 ? DECODE_TOO_LARGE : DECODE_TOO_DEEP);
+    if (--reader->values_left < 0 || (to != NULL && to->status != PST_OK))
+        return fail_avro(reader, DECODE_TOO_LARGE);
+    if (depth > DECODE_DEPTH_MAX)
+        return fail_avro(reader, DECODE_TOO_DEEP);
     while (type->kind == AVRO_UNION) {
         if (!read_avro_choice(reader, type, &member))
             return false;

@@ -16,10 +16,13 @@
 
 #define ALWAYS_INLINE     inline __attribute__((always_inline))
 
-/* Returns how many values an input may expand to. Some values take no bytes, such as Avro's null. */
+/* Returns how many values an input may expand to. Some values take no bytes, such as Avro's null. Those that
+ * a filter skips write no JSON either, but more of them than the JSON has bytes could never be shown. */
 static inline int64_t decode_values_max(size_t input_bytes)
 {
-    return 4096 + 64 * (int64_t)input_bytes;
+    int64_t values = 4096 + 64 * (int64_t)input_bytes;
+
+    return values < DECODE_BYTES_MAX ? values : DECODE_BYTES_MAX;
 }
 
 /* Like buf_reserve. */

@@ -7,6 +7,7 @@
 #include "broker/security/certificates.h"
 #include "common/auth/tls.h"
 #include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
 
 #include <event2/bufferevent.h>
 #include <event2/bufferevent_ssl.h>
@@ -230,7 +231,7 @@ enum pst_status http_server_start(const struct http_settings *settings, struct h
     list_init(&server->delayed);
     http_sessions_init(&server->sessions);
     pthread_mutex_init(&server->lock, NULL);
-    pthread_cond_init(&server->moved, NULL);
+    monotonic_cond_init(&server->moved);
     buf_init(&reason, REASON_BYTES_MAX);
     server->settings = *settings;
     status = prepare_http(server);

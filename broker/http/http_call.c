@@ -5,6 +5,7 @@
 #include "broker/request/env.h"
 #include "common/compress.h"
 #include "common/os/clock.h"
+#include "common/os/monotonic_cond.h"
 #include "common/text/json_escape.h"
 #include "common/text/prometheus.h"
 
@@ -389,6 +390,21 @@ bool http_stream_send(struct http_call *call)
     while (exchange->unsent_bytes > UNSENT_BYTES_MAX && !exchange->gone && !server->shut)
         pthread_cond_wait(&server->moved, &server->lock);
     goes_on = !exchange->gone && !server->shut && (part != NULL || length == 0);
+    pthread_mutex_unlock(&server->lock);
+    return goes_on;
+}
+
+bool http_stream_wait(struct http_call *call, int64_t wait_us)
+{
+    struct http_exchange *exchange = exchange_of(call);
+    struct http_server *server = exchange->server;
+    int64_t until_us = clock_monotonic_us(&real_clock) + wait_us;
+    bool goes_on;
+
+    pthread_mutex_lock(&server->lock);
+    while (!exchange->gone && !server->shut && clock_monotonic_us(&real_clock) < until_us)
+        monotonic_cond_wait(&server->moved, &server->lock, until_us);
+    goes_on = !exchange->gone && !server->shut;
     pthread_mutex_unlock(&server->lock);
     return goes_on;
 }

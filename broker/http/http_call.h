@@ -116,11 +116,16 @@ void http_stream_begin(struct http_call *call, const char *content_type);
 /* Sends the buffered part of the body and empties the buffer. Blocks while the client is slow. Returns
  * false if the client has disconnected or sent HEAD, if the broker is stopping, or if out of memory. */
 bool http_stream_send(struct http_call *call);
+/* Pauses a stream; `wait_us` may be 0. Returns false, at once, when the client disconnects or the broker
+ * stops. */
+bool http_stream_wait(struct http_call *call, int64_t wait_us);
 
 /* For streams: returns whether the request's credentials would still be accepted. May hash a password. */
 bool http_login_is_still_valid(struct http_call *call);
 /* For streams: charges record bytes to the user's quota, and returns the throttle time in ms. */
 int64_t http_quota_read(struct http_call *call, int64_t bytes);
+/* Likewise for the CPU time that the handler has used since the last charge. */
+int64_t http_quota_work(struct http_call *call);
 /* Returns how many record bytes an idle user may read at once, or INT64_MAX if there is no limit. */
 int64_t http_quota_read_burst(struct http_call *call);
 

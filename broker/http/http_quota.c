@@ -5,10 +5,10 @@
 #include "broker/quota/quotas.h"
 #include "broker/request/env.h"
 #include "common/hashmap.h"
+#include "common/os/time_check.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define USERS_MAX 10000u /* further users are throttled only within the quota's window */
 
@@ -137,14 +137,6 @@ static int64_t charge(struct http_exchange *exchange, enum quota_kind kind, int6
     return wait_ms;
 }
 
-static int64_t thread_cpu_us(void)
-{
-    struct timespec time = {0};
-
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-    return time.tv_sec * INT64_C(1000000) + time.tv_nsec / 1000;
-}
-
 static int64_t charge_cpu_time(struct http_exchange *exchange)
 {
     int64_t before_us = exchange->charged_cpu_us;
@@ -213,6 +205,13 @@ int64_t http_quota_read(struct http_call *call, int64_t bytes)
     for_cpu_ms = bytes > 0 ? charge_cpu_time(exchange) : charge(exchange, QUOTA_REQUEST, 0);
     for_bytes_ms = charge(exchange, QUOTA_FETCH, bytes);
     return for_cpu_ms > for_bytes_ms ? for_cpu_ms : for_bytes_ms;
+}
+
+int64_t http_quota_work(struct http_call *call)
+{
+    if (!quotas_limit_clients(call->admin->api->quotas))
+        return 0;
+    return charge_cpu_time(CONTAINER_OF(call, struct http_exchange, call));
 }
 
 int64_t http_quota_read_burst(struct http_call *call)

@@ -3,6 +3,7 @@
 #include "broker/http/http_guard.h"
 #include "broker/http/http_internal.h"
 #include "broker/http/http_quota.h"
+#include "broker/http/http_slots.h"
 #include "broker/http/http_tls.h"
 #include "broker/request/call_access.h"
 #include "common/os/clock.h"
@@ -149,6 +150,21 @@ static bool trusts_acls(struct http_call *call)
     return false;
 }
 
+/* Searches run for long, so each user gets only a part of their threads. */
+static void run_in_slot(struct http_exchange *exchange)
+{
+    struct http_call *call = &exchange->call;
+    ptrdiff_t executor = exchange->pool - exchange->server->pools;
+    struct http_slot slot;
+
+    if (call->route->executor != HTTP_ON_SEARCHER) {
+        call->route->handler(call);
+    } else if (http_slot_take(call, pool_limits[executor].what, pool_limits[executor].requests_max, &slot)) {
+        call->route->handler(call);
+        http_slot_release(&slot);
+    }
+}
+
 static void run_handler(struct worker_job *job)
 {
     struct http_call *call = &CONTAINER_OF(job, struct http_exchange, job)->call;
@@ -156,7 +172,7 @@ static void run_handler(struct worker_job *job)
     if (call->route->audience == HTTP_FOR_LOGINS ? check_parameters(call)
                                                  : http_login(call) && trusts_acls(call) && may_run(call) &&
                                                        check_parameters(call) && http_quota_begin(call))
-        call->route->handler(call);
+        run_in_slot(CONTAINER_OF(job, struct http_exchange, job));
 }
 
 /* Submits under the lock, so that http_server_shut either waits for the job or prevents it. Returns false

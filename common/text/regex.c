@@ -5,28 +5,25 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-#define REPEAT_MAX          1000 /* the same limit as RE2 */
-#define WORKSPACE_INTS      6000 /* about 1000 simultaneous DFA states */
-#define MATCH_DEPTH_MAX     250  /* DFA recursion; translated patterns need none */
-#define HEAP_KIB_MAX        1024
-#define PATTERN_MAX         65536   /* bytes after translation */
-#define SEARCH_US_MAX       1000000 /* CPU time for one subject */
-#define CLOCK_EVERY         256u    /* characters between two clock reads */
-#define REPAIRED_BYTES_MAX  (512u << 20)
-#define REPAIRED_BYTES_KEPT (1u << 20)
+#define REPEAT_MAX           1000 /* the same limit as RE2 */
+#define WORKSPACE_INTS       6000 /* about 1000 simultaneous DFA states */
+#define MATCH_DEPTH_MAX      250  /* DFA recursion; translated patterns need none */
+#define HEAP_KIB_MAX         1024
+#define PATTERN_MAX          65536 /* bytes after translation */
+#define CHARACTER_COST_BYTES 256u  /* for time_check_add */
+#define REPAIRED_BYTES_MAX   (512u << 20)
+#define REPAIRED_BYTES_KEPT  (1u << 20)
 
 struct regex {
     pcre2_code *code;
     pcre2_match_data *data;
     pcre2_match_context *context;
-    struct buf repaired; /* the subject of a search as valid UTF-8 */
-    unsigned characters; /* characters searched so far */
-    int64_t deadline_us; /* CPU time; 0: the clock has not been read yet */
+    struct buf repaired;      /* the subject of a search as valid UTF-8 */
+    struct time_check *check; /* of the running search */
     int workspace[WORKSPACE_INTS];
 };
 
@@ -418,16 +415,9 @@ enum pst_status regex_new(struct str pattern, struct regex **ret, char error[REG
 static int check_search_time(pcre2_callout_block *block, void *arg)
 {
     struct regex *regex = arg;
-    struct timespec now;
-    int64_t now_us;
 
     (void)block;
-    if (++regex->characters % CLOCK_EVERY != 0 || clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now) != 0)
-        return 0;
-    now_us = (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
-    if (regex->deadline_us == 0)
-        regex->deadline_us = now_us + SEARCH_US_MAX;
-    return now_us < regex->deadline_us ? 0 : PCRE2_ERROR_CALLOUT;
+    return time_check_add(regex->check, CHARACTER_COST_BYTES) ? 0 : PCRE2_ERROR_CALLOUT;
 }
 
 /* With the leading wildcard the automaton tries all starting points in one pass. */
@@ -497,7 +487,7 @@ static struct str as_valid_utf8(struct str bytes, struct buf *copy)
     return buf_view(copy);
 }
 
-enum pst_status regex_search(struct regex *regex, struct str bytes)
+enum pst_status regex_search(struct regex *regex, struct str bytes, struct time_check *check)
 {
     int result;
 
@@ -505,10 +495,11 @@ enum pst_status regex_search(struct regex *regex, struct str bytes)
     bytes = bytes.length == 0 ? STR_LITERAL("") : as_valid_utf8(bytes, &regex->repaired);
     if (regex->repaired.status != PST_OK)
         return regex->repaired.status;
-    regex->characters = 0;
-    regex->deadline_us = 0;
+    regex->check = check;
     result = pcre2_dfa_match(regex->code, (PCRE2_SPTR)bytes.at, bytes.length, 0,
                              PCRE2_ANCHORED | PCRE2_NO_UTF_CHECK | PCRE2_DFA_SHORTEST, regex->data,
                              regex->context, regex->workspace, WORKSPACE_INTS);
-    return result >= 0 ? PST_OK : result == PCRE2_ERROR_NOMATCH ? PST_NOT_FOUND : PST_FULL;
+    if (result >= 0)
+        return PST_OK;
+    return result == PCRE2_ERROR_NOMATCH ? PST_NOT_FOUND : PST_FULL;
 }

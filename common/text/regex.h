@@ -9,6 +9,7 @@
 #ifndef PENSTOCK_COMMON_TEXT_REGEX_H
 #define PENSTOCK_COMMON_TEXT_REGEX_H
 
+#include "common/os/time_check.h"
 #include "common/status.h"
 #include "common/str.h"
 
@@ -28,8 +29,8 @@ MUST_CHECK enum pst_status regex_match(struct regex *regex, struct str name);
 MUST_CHECK enum pst_status regex_new_search(struct str pattern, struct regex **ret,
                                             char error[REGEX_ERROR_BYTES]);
 /* Searches for a match anywhere in `bytes`. A byte of invalid UTF-8 is read as Latin-1, so \xff finds the
- * byte 255. Returns PST_OK, PST_NOT_FOUND, PST_NOMEM, or PST_FULL if the search exceeded the limits or one
- * second of CPU time. */
-MUST_CHECK enum pst_status regex_search(struct regex *regex, struct str bytes);
+ * byte 255. Returns PST_OK, PST_NOT_FOUND, PST_NOMEM, or PST_FULL if the search exceeded the limits or
+ * `check`, which may be NULL, has ended it. */
+MUST_CHECK enum pst_status regex_search(struct regex *regex, struct str bytes, struct time_check *check);
 
 #endif

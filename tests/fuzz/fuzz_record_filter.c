@@ -8,9 +8,12 @@
 
 #define SUBJECT_BYTES_MAX 4096u
 
-static bool has_pattern(const struct http_query *query)
+static unsigned checks_left;
+
+static bool count_check(struct time_check *check)
 {
-    return strcasestr(http_query_find(query, "where").at, "matches") != NULL;
+    (void)check;
+    return --checks_left > 0;
 }
 
 static void filter_record(const struct http_query *query, struct str bytes)
@@ -18,12 +21,15 @@ static void filter_record(const struct http_query *query, struct str bytes)
     const struct record record = {.key = bytes, .value = bytes, .raw_headers = bytes};
     char reason[FILTER_REASON_BYTES] = "";
     struct record_filter filter;
+    struct time_check check = {.goes_on = count_check};
     struct decoder decoder;
     enum pst_status status = record_filter_read(query, &filter, reason);
 
     BUG_ON(status == PST_INVALID && reason[0] == 0);
     decoder_init(&decoder, NULL, "no registry");
     filter.decoder = &decoder;
+    filter.check = &check;
+    checks_left = 1000;
     if (status == PST_OK) {
         bool fits = record_filter_matches(&filter, &record);
         bool is_value_only = str_is_null(filter.key) && str_is_null(filter.header_name) &&
@@ -34,9 +40,8 @@ static void filter_record(const struct http_query *query, struct str bytes)
         BUG_ON(!fits && record_filter_is_empty(&filter));
         BUG_ON(!fits && is_value_only &&
                memmem(bytes.at, bytes.length, filter.value.at, filter.value.length) != NULL);
-        /* without a pattern there is no time limit, so the result repeats */
-        if (filter.key_regex == NULL && filter.value_regex == NULL &&
-            (filter.where == NULL || !has_pattern(query)))
+        filter.check = NULL;
+        if (!check.is_over)
             BUG_ON(record_filter_matches(&filter, &record) != fits);
     }
     record_filter_free(&filter);

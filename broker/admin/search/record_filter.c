@@ -98,14 +98,15 @@ static bool contains_bytes(struct str bytes, struct str wanted)
 /* The tests below return PST_OK for a match, PST_NOT_FOUND for none, and anything else if they cannot tell.
  */
 
-static enum pst_status find_in_bytes(struct str bytes, struct str wanted, struct regex *regex)
+static enum pst_status find_in_bytes(struct record_filter *filter, struct str bytes, struct str wanted,
+                                     struct regex *regex)
 {
     if (str_is_null(wanted))
         return PST_OK;
     if (str_is_null(bytes))
         return PST_NOT_FOUND;
     if (regex != NULL)
-        return regex_search(regex, bytes);
+        return regex_search(regex, bytes, filter->check);
     return contains_bytes(bytes, wanted) ? PST_OK : PST_NOT_FOUND;
 }
 
@@ -164,14 +165,15 @@ static bool may_have_escapes(struct str bytes)
 static enum pst_status find_in_part(struct record_filter *filter, struct str bytes, struct str wanted,
                                     struct regex *regex)
 {
-    enum pst_status status = find_in_bytes(bytes, wanted, regex);
+    enum pst_status status = find_in_bytes(filter, bytes, wanted, regex);
     char *copy;
 
     if (status != PST_NOT_FOUND || !may_have_escapes(bytes))
         return status;
     bytes = json_document_of(bytes);
     copy = copy_for_reader(filter, bytes);
-    return copy == NULL ? PST_FULL : find_in_bytes(decode_json_strings(copy, bytes.length), wanted, regex);
+    return copy == NULL ? PST_FULL
+                        : find_in_bytes(filter, decode_json_strings(copy, bytes.length), wanted, regex);
 }
 
 static enum pst_status find_in_key_or_value(struct record_filter *filter, const struct record *record,
@@ -186,7 +188,7 @@ static enum pst_status find_in_key_or_value(struct record_filter *filter, const 
         return status;
     decoder_run(filter->decoder, record, part, regex != NULL ? NULL : &(struct decode_focus){.text = wanted},
                 &decoded);
-    return decoded.problem != NULL ? PST_INVALID : find_in_bytes(decoded.json, wanted, regex);
+    return decoded.problem != NULL ? PST_INVALID : find_in_bytes(filter, decoded.json, wanted, regex);
 }
 
 static enum pst_status find_in_headers(struct record_filter *filter, struct str raw_headers)
@@ -259,10 +261,11 @@ bool record_filter_matches(struct record_filter *filter, const struct record *re
         !may_match(find_in_key_or_value(filter, record, RECORD_VALUE), &is_certain) ||
         !may_match(find_in_headers(filter, record->raw_headers), &is_certain) ||
         !may_match(find_at_path(filter, record), &is_certain) ||
-        (filter->where != NULL &&
-         !may_match(record_where_test(filter->where, filter->decoder, filter->partition, record),
-                    &is_certain)))
+        (filter->where != NULL && !may_match(record_where_test(filter->where, filter->decoder,
+                                                               filter->partition, record, filter->check),
+                                             &is_certain)))
         return false;
-    filter->undecided += !is_certain;
+    if (!is_certain)
+        filter->undecided++;
     return is_certain;
 }

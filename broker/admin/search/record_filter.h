@@ -20,6 +20,7 @@ struct record_filter {
     struct json_path steps;     /* `path`, parsed */
     struct record_where *where; /* may be NULL */
     struct decoder *decoder;    /* borrowed; the caller sets it, and keeps it ready for each record */
+    struct time_check *check;   /* borrowed; may be NULL */
     int32_t partition;          /* the caller sets it to the record's */
     int64_t undecided;          /* counts records that may match but could not be tested */
     struct buf scratch;         /* text whose JSON escapes are decoded */

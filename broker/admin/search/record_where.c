@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#define VALUE_COST_BYTES 64u /* for time_check_add */
+
 /* A comparison is the set of the outcomes that satisfy it. */
 enum { IS_LESS = 1, IS_EQUAL = 2, IS_GREATER = 4, IS_UNLIKE = 8 };
 
@@ -57,7 +59,8 @@ struct record_where {
     struct str outermost[2][WHERE_TERMS_MAX + 1];
     struct decode_focus focus[2];
     struct buf scratch;
-    char text[]; /* quoted literals are unescaped in place */
+    struct time_check *check; /* of the running test */
+    char text[];              /* quoted literals are unescaped in place */
 };
 
 /* ---- parsing: the functions return NULL or false after setting the reason ---- */
@@ -114,12 +117,15 @@ static struct where_term *parse_quoted_literal(struct where_parser *parser, stru
     char *at = parser->where->text + (parser->rest.at - parser->where->text);
     size_t end = 1, length = 0;
 
-    for (; end < parser->rest.length && (at[end] != at[0] || at[end + 1] == at[0]); end++)
-        end += at[end] == at[0];
+    for (; end < parser->rest.length && (at[end] != at[0] || at[end + 1] == at[0]); end++) {
+        if (at[end] == at[0])
+            end++;
+    }
     if (end >= parser->rest.length)
         return refuse_where(parser, "the closing quote is missing");
     for (size_t i = 1; i < end; i++) {
-        i += at[i] == at[0];
+        if (at[i] == at[0])
+            i++;
         at[++length] = at[i];
     }
     term->literal = str_of_bytes(at + 1, length);
@@ -265,6 +271,7 @@ void record_where_free(struct record_where *where)
 struct where_test {
     const struct where_term *term;
     struct buf *scratch;
+    struct time_check *check;
     bool is_undecided;
 };
 
@@ -294,6 +301,10 @@ static bool satisfies_term(void *arg, struct str value, bool is_json)
 
     if (term->kind == WHERE_EXISTS || (kind == 'n' && term->kind != WHERE_COMPARE))
         return kind != 'n';
+    if (!time_check_add(test->check, VALUE_COST_BYTES + value.length)) {
+        test->is_undecided = true;
+        return true;
+    }
     if (kind == '"')
         value = json_unquote_into(value, test->scratch);
     if (str_is_null(value))
@@ -303,7 +314,7 @@ static bool satisfies_term(void *arg, struct str value, bool is_json)
     else if (term->kind == WHERE_CONTAINS)
         return memmem(value.at, value.length, term->literal.at, term->literal.length) != NULL;
     else
-        status = regex_search(term->regex, value);
+        status = regex_search(term->regex, value, test->check);
     test->is_undecided = status != PST_OK && status != PST_NOT_FOUND;
     return status != PST_NOT_FOUND;
 }
@@ -314,14 +325,18 @@ static enum pst_status test_where_term(struct record_where *where, const struct 
     enum pst_status left, right, decisive = term->kind == WHERE_OR ? PST_OK : PST_NOT_FOUND;
 
     if (term->kind >= WHERE_COMPARE) {
-        struct where_test test = {.term = term, .scratch = &where->scratch};
+        struct where_test test = {.term = term, .scratch = &where->scratch, .check = where->check};
 
+        if (!time_check_add(where->check, parts->record->key.length + parts->record->value.length))
+            return PST_INVALID;
         left = record_field_select(&term->field, parts, satisfies_term, &test);
         return test.is_undecided ? PST_INVALID : left;
     }
     left = test_where_term(where, term->left, parts);
+    if (term->kind == WHERE_NOT && left == PST_OK)
+        return PST_NOT_FOUND;
     if (term->kind == WHERE_NOT)
-        return left == PST_OK ? PST_NOT_FOUND : left == PST_NOT_FOUND ? PST_OK : left;
+        return left == PST_NOT_FOUND ? PST_OK : left;
     if (left == decisive)
         return left;
     right = test_where_term(where, term->right, parts);
@@ -329,10 +344,11 @@ static enum pst_status test_where_term(struct record_where *where, const struct 
 }
 
 enum pst_status record_where_test(struct record_where *where, struct decoder *decoder, int32_t partition,
-                                  const struct record *record)
+                                  const struct record *record, struct time_check *check)
 {
     struct record_parts parts = {
         .decoder = decoder, .partition = partition, .record = record, .focus = where->focus};
 
+    where->check = check;
     return test_where_term(where, where->root, &parts);
 }

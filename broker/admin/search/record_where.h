@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_WHERE_H
 
 #include "broker/admin/search/record_field.h"
+#include "common/os/time_check.h"
 
 #define WHERE_TERMS_MAX     64u /* comparisons, operators and pairs of parentheses */
 #define FILTER_REASON_BYTES 256
@@ -16,8 +17,9 @@ MUST_CHECK enum pst_status record_where_parse(struct str text, struct record_whe
 void record_where_free(struct record_where *where); /* accepts NULL */
 
 /* Returns PST_OK for a match, PST_NOT_FOUND for none, and PST_INVALID if the result depends on a comparison
- * that cannot be made. The decoder must be ready for the record. */
+ * that cannot be made, or for which `check` (may be NULL) leaves no time. The decoder must be ready for the
+ * record. */
 enum pst_status record_where_test(struct record_where *where, struct decoder *decoder, int32_t partition,
-                                  const struct record *record);
+                                  const struct record *record, struct time_check *check);
 
 #endif

@@ -2,9 +2,9 @@
 
 #include "broker/admin/search/bookmarks.h"
 #include "broker/admin/search/record_json.h"
-#include "broker/admin/search/search_turns.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
+#include "broker/http/http_slots.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
 #include "broker/request/env.h"
@@ -12,7 +12,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #define PROGRESS_US        1000000
 #define PAUSE_US           200000 /* between two polls for new records */
@@ -21,14 +20,14 @@
 /* Decoding can make a piece slow, or its results large. It then ends early, and the limits are checked. */
 #define PIECE_US           500000
 #define PIECE_RESULT_BYTES (8u << 20)
-#define RECORDS_PER_CLOCK  64u
+#define RECORD_CPU_US      1000000 /* for all tests of the filter on one record */
+#define RECORD_COST_BYTES  256u    /* for time_check_add */
 #define LOGIN_CHECK_US     1000000
 /* A newest-first search holds up to `limit` records in memory, so only a few large ones may run at once. */
 #define LARGE_BYTES        (8u << 20)
 #define LARGE_SEARCHES_MAX 2u
 
 static _Atomic uint64_t all_read_bytes;
-static _Atomic unsigned large_searches;
 
 uint64_t search_read_bytes(void)
 {
@@ -277,27 +276,56 @@ static bool is_in_search_range(const struct search *search, const struct record 
     return record->offset >= from && record->offset < end && record->timestamp_ms <= search->until_ms;
 }
 
-/* Called after each record. */
-static bool is_piece_due_to_end(struct search *search)
+/* Ends the step once its time is over, also in the middle of a record: charges the quota, and lets other
+ * users take their turns. Returns false if the test of this record has to be given up. */
+static bool end_step_if_due(struct time_check *check)
 {
-    int64_t now_us;
+    struct search *search = CONTAINER_OF(check, struct search, check);
+    int64_t now_us = clock_monotonic_us(&real_clock);
 
-    if (search->call->response_body.length >= PIECE_RESULT_BYTES)
+    if (now_us - search->turn.began_us < SEARCH_STEP_US)
         return true;
-    if (++search->piece_records % RECORDS_PER_CLOCK != 0)
-        return false;
-    now_us = search_time_us(search);
-    /* not earlier, so that unpacking a batch does not count */
-    if (search->piece_records == RECORDS_PER_CLOCK)
+    if (search->piece_until_us == 0) /* not earlier, so that unpacking a batch does not count */
         search->piece_until_us = now_us + PIECE_US;
-    if (now_us >= search->yield_at_us)
-        search->yield_at_us = search_turn_yield(search->call->admin->api->clock, now_us);
-    return now_us >= search->piece_until_us;
+    if (http_quota_work(search->call) > 0 || now_us >= search->piece_until_us)
+        search->ends_piece = true;
+    search_turn_end(&search->turn);
+    search_turn_begin(&search->turn);
+    if (!http_stream_wait(search->call, 0))
+        search->reason = "stopped";
+    if (search->record_cpu_us == 0)
+        search->record_cpu_us = thread_cpu_us();
+    return search->reason == NULL && thread_cpu_us() - search->record_cpu_us < RECORD_CPU_US;
+}
+
+/* Returns false if the piece has to end; *offset is then the first record that is not done. */
+static bool search_record(struct search *search, struct search_source *source,
+                          const struct record_batch_info *batch, const struct record *record, search_fn fn,
+                          int64_t *offset)
+{
+    int64_t undecided = search->filter.undecided;
+    bool matches = false;
+
+    search->record_cpu_us = 0;
+    search->check.is_over = false;
+    if (time_check_add(&search->check, RECORD_COST_BYTES + record->key.length + record->value.length))
+        matches = record_filter_matches(&search->filter, record);
+    if (search->reason != NULL) { /* a resumed search tests the record again */
+        search->filter.undecided = undecided;
+        *offset = record->offset;
+        return false;
+    }
+    if ((!matches || fn(search, source, batch, record)) && !search->ends_piece &&
+        search->call->response_body.length < PIECE_RESULT_BYTES)
+        return true;
+    *offset = record->offset + 1;
+    return false;
 }
 
 static void note_unread(struct search *search, struct search_source *source)
 {
-    search->left_out += !source->failed;
+    if (!source->failed)
+        search->left_out++;
     source->failed = true;
 }
 
@@ -323,10 +351,7 @@ static bool read_batch(struct search *search, struct search_source *source, int6
             *offset = record.offset;
             break;
         }
-        goes_on = (!record_filter_matches(&search->filter, &record) || fn(search, source, info, &record)) &&
-                  !is_piece_due_to_end(search);
-        if (!goes_on)
-            *offset = record.offset + 1;
+        goes_on = search_record(search, source, info, &record, fn, offset);
     }
     record_walker_close(walker);
     if (status != PST_OK && status != PST_EOF)
@@ -341,7 +366,7 @@ static bool wait_for_quota(struct search *search)
         int64_t wait_us = http_quota_read(search->call, 0) * 1000;
 
         search->throttled = wait_us > 0;
-        usleep((useconds_t)(wait_us > PAUSE_US ? PAUSE_US : wait_us));
+        (void)http_stream_wait(search->call, wait_us > PAUSE_US ? PAUSE_US : wait_us);
     }
     return search->reason == NULL;
 }
@@ -358,7 +383,7 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     enum pst_status status;
     bool goes_on = true;
 
-    /* opened for each piece, because deleting the topic waits for the scan */
+    /* opened for each piece, because the leader may change, and a pause must hold no memory */
     if (!record_scan_open(&scan, search->call->admin->api, search->topic, source->partition, SCAN_NEAREST,
                           *offset, end))
         return false;
@@ -395,15 +420,19 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
         return false;
     while (wait_for_quota(search)) {
         uint64_t before_bytes = search->read_bytes;
-        int64_t began_us = search_turn_begin();
+        int64_t began_us;
         bool has_more;
 
-        search->piece_records = 0;
+        search_turn_begin(&search->turn);
+        began_us = search->turn.began_us;
+        search->piece_until_us = 0;
+        search->ends_piece = false;
         has_more = recheck_topic(search) == 0 || read_piece(search, source, offset, end, fn);
-        search_turn_end(began_us, search->read_bytes - before_bytes);
+        search_turn_pace(began_us, search->read_bytes - before_bytes);
+        search_turn_end(&search->turn);
         if (!decoder_is_waiting(&search->display.decoder))
             return has_more;
-        /* a slow registry delays no other search here, and no deletion of the topic */
+        /* a slow registry delays no other search here */
         if (search_continues(search))
             decoder_fetch(&search->display.decoder);
     }
@@ -435,7 +464,7 @@ static void search_forward(struct search *search)
                 return;
         }
         if (search->follow && !left)
-            usleep(PAUSE_US);
+            (void)http_stream_wait(search->call, PAUSE_US);
     }
     search->reason = "end";
 }
@@ -445,6 +474,9 @@ static void stream_records(struct search *search)
     search->began_us = search_time_us(search);
     search->progress_us = search->began_us;
     search->login_checked_us = search->began_us;
+    search->turn.user = search->call->principal->name;
+    search->check.goes_on = end_step_if_due;
+    search->filter.check = &search->check;
     search->filter.decoder = &search->display.decoder;
     if (search->export != EXPORT_NONE)
         record_export_begin(search->export, search->call, search->topic, &search->display);
@@ -466,20 +498,16 @@ static void stream_records(struct search *search)
 void search_run(struct search *search)
 {
     bool is_large = search->newest && search->limit * search->bytes_max > LARGE_BYTES;
-    bool has_room = !is_large || ++large_searches <= LARGE_SEARCHES_MAX;
+    struct http_slot slot;
+    bool has_room = !is_large || http_slot_take(search->call, "searches with a large limit and max_bytes",
+                                                LARGE_SEARCHES_MAX, &slot);
 
     if (has_room)
         stream_records(search);
-    if (is_large)
-        large_searches--;
+    if (has_room && is_large)
+        http_slot_release(&slot);
     record_filter_free(&search->filter);
     record_display_free(&search->display);
-    if (has_room) {
+    if (has_room)
         http_stream_end(search->call);
-        return;
-    }
-    http_header(search->call, "Retry-After", "5");
-    http_problem(search->call, 429, NULL, NULL,
-                 "%u large searches are running; try again later, or lower limit or max_bytes",
-                 LARGE_SEARCHES_MAX);
 }

@@ -10,6 +10,7 @@
 #include "broker/admin/search/record_export.h"
 #include "broker/admin/search/record_filter.h"
 #include "broker/admin/search/record_scan.h"
+#include "broker/admin/search/search_turns.h"
 #include "broker/http/http_call.h"
 #include "common/uuid.h"
 
@@ -56,12 +57,14 @@ struct search {
     int64_t began_us;
     int64_t progress_us;
     int64_t login_checked_us;
-    uint64_t piece_records; /* tested in the piece that is being read */
-    int64_t yield_at_us;
-    int64_t piece_until_us;
-    bool throttled; /* by the user's quota */
-    bool deleted;   /* the topic was deleted */
-    bool denied;    /* the permission or the credentials were revoked */
+    struct search_turn turn;
+    struct time_check check;
+    int64_t record_cpu_us;  /* the thread's CPU time after the first step on this record; 0 before that */
+    int64_t piece_until_us; /* 0 before the first step has ended */
+    bool ends_piece;        /* after this record */
+    bool throttled;         /* by the user's quota */
+    bool deleted;           /* the topic was deleted */
+    bool denied;            /* the permission or the credentials were revoked */
     uint64_t read_bytes;
     const char *reason;  /* why the search has ended; NULL while it runs */
     struct round *round; /* only for a newest-first search */

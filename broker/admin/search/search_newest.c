@@ -68,9 +68,10 @@ static void send_round(struct search *search)
         struct found_record *one = &round->at[i];
         bool is_whole = one->source->from < one->source->high;
 
-        if (is_whole)
+        if (is_whole) {
             buf_append_str(&search->call->response_body, buf_view(&one->line));
-        sent += is_whole;
+            sent++;
+        }
         buf_free(&one->line);
         if (is_whole && (one->source->returned < 0 || one->offset < one->source->returned))
             one->source->returned = one->offset;

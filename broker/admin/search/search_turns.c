@@ -1,84 +1,124 @@
 #include "broker/admin/search/search_turns.h"
 
-#include <pthread.h>
-#include <sched.h>
-#include <stdbool.h>
-#include <sys/syscall.h>
+#include "common/os/monotonic_cond.h"
+
 #include <unistd.h>
 
-#define WAIT_US_MAX       999999
-#define YIELD_EVERY_US    40
-#define SLOW_YIELD_US     1000      /* a longer yield means that something else keeps the CPU busy */
-#define SLOW_YIELD_FACTOR 10        /* such yields take at most a tenth of a search's time */
-#define TIME_SLICE_NS     100000000 /* the longest that Linux allows */
+#define PACE_US_MAX 999999
 
-/* The first version of the kernel's struct sched_attr, which Debian 12's C library does not declare. */
-struct scheduling {
-    uint32_t size;
-    uint32_t policy;
-    uint64_t flags;
-    int32_t nice;
-    uint32_t priority;
-    uint64_t runtime_ns;
-    uint64_t deadline_ns;
-    uint64_t period_ns;
-};
+static pthread_once_t turns_once = PTHREAD_ONCE_INIT;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards both lists */
+static pthread_cond_t turns_changed;
+static struct list running = {&running, &running};
+static struct list waiting = {&waiting, &waiting};
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t turn_ended = PTHREAD_COND_INITIALIZER;
-static uint64_t requested; /* turns since startup; protected by `lock` */
-static uint64_t ended;
-
-/* From Linux 6.12 on, a thread that wakes up preempts one with a longer time slice. An event loop therefore
- * need not wait for a search on its CPU. A lower priority would instead starve a search that holds a lock. */
-static void lengthen_time_slice(void)
+static void init_turns(void)
 {
-    static _Thread_local bool is_done;
-    struct scheduling scheduling = {0};
-
-    if (is_done)
-        return;
-    is_done = true;
-    if (syscall(SYS_sched_getattr, 0, &scheduling, sizeof scheduling, 0) != 0 ||
-        scheduling.policy != SCHED_OTHER)
-        return;
-    scheduling.runtime_ns = TIME_SLICE_NS;
-    (void)syscall(SYS_sched_setattr, 0, &scheduling, 0);
+    monotonic_cond_init(&turns_changed);
 }
 
-int64_t search_turn_begin(void)
+static struct search_turn *turn_at(struct list *link)
 {
-    uint64_t ticket;
+    return CONTAINER_OF(link, struct search_turn, link);
+}
 
-    lengthen_time_slice();
+static unsigned count_turns_of(struct str user)
+{
+    unsigned count = 0;
+
+    LIST_FOR_EACH (link, &running) {
+        if (str_equal(turn_at(link)->user, user))
+            count++;
+    }
+    return count;
+}
+
+/* Returns the first waiting search whose user may have another turn, or NULL. */
+static struct search_turn *next_turn(void)
+{
+    LIST_FOR_EACH (link, &waiting) {
+        if (count_turns_of(turn_at(link)->user) < SEARCH_TURNS)
+            return turn_at(link);
+    }
+    return NULL;
+}
+
+/* Returns the time from which a turn is free, even if none is ended. `running` is sorted by began_us. */
+static int64_t turn_free_at_us(void)
+{
+    struct list *link = &running;
+
+    for (unsigned i = 0; i < SEARCH_TURNS; i++) {
+        link = link->previous;
+        if (link == &running)
+            return 0;
+    }
+    return turn_at(link)->began_us + SEARCH_TURN_US;
+}
+
+/* Moves the user's waiting searches behind all others. */
+static void requeue_searches_of(struct str user)
+{
+    struct list moved;
+
+    list_init(&moved);
+    LIST_FOR_EACH (link, &waiting) {
+        if (str_equal(turn_at(link)->user, user)) {
+            list_remove(link);
+            list_push_back(&moved, link);
+        }
+    }
+    LIST_FOR_EACH (link, &moved) {
+        list_remove(link);
+        list_push_back(&waiting, link);
+    }
+}
+
+void search_turn_begin(struct search_turn *turn)
+{
+    pthread_once(&turns_once, init_turns);
     pthread_mutex_lock(&lock);
-    ticket = requested++;
-    while (ticket >= ended + SEARCH_TURNS)
-        pthread_cond_wait(&turn_ended, &lock);
+    list_push_back(&waiting, &turn->link);
+    for (;;) {
+        int64_t due_us = next_turn() == turn ? turn_free_at_us() : INT64_MAX;
+
+        turn->began_us = clock_monotonic_us(&real_clock);
+        if (turn->began_us >= due_us)
+            break;
+        monotonic_cond_wait(&turns_changed, &lock, due_us);
+    }
+    list_remove(&turn->link);
+    list_push_back(&running, &turn->link);
+    requeue_searches_of(turn->user);
+    pthread_cond_broadcast(&turns_changed);
     pthread_mutex_unlock(&lock);
-    return clock_monotonic_us(&real_clock);
 }
 
-/* Linux does not let an event loop preempt if that has just had its share of the CPU. The loop would then
- * wait for the next timer tick. */
-int64_t search_turn_yield(const struct clock *clock, int64_t now_us)
+void search_turn_end(struct search_turn *turn)
 {
-    int64_t waited_us;
-
-    sched_yield();
-    waited_us = clock_monotonic_us(clock) - now_us;
-    return now_us + waited_us + (waited_us < SLOW_YIELD_US ? YIELD_EVERY_US : SLOW_YIELD_FACTOR * waited_us);
+    pthread_mutex_lock(&lock);
+    list_remove(&turn->link);
+    requeue_searches_of(turn->user);
+    pthread_cond_broadcast(&turns_changed);
+    pthread_mutex_unlock(&lock);
 }
 
-void search_turn_end(int64_t began_us, uint64_t read_bytes)
+void search_turn_pace(int64_t since_us, uint64_t read_bytes)
 {
-    int64_t wait_us =
-        began_us + (int64_t)read_bytes * 1000000 / SEARCH_BYTES_PER_SECOND - clock_monotonic_us(&real_clock);
+    int64_t due_us = since_us + (int64_t)read_bytes * 1000000 / SEARCH_BYTES_PER_SECOND;
+    int64_t wait_us = due_us - clock_monotonic_us(&real_clock);
 
     if (wait_us > 0)
-        usleep((useconds_t)(wait_us > WAIT_US_MAX ? WAIT_US_MAX : wait_us));
+        usleep((useconds_t)(wait_us > PACE_US_MAX ? PACE_US_MAX : wait_us));
+}
+
+unsigned search_turns_waiting(void)
+{
+    unsigned count = 0;
+
     pthread_mutex_lock(&lock);
-    ended++;
-    pthread_cond_broadcast(&turn_ended);
+    LIST_FOR_EACH (link, &waiting)
+        count++;
     pthread_mutex_unlock(&lock);
+    return count;
 }

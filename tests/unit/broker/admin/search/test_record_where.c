@@ -25,7 +25,7 @@ static enum pst_status test_value(const char *text, const char *value)
     if (record_where_parse(str_of(text), &where, reason) != PST_OK)
         fail_msg("%s: %s", text, reason);
     decoder_init(&decoder, NULL, "no registry");
-    status = record_where_test(where, &decoder, 3, &record);
+    status = record_where_test(where, &decoder, 3, &record, NULL);
     decoder_free(&decoder);
     record_where_free(where);
     return status;

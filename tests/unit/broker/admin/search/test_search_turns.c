@@ -1,55 +1,69 @@
 #include "broker/admin/search/search_turns.h"
-#include "tests/support/manual_clock.h"
 
+#include <pthread.h>
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
-#include <sys/resource.h>
-#include <sys/syscall.h>
-#include <unistd.h>
+#include <stdatomic.h>
 
 #include <cmocka.h>
 
-/* Returns 0 if the kernel has no time slices for single threads, as before Linux 6.12. */
-static uint64_t own_time_slice_ns(void)
-{
-    uint64_t attributes[6] = {0}; /* the kernel's struct sched_attr */
+#define QUEUED 8u
 
-    (void)syscall(SYS_sched_getattr, 0, attributes, sizeof attributes, 0);
-    return attributes[3];
+static _Atomic unsigned served;
+
+static void *search_once(void *user)
+{
+    struct search_turn turn = {.user = str_of(user)};
+
+    search_turn_begin(&turn);
+    served++;
+    search_turn_end(&turn);
+    return NULL;
 }
 
-static void a_search_gets_a_long_time_slice_and_keeps_its_priority(void **state)
+/* Alice never ends her turns, and has more searches waiting. */
+static void a_user_delays_only_their_own_searches(void **state)
 {
-    int policy = sched_getscheduler(0), niceness = getpriority(PRIO_PROCESS, 0);
-    uint64_t before_ns = own_time_slice_ns();
+    static char alice[] = "alice", bob[] = "bob";
+    struct search_turn held[SEARCH_TURNS];
+    pthread_t threads[QUEUED];
 
     (void)state;
-    search_turn_end(search_turn_begin(), 0);
-    assert_int_equal(own_time_slice_ns(), before_ns != 0 && policy == SCHED_OTHER ? 100000000 : before_ns);
-    assert_int_equal(sched_getscheduler(0), policy);
-    assert_int_equal(getpriority(PRIO_PROCESS, 0), niceness);
+    for (unsigned i = 0; i < SEARCH_TURNS; i++) {
+        held[i].user = str_of(alice);
+        search_turn_begin(&held[i]);
+    }
+    for (unsigned i = 0; i < QUEUED; i++)
+        assert_int_equal(pthread_create(&threads[i], NULL, search_once, alice), 0);
+    while (search_turns_waiting() + served < QUEUED)
+        sched_yield();
+    search_once(bob);
+    assert_int_equal(served, 1);
+    for (unsigned i = 0; i < SEARCH_TURNS; i++)
+        search_turn_end(&held[i]);
+    for (unsigned i = 0; i < QUEUED; i++)
+        pthread_join(threads[i], NULL);
+    assert_int_equal(served, 1 + QUEUED);
 }
 
-/* Otherwise a search on a busy machine would give nearly all its time away. */
-static void a_yield_that_takes_long_postpones_the_next(void **state)
+static void a_further_search_waits_until_a_turn_is_overdue(void **state)
 {
-    struct manual_clock manual;
-    int64_t now_us;
+    struct search_turn turns[] = {
+        {.user = STR_LITERAL("a")}, {.user = STR_LITERAL("b")}, {.user = STR_LITERAL("c")}};
 
     (void)state;
-    manual_clock_init(&manual, 0);
-    manual_clock_advance_ms(&manual, 1000);
-    now_us = clock_monotonic_us(&manual.clock);
-    assert_int_equal(search_turn_yield(&manual.clock, now_us - 100), now_us + 40);
-    assert_int_equal(search_turn_yield(&manual.clock, now_us - 3000), now_us + 30000);
+    for (unsigned i = 0; i <= SEARCH_TURNS; i++)
+        search_turn_begin(&turns[i]);
+    assert_true(turns[SEARCH_TURNS].began_us >= turns[0].began_us + SEARCH_TURN_US);
+    for (unsigned i = 0; i <= SEARCH_TURNS; i++)
+        search_turn_end(&turns[i]);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_search_gets_a_long_time_slice_and_keeps_its_priority),
-        cmocka_unit_test(a_yield_that_takes_long_postpones_the_next)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_user_delays_only_their_own_searches),
+                                       cmocka_unit_test(a_further_search_waits_until_a_turn_is_overdue)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

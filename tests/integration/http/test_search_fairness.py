@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""One user's slow searches delay neither other users nor the deletion of a topic."""
+import gzip
+import json
+from urllib.parse import quote
+
+from http_api import AUTHORIZER, HttpBroker, plain_users
+from penstock import batch, record, run, wait_for
+
+# Each string alone is too short to reach a time limit, and all together take minutes.
+SLOW_VALUE = json.dumps({"lines": ["a" * 250] * 3500}).encode()
+SLOW_SEARCH = "/topics/{}/records?from=oldest&where=" + quote("lines[*] matches '(.?){300}[0-9]'")
+OWN_SEARCHES_MAX = 16
+
+
+def create_slow_topic(name: str, count: int) -> None:
+    records = gzip.compress(b"".join(record(i, None, SLOW_VALUE) for i in range(count)))
+    assert client.create_topic(name)[0] == 0 and client.produce(name, batch([b""] * count, attributes=1, records=records)) == (0, 0)
+
+
+def status_of_search(login: str) -> int:
+    return broker.ask("GET", "/topics/orders/records?from=oldest", login=login)[0]
+
+
+def the_time_limit_is_for_the_whole_record() -> None:
+    create_slow_topic("one", 1)
+    end = broker.get(SLOW_SEARCH.format("one"), login="alice:secret")[-1]["end"]
+    assert (end["reason"], end["records_not_searched"]) == ("end", 1), end
+
+
+def others_go_on_beside_slow_searches() -> None:
+    create_slow_topic("many", 20)
+    streams = [broker.send("/api/v1" + SLOW_SEARCH.format("many"), login="alice:secret") for _ in range(OWN_SEARCHES_MAX)]
+    assert [stream.status for stream in streams] == [200] * OWN_SEARCHES_MAX and status_of_search("alice:secret") == 429
+    assert broker.get("/topics/orders/records?from=oldest", login="bob:secret")[-1]["end"]["found"] == 1
+    assert client.delete_topic("many") == 0 and client.create_topic("many")[0] == 0
+    assert client.produce("many", batch([b"new"])) == (0, 0)
+    assert status_of_search("alice:secret") == 429, "her searches must still be running"
+    for stream in streams:
+        stream.close()
+        stream.connection.close()
+    wait_for(lambda: status_of_search("alice:secret") == 200, "the end of her searches", 5)
+
+
+def the_work_counts_against_the_quota_at_once() -> None:
+    broker.cli("quotas", "set", "-u", "alice", "request_percentage=1")
+    create_slow_topic("charged", 20)
+    stream = broker.send("/api/v1" + SLOW_SEARCH.format("charged"), login="alice:secret")
+    wait_for(lambda: status_of_search("alice:secret") == 429, "the quota")
+    assert status_of_search("bob:secret") == 200
+    stream.close()
+
+
+broker = HttpBroker("data", ["listeners=PLAINTEXT://127.0.0.1:0,USERS://127.0.0.1:0", "penstock.http.auth.listener=USERS",
+                             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT", *plain_users("USERS", "alice", "bob"),
+                             AUTHORIZER, "allow.everyone.if.no.acl.found=true"]).start()
+client = broker.client()
+assert client.create_topic("orders")[0] == 0 and client.produce("orders", batch([b"one"])) == (0, 0)
+run(the_time_limit_is_for_the_whole_record, others_go_on_beside_slow_searches, the_work_counts_against_the_quota_at_once)
+broker.stop()
