@@ -202,6 +202,17 @@ def the_log_says_why_a_token_is_refused():
     reader.stop()
 
 
+def an_unverified_email_names_no_user():
+    signer = Signer("mail")
+    path = pathlib.Path(TMP, "mail.json")
+    path.write_text(json.dumps({"keys": [signer.jwk]}))
+    reader = Broker("mail", settings(path.as_uri(), sasl_oauthbearer_expected_audience="kafka", sasl_oauthbearer_expected_issuer="us",
+                                     sasl_oauthbearer_sub_claim_name="email")).start()
+    for verified, is_accepted in ((True, True), ("true", True), (None, True), (False, False), ("false", False)):
+        assert bool(connect_as(signer.token(email="admin@example.com", email_verified=verified), reader)) == is_accepted, verified
+    reader.stop()
+
+
 def an_authorization_id_cannot_forge_log_fields():
     client = Client(broker.port_of("CLIENTS"))
     ask(client, "SaslHandshake", 1, {"mechanism": "OAUTHBEARER"})
@@ -232,5 +243,6 @@ broker.start()
 run(an_authorization_id_cannot_forge_log_fields,  # first, because the log takes only a few refusals a second
     signed_tokens_authenticate_their_users, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
     a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted, a_key_that_leaves_the_file_is_refused,
-    an_empty_set_behind_redirects_withdraws_every_key, the_log_says_why_a_token_is_refused, refused_tokens_hold_no_memory)
+    an_empty_set_behind_redirects_withdraws_every_key, the_log_says_why_a_token_is_refused, an_unverified_email_names_no_user,
+    refused_tokens_hold_no_memory)
 broker.stop()
