@@ -202,7 +202,7 @@ static void warn_of_open_listener(const struct broker_options *options,
         buf_printf(
             messages,
             "warning: listeners: any client that reaches %s from another machine may read, write and delete "
-            "everything%s. docs/secure-a-broker.md says how to change that\n",
+            "everything%s. The guide secure-a-broker.md says how to change that\n",
             listeners->at[i].name,
             everything ? "" : " that has no ACL, because allow.everyone.if.no.acl.found is true");
         return; /* one warning is more likely to be read than ten */
