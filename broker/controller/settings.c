@@ -4,7 +4,7 @@
 #include "broker/options/controller_options.h"
 #include "broker/options/kafka_keys.h"
 #include "broker/options/listener_options.h"
-#include "common/os/file_ops.h"
+#include "common/text/json_escape.h"
 
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -58,17 +58,15 @@ struct settings_writer {
 /* Returns the character at text.at[*position], and moves past it. A stray byte counts as Latin-1. */
 static uint32_t next_property_character(struct str text, size_t *position)
 {
+    size_t length = utf8_length((const unsigned char *)text.at + *position, text.length - *position);
     uint8_t first = (uint8_t)text.at[(*position)++];
-    unsigned more = first >= 0xf8 ? 0 : first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : first >= 0xc2 ? 1 : 0;
-    uint32_t code = first & (0x3fu >> more);
+    uint32_t code = first & (0x7fu >> length);
 
-    for (unsigned i = 0; i < more; i++) {
-        if (*position + i >= text.length || ((uint8_t)text.at[*position + i] & 0xc0) != 0x80)
-            return first;
-        code = code << 6 | ((uint8_t)text.at[*position + i] & 0x3f);
-    }
-    *position += more;
-    return more == 0 ? first : code;
+    if (length <= 1)
+        return first;
+    for (size_t i = 1; i < length; i++)
+        code = code << 6 | ((uint8_t)text.at[(*position)++] & 0x3f);
+    return code;
 }
 
 /* Kafka reads the file as Latin-1, so everything but printable ASCII is escaped. */
@@ -245,22 +243,16 @@ static void put_controller_mechanisms(struct settings_writer *writer, const char
     put_listener_property(writer, listener, "sasl.enabled.mechanisms");
 }
 
-/* Penstock detects a PEM file by its content; Kafka has to be told. */
-static void put_store_type(struct settings_writer *writer, const char *listener, const char *location_key,
+/* Penstock detects a store's type by its content; Kafka has to be told. */
+static void put_store_type(struct settings_writer *writer, const char *listener, const char *store,
                            const char *type_key)
 {
-    size_t length;
-    char *text;
+    const char *type = controller_store_type(writer->options, listener, store);
 
-    if (file_read_all(listener_option(writer->options, listener, NULL, location_key), VALUE_BYTES_MAX, &text,
-                      &length) != PST_OK)
+    if (type == NULL)
         return;
-    if (strstr(text, "-----BEGIN ") != NULL) {
-        buf_append_text(&writer->value, "PEM");
-        put_listener_property(writer, listener, type_key);
-    }
-    explicit_bzero(text, length);
-    free(text);
+    buf_append_text(&writer->value, type);
+    put_listener_property(writer, listener, type_key);
 }
 
 enum pst_status controller_settings_write(const struct broker_options *options, const char *dir,
@@ -286,8 +278,8 @@ enum pst_status controller_settings_write(const struct broker_options *options, 
          listener < listeners.bound.at + listeners.bound.count; listener++) {
         if (listener_has_sasl(listener))
             put_controller_mechanisms(&writer, listener->name);
-        put_store_type(&writer, listener->name, "ssl.keystore.location", "ssl.keystore.type");
-        put_store_type(&writer, listener->name, "ssl.truststore.location", "ssl.truststore.type");
+        put_store_type(&writer, listener->name, "keystore", "ssl.keystore.type");
+        put_store_type(&writer, listener->name, "truststore", "ssl.truststore.type");
     }
     buf_free(&writer.key);
     buf_free(&writer.value);

@@ -2,10 +2,14 @@
 
 #include "broker/options/cluster_options.h"
 #include "broker/options/listener_options.h"
+#include "common/auth/tls_store.h"
+#include "common/os/file_ops.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
+#include <sys/stat.h>
 
 #define SESSION_KEY "broker.session.timeout.ms"
 #define SESSION_MS  3000
@@ -129,6 +133,92 @@ static enum pst_status check_voter_ids(const struct broker_options *options, str
 }
 
 /* Refuses what Kafka's controller would ignore, could not start with, or would leave open. */
+/* ---- key stores: the broker reads more forms than Kafka ---- */
+
+static const char *store_option(const struct broker_options *options, const char *listener, const char *store,
+                                const char *field)
+{
+    char key[64];
+
+    snprintf(key, sizeof key, "ssl.%s.%s", store, field);
+    return listener_option(options, listener, NULL, key);
+}
+
+static bool has_traditional_key(const char *pem)
+{
+    return strstr(pem, "BEGIN RSA PRIVATE KEY") != NULL || strstr(pem, "BEGIN EC PRIVATE KEY") != NULL ||
+           strstr(pem, "BEGIN DSA PRIVATE KEY") != NULL;
+}
+
+static const char *type_of_store_file(const char *bytes, size_t length)
+{
+    if (length >= 4 && memcmp(bytes, "\xce\xce\xce\xce", 4) == 0)
+        return "JCEKS";
+    if (length >= 4 && memcmp(bytes, "\xfe\xed\xfe\xed", 4) == 0)
+        return "JKS";
+    return strstr(bytes, "-----BEGIN ") != NULL ? "PEM" : "PKCS12";
+}
+
+struct store_form {
+    const char *type; /* NULL if the store is not set or cannot be read */
+    bool has_traditional_key;
+};
+
+static struct store_form read_store_form(const struct broker_options *options, const char *listener,
+                                         const char *store)
+{
+    bool is_keystore = strcmp(store, "keystore") == 0;
+    const char *pem = store_option(options, listener, store, is_keystore ? "key" : "certificates");
+    struct store_form form = {0};
+    size_t length;
+    char *bytes;
+
+    if (pem[0] != '\0')
+        return (struct store_form){"PEM", is_keystore && has_traditional_key(pem)};
+    if (file_read_all(store_option(options, listener, store, "location"), TLS_STORE_BYTES_MAX, &bytes,
+                      &length) != PST_OK)
+        return form;
+    form = (struct store_form){type_of_store_file(bytes, length), is_keystore && has_traditional_key(bytes)};
+    explicit_bzero(bytes, length);
+    free(bytes);
+    return form;
+}
+
+const char *controller_store_type(const struct broker_options *options, const char *listener,
+                                  const char *store)
+{
+    return read_store_form(options, listener, store).type;
+}
+
+static enum pst_status check_controller_store(const struct broker_options *options, const char *listener,
+                                              const char *store, struct buf *reason)
+{
+    struct store_form form = read_store_form(options, listener, store);
+    struct stat file;
+
+    if (form.has_traditional_key)
+        buf_printf(
+            reason,
+            "ssl.keystore of listener %s: the controller reads a PEM key only as PKCS#8. Convert it with "
+            "\"openssl pkcs8 -topk8 -nocrypt -in KEY\", or set privateKey.encoding to PKCS8 in cert-manager",
+            listener);
+    else if (form.type != NULL && strcmp(form.type, "PEM") == 0 &&
+             store_option(options, listener, store, "password")[0] != '\0')
+        buf_printf(reason, "ssl.%s.password of listener %s: the controller refuses it with PEM. Remove it",
+                   store, listener);
+    else if (stat(store_option(options, listener, store, "location"), &file) == 0 && S_ISDIR(file.st_mode))
+        buf_printf(
+            reason,
+            "ssl.%s.location of listener %s: the controller cannot read a directory. Put the certificates "
+            "into one PEM file",
+            store, listener);
+    else
+        return PST_OK;
+    return PST_INVALID;
+}
+
+/* ---- security ---- */
+
 static enum pst_status check_controller_security(const struct broker_options *options,
                                                  const struct listener_address *listener, bool is_first,
                                                  struct buf *reason)
@@ -141,6 +231,9 @@ static enum pst_status check_controller_security(const struct broker_options *op
         listener_key(listener->name, NULL, "ssl.crl.location=", reason);
         return PST_INVALID;
     }
+    if (has_tls && (check_controller_store(options, listener->name, "keystore", reason) != PST_OK ||
+                    check_controller_store(options, listener->name, "truststore", reason) != PST_OK))
+        return PST_INVALID;
     /* Java would accept every client certificate from a public CA */
     if (has_tls && strcmp(listener_option(options, listener->name, NULL, "ssl.client.auth"), "none") != 0 &&
         listener_option(options, listener->name, NULL, "ssl.truststore.location")[0] == '\0' &&

@@ -17,5 +17,9 @@ MUST_CHECK enum pst_status options_controller_listeners(const struct broker_opti
 MUST_CHECK enum pst_status controller_options_check(const struct broker_options *options, struct buf *reason);
 /* Returns broker.session.timeout.ms, or its default, which follows broker.heartbeat.interval.ms. */
 int64_t controller_session_timeout_ms(const struct broker_options *options);
+/* Returns the type that Kafka needs for the listener's "keystore" or "truststore", judged by its content, or
+ * NULL if there is none. Blocks. */
+const char *controller_store_type(const struct broker_options *options, const char *listener,
+                                  const char *store);
 
 #endif

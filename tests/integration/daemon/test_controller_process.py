@@ -293,6 +293,28 @@ def settings_reach_the_controller_in_a_private_file() -> None:
     node.kill()
 
 
+def the_controller_gets_only_stores_that_it_can_read() -> None:
+    ports, tls = reserve_ports(1), "listener.security.protocol.map=CONTROLLER:SSL"
+
+    def store(name: str, content: bytes) -> str:
+        with open(os.path.join(TMP, name), "wb") as f:
+            f.write(content)
+        return f.name
+
+    for kind in (b"RSA", b"EC"):
+        key = b"-----BEGIN %s PRIVATE KEY-----" % kind
+        for setting in ("ssl.keystore.location=" + store("old.pem", key), "ssl.keystore.key=" + key.decode()):
+            Node(1, ports, tls, setting).is_refused("openssl pkcs8 -topk8", "--check-config")
+    trust = "ssl.truststore.location=" + store("ca.pem", b"-----BEGIN CERTIFICATE-----")
+    Node(1, ports, tls, trust, "ssl.truststore.password=x").is_refused("refuses it with PEM", "--check-config")
+    Node(1, ports, tls, "ssl.truststore.location=" + TMP).is_refused("cannot read a directory", "--check-config")
+    node = Node(1, ports, tls, trust, "ssl.keystore.location=" + store("keys", b"\xce" * 4)).launch()
+    node.logs("its cause")
+    for line in ("keystore.type=JCEKS", "truststore.type=PEM"):
+        assert "listener.name.controller.ssl." + line in read(node.home, "controller.properties").splitlines()
+    kill_all()
+
+
 def mistakes_get_a_message_that_says_what_to_do() -> None:
     ports = reserve_ports(2)
     for text, *settings in (
@@ -346,6 +368,6 @@ try:
         a_new_quorum_waits_for_running_controllers_and_old_voters,
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
         a_start_waits_for_the_port_of_a_dying_controller, settings_reach_the_controller_in_a_private_file,
-        mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
+        the_controller_gets_only_stores_that_it_can_read, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
 finally:
     kill_all()
