@@ -256,7 +256,8 @@ static const char *java_cache_path(const struct java *java, const char *name, ch
     return ret;
 }
 
-pid_t java_start_controller(struct java *java, const char *dir, const char *settings, int output_fd)
+pid_t java_start_controller(struct java *java, const char *dir, const char *settings, const char *prefix,
+                            int output_fd)
 {
     static const char *const logging[] = {
         SIMPLE_LOGGER "showThreadName=false",
@@ -286,6 +287,8 @@ pid_t java_start_controller(struct java *java, const char *dir, const char *sett
     for (size_t i = 0; i < sizeof logging / sizeof logging[0]; i++)
         add_java_argument(&command, logging[i]);
     add_own_java_options(java, &command);
+    add_java_argument(&command, SIMPLE_LOGGER "showDateTime=true");
+    add_java_argument(&command, arena_printf(command.arena, SIMPLE_LOGGER "dateTimeFormat='%s'", prefix));
     add_java_argument(&command, "kafka.Kafka");
     add_java_argument(&command, settings);
     return run_java_command(&command, output_fd, false);

@@ -21,8 +21,10 @@ MUST_CHECK enum pst_status java_find(const struct broker_options *options, struc
 /* Ends the work on an archive. Accepts NULL. */
 void java_free(struct java *java);
 
-/* Starts the controller that has the directory `dir` and the file `settings`. Returns as child_start does. */
-pid_t java_start_controller(struct java *java, const char *dir, const char *settings, int output_fd);
+/* Starts the controller that has the directory `dir` and the file `settings`. It begins each message with
+ * `prefix`, which has no quotes. Returns as child_start does. */
+pid_t java_start_controller(struct java *java, const char *dir, const char *settings, const char *prefix,
+                            int output_fd);
 /* Begins or completes the archive, if it is missing. Call it now and then, once the controller has loaded
  * its classes. Never waits for the second JVM. */
 void java_make_archive(struct java *java);

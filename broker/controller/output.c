@@ -18,62 +18,78 @@ static bool is_controller_detail(struct str line)
     return line.at[0] == '\t' || memmem(line.at, line.length, "Log4j", 5) != NULL;
 }
 
-/* Kafka logs an error for each heartbeat and registration that it refuses, which is routine during an
- * election or a restart. The broker reports a refusal that lasts. */
-static bool is_refusal_of_broker(struct str line)
+/* Kafka logs an error for each request that it refuses, which any user can cause. Refused heartbeats and
+ * registrations are routine during an election or a restart, and the broker reports a refusal that lasts. */
+static enum logger_level level_of_error(struct str line)
 {
-    static const char *const starts[] = {"request RequestHeader(apiKey=BROKER_HEARTBEAT,",
-                                         "request RequestHeader(apiKey=BROKER_REGISTRATION,"};
-    const char *found = memmem(line.at, line.length, "request ", 8);
+    static const char header[] = "request RequestHeader(apiKey=";
+    const char *found = memmem(line.at, line.length, header, strlen(header));
+    struct str api;
 
     if (found == NULL || !take_line_prefix(&(struct str){line.at, line.length}, "ControllerApis - "))
-        return false;
-    line = str_of_bytes(found, line.length - (size_t)(found - line.at));
-    return take_line_prefix(&line, starts[0]) || take_line_prefix(&line, starts[1]);
+        return LOGGER_ERROR;
+    found += strlen(header);
+    api = str_of_bytes(found, line.length - (size_t)(found - line.at));
+    if (take_line_prefix(&api, "BROKER_HEARTBEAT,") || take_line_prefix(&api, "BROKER_REGISTRATION,"))
+        return LOGGER_DEBUG;
+    return LOGGER_WARN;
 }
 
-/* slf4j-simple prints "WARN Class - text". The JVM's own lines have no level. */
-static enum logger_level take_line_level(struct controller_output *output, struct str *line)
+/* After the prefix, slf4j-simple prints " WARN Class - text". */
+static enum logger_level take_message_level(struct str *line)
 {
-    static const char *const prefixes[] = {[LOGGER_ERROR] = "ERROR ",
-                                           [LOGGER_WARN] = "WARN ",
-                                           [LOGGER_INFO] = "INFO ",
-                                           [LOGGER_DEBUG] = "DEBUG "};
+    if (take_line_prefix(line, " ERROR "))
+        return level_of_error(*line);
+    if (take_line_prefix(line, " WARN "))
+        return LOGGER_WARN;
+    return take_line_prefix(line, " INFO ") ? LOGGER_INFO : LOGGER_DEBUG;
+}
 
-    for (enum logger_level level = LOGGER_ERROR; level <= LOGGER_DEBUG; level++) {
-        if (take_line_prefix(line, prefixes[level])) {
-            output->has_level = true;
-            return output->level = is_refusal_of_broker(*line) ? LOGGER_DEBUG : level;
-        }
-    }
-    if (is_controller_detail(*line))
+/* A line without the prefix continues a message, or is the JVM's own. */
+static enum logger_level level_of_other_line(const struct controller_output *output, struct str line)
+{
+    if (is_controller_detail(line))
         return LOGGER_DEBUG;
-    if (take_line_prefix(line, "Terminating due to ")) /* an OutOfMemoryError */
-        return LOGGER_ERROR;
-    return output->has_level ? output->level : LOGGER_WARN;
+    if (!output->has_level || take_line_prefix(&line, "Terminating due to ")) /* an OutOfMemoryError */
+        return LOGGER_WARN;
+    return output->level;
 }
 
 /* Each level has its own call, and thereby its own rate limit. */
+static void log_controller_text(enum logger_level level, struct str text, bool continues)
+{
+    const char *more = continues ? " continued=true" : "";
+
+    switch (level) {
+    case LOGGER_ERROR:
+        LOG_ERROR("controller.log", "text=\"%.*s\"%s", STR_FORMAT(text), more);
+        break;
+    case LOGGER_WARN:
+        LOG_WARN("controller.log", "text=\"%.*s\"%s", STR_FORMAT(text), more);
+        break;
+    case LOGGER_INFO:
+        LOG_INFO("controller.log", "text=\"%.*s\"%s", STR_FORMAT(text), more);
+        break;
+    case LOGGER_DEBUG:
+        LOG_DEBUG("controller.log", "text=\"%.*s\"%s", STR_FORMAT(text), more);
+        break;
+    }
+}
+
 static void log_controller_line(struct controller_output *output)
 {
     struct str line = str_of_bytes(output->line, output->length);
 
-    output->is_erasing |= memmem(line.at, line.length, ERASING_TEXT, strlen(ERASING_TEXT)) != NULL &&
-                          take_line_prefix(&(struct str){line.at, line.length}, "WARN LogLoader - ");
-    switch (take_line_level(output, &line)) {
-    case LOGGER_ERROR:
-        LOG_ERROR("controller.log", "text=\"%.*s\"", STR_FORMAT(line));
-        break;
-    case LOGGER_WARN:
-        LOG_WARN("controller.log", "text=\"%.*s\"", STR_FORMAT(line));
-        break;
-    case LOGGER_INFO:
-        LOG_INFO("controller.log", "text=\"%.*s\"", STR_FORMAT(line));
-        break;
-    case LOGGER_DEBUG:
-        LOG_DEBUG("controller.log", "text=\"%.*s\"", STR_FORMAT(line));
-        break;
+    if (!take_line_prefix(&line, output->prefix)) {
+        log_controller_text(level_of_other_line(output, line), line, output->has_level);
+        return;
     }
+    output->has_level = true;
+    output->level = take_message_level(&line);
+    if (memmem(line.at, line.length, ERASING_TEXT, strlen(ERASING_TEXT)) != NULL &&
+        take_line_prefix(&(struct str){line.at, line.length}, "LogLoader - "))
+        output->is_erasing = true;
+    log_controller_text(output->level, line, false);
 }
 
 void controller_output_take(struct controller_output *output, struct str bytes)

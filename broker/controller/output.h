@@ -7,8 +7,11 @@
 
 #define CONTROLLER_LINE_BYTES_MAX 2048u /* the rest of a longer line is dropped */
 
-/* Begins zeroed. */
+/* Begins zeroed, but for `prefix`. */
 struct controller_output {
+    /* A random text with which the controller begins each message. A client's text may contain line breaks,
+     * so no other line is believed. */
+    const char *prefix;
     char line[CONTROLLER_LINE_BYTES_MAX];
     size_t length;
     bool is_erasing; /* Kafka has said that it empties a segment of its log */

@@ -104,11 +104,11 @@ static void tend_controller_storage(struct controller_storage *storage)
 }
 
 /* Passes on the controller's output until it has exited. Returns its wait status. */
-static int attend_controller(struct supervisor *supervisor, pid_t pid, int output_fd)
+static int attend_controller(struct supervisor *supervisor, pid_t pid, int output_fd, const char *prefix)
 {
     struct pollfd fds[] = {{.fd = output_fd, .events = POLLIN},
                            {.fd = supervisor->stop_fd, .events = POLLIN}};
-    struct controller_output output = {0};
+    struct controller_output output = {.prefix = prefix};
     int64_t archive_at_us = clock_monotonic_us(&real_clock) + ARCHIVE_US;
     int64_t kill_at_us = INT64_MAX;
     int64_t tend_at_us = 0;
@@ -150,21 +150,23 @@ static int attend_controller(struct supervisor *supervisor, pid_t pid, int outpu
 
 static void run_controller_once(struct supervisor *supervisor)
 {
-    char settings[PATH_MAX];
+    const struct uuid secret = uuid_random();
+    char settings[PATH_MAX], prefix[UUID_TEXT_LENGTH + 1];
     int output[2] = {-1, -1};
     pid_t pid = -1;
     int status;
 
     snprintf(settings, sizeof settings, "%s/" SETTINGS_FILE, supervisor->storage.dir);
+    uuid_format(&secret, prefix);
     if (pipe2(output, O_CLOEXEC) == 0)
-        pid = java_start_controller(supervisor->java, supervisor->storage.dir, settings, output[1]);
+        pid = java_start_controller(supervisor->java, supervisor->storage.dir, settings, prefix, output[1]);
     if (pid < 0)
         LOG_ERROR("controller.failed", "reason=\"Java cannot be started: %s\"", strerror(errno));
     if (output[1] >= 0)
         close(output[1]);
     if (pid > 0) {
         LOG_INFO("controller.started", "pid=%d dir=%s", (int)pid, supervisor->storage.dir);
-        status = attend_controller(supervisor, pid, output[0]);
+        status = attend_controller(supervisor, pid, output[0], prefix);
         if (supervisor_is_stopped(supervisor, 0))
             LOG_INFO("controller.stopped", "pid=%d", (int)pid);
         else if (WIFSIGNALED(status))

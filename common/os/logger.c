@@ -143,13 +143,19 @@ static void add_to_line(struct line *line, const char *format, ...)
 /* Escapes control characters: a value from a peer must not start a new line or move the cursor. */
 static void add_safe(struct line *line, const char *text)
 {
-    for (; *text != '\0' && line->length < LINE_BYTES_MAX - LINE_END_BYTES; text++) {
-        unsigned char c = (unsigned char)*text;
+    const unsigned char *at = (const unsigned char *)text;
+    const unsigned char *end = at + strlen(text);
 
-        if (c < 0x20 || c == 0x7f)
-            add_to_line(line, "\\x%02x", c);
-        else
-            line->bytes[line->length++] = (char)c;
+    while (at < end && line->length < LINE_BYTES_MAX - LINE_END_BYTES) {
+        size_t length = utf8_length(at, (size_t)(end - at));
+
+        if (utf8_is_printable(at, length)) {
+            memcpy(line->bytes + line->length, at, length);
+            line->length += length;
+            at += length;
+        } else {
+            add_to_line(line, "\\x%02x", *at++); /* the character's other bytes are then invalid */
+        }
     }
 }
 

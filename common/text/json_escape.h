@@ -11,8 +11,13 @@
  * readable. */
 size_t utf8_length(const unsigned char *at, size_t left);
 
+/* Returns whether a character of `length` bytes, as utf8_length gives them, can be shown on a terminal.
+ * Invalid UTF-8, control characters, line separators and changes of direction cannot. */
+bool utf8_is_printable(const unsigned char *at, size_t length);
+
 /* Escapes the first character of `text`, which must not be empty. Returns the number of bytes written to
- * `to`, and sets *ret_used to the number consumed. Each byte of invalid UTF-8 becomes \ufffd. */
+ * `to`, and sets *ret_used to the number consumed. Each byte of invalid UTF-8 becomes \ufffd, and all that is
+ * not printable becomes an escape. */
 size_t json_character(struct str text, char to[JSON_CHARACTER_BYTES_MAX], size_t *ret_used);
 
 /* Appends `text` as a quoted JSON string. */

@@ -9,18 +9,10 @@
 static bool starts_printable(struct str text, size_t *ret_bytes)
 {
     const unsigned char *at = (const unsigned char *)text.at;
-    char ignored[JSON_CHARACTER_BYTES_MAX];
+    size_t length = utf8_length(at, text.length);
 
-    json_character(text, ignored, ret_bytes);
-    if (*ret_bytes == 1)
-        return at[0] >= ' ' && at[0] < 0x7f;
-    if (at[0] == 0xc2)
-        return at[1] >= 0xa0; /* U+0080 to U+009F are control characters */
-    if (at[0] == 0xe2 && at[1] == 0x80)
-        return at[2] < 0xa8 || at[2] > 0xae; /* U+2028 to U+202E: line separators, direction overrides */
-    if (at[0] == 0xe2 && at[1] == 0x81)
-        return at[2] < 0xa6 || at[2] > 0xa9; /* U+2066 to U+2069: direction isolates */
-    return true;
+    *ret_bytes = length == 0 ? 1 : length;
+    return utf8_is_printable(at, length);
 }
 
 bool cli_is_printable(struct str text)

@@ -14,12 +14,15 @@ from penstock import BUILD, TMP, Broker, batch, reserve_port, run, wait_for
 
 SECONDS = 120
 HOME = os.path.join(TMP, "home")
-# The last argument is the file with the settings.
-JAVA = r"""#!/bin/sh
-for last; do :; done
-trap 'echo "INFO Kafka - asked to stop"; exit 0' TERM
-echo 'ERROR ControllerApis - [] Unexpected error handling request RequestHeader(apiKey=BROKER_HEARTBEAT, a.frame'
-printf 'WARN Raft - a "quoted" warning\nERROR Raft - an error\njava.io.IOException: its cause\n\tat a.frame\n'
+# The last argument is the file with the settings. Another has the prefix of each message.
+JAVA_START = r"""#!/bin/sh
+for last; do case $last in *dateTimeFormat=*) prefix=$(echo "${last#*=}" | tr -d "'");; esac; done
+"""
+JAVA = JAVA_START + r"""trap 'echo "$prefix INFO Kafka - asked to stop"; exit 0' TERM
+echo "$prefix ERROR ControllerApis - [] Unexpected error handling request RequestHeader(apiKey=BROKER_HEARTBEAT, a.frame"
+echo "$prefix ERROR ControllerApis - [] Unexpected error handling request RequestHeader(apiKey=CREATE_TOPICS, name="
+printf 'ERROR forged \302\233\342\200\256\nWARN LogLoader - Deleting the corrupt segment\n'
+printf '%s WARN Raft - a "quoted" warning\n%s ERROR Raft - an error\njava.io.IOException: its cause\n\tat a.frame\n' "$prefix" "$prefix"
 while [ -e "$last" ]; do sleep 0.05; done
 """
 NAMES = itertools.count()
@@ -220,7 +223,7 @@ def a_new_quorum_waits_for_running_controllers_and_old_voters() -> None:
 
 def a_controller_that_erases_its_log_is_killed() -> None:
     line = "WARN LogLoader - [LogLoader] Found invalid offset during recovery. Deleting the corrupt segment and creating an empty one"
-    home = install_fake_java(os.path.join(TMP, "erasing"), "#!/bin/sh\necho '%s'\nexec sleep 600\n" % line)
+    home = install_fake_java(os.path.join(TMP, "erasing"), JAVA_START + 'echo "$prefix %s"\nexec sleep 600\n' % line)
     Node(1, reserve_ports(1), "penstock.controller.dir=" + home).launch().logs("controller.killed .*erased log.* controller.ended ")
     kill_all()
 
@@ -232,7 +235,8 @@ def the_controller_is_restarted_and_its_lines_are_passed_on() -> None:
     node = Node(1, reserve_ports(1), "penstock.controller.cache.dir=" + shared).launch()
     node.logs("other users may write to it.*its cause")
     for line in ("WARN  controller.log text=\"Raft - a 'quoted' warning\"", 'ERROR controller.log text="Raft - an error"',
-                 'ERROR controller.log text="java.io.IOException: its cause"'):
+                 'ERROR controller.log text="java.io.IOException: its cause"', 'WARN  controller.log text="ControllerApis - ',
+                 r'WARN  controller.log text="ERROR forged \xc2\x9b\xe2\x80\xae" continued=true'):
         assert line in node.text(), node.text()
     os.kill(node.pid(), signal.SIGKILL)
     node.logs("controller.ended .*signal=9.* controller.started .*its cause")

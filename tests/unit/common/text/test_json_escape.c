@@ -22,6 +22,7 @@ static void only_special_characters_are_escaped(void **state)
 {
     (void)state;
     assert_text(STR_LITERAL("a\"b\\\n\r\t\001"), "\"a\\\"b\\\\\\n\\r\\t\\u0001\"");
+    assert_text(STR_LITERAL("\x7f\xc2\x9b\xe2\x80\xae\xe2\x81\xa6"), "\"\\u007F\\u009B\\u202E\\u2066\"");
     assert_text(STR_LITERAL("a\0b"), "\"a\\u0000b\"");
     assert_text(STR_LITERAL("\u00e4\u20ac\ud7ff\ue000\U0001f600\U0010ffff"),
                 "\"\u00e4\u20ac\ud7ff\ue000\U0001f600\U0010ffff\"");
