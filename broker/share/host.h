@@ -51,6 +51,7 @@ struct shares {
     struct list changed; /* struct share_partition, to be looked at by the end of the turn */
     uint32_t session_count;
     uint32_t session_partition_count; /* in all sessions together */
+    uint32_t session_unusable_count;  /* of those */
     uint64_t sessions_opened;
     struct buf bytes; /* for reading batches */
     struct share_counts counts;

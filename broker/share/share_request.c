@@ -70,7 +70,8 @@ static bool await_part_write(struct share_part *part)
 
     if (!persister_await(part->share, &part->write_wait))
         return false;
-    part->request->open_count += !was_waiting;
+    if (!was_waiting)
+        part->request->open_count++;
     return true;
 }
 
@@ -289,11 +290,20 @@ static bool is_forgotten(const struct share_request *request, const struct parti
                                                    sizeof *key, partition_key_compare) != NULL;
 }
 
+/* Returns below 0 if the session's partition comes next, above 0 if the request's does, and 0 if they are the
+ * same. Either may be NULL, after the end of its list. */
+static int merge_order(const struct partition_key *of_session, const struct share_part *of_request)
+{
+    if (of_session == NULL)
+        return 1;
+    return of_request == NULL ? -1 : partition_key_compare(of_session, of_request);
+}
+
 /* Merges the session's partitions into the sorted parts, and stores the result in the session. */
 static int16_t update_session_partitions(struct share_request *request, struct share_session *session)
 {
-    uint32_t kept = request->session_epoch == SESSION_EPOCH_OPEN ? 0 : session->partition_count;
-    size_t size = (size_t)kept + request->part_count;
+    uint32_t old_count = request->session_epoch == SESSION_EPOCH_OPEN ? 0 : session->partition_count;
+    size_t size = (size_t)old_count + request->part_count;
     struct share_part *parts = arena_array(request->arena, size, sizeof *parts);
     struct partition_key *keys = arena_array(request->arena, size, sizeof *keys);
     uint32_t count = 0;
@@ -302,12 +312,10 @@ static int16_t update_session_partitions(struct share_request *request, struct s
     request->order = arena_array(request->arena, size, sizeof(struct share_part *));
     if (parts == NULL || keys == NULL || request->order == NULL)
         return KAFKA_SHARE_SESSION_LIMIT_REACHED;
-    for (uint32_t old = 0, listed = 0; old < kept || listed < request->part_count;) {
+    for (uint32_t old = 0, listed = 0; old < old_count || listed < request->part_count;) {
         struct share_part *part = &parts[count];
-        int order = old == kept ? 1
-                    : listed == request->part_count
-                        ? -1
-                        : partition_key_compare(&session->partitions[old], &request->parts[listed]);
+        int order = merge_order(old < old_count ? &session->partitions[old] : NULL,
+                                listed < request->part_count ? &request->parts[listed] : NULL);
 
         if (order <= 0)
             part->key = session->partitions[old++];
@@ -316,7 +324,9 @@ static int16_t update_session_partitions(struct share_request *request, struct s
         part->is_fetched = !is_forgotten(request, &part->key);
         if (part->is_fetched)
             keys[key_count++] = part->key;
-        count += order >= 0 || (part->is_fetched && !request->is_renewal);
+        /* a partition that the request does not list needs a part only to be fetched */
+        if (order >= 0 || (part->is_fetched && !request->is_renewal))
+            count++;
     }
     if (!share_session_set(session, keys, key_count))
         return KAFKA_SHARE_SESSION_LIMIT_REACHED;
@@ -379,12 +389,14 @@ static int16_t enter_share_session(struct share_request *request, struct share_s
 
 /* ---- requests ---- */
 
-/* Every request checks the permission and the leadership of each of its partitions. */
-static void begin_share_part(struct share_request *request, struct share_part *part,
+/* Every request checks the permission and the leadership of each of its partitions. Returns false if
+ * the session holds the partition although it is unusable. */
+static bool begin_share_part(struct share_request *request, struct share_part *part,
                              struct share_session *session)
 {
     struct partition *source = NULL;
     int16_t error = request->find(request, &part->key, &source);
+    bool is_usable = !part->is_fetched || error == KAFKA_NONE || error == KAFKA_NOT_LEADER_OR_FOLLOWER;
 
     part->request = request;
     part->record_wait.wake = part_may_have_records;
@@ -402,6 +414,20 @@ static void begin_share_part(struct share_request *request, struct share_part *p
         part->error = error;
     if (part->ack_count > 0)
         part->ack_error = error != KAFKA_NONE ? error : acknowledge_part(part, session);
+    return is_usable;
+}
+
+/* Returns false if the session has too many unusable partitions. */
+static bool begin_share_parts(struct share_request *request, struct share_session *session)
+{
+    /* a renewal lists only some of the session's partitions */
+    uint32_t unusable_count = request->is_renewal ? session->unusable_count : 0;
+
+    for (uint32_t i = 0; i < request->part_count; i++) {
+        if (!begin_share_part(request, &request->parts[i], session))
+            unusable_count++;
+    }
+    return !request->is_fetch || share_session_set_unusable(session, unusable_count);
 }
 
 static void share_request_arrived(struct mail *mail)
@@ -421,8 +447,12 @@ static void share_request_arrived(struct mail *mail)
     }
     served_group_refresh(session->group);
     request->lock_duration_ms = session->group->config.lock_duration_ms;
-    for (uint32_t i = 0; i < request->part_count; i++)
-        begin_share_part(request, &request->parts[i], session);
+    if (!begin_share_parts(request,
+                           session)) { /* the client gets the partitions' errors, and opens another */
+        share_session_close(session);
+        limit_share_wait(request, SHORT_WAIT_MS);
+        return;
+    }
     if (request->session_epoch == SESSION_EPOCH_CLOSE)
         share_session_close(session);
     if (request->is_fetch && !request->is_renewal && request->records_max > 0 &&

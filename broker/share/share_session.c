@@ -55,8 +55,9 @@ bool share_session_set(struct share_session *session, const struct partition_key
 {
     struct shares *shares = session->group->shares;
     uint32_t others = shares->session_partition_count - session->partition_count;
+    uint32_t usable_of_others = others - (shares->session_unusable_count - session->unusable_count);
 
-    if (count > SESSION_PARTITIONS_MAX - others)
+    if ((uint64_t)count + usable_of_others > SESSION_PARTITIONS_MAX)
         return false;
     if (count != session->partition_count) {
         struct partition_key *partitions = realloc(session->partitions, (count + 1) * sizeof *partitions);
@@ -70,6 +71,17 @@ bool share_session_set(struct share_session *session, const struct partition_key
     session->partition_count = count;
     shares->session_partition_count = others + count;
     return true;
+}
+
+bool share_session_set_unusable(struct share_session *session, uint32_t count)
+{
+    struct shares *shares = session->group->shares;
+
+    shares->session_unusable_count -= session->unusable_count;
+    session->unusable_count = count < session->partition_count ? count : session->partition_count;
+    shares->session_unusable_count += session->unusable_count;
+    return session->unusable_count <= SESSION_UNUSABLE_MIN ||
+           shares->session_unusable_count <= SESSION_PARTITIONS_MAX;
 }
 
 void share_session_close(struct share_session *session)
@@ -88,6 +100,7 @@ void share_session_close(struct share_session *session)
     list_remove(&session->link);
     group->shares->session_count--;
     group->shares->session_partition_count -= session->partition_count;
+    group->shares->session_unusable_count -= session->unusable_count;
     free(session->partitions);
     free(session);
     served_group_unref(group);

@@ -6,7 +6,10 @@
 
 #include "broker/share/served_group.h"
 
-#define SESSION_PARTITIONS_MAX 1000000u /* of all sessions together */
+/* Of all sessions together. As many again may be unusable: they do not exist, or the member may not read
+ * them. A client does not name a partition twice, so the session has to keep those too. */
+#define SESSION_PARTITIONS_MAX 1000000u
+#define SESSION_UNUSABLE_MIN   100u /* so many always fit into a session */
 
 struct share_request;
 
@@ -18,6 +21,7 @@ struct share_session {
     struct share_request *parked;
     struct partition_key *partitions; /* sorted */
     uint32_t partition_count;
+    uint32_t unusable_count; /* of those */
     struct str member_id;
     char text[];
 };
@@ -30,6 +34,9 @@ struct share_session *share_session_open(struct shares *shares, struct str group
  * be too many or memory runs out. */
 MUST_CHECK bool share_session_set(struct share_session *session, const struct partition_key *keys,
                                   uint32_t count);
+/* Counts so many of the partitions as unusable. Returns false if there are too many; the caller then closes
+ * the session. */
+MUST_CHECK bool share_session_set_unusable(struct share_session *session, uint32_t count);
 /* Releases the member's records and frees the session, in which no request may be parked. */
 void share_session_close(struct share_session *session);
 

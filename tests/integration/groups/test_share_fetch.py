@@ -1,9 +1,10 @@
 """Share sessions, acquisition and acknowledgement on a single node."""
 import os
 import socket
+import struct
 import time
 
-from messages import ask, encode
+from messages import ask, encode, uvarint
 from penstock import Broker, batch, run, wait_for
 from share_client import (ACCEPT, ACKNOWLEDGED, ARCHIVED, AVAILABLE, GAP, INVALID_RECORD_STATE, REJECT, RELEASE, RENEW,
                           SESSION_NOT_FOUND, SETTINGS, Member, Queue, acks_of, initialize, offsets, state, topic_id)
@@ -76,6 +77,22 @@ def bad_requests_change_nothing() -> None:
     for group, name in ((None, "m"), ("", "m"), ("g" * 32767, ""), ("bad", "m" * 37)):
         odd = Member(queue.client, group, queue.partitions, name)
         assert odd.fetch() == [] and odd.error == INVALID_REQUEST
+
+
+def missing_partitions_take_no_room_from_real_ones() -> None:
+    queue, client = Queue(broker, "room"), broker.client(120)
+    queue.add(1)
+    parts = b"".join(struct.pack(">i", index) + b"\1\0" for index in range(100000))
+    for name in range(11):  # the schema's codec would take minutes
+        head = encode("ShareFetchRequest", 1, {"groupId": "hog", "memberId": str(name), "maxRecords": 1})[:-3]
+        assert client.call(78, 1, b"\0" + head + b"\2" + b"no such topic id" + uvarint(100001) + parts + b"\0\1\0").take("bih")[2] == 0
+    for name, error in (("9", INVALID_SESSION_EPOCH), ("10", SESSION_NOT_FOUND)):
+        hog = Member(client, "hog", [], name)
+        hog.epoch = 7
+        assert hog.fetch() == [] and hog.error == error
+    member = Member(broker.client(), "room", [("A" * 21 + "Q", 0), queue.partition])
+    assert len(member.take()) == 1 and member.fetch() == [] and member.error == 0
+    client.close()
 
 
 def a_bad_partition_does_not_fail_the_others() -> None:
@@ -328,7 +345,7 @@ def sessions_are_limited() -> None:
 
 broker = Broker(settings=SETTINGS + ["log.cleaner.backoff.ms=20", "transaction.state.log.num.partitions=1"]).start()
 run(the_thread_starts_with_the_first_use, each_record_goes_to_one_member, bad_requests_change_nothing,
-    a_bad_partition_does_not_fail_the_others, a_waiting_fetch_ends_with_records,
+    missing_partitions_take_no_room_from_real_ones, a_bad_partition_does_not_fail_the_others, a_waiting_fetch_ends_with_records,
     a_member_that_disconnects_during_a_fetch_keeps_nothing, a_member_that_disconnects_with_pipelined_requests_keeps_nothing,
     partitions_take_turns_within_the_byte_limit,
     a_lock_runs_out_unless_it_is_renewed, a_failing_record_is_isolated_and_then_archived, one_held_record_stops_a_full_window,

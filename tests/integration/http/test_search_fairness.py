@@ -9,7 +9,7 @@ from penstock import batch, record, run, wait_for
 
 # Each string alone is too short to reach a time limit, and all together take minutes.
 SLOW_VALUE = json.dumps({"lines": ["a" * 250] * 3500}).encode()
-SLOW_SEARCH = "/topics/{}/records?from=oldest&where=" + quote("lines[*] matches '(.?){300}[0-9]'")
+SLOW_SEARCH = "/topics/{}/records?from=oldest&where=" + quote("lines[*] matches '(.?){100}[0-9]'")
 OWN_SEARCHES_MAX = 16
 
 
