@@ -1,6 +1,6 @@
-/* Records which segments of a log are damaged, and hands the reports to the repair. */
+#include "broker/log/damage.h"
+
 #include "broker/log/log_internal.h"
-#include "broker/log/repair.h"
 
 static _Atomic unsigned reporting_log_count;
 
@@ -76,7 +76,7 @@ static const struct segment *first_damaged(const struct log *log, int64_t offset
     return NULL;
 }
 
-bool log_has_unchecked_damage(struct log *log)
+bool log_has_damage(struct log *log)
 {
     bool has_damage;
 

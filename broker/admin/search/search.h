@@ -62,6 +62,7 @@ struct search {
     int64_t record_cpu_us;  /* the thread's CPU time after the first step on this record; 0 before that */
     int64_t piece_until_us; /* 0 before the first step has ended */
     bool ends_piece;        /* after this record */
+    bool lacks_memory;      /* other readers held the memory for the last piece */
     bool throttled;         /* by the user's quota */
     bool deleted;           /* the topic was deleted */
     bool denied;            /* the permission or the credentials were revoked */

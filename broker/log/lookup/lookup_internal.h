@@ -1,13 +1,12 @@
 /* What lookup.c, which reads the key indexes, shares with lookup_build.c, which writes them. */
-#ifndef PENSTOCK_BROKER_LOG_LOOKUP_INTERNAL_H
-#define PENSTOCK_BROKER_LOG_LOOKUP_INTERNAL_H
+#ifndef PENSTOCK_BROKER_LOG_LOOKUP_LOOKUP_INTERNAL_H
+#define PENSTOCK_BROKER_LOG_LOOKUP_LOOKUP_INTERNAL_H
 
 #include "broker/log/files/key_index.h"
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
 
-#define LOOKUP_INFLATED_MAX (256u << 20)
-#define LOOKUP_SCAN_BYTES   (256u << 10) /* the buffer for sequential reads */
+#define LOOKUP_SCAN_BYTES (256u << 10) /* the buffer for sequential reads */
 
 /* An open segment, with the runs of its key index that describe it. */
 struct indexed_segment {

@@ -3,8 +3,8 @@
  * A field is "key" or "header:NAME", and `fields` is a list of them, separated by commas. A lookup is exact
  * whatever the state of the indexes: it compares the records themselves, and scans what no valid index
  * covers. Threads: any that may block, with the log pinned. */
-#ifndef PENSTOCK_BROKER_LOG_LOOKUP_H
-#define PENSTOCK_BROKER_LOG_LOOKUP_H
+#ifndef PENSTOCK_BROKER_LOG_LOOKUP_LOOKUP_H
+#define PENSTOCK_BROKER_LOG_LOOKUP_LOOKUP_H
 
 #include "broker/log/log.h"
 
@@ -23,7 +23,7 @@ struct log_lookup {
 
 /* Stores the offsets of the matching records in ascending order, including those of aborted transactions.
  * Returns PST_CORRUPT if a batch that it needs is damaged, PST_FULL if one is too large to decompress,
- * PST_IO or PST_NOMEM. */
+ * PST_BUSY if other readers hold the memory for that, PST_IO or PST_NOMEM. */
 MUST_CHECK enum pst_status log_lookup(struct log *log, struct log_lookup *lookup);
 
 /* Indexes the next part of the log below the high watermark, and returns whether more is left. An empty
