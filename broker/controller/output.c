@@ -2,16 +2,6 @@
 
 #define ERASING_TEXT "Deleting the corrupt segment" /* after any I/O error in LogLoader.recoverLog */
 
-static bool take_line_prefix(struct str *line, const char *prefix)
-{
-    size_t length = strlen(prefix);
-
-    if (line->length < length || memcmp(line->at, prefix, length) != 0)
-        return false;
-    *line = str_of_bytes(line->at + length, line->length - length);
-    return true;
-}
-
 /* Stack frames, and the complaint of Log4j's API that it has no implementation. */
 static bool is_controller_detail(struct str line)
 {
@@ -26,11 +16,11 @@ static enum logger_level level_of_error(struct str line)
     const char *found = memmem(line.at, line.length, header, strlen(header));
     struct str api;
 
-    if (found == NULL || !take_line_prefix(&(struct str){line.at, line.length}, "ControllerApis - "))
+    if (found == NULL || !str_starts_with(line, "ControllerApis - "))
         return LOGGER_ERROR;
     found += strlen(header);
     api = str_of_bytes(found, line.length - (size_t)(found - line.at));
-    if (take_line_prefix(&api, "BROKER_HEARTBEAT,") || take_line_prefix(&api, "BROKER_REGISTRATION,"))
+    if (str_starts_with(api, "BROKER_HEARTBEAT,") || str_starts_with(api, "BROKER_REGISTRATION,"))
         return LOGGER_DEBUG;
     return LOGGER_WARN;
 }
@@ -38,11 +28,11 @@ static enum logger_level level_of_error(struct str line)
 /* After the prefix, slf4j-simple prints " WARN Class - text". */
 static enum logger_level take_message_level(struct str *line)
 {
-    if (take_line_prefix(line, " ERROR "))
+    if (str_take_prefix(line, " ERROR "))
         return level_of_error(*line);
-    if (take_line_prefix(line, " WARN "))
+    if (str_take_prefix(line, " WARN "))
         return LOGGER_WARN;
-    return take_line_prefix(line, " INFO ") ? LOGGER_INFO : LOGGER_DEBUG;
+    return str_take_prefix(line, " INFO ") ? LOGGER_INFO : LOGGER_DEBUG;
 }
 
 /* A line without the prefix continues a message, or is the JVM's own. */
@@ -50,7 +40,7 @@ static enum logger_level level_of_other_line(const struct controller_output *out
 {
     if (is_controller_detail(line))
         return LOGGER_DEBUG;
-    if (!output->has_level || take_line_prefix(&line, "Terminating due to ")) /* an OutOfMemoryError */
+    if (!output->has_level || str_starts_with(line, "Terminating due to ")) /* an OutOfMemoryError */
         return LOGGER_WARN;
     return output->level;
 }
@@ -80,14 +70,14 @@ static void log_controller_line(struct controller_output *output)
 {
     struct str line = str_of_bytes(output->line, output->length);
 
-    if (!take_line_prefix(&line, output->prefix)) {
+    if (!str_take_prefix(&line, output->prefix)) {
         log_controller_text(level_of_other_line(output, line), line, output->has_level);
         return;
     }
     output->has_level = true;
     output->level = take_message_level(&line);
     if (memmem(line.at, line.length, ERASING_TEXT, strlen(ERASING_TEXT)) != NULL &&
-        take_line_prefix(&(struct str){line.at, line.length}, "LogLoader - "))
+        str_starts_with(line, "LogLoader - "))
         output->is_erasing = true;
     log_controller_text(output->level, line, false);
 }

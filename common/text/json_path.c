@@ -5,16 +5,6 @@
 
 /* ---- the path ---- */
 
-static bool take_path_prefix(struct str *text, const char *prefix)
-{
-    size_t length = strlen(prefix);
-
-    if (text->length < length || memcmp(text->at, prefix, length) != 0)
-        return false;
-    *text = str_of_bytes(text->at + length, text->length - length);
-    return true;
-}
-
 static struct str take_path_until(struct str *text, const char *stops)
 {
     struct str taken = str_of_bytes(text->at, 0);
@@ -28,28 +18,28 @@ static struct str take_path_until(struct str *text, const char *stops)
 /* `text` starts after the opening bracket. */
 static const char *parse_bracket_step(struct str *text, struct json_path_step *step)
 {
-    const char *quote = take_path_prefix(text, "'") ? "'" : take_path_prefix(text, "\"") ? "\"" : NULL;
+    const char *quote = str_take_prefix(text, "'") ? "'" : str_take_prefix(text, "\"") ? "\"" : NULL;
 
     if (quote != NULL) {
         step->name = take_path_until(text, quote);
         if (memchr(step->name.at, '\\', step->name.length) != NULL)
             return "escapes in names are not supported; write the characters themselves";
-        if (!take_path_prefix(text, quote))
+        if (!str_take_prefix(text, quote))
             return "a quoted name has no closing quote";
-    } else if (!take_path_prefix(text, "*") &&
+    } else if (!str_take_prefix(text, "*") &&
                (!str_parse_i64(take_path_until(text, "]"), &step->index) || step->index < 0)) {
         return UNSUPPORTED_STEP;
     }
-    return take_path_prefix(text, "]") ? NULL : UNSUPPORTED_STEP;
+    return str_take_prefix(text, "]") ? NULL : UNSUPPORTED_STEP;
 }
 
 static const char *parse_path_step(struct str *text, struct json_path_step *step)
 {
     bool has_dot;
 
-    *step = (struct json_path_step){.index = -1, .at_any_depth = take_path_prefix(text, "..")};
-    has_dot = step->at_any_depth || take_path_prefix(text, ".");
-    if (take_path_prefix(text, "["))
+    *step = (struct json_path_step){.index = -1, .at_any_depth = str_take_prefix(text, "..")};
+    has_dot = step->at_any_depth || str_take_prefix(text, ".");
+    if (str_take_prefix(text, "["))
         return parse_bracket_step(text, step);
     if (!has_dot)
         return "expected . or [ before each step";
@@ -76,8 +66,8 @@ const char *json_path_add_steps(struct str text, struct json_path *path)
 const char *json_path_parse(struct str text, struct json_path *ret)
 {
     ret->count = 0;
-    return take_path_prefix(&text, "$") ? json_path_add_steps(text, ret)
-                                        : "a path begins with $, as in $.items[0].sku";
+    return str_take_prefix(&text, "$") ? json_path_add_steps(text, ret)
+                                       : "a path begins with $, as in $.items[0].sku";
 }
 
 /* ---- numbers: compared digit by digit, so nothing is rounded ---- */
@@ -96,7 +86,7 @@ static bool parse_decimal(struct str text, struct decimal *ret)
     struct str digits;
     int64_t power = 0;
 
-    *ret = (struct decimal){.is_negative = take_path_prefix(&text, "-")};
+    *ret = (struct decimal){.is_negative = str_take_prefix(&text, "-")};
     digits = take_path_until(&text, "eE");
     if (text.length > 0 && (!str_parse_i64(str_of_bytes(text.at + 1, text.length - 1), &power) ||
                             power < INT32_MIN || power > INT32_MAX))

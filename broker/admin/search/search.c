@@ -366,7 +366,7 @@ static bool read_batch(struct search *search, struct search_source *source, int6
 static bool wait_for_quota(struct search *search)
 {
     if (search->lacks_memory)
-        usleep(READER_BUSY_MS * 1000);
+        (void)http_stream_wait(search->call, READER_BUSY_MS * 1000);
     search->lacks_memory = false;
     while (search->throttled && search_continues(search)) {
         int64_t wait_us = http_quota_read(search->call, 0) * 1000;

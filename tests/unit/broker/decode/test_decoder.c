@@ -220,6 +220,23 @@ static void small_inputs_cannot_cost_much(void **state)
     assert_int_equal(it.requests, 2);
 }
 
+/* The reader must not reach the invalid boolean. */
+static void avro_stops_at_the_output_limit(void **state)
+{
+    const struct str text = STR_LITERAL("{\"type\":\"record\",\"name\":\"r\",\"fields\":["
+                                        "{\"name\":\"longer_than_the_limit\",\"type\":\"null\"},"
+                                        "{\"name\":\"b\",\"type\":\"boolean\"}]}");
+    struct arena *arena = arena_new(SCHEMA_BYTES_MAX);
+    struct buf json;
+
+    (void)state;
+    buf_init(&json, 16);
+    assert_string_equal(avro_to_json(avro_parse(&text, 1, arena, &json), STR_LITERAL("\7"), NULL, &json),
+                        DECODE_TOO_LARGE);
+    buf_free(&json);
+    arena_free(arena);
+}
+
 static void only_binary_data_is_guessed_at(void **state)
 {
     (void)state;
@@ -387,6 +404,7 @@ int main(void)
         cmocka_unit_test(a_map_without_its_option_is_recognized),
         cmocka_unit_test(a_descriptor_replaces_text_that_cannot_be_parsed),
         cmocka_unit_test(small_inputs_cannot_cost_much),
+        cmocka_unit_test(avro_stops_at_the_output_limit),
         cmocka_unit_test(only_binary_data_is_guessed_at),
         cmocka_unit_test(a_focus_leaves_out_what_cannot_matter),
         cmocka_unit_test(a_search_for_digits_skips_no_match),

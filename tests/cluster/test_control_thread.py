@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""A broker whose control thread hangs says so, gives up its leaderships, and stops serving users whose ACLs it cannot know."""
+import contextlib
+import ctypes
+import glob
+import os
+import pathlib
+
+from http_api import AUTHORIZER, HttpBroker, plain_users
+from messages import ask
+from nodes import Broker, Cluster, eventually
+from penstock import Client, Closed, run
+
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x40000000
+libc = ctypes.CDLL(None, use_errno=True)
+
+
+class Node(Broker):
+    login = None
+    http_port, send, ask = HttpBroker.http_port, HttpBroker.send, HttpBroker.ask
+
+
+def trace(request: int, thread: int) -> None:
+    assert libc.ptrace(request, thread, None, None) == 0, os.strerror(ctypes.get_errno())
+
+
+@contextlib.contextmanager
+def stopped_control_thread():
+    thread, = (int(path.split("/")[4]) for path in glob.glob("/proc/%d/task/*/comm" % node.process.pid)
+               if pathlib.Path(path).read_text() == "control-0\n")
+    trace(PTRACE_SEIZE, thread)
+    trace(PTRACE_INTERRUPT, thread)
+    os.waitpid(thread, WAIT_ALL)
+    try:
+        yield
+    finally:
+        trace(PTRACE_DETACH, thread)
+
+
+def log_in(user: str) -> Client:
+    client = Client(node.port_of("USERS"))
+    ask(client, "SaslHandshake", 1, {"mechanism": "PLAIN"})
+    assert ask(client, "SaslAuthenticate", 1, {"authBytes": b"\0%s\0secret" % user.encode()})["errorCode"] == 0
+    return client
+
+
+def is_served(client: Client) -> bool:
+    try:
+        return bool(client.api_versions())
+    except (Closed, ConnectionError):
+        return False
+
+
+def broker_ids() -> set[int]:
+    return {broker["nodeId"] for broker in ask(other.client(), "Metadata", 9, {"topics": []})["brokers"]}
+
+
+def ordinary_users_are_sent_away_until_the_thread_responds() -> None:
+    eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2})
+    alice, admin = log_in("alice"), log_in("admin")
+    assert is_served(alice) and node.ask("GET", "/topics", login="alice:secret")[0] == 200
+    with stopped_control_thread():
+        eventually(lambda: node.send("/health/ready").read().startswith(b"behind"), 60)
+        eventually(lambda: not is_served(alice) and " control.behind " in node.text() and broker_ids() == {2})
+        assert not is_served(log_in("alice")) and node.ask("GET", "/topics", login="alice:secret")[0] == 503
+        assert is_served(admin) and node.send("/health/ready").status == 503
+    eventually(lambda: node.send("/health/ready").status == 200 and broker_ids() == {1, 2} and " control.responds " in node.text())
+    assert is_served(log_in("alice"))
+
+
+if __name__ == "__main__":
+    with Cluster() as cluster:
+        node = cluster.brokers[1] = Node(cluster, 1, [
+            "penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=USERS", *plain_users("USERS", "alice", "admin"),
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
+            AUTHORIZER, "super.users=User:ANONYMOUS;User:admin"])
+        node.settings.append("listeners=PLAINTEXT://127.0.0.1:%d,USERS://127.0.0.1:%d" % (node.fixed_port, node.inner_port))
+        node.start()
+        other = cluster.add(2).start()
+        run(ordinary_users_are_sent_away_until_the_thread_responds)
