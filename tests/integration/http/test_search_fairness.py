@@ -4,7 +4,7 @@ import gzip
 import json
 from urllib.parse import quote
 
-from http_api import AUTHORIZER, HttpBroker, plain_users
+from http_api import AUTHORIZER, HttpBroker, next_line, plain_users
 from penstock import batch, record, run, wait_for
 
 # Each string alone is too short to reach a time limit, and all together take minutes.
@@ -33,13 +33,18 @@ def others_go_on_beside_slow_searches() -> None:
     streams = [broker.send("/api/v1" + SLOW_SEARCH.format("many"), login="alice:secret") for _ in range(OWN_SEARCHES_MAX)]
     assert [stream.status for stream in streams] == [200] * OWN_SEARCHES_MAX and status_of_search("alice:secret") == 429
     assert broker.get("/topics/orders/records?from=oldest", login="bob:secret")[-1]["end"]["found"] == 1
-    assert client.delete_topic("many") == 0 and client.create_topic("many")[0] == 0
-    assert client.produce("many", batch([b"new"])) == (0, 0)
-    assert status_of_search("alice:secret") == 429, "her searches must still be running"
     for stream in streams:
         stream.close()
         stream.connection.close()
     wait_for(lambda: status_of_search("alice:secret") == 200, "the end of her searches", 5)
+
+
+def a_topic_is_deleted_under_a_slow_search() -> None:
+    stream = broker.send("/api/v1" + SLOW_SEARCH.format("many"), login="bob:secret")
+    next_line(stream, "progress")
+    assert client.delete_topic("many") == 0 and client.create_topic("many")[0] == 0
+    assert client.produce("many", batch([b'{"lines": ["1"]}'])) == (0, 0)
+    assert next_line(stream, "record", "end")["end"]["reason"] == "deleted"
 
 
 def the_work_counts_against_the_quota_at_once() -> None:
@@ -56,5 +61,6 @@ broker = HttpBroker("data", ["listeners=PLAINTEXT://127.0.0.1:0,USERS://127.0.0.
                              AUTHORIZER, "allow.everyone.if.no.acl.found=true"]).start()
 client = broker.client()
 assert client.create_topic("orders")[0] == 0 and client.produce("orders", batch([b"one"])) == (0, 0)
-run(the_time_limit_is_for_the_whole_record, others_go_on_beside_slow_searches, the_work_counts_against_the_quota_at_once)
+run(the_time_limit_is_for_the_whole_record, others_go_on_beside_slow_searches, a_topic_is_deleted_under_a_slow_search,
+    the_work_counts_against_the_quota_at_once)
 broker.stop()

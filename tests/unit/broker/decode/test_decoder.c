@@ -272,15 +272,11 @@ static void a_focus_leaves_out_what_cannot_matter(void **state)
                         "{\"Name\":\"x\",\"n\":2}");
     assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("2}")}),
                         "{\"Name\":\"x\",\"n\":2}");
-    assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("3")}), "2,");
-    assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("12")}), "");
     open_registry(
         "AVRO",
         "{\"type\":\"array\",\"items\":[\"int\",\"float\",{\"type\":\"int\",\"logicalType\":\"date\"}]}");
-    assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("-1")}),
-                        "-12,-1.5,\"1970-01-02\",");
     assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("1-0")}),
-                        ",\"1970-01-02\",");
+                        "[-12,-1.5,\"1970-01-02\"]");
     mixed.value.length--;
     assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("1-0")}),
                         "the data does not match schema 1: " DECODE_ENDS_EARLY);

@@ -71,11 +71,11 @@ static void numbers_are_compared_exactly_by_value(void **state)
 
 static void an_undecidable_test_is_not_a_mismatch(void **state)
 {
-    char deep[2 * (JSON_PATH_DEPTH_MAX + 1) + 1] = "";
+    char deep[2 * (JSON_PATH_DEPTH_MAX + 2) + 1] = "";
 
     (void)state;
-    memset(deep, '[', JSON_PATH_DEPTH_MAX + 1);
-    memset(deep + JSON_PATH_DEPTH_MAX + 1, ']', JSON_PATH_DEPTH_MAX + 1);
+    memset(deep, '[', JSON_PATH_DEPTH_MAX + 2);
+    memset(deep + JSON_PATH_DEPTH_MAX + 2, ']', JSON_PATH_DEPTH_MAX + 2);
     assert_int_equal(look_up(deep, "$..a", "1"), PST_INVALID);
     assert_int_equal(look_up("hello", "$.a", "1"), PST_INVALID);
     assert_int_equal(look_up("{\"b\":[1", "$.a", "1"), PST_INVALID);
