@@ -2,6 +2,7 @@
  * more records, and the response refers to slices of the segment files. */
 #include "broker/api/data/fetch_session.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/partition_reader.h"
 #include "broker/replication/limits.h"
 #include "broker/replication/repairs.h"
@@ -10,6 +11,7 @@
 #include "broker/request/handlers.h"
 #include "broker/request/leader_hints.h"
 #include "broker/request/session.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include "msg/fetch.h"
@@ -67,20 +69,16 @@ struct fetch {
 /* Checks whether the client's log has diverged from this one (KIP-595; version 12 and later). */
 static int16_t check_divergence(struct fetch_part *part)
 {
+    struct partition *partition = part->reader_part.partition;
     int32_t last = part->want->last_fetched_epoch;
     int64_t end_offset;
     int32_t epoch;
-    unsigned pin;
-    struct log *log;
 
     if (last < 0 || part->fetch->call->version < 12)
         return KAFKA_NONE;
-    log = partition_pin_log(part->reader_part.partition, &pin);
-    if (log == NULL)
+    if (!partition_epoch_end(partition, last, partition_leader_epoch(partition), &epoch, &end_offset) ||
+        !partition_offsets(partition, &part->reader_part.read.offsets))
         return KAFKA_KAFKA_STORAGE_ERROR;
-    log_epoch_end(log, last, partition_leader_epoch(part->reader_part.partition), &epoch, &end_offset);
-    part->reader_part.read.offsets = log_offsets(log);
-    partition_unpin_log(part->reader_part.partition, pin);
     if (epoch == NO_EPOCH)
         return KAFKA_OFFSET_OUT_OF_RANGE;
     part->diverging = epoch != last || end_offset < part->want->offset;
@@ -146,8 +144,7 @@ static bool is_in_rack(void *arg, int32_t broker_id)
 static bool redirects_to_replica(struct fetch_part *part)
 {
     struct fetch *fetch = part->fetch;
-    unsigned pin;
-    struct log *log;
+    struct log_summary log;
 
     if (part->noted || fetch->rack.length == 0 || is_in_rack(fetch, fetch->call->env->node_id))
         return false;
@@ -156,11 +153,8 @@ static bool redirects_to_replica(struct fetch_part *part)
         partition_choose_replica(part->reader_part.partition, part->want->offset, is_in_rack, fetch);
     if (part->preferred_replica < 0)
         return false;
-    log = partition_pin_any_log(part->reader_part.partition, &pin);
-    if (log != NULL) {
-        part->reader_part.read.offsets = log_offsets(log);
-        partition_unpin_log(part->reader_part.partition, pin);
-    }
+    if (partition_summarize_log(part->reader_part.partition, &log))
+        part->reader_part.read.offsets = log.offsets;
     return true;
 }
 
@@ -206,11 +200,6 @@ static int16_t find_partition(const struct fetch *fetch, enum acl_operation oper
 }
 
 /* ---- the response ---- */
-
-static int64_t smaller(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 static void release_segment(void *owner)
 {
@@ -393,7 +382,7 @@ static bool is_over_quota(const struct fetch *fetch)
         bytes += length == 0 ? 0 : PART_BYTES + length;
     }
     /* A batch may exceed the quota's burst size. It is sent once the client has been idle long enough. */
-    checked = smaller(bytes, quota_client_burst(throttle->client, QUOTA_FETCH));
+    checked = min_i64(bytes, quota_client_burst(throttle->client, QUOTA_FETCH));
     throttle_use_work(throttle);
     throttle_use(throttle, QUOTA_FETCH, checked);
     is_over = throttle_left_ms(throttle) > 0;
@@ -571,11 +560,11 @@ static void prepare_reader(struct fetch *fetch, const struct fetch_request *requ
     reader->loop = call->loop;
     reader->workers = call->env->workers;
     reader->woken = &call->env->loops[loop_index(call->loop)]->fetches_ready;
-    reader->bytes_max = smaller(request->max_bytes, OPTION_NOW(call->env->options, fetch_max_bytes));
+    reader->bytes_max = min_i64(request->max_bytes, OPTION_NOW(call->env->options, fetch_max_bytes));
     if (call->throttle.client != NULL)
         reader->bytes_max =
-            smaller(reader->bytes_max, quota_client_burst(call->throttle.client, QUOTA_FETCH));
-    reader->bytes_min = smaller(request->min_bytes, reader->bytes_max);
+            min_i64(reader->bytes_max, quota_client_burst(call->throttle.client, QUOTA_FETCH));
+    reader->bytes_min = min_i64(request->min_bytes, reader->bytes_max);
     reader->wait_ms = request->max_wait_ms;
     reader->view = fetch->replica_id >= 0                       ? VIEW_END
                    : request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE
