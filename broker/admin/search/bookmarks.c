@@ -5,6 +5,7 @@
 
 struct bookmark {
     struct uuid id;
+    uint64_t user_hash;
     struct str topic; /* this string and the next point into `bytes` */
     struct str positions;
     char bytes[];
@@ -12,8 +13,8 @@ struct bookmark {
 
 struct bookmarks {
     pthread_mutex_t lock;
-    struct bookmark *ring[BOOKMARKS_MAX];
-    unsigned next;
+    struct bookmark *at[BOOKMARKS_MAX]; /* the oldest first */
+    unsigned count;
 };
 
 struct bookmarks *bookmarks_new(void)
@@ -29,26 +30,50 @@ void bookmarks_free(struct bookmarks *bookmarks)
 {
     if (bookmarks == NULL)
         return;
-    for (unsigned i = 0; i < BOOKMARKS_MAX; i++)
-        free(bookmarks->ring[i]);
+    for (unsigned i = 0; i < bookmarks->count; i++)
+        free(bookmarks->at[i]);
     pthread_mutex_destroy(&bookmarks->lock);
     free(bookmarks);
 }
 
-bool bookmarks_add(struct bookmarks *bookmarks, struct str topic, struct str positions, struct uuid *ret_id)
+/* Removes the oldest bookmark of the user who has the most. */
+static void evict_bookmark(struct bookmarks *bookmarks)
+{
+    unsigned victim = 0, most = 0;
+
+    for (unsigned i = 0; i < bookmarks->count; i++) {
+        unsigned own = 0;
+
+        for (unsigned k = i; k < bookmarks->count; k++) {
+            if (bookmarks->at[k]->user_hash == bookmarks->at[i]->user_hash)
+                own++;
+        }
+        if (own > most) {
+            most = own;
+            victim = i;
+        }
+    }
+    free(bookmarks->at[victim]);
+    for (bookmarks->count--; victim < bookmarks->count; victim++)
+        bookmarks->at[victim] = bookmarks->at[victim + 1];
+}
+
+bool bookmarks_add(struct bookmarks *bookmarks, struct str user, struct str topic, struct str positions,
+                   struct uuid *ret_id)
 {
     struct bookmark *bookmark = malloc(sizeof *bookmark + topic.length + positions.length);
 
     if (bookmark == NULL)
         return false;
     bookmark->id = *ret_id = uuid_random();
+    bookmark->user_hash = str_hash(user);
     bookmark->topic = str_of_bytes(memcpy(bookmark->bytes, topic.at, topic.length), topic.length);
     bookmark->positions = str_of_bytes(memcpy(bookmark->bytes + topic.length, positions.at, positions.length),
                                        positions.length);
     pthread_mutex_lock(&bookmarks->lock);
-    free(bookmarks->ring[bookmarks->next]);
-    bookmarks->ring[bookmarks->next] = bookmark;
-    bookmarks->next = (bookmarks->next + 1) % BOOKMARKS_MAX;
+    if (bookmarks->count == BOOKMARKS_MAX)
+        evict_bookmark(bookmarks);
+    bookmarks->at[bookmarks->count++] = bookmark;
     pthread_mutex_unlock(&bookmarks->lock);
     return true;
 }
@@ -59,10 +84,10 @@ struct str bookmarks_find(struct bookmarks *bookmarks, struct str topic, const s
     const char *copy = NULL;
 
     pthread_mutex_lock(&bookmarks->lock);
-    for (unsigned i = 0; i < BOOKMARKS_MAX; i++) {
-        const struct bookmark *bookmark = bookmarks->ring[i];
+    for (unsigned i = 0; i < bookmarks->count; i++) {
+        const struct bookmark *bookmark = bookmarks->at[i];
 
-        if (bookmark != NULL && uuid_equal(&bookmark->id, id) && str_equal(bookmark->topic, topic))
+        if (uuid_equal(&bookmark->id, id) && str_equal(bookmark->topic, topic))
             copy = arena_str_dup(arena, bookmark->positions);
     }
     pthread_mutex_unlock(&bookmarks->lock);

@@ -1,5 +1,6 @@
 /* Stores the resume positions of searches whose topics have too many partitions to list in a URL. The
- * broker keeps the offsets, and the client gets an id. Only the latest BOOKMARKS_MAX are kept.
+ * broker keeps the offsets, and the client gets an id. Beyond BOOKMARKS_MAX, the user who has the most loses
+ * one.
  *
  * Thread: any. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_BOOKMARKS_H
@@ -18,7 +19,8 @@ struct bookmarks *bookmarks_new(void);
 void bookmarks_free(struct bookmarks *bookmarks);
 
 /* Stores a copy of the positions. Returns false if out of memory. */
-bool bookmarks_add(struct bookmarks *bookmarks, struct str topic, struct str positions, struct uuid *ret_id);
+bool bookmarks_add(struct bookmarks *bookmarks, struct str user, struct str topic, struct str positions,
+                   struct uuid *ret_id);
 /* Returns a copy of the positions in the arena. Returns a null string if the id is unknown or belongs to
  * another topic, or if out of memory. */
 struct str bookmarks_find(struct bookmarks *bookmarks, struct str topic, const struct uuid *id,

@@ -132,7 +132,8 @@ static struct str resume_text(const struct search *search, struct buf *text)
         return str_null();
     if (text->length <= RESUME_BYTES_MAX)
         return buf_view(text);
-    if (!bookmarks_add(search->call->admin->bookmarks, search->topic, buf_view(text), &id))
+    if (!bookmarks_add(search->call->admin->bookmarks, search->call->principal->name, search->topic,
+                       buf_view(text), &id))
         return str_null();
     uuid_format(&id, id_text);
     text->length = 0;
