@@ -76,7 +76,7 @@ static void end_relay_task(struct relay_task *task)
     unschedule_relay_task(task);
 }
 
-/* The control thread waits until a deleted partition is released, so this also runs during an operation. */
+/* This also runs during an operation, so that a deleted partition is released soon. */
 static bool check_task_partitions(struct relay_task *task)
 {
     struct partition *own = task->own.partition;

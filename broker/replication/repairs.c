@@ -19,8 +19,8 @@
 #define REPAIR_FETCH_BYTES   (1 << 20)
 #define REPAIR_FETCH_VERSION 13 /* has topic ids, and the replica id in its body */
 
-/* Suspected damage, or confirmed damage after the check. The task holds no reference to the partition,
- * because deleting the partition would then have to wait for another broker. */
+/* Suspected damage, or confirmed damage after the check. The task does not keep the log pinned,
+ * because deleting the log would then have to wait for another broker. */
 struct repair_task {
     struct list link;
     struct uuid topic_id;

@@ -161,7 +161,7 @@ void handle_get_record(struct http_call *call)
 
     if (!record_display_read(call, call->values[0], &display))
         return;
-    do { /* the wait for the registry holds no partition, so it cannot delay the deletion of a topic */
+    do { /* the wait for the registry holds no records in memory */
         decoder_fetch(&display.decoder);
         with_record(call, &display, respond_with_record);
     } while (decoder_is_waiting(&display.decoder));
