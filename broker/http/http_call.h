@@ -10,6 +10,7 @@
 #include "broker/security/principal.h"
 #include "common/arena.h"
 #include "common/buf.h"
+#include "common/list.h"
 
 #include <stdbool.h>
 
@@ -128,5 +129,21 @@ int64_t http_quota_read(struct http_call *call, int64_t bytes);
 int64_t http_quota_work(struct http_call *call);
 /* Returns how many record bytes an idle user may read at once, or INT64_MAX if there is no limit. */
 int64_t http_quota_read_burst(struct http_call *call);
+
+/* ---- slots count the running requests of one kind, so that one user cannot take them all ---- */
+
+/* The owner keeps it alive until http_slot_release, which may follow the end of the call. */
+struct http_slot {
+    struct list link;
+    const char *kind;
+    struct principal *principal;
+};
+
+/* A user gets half of the `count_max` slots, rounded up. Anonymous requests may take all, because their
+ * senders cannot be told apart. `kind` is a static text in the plural, such as "searches". Returns false, and
+ * ends the call with status 429, if no slot is free. */
+MUST_CHECK bool http_slot_take(struct http_call *call, const char *kind, unsigned count_max,
+                               struct http_slot *ret);
+void http_slot_release(struct http_slot *slot);
 
 #endif

@@ -5,7 +5,7 @@
 #include "broker/quota/quotas.h"
 #include "broker/request/env.h"
 #include "common/hashmap.h"
-#include "common/os/time_check.h"
+#include "common/os/thread.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,6 @@
 #include "broker/http/http_guard.h"
 #include "broker/http/http_internal.h"
 #include "broker/http/http_quota.h"
-#include "broker/http/http_slots.h"
 #include "broker/http/http_tls.h"
 #include "broker/request/call_access.h"
 #include "common/os/clock.h"

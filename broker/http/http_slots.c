@@ -1,4 +1,4 @@
-#include "broker/http/http_slots.h"
+#include "broker/http/http_call.h"
 
 #include <pthread.h>
 

@@ -9,9 +9,9 @@
 #ifndef PENSTOCK_COMMON_TEXT_REGEX_H
 #define PENSTOCK_COMMON_TEXT_REGEX_H
 
-#include "common/os/time_check.h"
 #include "common/status.h"
 #include "common/str.h"
+#include "common/time_check.h"
 
 struct regex;
 

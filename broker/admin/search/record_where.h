@@ -4,7 +4,7 @@
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_WHERE_H
 
 #include "broker/admin/search/record_field.h"
-#include "common/os/time_check.h"
+#include "common/time_check.h"
 
 #define WHERE_TERMS_MAX     64u /* comparisons, operators and pairs of parentheses */
 #define FILTER_REASON_BYTES 256

@@ -4,10 +4,10 @@
 #include "broker/admin/search/record_json.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
-#include "broker/http/http_slots.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
 #include "broker/request/env.h"
+#include "common/os/thread.h"
 #include "common/text/json_writer.h"
 
 #include <inttypes.h>

@@ -1,11 +1,9 @@
 /* Lets the owner of a long computation pause or end it, however deep in the code it is. Thread: the owner. */
-#ifndef PENSTOCK_COMMON_OS_TIME_CHECK_H
-#define PENSTOCK_COMMON_OS_TIME_CHECK_H
+#ifndef PENSTOCK_COMMON_TIME_CHECK_H
+#define PENSTOCK_COMMON_TIME_CHECK_H
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
-#include <time.h>
 
 #define TIME_CHECK_BYTES 4096u /* of work between two calls of goes_on */
 
@@ -27,15 +25,6 @@ static inline bool time_check_add(struct time_check *check, size_t bytes)
         check->is_over = !check->goes_on(check);
     }
     return !check->is_over;
-}
-
-/* Returns the CPU time of the calling thread. */
-static inline int64_t thread_cpu_us(void)
-{
-    struct timespec time = {0};
-
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-    return time.tv_sec * INT64_C(1000000) + time.tv_nsec / 1000;
 }
 
 #endif
