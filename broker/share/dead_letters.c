@@ -1,8 +1,10 @@
 #include "broker/share/dead_letters.h"
 
+#include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
+#include "broker/quota/work_accounts.h"
 #include "broker/replication/internal_producer.h"
-#include "broker/share/letter_topic.h"
+#include "broker/share/dead_letter_topic.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 
@@ -208,6 +210,11 @@ static const char *advice_on_letter_error(int16_t error)
         return "a group cannot read its own dead letter topic: change errors.deadletterqueue.topic.name";
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
         return "give the brokers' principal WRITE on the dead letter topic";
+    case KAFKA_GROUP_AUTHORIZATION_FAILED:
+        return "the user who set errors.deadletterqueue.topic.name may not write to that topic, or the user "
+               "who turned copies on may not read the source: allow it, or set them again as another user";
+    case KAFKA_INCONSISTENT_TOPIC_ID:
+        return topic_link_problem(LINK_TOPIC_REPLACED);
     case KAFKA_MESSAGE_TOO_LARGE:
     case KAFKA_RECORD_LIST_TOO_LARGE:
         return "raise max.message.bytes of the dead letter topic";
@@ -302,7 +309,11 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
     struct str name = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
     const struct metadata_topic *target = metadata_topic_find(image, name);
     const char *prefix = shares_of(share)->settings.options->errors_deadletterqueue_topic_name_prefix;
+    enum link_state link = dead_letter_link_state(image, shares_of(share)->settings.authorizer,
+                                                  share->group->id, str_of(share->topic));
 
+    if (link != LINK_ALLOWED)
+        return link == LINK_TOPIC_REPLACED ? KAFKA_INCONSISTENT_TOPIC_ID : KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (name.length < strlen(prefix) || memcmp(name.at, prefix, strlen(prefix)) != 0)
         return KAFKA_POLICY_VIOLATION;
     if (target == NULL)
@@ -314,6 +325,8 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
     *ret = (struct internal_produce){.topic_id = target->id,
                                      .partition = share->key.index % target->partition_count,
                                      .done = dead_letters_produced};
+    if (share->account != NULL)
+        ret->owner = peers_owner_of(work_account_name(share->account));
     return KAFKA_NONE;
 }
 
@@ -328,11 +341,11 @@ static bool await_letter_topic(struct share_partition *share, int16_t error)
 
     share->letter_retry_ms = shares_time_ms(shares) + LETTER_RETRY_MS;
     if (error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
-        !letter_topic_is_creatable(shares->settings.options, name))
+        !dead_letter_topic_is_creatable(shares->settings.options, name))
         return error == KAFKA_INVALID_CONFIG && is_under_way;
     if (is_under_way)
         return true;
-    letter_topic_create(shares, name);
+    dead_letter_topic_create(shares, name);
     return share->letter_topic_creations++ == 0;
 }
 
@@ -403,6 +416,8 @@ void dead_letters_send(struct share_partition *share)
         extra_config_number(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_COPY, share->group->id) != 0;
     letters->now_ms = clock_wall_ms(shares->settings.clock);
     letters->job.run = build_dead_letters;
+    /* Reading large batches can take long, so one user gets one worker at a time. */
+    letters->job.ordering_key = share->account != NULL ? (uintptr_t)share->account : (uintptr_t)share->group;
     letters->mail.deliver = produce_dead_letters;
     share->references++;
     share->is_sending_letters = true;

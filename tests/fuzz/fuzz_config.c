@@ -2,6 +2,8 @@
  * accepted value must be accepted again in its printed form.
  *
  * Input: one byte that selects the kind, then a properties file. */
+#include "broker/metadata/configs/config_check.h"
+#include "broker/metadata/configs/extra_user.h"
 #include "broker/options/config_providers.h"
 #include "broker/options/listener_options.h"
 #include "broker/options/listeners.h"
@@ -10,6 +12,7 @@
 #include "client/core/config.h"
 #include "common/bug.h"
 #include "common/text/properties.h"
+#include "protocol/error_codes.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>
@@ -90,28 +93,41 @@ static void check_daemon(struct str text)
     options_free(&copy);
 }
 
-struct override {
-    struct str name;
-    struct str value;
-};
-
-static struct str get_override(const void *overrides, struct str name)
+/* Any text may be parsed as a note, and a note about any value and user reads as it was written. */
+static void check_user_note(struct str value, struct str name)
 {
-    const struct override *override = overrides;
+    const struct principal principal = {
+        .type = STR_LITERAL("User"), .name = name, .host = STR_LITERAL("::1")};
+    struct arena *arena = arena_new(1u << 20);
+    struct extra_user user;
+    struct str note;
 
-    return str_equal(override->name, name) ? override->value : str_null();
+    BUG_ON(arena == NULL);
+    extra_user_parse(name, value, &user);
+    note =
+        value.length > EXTRA_VALUE_BYTES_MAX ? str_null() : extra_user_format(arena, value, &principal, true);
+    if (!str_is_null(note)) {
+        BUG_ON(memchr(note.at, '$', note.length) != NULL || !extra_user_parse(note, value, &user));
+        BUG_ON(!user.was_checked || !str_equal(user.principal.name, name) ||
+               !str_equal(user.principal.host, principal.host));
+    }
+    arena_free(arena);
 }
 
 static enum pst_status check_topic_config(void *arg, const char *key, const char *value, unsigned line)
 {
-    struct override override = {str_of(key), str_of(value)};
+    struct metadata_config setting = {str_of(key), str_of(value)};
+    const struct metadata_configs own = {.type = METADATA_RESOURCE_TOPIC, .count = 1, .configs = &setting};
     struct log_config config;
     int32_t min_in_sync;
 
     (void)line;
-    if (topic_config_check(override.name, override.value, &messages) != PST_OK)
+    check_user_note(setting.name, setting.value);
+    for (int i = 0; i < CONFIG_COUNT; i++)
+        config_value_is_valid(&config_rows[i], setting.value, &messages);
+    if (config_check(&own, arg, &messages) != KAFKA_NONE)
         return PST_OK;
-    topic_config_resolve(get_override, &override, arg, &config, &min_in_sync);
+    topic_config_resolve(&own, arg, &config, &min_in_sync);
     BUG_ON(config.segment_bytes <= 0 || config.index_interval_bytes < 0 || min_in_sync < 1);
     return PST_OK;
 }

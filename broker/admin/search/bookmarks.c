@@ -5,7 +5,7 @@
 
 struct bookmark {
     struct uuid id;
-    uint64_t user_hash;
+    uint64_t user;    /* a hash of the name */
     struct str topic; /* this string and the next point into `bytes` */
     struct str positions;
     char bytes[];
@@ -13,7 +13,7 @@ struct bookmark {
 
 struct bookmarks {
     pthread_mutex_t lock;
-    struct bookmark *at[BOOKMARKS_MAX]; /* the oldest first */
+    struct bookmark *all[BOOKMARKS_MAX + 1]; /* oldest first */
     unsigned count;
 };
 
@@ -31,31 +31,38 @@ void bookmarks_free(struct bookmarks *bookmarks)
     if (bookmarks == NULL)
         return;
     for (unsigned i = 0; i < bookmarks->count; i++)
-        free(bookmarks->at[i]);
+        free(bookmarks->all[i]);
     pthread_mutex_destroy(&bookmarks->lock);
     free(bookmarks);
 }
 
-/* Removes the oldest bookmark of the user who has the most. */
+static unsigned count_bookmarks_of(const struct bookmarks *bookmarks, uint64_t user)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < bookmarks->count; i++) {
+        if (bookmarks->all[i]->user == user)
+            count++;
+    }
+    return count;
+}
+
 static void evict_bookmark(struct bookmarks *bookmarks)
 {
     unsigned victim = 0, most = 0;
 
     for (unsigned i = 0; i < bookmarks->count; i++) {
-        unsigned own = 0;
+        unsigned count = count_bookmarks_of(bookmarks, bookmarks->all[i]->user);
 
-        for (unsigned k = i; k < bookmarks->count; k++) {
-            if (bookmarks->at[k]->user_hash == bookmarks->at[i]->user_hash)
-                own++;
-        }
-        if (own > most) {
-            most = own;
+        if (count > most) {
+            most = count;
             victim = i;
         }
     }
-    free(bookmarks->at[victim]);
-    for (bookmarks->count--; victim < bookmarks->count; victim++)
-        bookmarks->at[victim] = bookmarks->at[victim + 1];
+    free(bookmarks->all[victim]);
+    bookmarks->count--;
+    for (unsigned i = victim; i < bookmarks->count; i++)
+        bookmarks->all[i] = bookmarks->all[i + 1];
 }
 
 bool bookmarks_add(struct bookmarks *bookmarks, struct str user, struct str topic, struct str positions,
@@ -65,15 +72,15 @@ bool bookmarks_add(struct bookmarks *bookmarks, struct str user, struct str topi
 
     if (bookmark == NULL)
         return false;
+    bookmark->user = str_hash(user);
     bookmark->id = *ret_id = uuid_random();
-    bookmark->user_hash = str_hash(user);
     bookmark->topic = str_of_bytes(memcpy(bookmark->bytes, topic.at, topic.length), topic.length);
     bookmark->positions = str_of_bytes(memcpy(bookmark->bytes + topic.length, positions.at, positions.length),
                                        positions.length);
     pthread_mutex_lock(&bookmarks->lock);
-    if (bookmarks->count == BOOKMARKS_MAX)
+    bookmarks->all[bookmarks->count++] = bookmark;
+    if (bookmarks->count > BOOKMARKS_MAX)
         evict_bookmark(bookmarks);
-    bookmarks->at[bookmarks->count++] = bookmark;
     pthread_mutex_unlock(&bookmarks->lock);
     return true;
 }
@@ -85,7 +92,7 @@ struct str bookmarks_find(struct bookmarks *bookmarks, struct str topic, const s
 
     pthread_mutex_lock(&bookmarks->lock);
     for (unsigned i = 0; i < bookmarks->count; i++) {
-        const struct bookmark *bookmark = bookmarks->at[i];
+        const struct bookmark *bookmark = bookmarks->all[i];
 
         if (uuid_equal(&bookmark->id, id) && str_equal(bookmark->topic, topic))
             copy = arena_str_dup(arena, bookmark->positions);

@@ -1,6 +1,6 @@
 /* Stores the resume positions of searches whose topics have too many partitions to list in a URL. The
- * broker keeps the offsets, and the client gets an id. Beyond BOOKMARKS_MAX, the user who has the most loses
- * one.
+ * broker keeps the offsets, and the client gets an id. If BOOKMARKS_MAX are kept already, the user
+ * with the most loses the oldest one.
  *
  * Thread: any. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_BOOKMARKS_H

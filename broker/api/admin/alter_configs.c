@@ -322,13 +322,13 @@ static void alteration_forwarded(struct forwarding *forwarding, int16_t error, c
 static void forward_alteration(struct alteration *alteration)
 {
     struct forwarding *forwarding = &alteration->forwarding;
-    size_t left = 0;
+    bool is_settled = true;
 
-    for (size_t i = 0; i < alteration->count; i++)
-        left += !is_resource_settled(&alteration->resources[i]);
+    for (size_t i = 0; i < alteration->count && is_settled; i++)
+        is_settled = is_resource_settled(&alteration->resources[i]);
     *forwarding = (struct forwarding){
         .call = alteration->call, .timeout_ms = FORWARD_TIMEOUT_MS, .on_response = alteration_forwarded};
-    if (left == 0)
+    if (is_settled)
         end_alteration(&alteration->op);
     else if (alter_request_fill(forwarding, alteration->resources, alteration->count,
                                 alteration->validate_only))
