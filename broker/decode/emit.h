@@ -16,10 +16,13 @@
 
 #define ALWAYS_INLINE     inline __attribute__((always_inline))
 
-/* Returns how many values an input may expand to. Some values take no bytes, such as Avro's null. */
+/* Returns how many values an input may expand to. Some values take no bytes, such as Avro's null. Those that
+ * a filter skips write no JSON either, but more of them than the JSON has bytes could never be shown. */
 static inline int64_t decode_values_max(size_t input_bytes)
 {
-    return 4096 + 64 * (int64_t)input_bytes;
+    int64_t values = 4096 + 64 * (int64_t)input_bytes;
+
+    return values < DECODE_BYTES_MAX ? values : DECODE_BYTES_MAX;
 }
 
 /* Like buf_reserve. */
@@ -77,8 +80,6 @@ void emit_uuid(struct buf *to, const uint8_t bytes[16]);
 void emit_date(struct buf *to, int64_t days);
 void emit_time_of_day(struct buf *to, int64_t ticks, unsigned decimals);
 void emit_timestamp(struct buf *to, int64_t ticks, unsigned decimals, bool is_utc);
-/* Returns whether emit_timestamp writes a time, and not a number. */
-bool emit_is_timestamp(int64_t ticks, unsigned decimals);
 /* Uses as few decimals as possible. Writes nothing and returns false if the time is out of range. */
 bool emit_instant(struct buf *to, int64_t seconds, int64_t nanoseconds);
 

@@ -53,6 +53,7 @@ struct shares {
     struct list changed; /* struct share_partition, to be looked at by the end of the turn */
     uint32_t session_count;
     uint32_t session_partition_count; /* in all sessions together */
+    uint32_t session_unusable_count;  /* of those */
     uint64_t sessions_opened;
     struct batch_reader reader; /* for the headers of batches; it keeps its buffer between acquisitions */
     struct hashmap *accounts;   /* struct work_account, by user */

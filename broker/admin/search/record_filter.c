@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#define JSON_BYTES_MAX     (16u << 20) /* the largest value that is parsed as JSON */
+#define JSON_BYTES_MAX     (16u << 20) /* the largest text whose escapes are decoded */
 #define SCRATCH_BYTES_KEPT (1u << 20)
 #define SHORT_BYTES_MAX    48u
 
@@ -98,24 +98,27 @@ static bool contains_bytes(struct str bytes, struct str wanted)
 /* The tests below return PST_OK for a match, PST_NOT_FOUND for none, and anything else if they cannot tell.
  */
 
-static enum pst_status find_in_bytes(struct str bytes, struct str wanted, struct regex *regex)
+static enum pst_status find_in_bytes(struct record_filter *filter, struct str bytes, struct str wanted,
+                                     struct regex *regex)
 {
     if (str_is_null(wanted))
         return PST_OK;
     if (str_is_null(bytes))
         return PST_NOT_FOUND;
     if (regex != NULL)
-        return regex_search(regex, bytes);
+        return regex_search(regex, bytes, filter->check);
     return contains_bytes(bytes, wanted) ? PST_OK : PST_NOT_FOUND;
 }
 
 /* Strips a schema registry's prefix (0 and an id, or 1 and a GUID) and a byte order mark. */
 static struct str json_document_of(struct str bytes)
 {
-    size_t skipped = bytes.length > 5 && bytes.at[0] == 0    ? 5
-                     : bytes.length > 17 && bytes.at[0] == 1 ? 17
-                                                             : 0;
+    size_t skipped = 0;
 
+    if (bytes.length > 5 && bytes.at[0] == 0)
+        skipped = 5;
+    else if (bytes.length > 17 && bytes.at[0] == 1)
+        skipped = 17;
     return json_without_mark(str_of_bytes(bytes.at + skipped, bytes.length - skipped));
 }
 
@@ -162,14 +165,15 @@ static bool may_have_escapes(struct str bytes)
 static enum pst_status find_in_part(struct record_filter *filter, struct str bytes, struct str wanted,
                                     struct regex *regex)
 {
-    enum pst_status status = find_in_bytes(bytes, wanted, regex);
+    enum pst_status status = find_in_bytes(filter, bytes, wanted, regex);
     char *copy;
 
     if (status != PST_NOT_FOUND || !may_have_escapes(bytes))
         return status;
     bytes = json_document_of(bytes);
     copy = copy_for_reader(filter, bytes);
-    return copy == NULL ? PST_FULL : find_in_bytes(decode_json_strings(copy, bytes.length), wanted, regex);
+    return copy == NULL ? PST_FULL
+                        : find_in_bytes(filter, decode_json_strings(copy, bytes.length), wanted, regex);
 }
 
 static enum pst_status find_in_key_or_value(struct record_filter *filter, const struct record *record,
@@ -184,7 +188,7 @@ static enum pst_status find_in_key_or_value(struct record_filter *filter, const 
         return status;
     decoder_run(filter->decoder, record, part, regex != NULL ? NULL : &(struct decode_focus){.text = wanted},
                 &decoded);
-    return decoded.problem != NULL ? PST_INVALID : find_in_bytes(decoded.json, wanted, regex);
+    return decoded.problem != NULL ? PST_INVALID : find_in_bytes(filter, decoded.json, wanted, regex);
 }
 
 static enum pst_status find_in_headers(struct record_filter *filter, struct str raw_headers)
@@ -199,11 +203,36 @@ static enum pst_status find_in_headers(struct record_filter *filter, struct str 
     return status;
 }
 
+struct path_comparison {
+    struct record_filter *filter;
+    bool is_undecided;
+};
+
+/* Strings are compared without their quotes, numbers by their exact value, and other scalars by name. */
+static bool equals_wanted(void *arg, struct str value)
+{
+    struct path_comparison *comparison = arg;
+    struct str wanted = comparison->filter->equals;
+    char kind = json_kind(value);
+    int order;
+
+    if (kind == '{' || kind == '[') {
+        comparison->is_undecided |= kind == json_kind(wanted);
+        return false;
+    }
+    if (kind != '"')
+        return str_equal(value, wanted) || (json_numbers_compare(value, wanted, &order) && order == 0);
+    value = json_unquote_into(value, &comparison->filter->scratch);
+    comparison->is_undecided |= str_is_null(value);
+    return !str_is_null(value) && str_equal(value, wanted);
+}
+
 static enum pst_status find_at_path(struct record_filter *filter, const struct record *record)
 {
     struct str value, fields[2] = {{0}};
+    struct path_comparison comparison = {.filter = filter};
     struct decoded decoded;
-    char *copy;
+    enum pst_status status;
 
     if (str_is_null(filter->path))
         return PST_OK;
@@ -213,9 +242,8 @@ static enum pst_status find_at_path(struct record_filter *filter, const struct r
     value = str_is_null(decoded.json) ? record->value : decoded.json;
     if (value.length == 0)
         return decoded.problem != NULL ? PST_INVALID : PST_NOT_FOUND;
-    value = json_document_of(value);
-    copy = copy_for_reader(filter, value);
-    return copy == NULL ? PST_FULL : json_path_equals(&filter->steps, copy, value.length, filter->equals);
+    status = json_select(json_document_of(value), &filter->steps, equals_wanted, &comparison);
+    return status == PST_NOT_FOUND && comparison.is_undecided ? PST_INVALID : status;
 }
 
 /* Returns false if the record does not match, whatever the other tests return. */
@@ -233,10 +261,11 @@ bool record_filter_matches(struct record_filter *filter, const struct record *re
         !may_match(find_in_key_or_value(filter, record, RECORD_VALUE), &is_certain) ||
         !may_match(find_in_headers(filter, record->raw_headers), &is_certain) ||
         !may_match(find_at_path(filter, record), &is_certain) ||
-        (filter->where != NULL &&
-         !may_match(record_where_test(filter->where, filter->decoder, filter->partition, record),
-                    &is_certain)))
+        (filter->where != NULL && !may_match(record_where_test(filter->where, filter->decoder,
+                                                               filter->partition, record, filter->check),
+                                             &is_certain)))
         return false;
-    filter->undecided += !is_certain;
+    if (!is_certain)
+        filter->undecided++;
     return is_certain;
 }

@@ -20,9 +20,10 @@ struct record_filter {
     struct json_path steps;     /* `path`, parsed */
     struct record_where *where; /* may be NULL */
     struct decoder *decoder;    /* borrowed; the caller sets it, and keeps it ready for each record */
+    struct time_check *check;   /* borrowed; may be NULL */
     int32_t partition;          /* the caller sets it to the record's */
     int64_t undecided;          /* counts records that may match but could not be tested */
-    struct buf scratch;         /* a copy of the value that is being parsed as JSON */
+    struct buf scratch;         /* text whose JSON escapes are decoded */
 };
 
 /* Parses the parameters key, value, header, match, path, equals and where, and borrows their strings. Returns

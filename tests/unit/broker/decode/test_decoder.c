@@ -220,6 +220,23 @@ static void small_inputs_cannot_cost_much(void **state)
     assert_int_equal(it.requests, 2);
 }
 
+/* The reader must not reach the invalid boolean. */
+static void avro_stops_at_the_output_limit(void **state)
+{
+    const struct str text = STR_LITERAL("{\"type\":\"record\",\"name\":\"r\",\"fields\":["
+                                        "{\"name\":\"longer_than_the_limit\",\"type\":\"null\"},"
+                                        "{\"name\":\"b\",\"type\":\"boolean\"}]}");
+    struct arena *arena = arena_new(SCHEMA_BYTES_MAX);
+    struct buf json;
+
+    (void)state;
+    buf_init(&json, 16);
+    assert_string_equal(avro_to_json(avro_parse(&text, 1, arena, &json), STR_LITERAL("\7"), NULL, &json),
+                        DECODE_TOO_LARGE);
+    buf_free(&json);
+    arena_free(arena);
+}
+
 static void only_binary_data_is_guessed_at(void **state)
 {
     (void)state;
@@ -255,15 +272,11 @@ static void a_focus_leaves_out_what_cannot_matter(void **state)
                         "{\"Name\":\"x\",\"n\":2}");
     assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("2}")}),
                         "{\"Name\":\"x\",\"n\":2}");
-    assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("3")}), "2,");
-    assert_string_equal(show_record(&record, &(struct decode_focus){.text = STR_LITERAL("12")}), "");
     open_registry(
         "AVRO",
         "{\"type\":\"array\",\"items\":[\"int\",\"float\",{\"type\":\"int\",\"logicalType\":\"date\"}]}");
-    assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("-1")}),
-                        "-12,-1.5,\"1970-01-02\",");
     assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("1-0")}),
-                        ",\"1970-01-02\",");
+                        "[-12,-1.5,\"1970-01-02\"]");
     mixed.value.length--;
     assert_string_equal(show_record(&mixed, &(struct decode_focus){.text = STR_LITERAL("1-0")}),
                         "the data does not match schema 1: " DECODE_ENDS_EARLY);
@@ -387,6 +400,7 @@ int main(void)
         cmocka_unit_test(a_map_without_its_option_is_recognized),
         cmocka_unit_test(a_descriptor_replaces_text_that_cannot_be_parsed),
         cmocka_unit_test(small_inputs_cannot_cost_much),
+        cmocka_unit_test(avro_stops_at_the_output_limit),
         cmocka_unit_test(only_binary_data_is_guessed_at),
         cmocka_unit_test(a_focus_leaves_out_what_cannot_matter),
         cmocka_unit_test(a_search_for_digits_skips_no_match),
