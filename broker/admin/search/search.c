@@ -329,6 +329,27 @@ static void note_unread(struct search *search, struct search_source *source)
     source->failed = true;
 }
 
+/* Lets other users take their turns during a long decompression. The way to the place where the last piece
+ * has ended does not count for this piece, or it would hardly get further. Returns PST_CLOSED if the client
+ * has left. */
+static enum pst_status next_searched_record(struct search *search, struct record_stream *records,
+                                            bool is_resuming, struct record *ret)
+{
+    enum pst_status status;
+
+    while ((status = record_stream_next(records, ret)) == PST_TIMEOUT) {
+        search->record_cpu_us = 0;
+        if (!end_step_if_due(&search->check))
+            return PST_CLOSED;
+        *records->step = work_step_begin(&real_clock);
+        if (is_resuming) {
+            search->piece_until_us = 0;
+            search->ends_piece = false;
+        }
+    }
+    return status;
+}
+
 /* Returns false if the piece has to end in this batch; *offset is then the first record that is not done. */
 static bool read_batch(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                        struct record_scan *scan, search_fn fn)
@@ -337,12 +358,18 @@ static bool read_batch(struct search *search, struct search_source *source, int6
     struct record_stream records;
     struct record record;
     enum pst_status status = record_scan_open_records(scan, *offset, &records);
+    struct work_step step = work_step_begin(&real_clock);
+    bool is_resuming = *offset > info->base_offset;
     int64_t next = *offset;
     bool goes_on = true;
 
     search->filter.partition = source->partition;
-    while (goes_on && status == PST_OK && (status = record_stream_next(&records, &record)) == PST_OK) {
+    if ((info->attributes & RECORD_BATCH_CODEC_MASK) != COMPRESS_NONE)
+        records.step = &step;
+    while (goes_on && status == PST_OK &&
+           (status = next_searched_record(search, &records, is_resuming, &record)) == PST_OK) {
         next = record.offset + 1;
+        is_resuming = false;
         if (!is_in_search_range(search, &record, *offset, end))
             continue;
         if (!decoder_is_ready(&search->display.decoder, &record)) {
@@ -353,8 +380,8 @@ static bool read_batch(struct search *search, struct search_source *source, int6
         goes_on = search_record(search, source, info, &record, fn, offset);
     }
     record_stream_close(&records);
-    if (status == PST_BUSY) {
-        search->lacks_memory = true;
+    if (status == PST_BUSY || status == PST_CLOSED) {
+        search->lacks_memory = status == PST_BUSY;
         *offset = next;
         return false;
     }
