@@ -46,6 +46,8 @@ class AccidentBed(Testbed):
         self.has_loop_devices, self.http_ports = has_loop_devices, dict(zip(BROKERS, free_ports(len(BROKERS))))
         self.drives: dict[int, LoopDrive | FolderDrive] = {}
         self.settings += SETTINGS
+        if not has_loop_devices:  # the device goes on writing for others, and a broker then waits much longer before it reports a stall
+            self.settings.append("penstock.log.dirs.stall.ms=1500")
 
     def listeners(self, daemon: Daemon, secured: bool) -> list[str]:
         return ["listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d" % (daemon.port, self.controller_ports[daemon.node_id]),
