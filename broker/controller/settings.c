@@ -17,7 +17,9 @@
  * and groups. The first match applies, and "!" excludes. */
 static const char *const shared_options[] = {
     "!log.dir*",
+    "!log.cleaner.backoff.ms",
     "!log.cleaner.enable",
+    "!log.cleaner.threads", /* the controller divides by it */
     "!log.local.*",
     "!sasl.mechanism.inter.broker.protocol",
     "!sasl.jaas.config", /* has an effect only with a listener prefix */

@@ -48,6 +48,7 @@ struct log_repair {
     _Atomic int fd;
     int64_t added_bytes;
     int64_t added_records;
+    int64_t added_empty_bytes; /* of batches that compaction has emptied */
     int64_t next_offset;
     bool added_txns;
     bool accepts_loss;
@@ -414,6 +415,8 @@ enum pst_status log_repair_add(struct log_repair *repair, const uint8_t *bytes, 
             break;
         repair->next_offset = batch.last_offset + 1;
         repair->added_records += batch.record_count;
+        if (batch.record_count == 0)
+            repair->added_empty_bytes += batch.size_bytes;
         repair->added_txns |= (batch.attributes & RECORD_BATCH_TRANSACTIONAL) != 0;
         taken = end;
     }
@@ -442,9 +445,11 @@ static bool may_replace_damage(const struct log_repair *repair)
 
     if (fills_gap_exactly(repair) || repair->accepts_loss)
         return true;
-    /* Local compaction may have dropped an aborted transaction from the index. Its records must not
-     * return. */
-    if (repair->added_txns && repair->gap.first < repair->cleaned_offset)
+    /* Records that local compaction has removed must not return: their tombstones may be gone, and so may the
+     * index entries of aborted transactions. */
+    if (repair->gap.first < repair->cleaned_offset &&
+        (repair->added_txns ||
+         repair->added_bytes - repair->added_empty_bytes > repair->gap_to - repair->gap_from))
         return false;
     return repair->is_compacted || repair->added_records >= repair->gap.end - first;
 }

@@ -261,6 +261,25 @@ static void a_compacted_copy_may_lack_the_batch(void **state)
     segment_unref(slice.segment);
 }
 
+/* The tombstone of such a record may be gone too, so its key would come back. */
+static void a_record_that_compaction_has_removed_here_does_not_return(void **state)
+{
+    struct log_repair *repair;
+    struct log_gap gap;
+
+    a_compacted_copy_may_lack_the_batch(state);
+    fixture.log->cleaned_offset = BATCHES * RECORDS;
+    overwrite(7, 200, '!', 1); /* batch 8 is there now */
+    repair = begin_repair(0, &gap);
+    assert_int_equal(add_from(repair, 7), PST_OK);
+    assert_int_equal(log_repair_finish(repair), PST_INVALID);
+    log_repair_free(repair);
+    repair = begin_repair(0, &gap);
+    assert_int_equal(add_from(repair, 8), PST_OK);
+    assert_int_equal(log_repair_finish(repair), PST_OK);
+    log_repair_free(repair);
+}
+
 static void a_kill_before_the_rename_loses_nothing(void **state)
 {
     char copy[300];
@@ -316,6 +335,7 @@ int main(void)
         TEST(a_missing_or_short_file_is_filled_again),
         TEST(a_bad_copy_is_not_taken),
         TEST(a_compacted_copy_may_lack_the_batch),
+        TEST(a_record_that_compaction_has_removed_here_does_not_return),
         TEST(a_kill_before_the_rename_loses_nothing),
         TEST(a_full_disk_or_a_truncation_ends_the_repair),
     };
