@@ -275,7 +275,7 @@ def settings_reach_the_controller_in_a_private_file() -> None:
                 "sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN", "listener.name.controller.plain.sasl.jaas.config=" + jaas,
                 "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:node", "min.insync.replicas=2",
                 "default.replication.factor=3", "auto.leader.rebalance.enable=false", "num.io.threads=9", "broker.heartbeat.interval.ms=2000",
-                'penstock.scram.initial.users=admin="hunter2"').launch()
+                "log.cleaner.threads=0", 'penstock.scram.initial.users=admin="hunter2"').launch()
     node.logs("its cause")
     lines = read(node.home, "controller.properties").splitlines()
     for line in ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:node", "min.insync.replicas=2",
@@ -285,7 +285,7 @@ def settings_reach_the_controller_in_a_private_file() -> None:
                  "listener.name.controller.plain.sasl.jaas.config=" + jaas.replace("\\", "\\\\").replace("é", "\\u00e9").replace(
                      "😀", "\\ud83d\\ude00")):
         assert line in lines, (line, lines)
-    assert "num.io.threads=9" not in lines and "has no effect" not in node.text(), node.text()
+    assert not {"num.io.threads=9", "log.cleaner.threads=0"} & set(lines) and "has no effect" not in node.text(), node.text()
     bootstrap = read(node.home, "bootstrap.checkpoint")
     assert "admin" in bootstrap and "hunter2" not in bootstrap and not re.search("hunter2|cret", read("/proc/%d/cmdline" % node.pid()))
     for name, mode in (("", 0o700), ("controller.properties", 0o600), ("bootstrap.checkpoint", 0o600)):
