@@ -125,12 +125,21 @@ class AccidentTrial:
         except Violation as violation:
             found = [str(violation)]
         finally:
-            self.health.ending.set()
-            if found:
-                self.save_status()
-            self.retire(self.clients())
-            self.bed.close(keep=bool(found))
+            self.end(has_failed=bool(found))
         return found + sanitizer_reports(daemon.log for daemon in self.bed.daemons.values())
+
+    def end(self, has_failed: bool) -> None:
+        """A signal must not interrupt this, or nodes would go on running and drives would stay frozen."""
+        handlers = {number: signal.signal(number, lambda *_: None) for number in (signal.SIGINT, signal.SIGTERM)}
+        try:
+            self.health.ending.set()
+            self.retire(self.clients())
+            if has_failed:
+                self.save_status()
+        finally:
+            self.bed.close(keep=has_failed)
+            for number, handler in handlers.items():
+                signal.signal(number, handler)
 
     def save_status(self) -> None:
         if self.bed.daemons:
