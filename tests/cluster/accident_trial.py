@@ -46,6 +46,8 @@ class AccidentBed(Testbed):
         self.has_loop_devices, self.http_ports = has_loop_devices, dict(zip(BROKERS, free_ports(len(BROKERS))))
         self.drives: dict[int, LoopDrive | FolderDrive] = {}
         self.settings += SETTINGS
+        if not has_loop_devices:  # the device goes on writing for others, and a broker then waits much longer before it reports a stall
+            self.settings.append("penstock.log.dirs.stall.ms=1500")
 
     def listeners(self, daemon: Daemon, secured: bool) -> list[str]:
         return ["listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d" % (daemon.port, self.controller_ports[daemon.node_id]),
@@ -123,12 +125,21 @@ class AccidentTrial:
         except Violation as violation:
             found = [str(violation)]
         finally:
-            self.health.ending.set()
-            if found:
-                self.save_status()
-            self.retire(self.clients())
-            self.bed.close(keep=bool(found))
+            self.end(has_failed=bool(found))
         return found + sanitizer_reports(daemon.log for daemon in self.bed.daemons.values())
+
+    def end(self, has_failed: bool) -> None:
+        """A signal must not interrupt this, or nodes would go on running and drives would stay frozen."""
+        handlers = {number: signal.signal(number, lambda *_: None) for number in (signal.SIGINT, signal.SIGTERM)}
+        try:
+            self.health.ending.set()
+            self.retire(self.clients())
+            if has_failed:
+                self.save_status()
+        finally:
+            self.bed.close(keep=has_failed)
+            for number, handler in handlers.items():
+                signal.signal(number, handler)
 
     def save_status(self) -> None:
         if self.bed.daemons:
