@@ -94,7 +94,8 @@ def unknown_names(page):
 def wrong_limits(page):
     """A comment after a number names the constant that defines it, and the constant's file if the name is not unique."""
     limits = re.findall(r"([\d,]+)(?: ([KMG])B)? <!-- (?:(\S+) )?([A-Z_]+) -->", read(page))
-    sources = {path: read(path) for path in glob.glob("broker/**/*.[ch]", recursive=True)} if limits else {}
+    paths = [path for folder in ("broker", "common", "protocol") for path in glob.glob(folder + "/**/*.[ch]", recursive=True)]
+    sources = {path: read(path) for path in paths} if limits else {}
     for number, unit, file, name in limits:
         defined = [int(base) << int(shift or 0) for path, text in sources.items() if file in ("", os.path.basename(path))
                    for base, shift in re.findall(r"#define %s +\(?(?:INT64_C\()?(\d+)[u)]?(?: << (\d+))?" % name, text)]
