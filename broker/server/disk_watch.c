@@ -203,6 +203,15 @@ static void answer_control_ping(struct worker_job *job)
     atomic_store(&watch->is_control_pinged, false);
 }
 
+/* Returns false if the last ping is still queued. */
+static bool ping_control(struct disk_watch *watch)
+{
+    if (atomic_exchange(&watch->is_control_pinged, true))
+        return false;
+    workers_submit(watch->settings.api->control, &watch->control_ping);
+    return true;
+}
+
 /* Returns whether the control thread has used the CPU since the last call. */
 static bool has_control_run(struct disk_watch *watch)
 {
@@ -219,10 +228,8 @@ static bool has_control_run(struct disk_watch *watch)
 static bool is_control_behind(struct disk_watch *watch)
 {
     const struct api_env *api = watch->settings.api;
-    bool is_silent = atomic_exchange(&watch->is_control_pinged, true);
+    bool is_silent = !ping_control(watch);
 
-    if (!is_silent)
-        workers_submit(api->control, &watch->control_ping);
     watch->control_silent_ms = is_silent ? watch->control_silent_ms + WATCH_TICK_MS : 0;
     if (!is_silent || has_control_run(watch))
         watch->control_idle_ms = 0;
@@ -349,6 +356,7 @@ enum pst_status disk_watch_start(const struct disk_watch_settings *settings, str
         return status;
     }
     pthread_setname_np(watch->thread, "disk-watch");
+    (void)ping_control(watch); /* the thread's CPU clock must be known before it can hang */
     *ret = watch;
     return PST_OK;
 }
