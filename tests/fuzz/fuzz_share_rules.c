@@ -10,6 +10,8 @@
 #include "protocol/record_batch_builder.h"
 #include "tests/fuzz/fuzz.h"
 
+#include "msg/fetch.h"
+
 #include <stdlib.h>
 
 #define RECORDS_MAX 64
@@ -24,8 +26,8 @@ struct fuzzed_records {
 static struct str build_fuzzed_batch(struct record_batch_builder *builder, struct wire_reader *reader,
                                      struct str filter, struct fuzzed_records *ret)
 {
-    struct record_header header;
     struct record_walker *walker;
+    struct record_header header;
     struct record record;
     struct str batch;
     struct str key;
@@ -81,7 +83,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct record_notes notes = {0};
     struct fuzzed_records records = {0};
     struct record_batch_builder *builder;
-    struct record_walker *walker;
     struct str filter;
     struct str batch;
 
@@ -92,9 +93,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     builder = record_batch_builder_new();
     batch = build_fuzzed_batch(builder, &reader, filter, &records);
     if (records.count > 0) {
-        BUG_ON(record_walker_open(batch.at, batch.length, 0, &walker) != PST_OK);
-        BUG_ON(record_notes_add(&notes, &flight, &rules, walker, records.count - 1) != PST_OK);
-        record_walker_close(walker);
+        const struct fetch_response_partition_data fetched = {
+            .records = {.at = (const uint8_t *)batch.at, .length = (uint32_t)batch.length}};
+        struct batch_reader batches = BATCH_READER(.view = VIEW_HIGH_WATERMARK);
+
+        BUG_ON(batch_reader_open_fetched(&batches, &fetched) != PST_OK ||
+               batch_reader_next(&batches) != PST_OK);
+        BUG_ON(record_notes_add(&notes, &flight, &rules, &batches) != PST_OK);
+        batch_reader_free(&batches);
         take_fuzzed_records(&records, &notes, &flight);
         BUG_ON(flight.start != records.count ||
                counts.accepted + counts.filtered + counts.expired != (uint64_t)records.count);
