@@ -156,6 +156,17 @@ static enum pst_status remove_files(const struct truncation_plan *plan, bool res
     return status == PST_OK ? file_sync_dir(log->env.files, log->path) : status;
 }
 
+/* Leaves the files to the next recovery. */
+static void release_removed(struct removed_segments *removed)
+{
+    for (unsigned i = 0; i < removed->count; i++) {
+        segment_keep_files(removed->segments[i]);
+        segment_unref(removed->segments[i]);
+    }
+    free(removed->segments);
+    removed->segments = NULL;
+}
+
 /* Whether trimming the file can be left to its seal, because recovery would trust nothing beyond the new
  * end. Trimming it at once waits until all kept bytes are synced. */
 static bool may_seal_later(const struct log *log, const struct truncation_plan *plan, int64_t recovery_point)
@@ -188,6 +199,8 @@ static enum pst_status change_files(struct truncation_plan *plan, bool restart,
     /* the next flush saves the epochs */
     if (status == PST_OK || status == PST_NOSPACE || status == PST_NOMEM)
         status = remove_files(plan, restart, removed);
+    else
+        release_removed(removed);
     if (status == PST_OK && plan->log_copy != NULL)
         status = put_copy(log, plan->log_copy, kept->base_offset, ".log", false);
     else if (status == PST_OK && !seal_later)

@@ -155,8 +155,15 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
     int32_t node_id = replicas->env->node_id;
     bool is_eligible = replica_is_eligible(partition, node_id);
 
-    if (partition->replica_count == 1)
+    if (partition->replica_count == 1) {
+        if (loss == LOG_LOSS_TAIL || loss == LOG_LOSS_FOLDER)
+            LOG_ERROR("partition.lost",
+                      "topic=%.*s partition=%d reason=\"%s\" effect=\"there is no other replica, so the "
+                      "partition continues with what is left\" help=\"if a disk is not mounted, stop the "
+                      "broker and mount it\"",
+                      STR_FORMAT(topic), partition->index, reasons[loss]);
         return 0;
+    }
     /* A controller without eligible leader replicas keeps the last member in the ISR, even after a crash. */
     if (loss == LOG_LOSS_NONE)
         return is_eligible && !log_manager_was_closed(replicas->env->logs) ? PARTITION_INCOMPLETE : 0;

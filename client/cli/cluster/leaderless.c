@@ -88,6 +88,18 @@ static struct leaderless_row new_leaderless_row(const struct layout *layout, con
     return (struct leaderless_row){row, reports};
 }
 
+/* The controller may then elect the replica whose log is unknown. */
+static bool is_incomparable(const struct leaderless_row *one)
+{
+    bool has_unable = false, has_described = false;
+
+    for (size_t i = 0; i < one->row->info->replica_count; i++) {
+        has_unable |= one->reports[i].state == REPLICA_UNABLE;
+        has_described |= replica_is_described(&one->reports[i]);
+    }
+    return has_unable && has_described;
+}
+
 /* ---- printing ---- */
 
 static void put_replica_report(struct buf *json, const struct replica_report *report,
@@ -113,7 +125,7 @@ static void print_leaderless_json(const struct leaderless_row *one, const struct
     json_put_text(json, "topic", str_of(one->row->topic));
     json_put_number(json, "partition", one->row->info->partition);
     json_put_known(json, "leader", -1);
-    json_put_known(json, "new_leader", best == NULL ? -1 : best->broker_id);
+    json_put_known(json, "new_leader", best == NULL || is_incomparable(one) ? -1 : best->broker_id);
     json_open(json, "replicas", '[');
     for (size_t i = 0; i < one->row->info->replica_count; i++)
         put_replica_report(json, &one->reports[i], best);
@@ -129,7 +141,7 @@ static void print_replica_report(const struct replica_report *report, const stru
     printf("  broker %" PRId32 "  ", report->broker_id);
     if (!replica_is_described(report)) {
         printf("%s", replica_states[report->state].text);
-        if (best != NULL)
+        if (best != NULL && report->state != REPLICA_UNABLE)
             printf("; any records that it has from offset %" PRId64 " on would leave the log",
                    best->log.end_offset);
         printf("\n");
@@ -157,7 +169,7 @@ static void print_leaderless_row(const struct cli *cli, const struct leaderless_
         return;
     }
     cli_printf(stdout, "%s %" PRId32 "  no leader -> ", one->row->topic, info->partition);
-    if (best == NULL)
+    if (best == NULL || is_incomparable(one))
         puts("any replica that is online, which may lack records");
     else
         printf("%" PRId32 ", or a replica with an equal log\n", best->broker_id);
@@ -165,11 +177,11 @@ static void print_leaderless_row(const struct cli *cli, const struct leaderless_
         print_replica_report(&one->reports[i], best);
 }
 
-size_t leaderless_print(const struct layout *layout)
+struct leaderless_counts leaderless_print(const struct layout *layout)
 {
     struct leaderless_row *rows = layout_array(layout, layout->row_count, sizeof *rows);
     struct offset_for_leader_epoch_request request;
-    size_t count = 0;
+    size_t count = 0, incomparable = 0;
 
     for (size_t i = 0; i < layout->row_count; i++) {
         if (layout->rows[i].is_selected && layout->rows[i].info->leader < 0)
@@ -178,7 +190,10 @@ size_t leaderless_print(const struct layout *layout)
     fill_replica_request(layout, rows, count, &request);
     for (size_t i = 0; i < layout->cluster->broker_count && count > 0; i++)
         ask_for_replica_logs(layout->cli->client, layout->cluster->brokers[i].id, &request, rows);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         print_leaderless_row(layout->cli, &rows[i]);
-    return count;
+        if (is_incomparable(&rows[i]))
+            incomparable++;
+    }
+    return (struct leaderless_counts){count, incomparable};
 }

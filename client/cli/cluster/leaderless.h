@@ -4,8 +4,13 @@
 
 #include "client/cli/cluster/layout.h"
 
-/* Asks the brokers about the selected partitions that have no leader, prints each, and returns their number.
- * A broker that does not respond is shown as such. */
-size_t leaderless_print(const struct layout *layout);
+struct leaderless_counts {
+    size_t all;
+    size_t incomparable; /* one replica has described its log, and the broker of another cannot */
+};
+
+/* Asks the brokers about the selected partitions that have no leader, and prints each. A broker that does not
+ * respond is shown as such. */
+struct leaderless_counts leaderless_print(const struct layout *layout);
 
 #endif

@@ -226,6 +226,25 @@ static void print_planned_election(const struct cli *cli, const struct layout_ro
     }
 }
 
+/* Returns false after printing an error if a forced election could take a worse replica than the best. */
+static bool show_leaderless(const struct layout *layout, bool unclean)
+{
+    struct leaderless_counts counts;
+
+    if (!unclean && layout->cli->json)
+        return true;
+    counts = leaderless_print(layout);
+    if (!unclean && counts.all > 0)
+        puts("A partition without a leader waits for its absent replicas.  Start their brokers, or add "
+             "--unclean.");
+    if (!unclean || counts.incomparable == 0)
+        return true;
+    cli_error(layout->cli,
+              "a replica whose log is unknown could be elected; upgrade or stop its broker, so that the best "
+              "of the others leads, or stop the others' brokers, so that it leads");
+    return false;
+}
+
 int moves_elect(const struct move_request *request, bool unclean)
 {
     struct cli *cli = request->cli;
@@ -233,11 +252,7 @@ int moves_elect(const struct move_request *request, bool unclean)
     bool is_done = cli_connect(cli) && layout_load(&layout, cli, NULL, 0, 0) &&
                    layout_select(&layout, request->words, request->word_count);
 
-    if (is_done && unclean)
-        leaderless_print(&layout);
-    else if (is_done && !cli->json && leaderless_print(&layout) > 0)
-        puts("A partition without a leader waits for its absent replicas.  Start their brokers, or add "
-             "--unclean.");
+    is_done = is_done && show_leaderless(&layout, unclean);
     if (is_done && select_elections(&layout, unclean) > 0) {
         for (size_t i = 0; i < layout.row_count && !unclean; i++)
             if (layout.rows[i].is_selected)
