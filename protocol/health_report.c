@@ -34,11 +34,14 @@ static const struct {
                              "not respond: check the process and the network"},
     [CHECK_CONTROLLER_DOWN] = {"controller_down", HEALTH_LEVEL_DEGRADED, "controller is", "controllers are",
                                "down"},
+    [CHECK_NOT_VOTING] = {"not_voting", HEALTH_LEVEL_DEGRADED, "node runs", "nodes run",
+                          "a controller that does not vote: see the controller's lines in that node's log"},
     [CHECK_UNDER_REPLICATED] = {"under_replicated", HEALTH_LEVEL_DEGRADED, "partition is", "partitions are",
                                 "under-replicated"},
     [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_DEGRADED, NULL, NULL,
                                 "requests have been failing with broker errors for a minute: see the "
                                 "broker's log"},
+    [CHECK_CLEANUP_PAUSED] = {"cleanup_paused", HEALTH_LEVEL_AT_RISK, NULL, NULL, CLEANUP_PAUSED_TEXT},
     [CHECK_SET_ASIDE] =
         {"set_aside", HEALTH_LEVEL_AT_RISK, "log directory holds", "log directories hold",
          "committed records that were set aside: read each folder DIR/*.aside-committed-* with "

@@ -22,8 +22,10 @@ enum health_check {
     CHECK_BROKER_DOWN,
     CHECK_BROKER_SILENT,
     CHECK_CONTROLLER_DOWN,
+    CHECK_NOT_VOTING,
     CHECK_UNDER_REPLICATED,
     CHECK_REQUESTS_FAILING,
+    CHECK_CLEANUP_PAUSED,
     CHECK_SET_ASIDE,
     CHECK_DISK_LOW,
     CHECK_DISK_FILLING,
@@ -51,9 +53,15 @@ struct health_report {
     bool needs_election; /* a partition has no leader although none of its brokers is absent */
 };
 
-#define HEALTH_TEXT_BYTES    320
-#define HEALTH_SILENCE_MS    10000                /* a controller that is silent this long is down */
-#define DISK_RESERVE_DEFAULT (INT64_C(100) << 20) /* penstock.log.dirs.reserve.bytes */
+#define HEALTH_TEXT_BYTES      320
+#define HEALTH_SILENCE_MS      10000                /* a controller that is silent this long is down */
+#define DISK_RESERVE_DEFAULT   (INT64_C(100) << 20) /* penstock.log.dirs.reserve.bytes */
+
+#define CLEANUP_PAUSED_KEY     "penstock.log.cleanup.paused"
+#define CLEANUP_RESUME_COMMAND "penstock cluster defaults " CLEANUP_PAUSED_KEY "= --execute"
+#define CLEANUP_PAUSED_TEXT                                                                                  \
+    "retention and compaction are paused, as after the founding of a new quorum: check the settings of "     \
+    "the topics and the cluster, look for folders DIR/*-stray, and then run `" CLEANUP_RESUME_COMMAND "`"
 
 /* CHECK_PASSED is not counted. */
 void health_report_add(struct health_report *report, enum health_check check);

@@ -79,6 +79,7 @@ struct log_config {
     bool log_append_time;
     bool compact;        /* cleanup.policy has "compact": records need keys */
     bool delete_expired; /* cleanup.policy has "delete" */
+    bool cleanup_paused; /* no compaction, and no retention by time or size */
     /* penstock.deliver.to is set: appends check the headers of protocol/schedule_headers.h, and retention
      * stops at the offset of log_keep_from */
     bool schedules;

@@ -118,7 +118,7 @@ static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t no
 static unsigned count_expired(const struct log *log, const struct log_config *config, int64_t unexpired_from,
                               int64_t high_watermark)
 {
-    bool by_size = config->delete_expired && config->retention_bytes >= 0;
+    bool by_size = config->delete_expired && !config->cleanup_paused && config->retention_bytes >= 0;
     int64_t excess = log->size_bytes - config->retention_bytes;
     unsigned count = 0;
 
@@ -235,7 +235,7 @@ unsigned log_retain(struct log *log)
     pthread_mutex_lock(&log->append_lock);
     config = log->config;
     pthread_mutex_unlock(&log->append_lock);
-    if (config.delete_expired && config.retention_ms >= 0)
+    if (config.delete_expired && !config.cleanup_paused && config.retention_ms >= 0)
         unexpired_from = first_unexpired(log, config.retention_ms, now_ms);
     pthread_mutex_lock(&log->files_lock);
     pthread_mutex_lock(&log->append_lock);

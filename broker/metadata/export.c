@@ -3,6 +3,7 @@
 #include "broker/metadata/local.h"
 #include "broker/metadata/quorum_tail.h"
 #include "broker/metadata/unused_producer_id.h"
+#include "protocol/health_report.h"
 #include "protocol/record_batch_builder.h"
 
 #include "msg/fence_broker_record.h"
@@ -202,6 +203,14 @@ static void export_producer_ids(struct export *export)
     apply_export(export, RECORD_PRODUCER_IDS, 0, &producer_ids_record_schema, &record);
 }
 
+/* An outdated retention or cleanup policy would destroy records on all replicas at once. */
+static void pause_cleanup(struct export *export)
+{
+    if (export->status == PST_OK)
+        export->status = change_set_config(&export->change, METADATA_RESOURCE_BROKER, STR_LITERAL(""),
+                                           STR_LITERAL(CLEANUP_PAUSED_KEY), STR_LITERAL("true"));
+}
+
 enum pst_status metadata_export_survivor(const struct metadata_image *image, int64_t now_ms,
                                          struct snapshot_id *ret_id, struct buf *out, struct buf *reason)
 {
@@ -213,6 +222,7 @@ enum pst_status metadata_export_survivor(const struct metadata_image *image, int
     if (export.status == PST_OK)
         metadata_topic_each(image, export_survivor_topic, &export);
     export_producer_ids(&export);
+    pause_cleanup(&export);
     ret_id->offset = unused_offset(&export, metadata_image_offset(image));
     ret_id->epoch = unused_epoch(&export, metadata_image_epoch(image));
     return finish_export(&export, ret_id->epoch, out, reason);

@@ -20,8 +20,8 @@ MUST_CHECK enum pst_status metadata_export(const struct metadata_image *image, i
 
 /* Appends the image of a lost quorum as the first snapshot of a new one, and chooses that snapshot's id. The
  * image may be out of date, so all epochs and producer ids are raised, all brokers are fenced, no partition
- * has a leader, and only a sole replica counts as in sync. `now_ms` is the wall clock. Fails as
- * metadata_export does. */
+ * has a leader, only a sole replica counts as in sync, and retention and compaction are paused. `now_ms` is
+ * the wall clock. Fails as metadata_export does. */
 MUST_CHECK enum pst_status metadata_export_survivor(const struct metadata_image *image, int64_t now_ms,
                                                     struct snapshot_id *ret_id, struct buf *out,
                                                     struct buf *reason);

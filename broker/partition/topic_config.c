@@ -425,6 +425,7 @@ void topic_config_resolve(topic_override_fn get, const void *overrides, const st
     policy = text_of(&r, "cleanup.policy", &scratch);
     ret->compact = str_list_has(policy, STR_LITERAL("compact"));
     ret->delete_expired = str_list_has(policy, STR_LITERAL("delete"));
+    ret->cleanup_paused = OPTION_NOW(options, log_cleanup_paused);
     resolve_compression(&r, &scratch, ret);
     *ret_min_in_sync = (int32_t)resolved_number(&r, "min.insync.replicas", &scratch);
     buf_free(&scratch);

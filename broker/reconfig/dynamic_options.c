@@ -3,6 +3,7 @@
 #include "broker/metadata/acls.h"
 #include "broker/reconfig/option_rules.h"
 #include "common/os/logger.h"
+#include "protocol/health_report.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -138,6 +139,8 @@ void dynamic_options_apply(struct broker_options *live, const struct broker_opti
     }
     options_free(&next);
     warn_of_lower_minimum(live, file);
+    if (live->log_cleanup_paused)
+        LOG_WARN("log.cleanup.paused", "text=\"%s\"", CLEANUP_PAUSED_TEXT);
     if (file->authorizer_class_name[0] == '\0')
         warn_of_acls(image);
 }

@@ -31,6 +31,7 @@ struct voters {
     _Atomic bool is_asking;
     _Atomic bool has_own_caught_up; /* this node's controller, as a voter, at some time since the start */
     _Atomic bool is_own_behind;     /* at counted_us */
+    _Atomic bool is_not_voting;     /* the own controller is no voter, or has never caught up as one */
     _Atomic int current;
     _Atomic int behind;
     _Atomic int64_t counted_us; /* monotonic; 0: never */

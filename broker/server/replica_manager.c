@@ -70,7 +70,7 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
                          replicas->env->options, ret, ret_min_in_sync);
     if (metadata_name_is_internal(topic))
         return;
-    ret->ttl_ms = extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
+    ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
     resolve_delivery(replicas, image, topic, ret);
 }
 

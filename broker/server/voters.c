@@ -47,6 +47,7 @@ static bool is_from_other_than_leader(const void *response)
 static void note_quorum(const struct api_env *api, const quorum_description *quorum, struct voters *voters)
 {
     int64_t now_ms = -1;
+    bool is_own_listed = false;
     int behind = 0;
 
     for (int32_t i = 0; i < quorum->current_voters_count; i++) {
@@ -64,12 +65,14 @@ static void note_quorum(const struct api_env *api, const quorum_description *quo
         bool is_behind = voter->last_caught_up_timestamp < now_ms - BEHIND_MS;
 
         behind += is_behind;
+        is_own_listed |= voter->replica_id == api->node_id;
         if (voter->replica_id == api->node_id) /* a new leader has not heard from any voter yet */
             voters->is_own_behind =
                 is_behind && (voters->is_own_behind || now_ms - voters->epoch_seen_ms > BEHIND_MS);
         if (voter->replica_id == api->node_id && voter->last_caught_up_timestamp >= voters->epoch_seen_ms)
             voters->has_own_caught_up = true;
     }
+    voters->is_not_voting = !is_own_listed || (voters->is_own_behind && !voters->has_own_caught_up);
     voters->behind = behind;
     voters->current = quorum->current_voters_count - behind;
     voters->counted_us = clock_monotonic_us(api->clock);

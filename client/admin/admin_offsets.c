@@ -537,8 +537,13 @@ static bool copy_broker_health(struct arena *arena, struct pst_broker_health *to
         arena_array(arena, (size_t)from->replica_problems_count, sizeof *problems);
     bool fits = dirs != NULL && problems != NULL;
 
-    *to = (struct pst_broker_health){from->reports_health, dirs, (size_t)from->results_count, problems,
-                                     (size_t)from->replica_problems_count};
+    *to = (struct pst_broker_health){.complete = from->reports_health,
+                                     .dirs = dirs,
+                                     .dir_count = (size_t)from->results_count,
+                                     .problems = problems,
+                                     .problem_count = (size_t)from->replica_problems_count,
+                                     .cleanup_paused = from->is_cleanup_paused,
+                                     .not_voting = from->is_not_voting};
     for (size_t i = 0; fits && i < to->dir_count; i++) {
         const struct describe_log_dirs_response_result *dir = &from->results[i];
 

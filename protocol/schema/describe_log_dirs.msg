@@ -35,4 +35,6 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
         Topic string 2+
         PartitionIndex int32 2+
     }
+    IsCleanupPaused bool 2+ tag 1004 ignorable # penstock.log.cleanup.paused
+    IsNotVoting bool 2+ tag 1005 ignorable # the node runs a controller that has not joined the quorum
 }

@@ -15,12 +15,35 @@ PROGRAM = os.path.join(penstock.BUILD, "penstock")
 ACL = {"resourceType": 2, "resourceName": "secret", "resourcePatternType": 3, "principal": "User:eve", "host": "*", "operation": 3,
        "permissionType": 2}
 QUOTA_USER = [{"entityType": "user", "entityName": "eve"}]
+RESUME = "cluster defaults penstock.log.cleanup.paused= --execute"
+# topics, with the setting that destroys their records and a harmless value for it
+OUTDATED = {"by-time": ("retention.ms", "1", "-1"), "by-size": ("retention.bytes", "1", "-1"), "by-key": ("cleanup.policy", "compact", "delete")}
 
 
 def command(*words: str) -> str:
     done = subprocess.run([PROGRAM, *words], capture_output=True, text=True, timeout=START_SECONDS)
     assert done.returncode == 0, done
     return done.stdout
+
+
+def ask(*words: str) -> str:
+    return command(*words, "-b", "127.0.0.1:%d" % nodes[0].port)
+
+
+def status() -> str:
+    return subprocess.run([PROGRAM, "cluster", "status", "-b", "127.0.0.1:%d" % nodes[0].port], capture_output=True, text=True).stdout
+
+
+def resume_cleanup() -> None:
+    eventually(lambda: "`penstock %s`" % RESUME in status(), START_SECONDS, "a warning that names the command")
+    ask(*RESUME.split())
+    eventually(lambda: "\nall is well" in status(), START_SECONDS, "the end of the warning")
+
+
+def make_harmless(topic: str) -> None:
+    name, _, value = OUTDATED[topic]
+    assert routes.ask_any("IncrementalAlterConfigs", 1, {"resources": [{"resourceType": 2, "resourceName": topic, "configs": [
+        {"name": name, "configOperation": 0, "value": value}]}]})["responses"][0]["errorCode"] == 0
 
 
 def recover(node: CombinedNode, *flags: str) -> dict:
@@ -109,29 +132,38 @@ def one_survivor_founds_a_new_quorum() -> None:
     check_cluster(b"after two lost disks")
     assert not identities() & before and glob.glob(survivor.dir + "/controller/old-log-*/*.log")
     assert all(new > old for new, old in zip(numbers_in_use(), numbers, strict=True))
+    resume_cleanup()
 
 
 def all_controllers_are_restored_from_backups() -> None:
     """The partitions are newer than all backups, and node 2 has the newest backup. A broker without a controller keeps running."""
     def back_up(node: CombinedNode) -> None:
         shutil.copytree(node.dir + "/controller", node.dir + ".backup", ignore=shutil.ignore_patterns("*index", "*.tmp"))
+    for topic, (name, value, _) in OUTDATED.items():
+        routes.create_topic(topic, 1, 3, {name: value, "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
     back_up(nodes[0])
     back_up(nodes[2])
     routes.create_topic("known", 1, 3)
     wait_for_whole_quorum(routes, nodes)
     back_up(nodes[1])
+    for topic in OUTDATED:
+        make_harmless(topic)
     broker = cluster.add(4, ["initial.broker.registration.timeout.ms=600000"]).start()
     routes.create_topic("unknown", 1, 4)
     write(routes, "unknown", b"not in any backup")
     wait_for_replicas(routes, "unknown", 4)
+    for topic in OUTDATED:
+        written[topic] = [b"one", b"two"]
+        for value in written[topic]:
+            write(routes, topic, value)
     numbers = numbers_in_use()
     kill(*nodes)
     for node in nodes:
         shutil.rmtree(node.dir + "/controller")
         shutil.rmtree(node.dir + "/__cluster_metadata-0")
         os.rename(node.dir + ".backup", node.dir + "/controller")
-    recover(nodes[0])
-    recover(nodes[1])
+    printed = command("cluster", "recover-quorum", nodes[0].dir)
+    report = recover(nodes[1])
     nodes[0].launch().wait_for_event(" controller.waits ")
     nodes[1].launch()
     nodes[2].launch().wait_for_event("another node founds a new quorum")
@@ -146,6 +178,21 @@ def all_controllers_are_restored_from_backups() -> None:
     check_cluster(b"after the restore")
     wait_for_replicas(routes, "known", 3)
     assert all(new > old for new, old in zip(numbers_in_use(), numbers, strict=True))
+    assert report["unknown_folders"] == [nodes[1].dir + "/unknown-0"] and 0 < report["age_ms"] < 3600000, report
+    assert all(text in printed for text in (nodes[0].dir + "/unknown-0\n", " ago", RESUME)), printed
+
+
+def outdated_settings_apply_only_once_confirmed() -> None:
+    """The restored metadata has the destructive settings again. The operator corrects all but one."""
+    for node in nodes:
+        node.wait_for_event(" log.cleanup.paused ")
+    make_harmless("by-size")
+    make_harmless("by-key")
+    for topic in OUTDATED:
+        wait_for_values(routes, topic, written[topic])
+    resume_cleanup()
+    del written["by-time"]
+    penstock.wait_for(lambda: "/by-time-0 reason=retention.ms" in "".join(node.text() for node in nodes), "retention", START_SECONDS)
 
 
 def a_late_node_with_the_old_log_joins_the_new_quorum() -> None:
@@ -155,8 +202,14 @@ def a_late_node_with_the_old_log_joins_the_new_quorum() -> None:
     shutil.rmtree(nodes[0].dir + "/controller")
     assert recover(nodes[0], "--alone")["source"] == nodes[0].dir + "/__cluster_metadata-0"
     start(nodes[0])
+    nodes[1].settings.append("penstock.controller.java.options=-XX:NoSuchOption")
     start(*nodes[1:])
+    eventually(lambda: "warning: 1 node runs a controller that does not vote" in status(), START_SECONDS, "a warning about node 2")
+    kill(nodes[1])
+    nodes[1].settings.pop()
+    start(nodes[1])
     check_cluster(b"after a founding alone")
+    resume_cleanup()
 
 
 def the_log_moves_to_metadata_log_dir() -> None:
@@ -175,6 +228,7 @@ def the_log_moves_to_metadata_log_dir() -> None:
 
 
 with CombinedCluster(['penstock.scram.initial.users=admin="secret"', "super.users=User:ANONYMOUS",
+                      "log.retention.check.interval.ms=200", "log.cleaner.backoff.ms=200",
                       "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]) as cluster:
     routes, nodes = Routes(cluster), list(cluster.brokers.values())
     routes.create_topic("orders", 1, 3, {"retention.ms": "-1"})
@@ -186,4 +240,4 @@ with CombinedCluster(['penstock.scram.initial.users=admin="secret"', "super.user
     written = {"orders": [], "single": []}
     check_cluster(b"first")
     penstock.run(all_addresses_change_together, one_survivor_founds_a_new_quorum, all_controllers_are_restored_from_backups,
-                 a_late_node_with_the_old_log_joins_the_new_quorum, the_log_moves_to_metadata_log_dir)
+                 outdated_settings_apply_only_once_confirmed, a_late_node_with_the_old_log_joins_the_new_quorum, the_log_moves_to_metadata_log_dir)

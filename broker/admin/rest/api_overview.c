@@ -65,7 +65,8 @@ static const char *finding_link(enum health_check check, bool standalone)
     if (check == CHECK_DIR_FAILED || check == CHECK_DIR_STALLED || check == CHECK_DISK_FULL ||
         check == CHECK_DISK_LOW || check == CHECK_DISK_FILLING)
         return "#/disk";
-    if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_REQUESTS_FAILING)
+    if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
+        check == CHECK_REQUESTS_FAILING)
         return NULL;
     return standalone ? "#/topics" : "#/cluster";
 }

@@ -40,6 +40,7 @@ static void add_expired(void *arg, struct log *log)
     struct log_config config = log_config_of(log);
 
     /* a value that is not a number is rejected later */
+    config.cleanup_paused = false; /* the plan shows what goes once retention runs */
     (void)str_parse_i64(plan->retention_ms, &config.retention_ms);
     (void)str_parse_i64(plan->retention_bytes, &config.retention_bytes);
     if (!str_is_null(plan->cleanup_policy))

@@ -34,6 +34,8 @@ static void check_own_broker(struct health_scan *scan)
 
         health_report_add_disk(&scan->report, &disk);
     }
+    scan->report.counts[CHECK_CLEANUP_PAUSED] += OPTION_NOW(scan->api->options, log_cleanup_paused);
+    scan->report.counts[CHECK_NOT_VOTING] += scan->api->health->voters.is_not_voting;
     replica_problems_find(&scan->problems, scan->api->registry, scan->api->node_id);
 }
 
@@ -46,6 +48,8 @@ static void take_broker_health(struct health_scan *scan, const struct peer_call 
         scan->report.is_incomplete = true;
     if (call->status != PST_OK)
         return;
+    scan->report.counts[CHECK_CLEANUP_PAUSED] += response->is_cleanup_paused;
+    scan->report.counts[CHECK_NOT_VOTING] += response->is_not_voting;
     for (int32_t i = 0; i < response->results_count; i++) {
         const struct describe_log_dirs_response_result *dir = &response->results[i];
         const struct disk_facts disk = {.has_failed = dir->error_code != KAFKA_NONE,

@@ -7,6 +7,7 @@
 #include "broker/partition/replica_health.h"
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
+#include "broker/server/health.h"
 #include "protocol/error_codes.h"
 
 #include "msg/describe_log_dirs.h"
@@ -184,6 +185,8 @@ static bool fill_broker_health(const struct call *call, struct describe_log_dirs
     }
     response->replica_problems_count = (int32_t)found.count;
     response->reports_health = true;
+    response->is_cleanup_paused = OPTION_NOW(call->env->options, log_cleanup_paused);
+    response->is_not_voting = call->env->health != NULL && call->env->health->voters.is_not_voting;
     response->has_controller =
         quorum_state_of(call->env->metadata).silence_us / 1000 <= HEALTH_SILENCE_MS / 2;
     return true;

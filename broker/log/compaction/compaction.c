@@ -140,11 +140,13 @@ bool log_is_compacted(struct log *log)
 bool log_wants_compaction(struct log *log, const struct log_dirty_range *range)
 {
     double ratio_min;
+    bool is_paused;
 
     pthread_mutex_lock(&log->append_lock);
     ratio_min = log->config.min_cleanable_ratio;
+    is_paused = log->config.cleanup_paused;
     pthread_mutex_unlock(&log->append_lock);
-    return log_is_compacted(log) && range->dirty_bytes > 0 &&
+    return !is_paused && log_is_compacted(log) && range->dirty_bytes > 0 &&
            (range->overdue || log_dirty_ratio(range) > ratio_min);
 }
 

@@ -27,6 +27,8 @@ static bool take_broker_answer(struct brokers_health *brokers, const struct brok
     if (problems == NULL)
         return false;
     brokers->problems = problems;
+    report->counts[CHECK_CLEANUP_PAUSED] += health->cleanup_paused;
+    report->counts[CHECK_NOT_VOTING] += health->not_voting;
     for (size_t i = 0; i < health->problem_count; i++) {
         const struct pst_replica_problem *from = &health->problems[i];
 

@@ -405,16 +405,25 @@ static void print_disk_problem(void *arg, int32_t broker, const struct pst_dir_h
                dir->usable_bytes / 1000000, dir->total_bytes / 1000000);
 }
 
-static void print_silent_brokers(const struct cluster_state *status)
+static void print_node_problem(const struct cli *cli, int32_t node, enum health_check check, const char *text)
+{
+    if (cli->json)
+        printf("{\"node\":%" PRId32 ",\"state\":\"%s\"}\n", node, health_check_name(check));
+    else
+        printf("broker %" PRId32 "  %s\n", node, text);
+}
+
+static void print_node_problems(const struct cluster_state *status)
 {
     for (size_t i = 0; i < status->health.count; i++) {
         const struct broker_answer *answer = &status->health.answers[i];
 
-        if (answer->is_silent && status->cli->json)
-            printf("{\"node\":%" PRId32 ",\"state\":\"%s\"}\n", answer->broker,
-                   health_check_name(CHECK_BROKER_SILENT));
-        else if (answer->is_silent)
-            printf("broker %" PRId32 "  DOES NOT RESPOND\n", answer->broker);
+        if (answer->is_silent)
+            print_node_problem(status->cli, answer->broker, CHECK_BROKER_SILENT, "DOES NOT RESPOND");
+        if (answer->health != NULL && answer->health->not_voting)
+            print_node_problem(status->cli, answer->broker, CHECK_NOT_VOTING, "ITS CONTROLLER DOES NOT VOTE");
+        if (answer->health != NULL && answer->health->cleanup_paused)
+            print_node_problem(status->cli, answer->broker, CHECK_CLEANUP_PAUSED, "CLEANUP PAUSED");
     }
 }
 
@@ -487,7 +496,7 @@ static int print_cluster_status(struct cluster_state *status)
                    status->cluster->cluster_id != NULL ? status->cluster->cluster_id : "-");
     print_controllers(status);
     print_broker_summaries(status);
-    print_silent_brokers(status);
+    print_node_problems(status);
     brokers_health_each_disk(&status->health, print_disk_problem, cli);
     print_damaged_replicas(status);
     for (enum problem problem = NO_LEADER; problem < PROBLEM_COUNT; problem++)

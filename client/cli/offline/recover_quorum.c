@@ -5,7 +5,10 @@
 
 #include "broker/controller/new_quorum.h"
 #include "broker/log/files/log_dir.h"
+#include "broker/log/files/partition_metadata.h"
+#include "broker/log/manager/log_manager.h"
 #include "broker/metadata/metadata.h"
+#include "protocol/health_report.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -182,9 +185,66 @@ static bool write_quorum_request(const struct quorum_recovery *recovery, bool is
 
 /* ---- printing ---- */
 
-static void print_recovery_steps(const struct quorum_recovery *recovery, bool dry_run)
+/* Returns whether a broker with this metadata renames the folder to *-stray. */
+static bool is_unknown_folder(const struct quorum_recovery *recovery, const char *path, const char *name)
+{
+    const struct metadata_partition *partition;
+    const struct metadata_topic *topic;
+    struct str topic_name;
+    struct uuid topic_id;
+    const char *reason;
+    int32_t index;
+
+    if (strcmp(name, METADATA_DIR_NAME) == 0 || !log_dir_name_parse(str_of(name), &topic_name, &index))
+        return false;
+    topic = metadata_topic_find(recovery->newest.image, topic_name);
+    if (topic == NULL || index >= topic->partition_count)
+        return true;
+    partition = topic->partitions[index];
+    if (!metadata_ids_have(partition->replicas, partition->replica_count, recovery->meta.node_id))
+        return true;
+    return partition_metadata_load(path, &topic_id, &reason) == PST_OK && !uuid_equal(&topic_id, &topic->id);
+}
+
+/* Appends the paths to the array that is open in `json`, or prints them if that is NULL. */
+static void list_unknown_folders(const struct quorum_recovery *recovery, const char *dir, struct buf *json)
+{
+    DIR *folder = opendir(dir);
+    const struct dirent *entry;
+    bool has_heading = false;
+    char path[PATH_MAX];
+
+    if (folder == NULL)
+        return;
+    while ((entry = readdir(folder)) != NULL) {
+        snprintf(path, sizeof path, "%s/%s", dir, entry->d_name);
+        if (!is_unknown_folder(recovery, path, entry->d_name))
+            continue;
+        if (json != NULL) {
+            json_put_text(json, NULL, str_of(path));
+            continue;
+        }
+        if (!has_heading)
+            puts("It does not know the folders below.  Unless another node has newer metadata that does, "
+                 "they are\n"
+                 "renamed to *-stray and no longer served; penstock dump --export reads them.");
+        has_heading = true;
+        cli_printf(stdout, "  %s\n", path);
+    }
+    closedir(folder);
+}
+
+static int64_t metadata_age_ms(const struct metadata_source *source)
+{
+    int64_t now_ms = clock_wall_ms(&real_clock);
+
+    return source->timestamp_ms > 0 && source->timestamp_ms < now_ms ? now_ms - source->timestamp_ms : 0;
+}
+
+static void print_recovery_source(const struct quorum_recovery *recovery)
 {
     const struct metadata_source *newest = &recovery->newest;
+    int64_t minutes = metadata_age_ms(newest) / 60000;
     time_t seconds = (time_t)(newest->timestamp_ms / 1000);
     char when[32] = "an unknown time";
     struct tm parts;
@@ -192,8 +252,18 @@ static void print_recovery_steps(const struct quorum_recovery *recovery, bool dr
     if (gmtime_r(&seconds, &parts) != NULL)
         strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
     cli_printf(stdout,
-               "the newest metadata of node %" PRId32 " is in %s: offset %" PRId64 ", written at %s\n",
-               recovery->meta.node_id, recovery->newest_folder, newest->log.end.offset, when);
+               "the newest metadata of node %" PRId32 " is in %s: offset %" PRId64 ", written at %s, %" PRId64
+               "d %" PRId64 "h %" PRId64 "m ago\n",
+               recovery->meta.node_id, recovery->newest_folder, newest->log.end.offset, when, minutes / 1440,
+               minutes / 60 % 24, minutes % 60);
+    for (int i = 1; i < recovery->cli->argc; i++)
+        list_unknown_folders(recovery, recovery->cli->argv[i], NULL);
+}
+
+static void print_recovery_steps(const struct quorum_recovery *recovery, bool dry_run)
+{
+    const struct metadata_source *newest = &recovery->newest;
+
     cli_printf(stdout,
                "%s %s/" NEW_QUORUM_DIR ": %zu topics with %zu partitions, users, ACLs, quotas and settings\n",
                dry_run ? "would write" : "wrote", recovery->controller, metadata_topic_count(newest->image),
@@ -201,7 +271,11 @@ static void print_recovery_steps(const struct quorum_recovery *recovery, bool dr
     if (!dry_run)
         puts("Run this command on each other node that still has data, and then start all nodes.\n"
              "The node with the newest metadata founds the quorum.  To undo this before then, delete that "
-             "folder.");
+             "folder.\n"
+             "Later changes of settings are undone, so the new quorum pauses retention and compaction.  "
+             "Check the\n"
+             "settings of the topics and the cluster, and then resume both:\n"
+             "  " CLEANUP_RESUME_COMMAND);
 }
 
 static void print_recovery_json(const struct quorum_recovery *recovery, bool dry_run)
@@ -220,6 +294,11 @@ static void print_recovery_json(const struct quorum_recovery *recovery, bool dry
     json_put_number(json, "topics", (int64_t)metadata_topic_count(newest->image));
     json_put_number(json, "partitions", (int64_t)metadata_partition_total(newest->image));
     json_put_text(json, "request", str_of(request));
+    json_put_number(json, "age_ms", metadata_age_ms(newest));
+    json_open(json, "unknown_folders", '[');
+    for (int i = 1; i < recovery->cli->argc; i++)
+        list_unknown_folders(recovery, recovery->cli->argv[i], json);
+    json_close(json, ']');
     json_line_end(stdout);
 }
 
@@ -231,7 +310,10 @@ int recover_quorum(const struct cli *cli, bool is_alone, bool dry_run)
 
     if (!ownership_begin(cli, cli->argv[1], &ownership))
         return CLI_FAILED;
-    is_done = read_node_dirs(&recovery) && (dry_run || write_quorum_request(&recovery, is_alone));
+    is_done = read_node_dirs(&recovery);
+    if (is_done && !cli->json && !cli->quiet)
+        print_recovery_source(&recovery);
+    is_done = is_done && (dry_run || write_quorum_request(&recovery, is_alone));
     if (is_done && cli->json)
         print_recovery_json(&recovery, dry_run);
     else if (is_done && !cli->quiet)

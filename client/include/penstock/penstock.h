@@ -984,6 +984,8 @@ struct pst_broker_health {
     size_t dir_count;
     const struct pst_replica_problem *problems;
     size_t problem_count;
+    bool cleanup_paused; /* retention and compaction are paused */
+    bool not_voting;     /* the node runs a controller that has not joined the quorum */
 };
 
 /* Asks one broker for the state of its log directories and replicas. Needs DESCRIBE on the cluster. */
