@@ -74,6 +74,7 @@ void topic_config_resolve(const struct metadata_configs *own, const struct broke
     policy = topic_text(TOPIC_CLEANUP_POLICY, own, options, &scratch);
     ret->compact = str_list_has(policy, STR_LITERAL("compact"));
     ret->delete_expired = str_list_has(policy, STR_LITERAL("delete"));
+    ret->cleanup_paused = OPTION_NOW(options, log_cleanup_paused);
     resolve_compression(own, options, &scratch, ret);
     *ret_min_in_sync = (int32_t)config_number(TOPIC_MIN_INSYNC_REPLICAS, own, options);
     buf_free(&scratch);

@@ -66,7 +66,7 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
                          ret, ret_min_in_sync);
     if (metadata_name_is_internal(topic))
         return;
-    ret->ttl_ms = extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
+    ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
     resolve_delivery(replicas, image, topic, ret);
 }
 
@@ -151,8 +151,15 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
     int32_t node_id = replicas->env->node_id;
     bool is_eligible = replica_is_eligible(partition, node_id);
 
-    if (partition->replica_count == 1)
+    if (partition->replica_count == 1) {
+        if (loss == LOG_LOSS_TAIL || loss == LOG_LOSS_FOLDER)
+            LOG_ERROR("partition.lost",
+                      "topic=%.*s partition=%d reason=\"%s\" effect=\"there is no other replica, so the "
+                      "partition continues with what is left\" help=\"if a disk is not mounted, stop the "
+                      "broker and mount it\"",
+                      STR_FORMAT(topic), partition->index, reasons[loss]);
         return 0;
+    }
     /* A controller without eligible leader replicas keeps the last member in the ISR, even after a crash. */
     if (loss == LOG_LOSS_NONE)
         return is_eligible && !log_manager_was_closed(replicas->env->logs) ? PARTITION_INCOMPLETE : 0;
