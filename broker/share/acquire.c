@@ -1,6 +1,7 @@
 #include "broker/share/acquire.h"
 
 #include "broker/log/damage.h"
+#include "broker/options/options.h"
 #include "broker/partition/partition_verify.h"
 #include "broker/share/batch_scan.h"
 #include "protocol/error_codes.h"
@@ -48,7 +49,8 @@ static bool is_batch_too_old(const struct acquiring *acquiring)
     int64_t timestamp_ms = acquiring->scan.batch.max_timestamp_ms;
     int64_t ttl_ms = acquiring->share->topic_ttl_ms;
 
-    return ttl_ms > 0 && timestamp_ms >= 0 && timestamp_ms < acquiring->wall_ms - ttl_ms;
+    return ttl_ms > 0 && timestamp_ms >= 0 && timestamp_ms < acquiring->wall_ms - ttl_ms &&
+           !OPTION_NOW(shares_of(acquiring->share)->settings.options, log_cleanup_paused);
 }
 
 /* ---- taking notes ---- */

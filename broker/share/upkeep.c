@@ -216,8 +216,6 @@ void share_partition_configure(struct share_partition *share)
     partition_unref(source);
     share->priority = (int32_t)extra_config_number(image, EXTRA_TOPIC_SHARE_PRIORITY, str_of(share->topic));
     share->topic_ttl_ms = extra_config_number(image, EXTRA_TOPIC_TTL_MS, str_of(share->topic));
-    if (OPTION_NOW(shares_of(share)->settings.options, log_cleanup_paused))
-        share->topic_ttl_ms = 0;
     share->letter_retry_ms = 0;
     share->may_have_records = true;
     share_partition_touch(share);

@@ -412,6 +412,9 @@ class AccidentTrial:
         self.wait_until_ready()
         bed.wait_for_leaders("while all nodes run")
         bed.wait_for_voters()
+        if len(accident.new_voters()) > 1:
+            say("the operator resumes retention and compaction")
+            bed.wait(lambda: self.operate("cluster", "defaults", "penstock.log.cleanup.paused=", "--execute").returncode == 0, "the new default")
 
     def found_quorum(self, accident: Accident) -> None:
         say("the operator founds a new quorum")
