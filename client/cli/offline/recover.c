@@ -75,6 +75,7 @@ struct recover {
     bool clean;
     struct offset_checkpoint *recovery_points;
     struct offset_checkpoint *start_offsets;
+    struct offset_checkpoint *cleaned_offsets;
     struct metadata *metadata; /* NULL if not read yet */
     uint64_t partitions;
     uint64_t changed;
@@ -369,6 +370,7 @@ static enum pst_status open_partition(const struct recover *recover, const char 
         .clean = recover->clean,
         .recovery_point = offset_checkpoint_find(recover->recovery_points, topic, partition),
         .log_start_checkpoint = offset_checkpoint_find(recover->start_offsets, topic, partition),
+        .cleaner_checkpoint = offset_checkpoint_find(recover->cleaned_offsets, topic, partition),
     };
     struct log *log = NULL;
     enum pst_status status;
@@ -563,10 +565,13 @@ static bool dry_run_directory(struct recover *recover, const char *path)
     recover->clean = clean_shutdown_exists(real);
     recover->recovery_points = load_recover_checkpoint(recover, CHECKPOINT_RECOVERY_POINT_FILE);
     recover->start_offsets = load_recover_checkpoint(recover, CHECKPOINT_LOG_START_FILE);
-    if (recover->recovery_points != NULL && recover->start_offsets != NULL)
+    recover->cleaned_offsets = load_recover_checkpoint(recover, CHECKPOINT_CLEANER_FILE);
+    if (recover->recovery_points != NULL && recover->start_offsets != NULL &&
+        recover->cleaned_offsets != NULL)
         checked = dry_run_partitions(recover, names, count);
     offset_checkpoint_free(recover->recovery_points);
     offset_checkpoint_free(recover->start_offsets);
+    offset_checkpoint_free(recover->cleaned_offsets);
 
 out:
     for (int i = 0; i < count; i++)
