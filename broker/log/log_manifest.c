@@ -3,6 +3,7 @@
 #include "broker/log/files/listing.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/segment_gap.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -295,8 +296,7 @@ static enum pst_status insert_missing(struct log *log, int64_t base_offset, stru
 static void expect_bytes(struct log *log, struct segment *segment, const struct manifest_entry *entry,
                          int64_t file_bytes)
 {
-    /* The size of a segment that was not sealed is unknown. */
-    atomic_store(&segment->size_bytes, entry->size_bytes > 0 ? entry->size_bytes : 1);
+    atomic_store(&segment->size_bytes, entry->size_bytes > 0 ? entry->size_bytes : UNKNOWN_SEGMENT_BYTES);
     segment->indexes_loaded = false;
     segment->txns_damaged = false; /* the repair rebuilds the index, once it has the markers */
     segment->aborted_expected = (unsigned)entry->aborted_count;
@@ -439,13 +439,69 @@ enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
     log->manifest.exists = true;
     if (status != PST_OK) {
         LOG_WARN("log.manifest.corrupt",
-                 "path=%s reason=\"%s\" effect=\"the segments that are there now count as complete\"",
+                 "path=%s reason=\"%s\" effect=\"the broker compares the offsets of the segments instead\"",
                  log->path, pst_status_text(status));
         return PST_OK;
     }
     log->manifest.crc = manifest.crc;
     status = apply_loaded(log, &manifest, opening, ret_sealed_end);
     free(manifest.entries);
+    return status;
+}
+
+/* ---- gaps that the manifest does not cover ---- */
+
+/* Marks the offsets from `offset` to the end of segment `index` as lost. Nobody knows how many transactions
+ * were aborted there, so a log with transactions expects one. */
+static enum pst_status expect_gap(struct log *log, unsigned index, int64_t offset, bool has_txns)
+{
+    struct manifest_entry entry = {.base_offset = offset, .aborted_count = has_txns ? 1 : 0};
+    struct segment *segment = log->segments[index];
+    bool is_emptied = segment->base_offset == offset;
+    enum pst_status status = is_emptied ? PST_OK : insert_missing(log, offset, &segment);
+
+    if (status == PST_OK)
+        expect_bytes(log, segment, &entry, is_emptied ? 0 : -1);
+    return status;
+}
+
+/* Returns the first missing offset after segment `index`, or -1. */
+static int64_t gap_after(const struct log *log, unsigned index)
+{
+    struct segment *segment = log->segments[index];
+    struct segment *next = log->segments[index + 1];
+
+    if (segment->incomplete || next->base_offset <= log->start_offset)
+        return -1;
+    if (next == log_active(log) &&
+        next->size_bytes == 0) /* a follower may have stopped as it skipped ahead */
+        return -1;
+    return segment_gap_start(log->path, segment, next);
+}
+
+enum pst_status log_find_gaps(struct log *log, const struct log_opening *opening, int64_t sealed_end)
+{
+    struct segment_signs signs = {.was_compacted = log->config.compact || opening->cleaner_checkpoint > 0};
+    enum pst_status status = PST_OK;
+    unsigned first = log_segment_index(log, sealed_end);
+
+    while (!signs.was_compacted && first + 1 < log->segment_count && gap_after(log, first) < 0)
+        first++;
+    if (first + 1 == log->segment_count)
+        return PST_OK;
+    for (unsigned i = 0; i < log->segment_count && !signs.was_compacted; i++) {
+        bool is_before_gap = i >= first && i + 1 < log->segment_count && gap_after(log, i) >= 0;
+
+        segment_add_signs(log->path, log->segments[i], is_before_gap, &signs);
+        if (is_before_gap)
+            segment_add_signs(log->path, log->segments[i + 1], true, &signs);
+    }
+    for (unsigned i = first; i + 1 < log->segment_count && !signs.was_compacted && status == PST_OK; i++) {
+        int64_t offset = gap_after(log, i);
+
+        if (offset >= 0)
+            status = expect_gap(log, i, offset, signs.has_txns);
+    }
     return status;
 }
 

@@ -10,6 +10,9 @@
 
 #include "broker/log/log.h"
 
+/* The size of a lost segment that the manifest did not list as sealed. No file with a batch has it. */
+#define UNKNOWN_SEGMENT_BYTES 1
+
 /* Saves the segments that the log has in memory. The caller holds files_lock, but not append_lock. */
 MUST_CHECK enum pst_status log_save_manifest(struct log *log);
 /* Saves a manifest that is true before and after `replacement` takes the place of `count` segments, from the
@@ -27,6 +30,11 @@ void log_refresh_manifest(struct log *log);
  * nothing. Fails with PST_NOMEM, PST_NOSPACE or PST_IO. */
 MUST_CHECK enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
                                               int64_t *ret_sealed_end);
+/* Recovery calls this once it knows the log's offsets. From `sealed_end` on, or everywhere if that is -1, a
+ * gap between two segments becomes a missing segment, unless compaction may have made it. Fails like
+ * log_apply_manifest. */
+MUST_CHECK enum pst_status log_find_gaps(struct log *log, const struct log_opening *opening,
+                                         int64_t sealed_end);
 /* Whether the manifest named segments beyond the last file when the log was opened. Any thread. */
 bool log_lost_last_segments(const struct log *log);
 

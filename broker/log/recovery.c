@@ -688,6 +688,9 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
                                                                                     : scan.next_offset);
     if (log->recovery_point < scan.next_offset)
         atomic_store(&log->unflushed_since_ms, clock_monotonic_us(log->env.clock) / 1000);
+    status = log_find_gaps(log, opening, scan.sealed_end);
+    if (status != PST_OK)
+        return status;
     log_bound_indexes(log);
     sum_sizes(log);
     atomic_store(&log->active_closed, log_active(log)->fd < 0); /* an empty segment was never opened */

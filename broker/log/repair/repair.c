@@ -567,12 +567,15 @@ static enum pst_status new_repaired(struct log *log, struct log_repair *repair, 
 {
     int64_t size_bytes = repair->size_bytes - (repair->gap_to - repair->gap_from) + repair->added_bytes;
     unsigned aborted_count = segment_aborted_count(repair->source);
+    bool may_lack_aborts = repair->size_bytes == UNKNOWN_SEGMENT_BYTES && repair->added_txns;
     enum pst_status status = new_twin(repair, size_bytes, aborted_count > 0, ret);
 
     if (status != PST_OK)
         return status;
     (*ret)->fd = atomic_exchange(&repair->fd, FILE_CLOSED);
-    return txn_index_count((*ret)->txns) == aborted_count ? PST_OK : log_rebuild_txn_index(log, *ret);
+    if (txn_index_count((*ret)->txns) == aborted_count && !may_lack_aborts)
+        return PST_OK;
+    return log_rebuild_txn_index(log, *ret);
 }
 
 enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)

@@ -394,7 +394,7 @@ static void a_full_disk_does_not_stop_a_deletion(void **state)
     assert_int_equal(log_offsets(fixture.log).start, 6);
 }
 
-static void a_directory_without_a_usable_manifest_is_taken_as_it_is(void **state)
+static void a_log_without_a_usable_manifest_begins_at_its_first_file(void **state)
 {
     size_t length;
     char *text = file_get(path_in(fixture.path, MANIFEST_FILE), &length);
@@ -572,6 +572,181 @@ static void aborted_records_never_pass_for_committed_ones(void **state)
     free(healthy);
 }
 
+/* ---- without a manifest ---- */
+
+static void lose_with_manifest(enum accident accident, int64_t offset)
+{
+    suffer(accident, offset);
+    log_fixture_remove_manifest(&fixture);
+}
+
+static void a_gap_is_damage_without_a_manifest(void **state)
+{
+    (void)state;
+    fixture.env.replicated = true;
+    for (int round = 0; round < 2 * CUT_IN_BATCH; round++) {
+        bool clean = round % 2 == 0;
+        size_t length;
+        char *healthy = file_get(file_of(6, ".log"), &length);
+        int64_t first = suffer((enum accident)(round / 2), 6);
+
+        log_fixture_remove_manifest(&fixture);
+        /* Above the recovery point, an emptied segment loses the time index that shows it had records. */
+        log_fixture_open(&fixture, clean, round / 2 == EMPTIED ? END : 0);
+        assert_true(log_has_damage(fixture.log));
+        log_set_high_watermark(fixture.log, END);
+        expect_hole(first, 12);
+        reopen(clean);
+        expect_hole(first, 12);
+        repair_reported(healthy, length);
+        expect_hole(0, 0);
+        reopen(clean);
+        assert_int_equal(log_fixture_read_all(&fixture), END);
+        log_fixture_free(&fixture);
+        free(healthy);
+        fill_log(NULL);
+        fixture.env.replicated = true;
+    }
+}
+
+static void an_accepted_gap_does_not_return(void **state)
+{
+    struct buf gaps;
+
+    (void)state;
+    buf_init(&gaps, 1000);
+    suffer(CUT_IN_BATCH, 0);
+    reopen(true);
+    assert_int_equal(log_accept_loss(fixture.log, note_gap, &gaps), PST_OK);
+    log_fixture_close(&fixture);
+    lose_with_manifest(REMOVED, 12);
+    reopen(true);
+    assert_int_equal(log_accept_loss(fixture.log, note_gap, &gaps), PST_OK);
+    assert_true(str_equal_text(buf_view(&gaps), "3-6 12-18 "));
+    reopen(false);
+    expect_hole(0, 0);
+    log_fixture_close(&fixture);
+    log_fixture_remove_manifest(&fixture);
+    reopen(true);
+    expect_hole(0, 0);
+    buf_free(&gaps);
+}
+
+static void a_repaired_gap_has_its_aborted_transactions(void **state)
+{
+    (void)state;
+    for (int plain_count = 1; plain_count <= 2; plain_count++) { /* the transaction begins before, or in it */
+        size_t length;
+        char *healthy;
+
+        begin_log();
+        for (int i = 0; i < plain_count; i++)
+            log_fixture_append(&fixture, &plain);
+        log_fixture_append_in_txn(&fixture, 0);
+        if (plain_count == 1)
+            log_fixture_append(&fixture, &plain);
+        assert_int_equal(log_fixture_end_txn(&fixture, false).base_offset, 9);
+        for (int i = 0; i < 3; i++)
+            log_fixture_append(&fixture, &plain);
+        log_fixture_close(&fixture);
+        fixture.env.replicated = true;
+        healthy = file_get(file_of(6, ".log"), &length);
+        lose_with_manifest(REMOVED_WITH_INDEXES, 6);
+        reopen(true);
+        if (plain_count == 1)
+            expect_one_abort(PST_CORRUPT);
+        repair_reported(healthy, length);
+        assert_int_equal(txn_index_count(fixture.log->segments[1]->txns), 1);
+        log_fixture_free(&fixture);
+        free(healthy);
+    }
+}
+
+/* Opens the log without a manifest, and closes it again. */
+static bool opens_damaged(int64_t start_checkpoint, int64_t cleaner_checkpoint)
+{
+    struct log_opening opening = {.path = fixture.path,
+                                  .clean = true,
+                                  .log_start_checkpoint = start_checkpoint,
+                                  .cleaner_checkpoint = cleaner_checkpoint};
+    bool has_damage;
+    char *text;
+
+    log_fixture_remove_manifest(&fixture);
+    assert_int_equal(log_open(&fixture.env, NULL, &opening, &fixture.config, &fixture.log, &text), PST_OK);
+    has_damage = fixture.log->had_damage;
+    log_fixture_close(&fixture);
+    return has_damage;
+}
+
+static void a_gap_is_no_damage_in_a_compacted_log_or_below_the_start(void **state)
+{
+    (void)state;
+    suffer(REMOVED_WITH_INDEXES, 6);
+    assert_true(opens_damaged(11, -1));
+    assert_false(opens_damaged(12, -1));
+    assert_false(opens_damaged(-1, 12));
+    fixture.config.compact = true;
+    assert_false(opens_damaged(-1, -1));
+}
+
+/* Writes a segment with one batch. */
+static void put_segment(int64_t base_offset, int64_t batch_offset)
+{
+    uint8_t *batch = batch_make(&plain, &batch_bytes);
+
+    record_batch_set_offsets(batch, batch_offset, 0);
+    file_put(file_of(base_offset, ".log"), batch, batch_bytes);
+    free(batch);
+}
+
+static void a_gap_is_no_damage_in_a_log_that_once_was_compacted(void **state)
+{
+    size_t length;
+    char *bytes = file_get(file_of(0, ".log"), &length);
+
+    (void)state;
+    suffer(REMOVED_WITH_INDEXES, 12);
+    assert_true(opens_damaged(-1, -1));
+    put_segment(0, 3); /* the first batch is gone */
+    assert_false(opens_damaged(-1, -1));
+    memset(bytes + RECORD_BATCH_HEADER_BYTES - 4, 0, 4); /* its record count says that it was emptied */
+    file_put(file_of(0, ".log"), bytes, length);
+    assert_false(opens_damaged(-1, -1));
+    free(bytes);
+}
+
+static void a_gap_is_no_damage_after_the_roll_of_a_follower(void **state)
+{
+    const int64_t base = END + (int64_t)INT32_MAX - 1; /* the lowest at which a batch of three needs it */
+
+    (void)state;
+    put_segment(base - 1, base - 1);
+    assert_true(opens_damaged(-1, -1));
+    suffer(REMOVED_WITH_INDEXES, base - 1);
+    file_put(file_of(base, ".log"), "", 0);
+    assert_false(opens_damaged(-1, -1));
+    put_segment(base, base);
+    assert_false(opens_damaged(-1, -1));
+}
+
+/* The index leads to the end of a segment that is too large for a walk from its start. */
+static void a_gap_is_found_after_a_large_segment(void **state)
+{
+    struct batch_spec large = {.count = 3, .value_bytes = 200000, .timestamp_ms = FIXTURE_NOW_MS};
+
+    (void)state;
+    log_fixture_init(&fixture);
+    fixture.config.segment_bytes = 4 << 20;
+    log_fixture_open(&fixture, true, 0);
+    for (int i = 0; i < 13; i++)
+        log_fixture_append(&fixture, &large);
+    log_fixture_close(&fixture);
+    assert_false(opens_damaged(-1, -1));
+    suffer(REMOVED_WITH_INDEXES, 18);
+    assert_true(opens_damaged(-1, -1));
+}
+
 static bool is_recent(int64_t offset)
 {
     struct log_fetch fetch = {.offset = offset, .end_offset = offset + 3, .first_whole = true};
@@ -610,13 +785,20 @@ int main(void)
         CASE(the_start_is_saved_before_the_first_file_is_deleted),
         CASE(a_full_disk_does_not_make_the_log_forget_a_hole),
         CASE(a_full_disk_does_not_stop_a_deletion),
-        CASE(a_directory_without_a_usable_manifest_is_taken_as_it_is),
+        CASE(a_log_without_a_usable_manifest_begins_at_its_first_file),
         CASE(compaction_is_no_damage_but_a_lost_compacted_segment_is),
         CASE(a_truncation_can_end_in_a_lost_segment),
         CASE(a_single_node_does_not_reuse_the_offsets_of_its_last_segments),
         CASE(an_accepted_loss_keeps_all_other_records),
         CASE(a_crash_right_after_a_swap_is_no_damage),
         cmocka_unit_test_teardown(aborted_records_never_pass_for_committed_ones, free_log),
+        CASE(a_gap_is_damage_without_a_manifest),
+        CASE(an_accepted_gap_does_not_return),
+        cmocka_unit_test(a_repaired_gap_has_its_aborted_transactions),
+        CASE(a_gap_is_no_damage_in_a_compacted_log_or_below_the_start),
+        CASE(a_gap_is_no_damage_in_a_log_that_once_was_compacted),
+        CASE(a_gap_is_no_damage_after_the_roll_of_a_follower),
+        cmocka_unit_test_teardown(a_gap_is_found_after_a_large_segment, free_log),
         CASE(only_the_last_seconds_count_as_recent),
     };
 

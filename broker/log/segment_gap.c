@@ -1,0 +1,102 @@
+#include "broker/log/segment_gap.h"
+
+#include "broker/log/repair/loss.h"
+#include "protocol/record_batch.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* How far a walk through the headers goes. A follower that runs Apache Kafka may add only one index entry
+ * for a fetch of 1 MB. */
+#define HEADER_WALK_BYTES (INT64_C(2) << 20)
+
+/* Returns the position in the last entry of the .index file, or 0 if there is none within the segment. */
+static int64_t last_indexed_position(const char *dir_path, const struct segment *segment)
+{
+    char *path = segment_file_path(dir_path, segment->base_offset, ".index");
+    int fd = path == NULL ? -1 : segment->files->open(path, O_RDONLY, 0);
+    struct offset_index_entry last;
+    int64_t position = 0;
+    struct stat info;
+
+    free(path);
+    if (fd < 0)
+        return 0;
+    if (fstat(fd, &info) == 0 && info.st_size >= (off_t)sizeof last &&
+        pread(fd, &last, sizeof last, info.st_size - (off_t)sizeof last) == (ssize_t)sizeof last)
+        position = load_be32(last.position.bytes);
+    segment->files->close(fd);
+    return position < segment->size_bytes ? position : 0;
+}
+
+/* Reads the headers that begin within `length_bytes` from `position`. Returns the offset after the segment's
+ * last batch, or -1 if the walk does not get there. */
+static int64_t walk_headers(struct segment *segment, int64_t position, int64_t length_bytes,
+                            struct segment_signs *signs)
+{
+    int64_t next_offset = position == 0 ? segment->base_offset : -1;
+    int64_t until = position + length_bytes;
+    bool was_open = segment_is_open(segment);
+    struct record_batch_info batch;
+
+    while (position < until &&
+           segment_read_header(segment, position, segment->size_bytes, true, &batch) == PST_OK &&
+           batch.base_offset >= 0 && batch.last_offset < INT64_MAX) {
+        signs->was_compacted |= next_offset >= 0 && batch.base_offset > next_offset;
+        signs->was_compacted |= batch.record_count <= batch.last_offset_delta;
+        signs->has_txns |= (batch.attributes & RECORD_BATCH_TRANSACTIONAL) != 0;
+        next_offset = batch.last_offset + 1;
+        position += batch.size_bytes;
+    }
+    if (!was_open)
+        segment_close_files(segment);
+    return position == segment->size_bytes ? next_offset : -1;
+}
+
+static int64_t walk_last_headers(const char *dir_path, struct segment *segment, struct segment_signs *signs)
+{
+    return walk_headers(segment, last_indexed_position(dir_path, segment), HEADER_WALK_BYTES, signs);
+}
+
+void segment_add_signs(const char *dir_path, struct segment *segment, bool is_beside_gap,
+                       struct segment_signs *to)
+{
+    walk_headers(segment, 0, is_beside_gap ? HEADER_WALK_BYTES : 1, to);
+    walk_last_headers(dir_path, segment, to);
+}
+
+/* An accepted loss leaves the damaged file beside the new one, or else an empty segment without the time
+ * index of its records. */
+static bool has_accepted_loss(const char *dir_path, const struct segment *segment)
+{
+    char *path = segment_file_path(dir_path, segment->base_offset, DAMAGED_FILE_SUFFIX);
+    bool has_kept_file = path != NULL && access(path, F_OK) == 0;
+
+    free(path);
+    return has_kept_file || (segment->size_bytes == 0 && segment_stored_timestamp(segment) == NO_TIMESTAMP);
+}
+
+/* A follower begins a segment after a gap if the next batch ends over 2^31 offsets away. */
+static bool may_follow_roll(struct segment *next, int64_t end_offset)
+{
+    struct record_batch_info first;
+    bool was_open = segment_is_open(next);
+
+    if (segment_read_header(next, 0, next->size_bytes, true, &first) != PST_OK)
+        first.last_offset = next->base_offset;
+    if (!was_open)
+        segment_close_files(next);
+    return first.last_offset > INT32_MAX && first.last_offset - INT32_MAX > end_offset;
+}
+
+int64_t segment_gap_start(const char *dir_path, struct segment *segment, struct segment *next)
+{
+    struct segment_signs ignored = {0};
+    int64_t end_offset = walk_last_headers(dir_path, segment, &ignored);
+
+    if (end_offset < segment->base_offset || end_offset >= next->base_offset)
+        return -1;
+    return has_accepted_loss(dir_path, segment) || may_follow_roll(next, end_offset) ? -1 : end_offset;
+}
