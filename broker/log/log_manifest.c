@@ -2,8 +2,8 @@
 
 #include "broker/log/files/listing.h"
 #include "broker/log/files/manifest.h"
+#include "broker/log/files/segment_gap.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/segment_gap.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 

@@ -183,6 +183,18 @@ def replicas_that_lost_different_segments_repair_each_other() -> None:
     eventually(lambda: in_sync("holes") == {1, 2})
 
 
+def a_segment_lost_with_the_manifest_is_repaired() -> None:
+    healthy = with_three_closed_segments("unlisted")
+    cluster.brokers[1].kill()
+    for name in sorted(healthy)[1], ".manifest.deleted":
+        os.unlink(os.path.join(cluster.brokers[1].dir, "unlisted-0", name))
+    routes.forget()
+    cluster.brokers[1].start()
+    eventually(lambda: segments(1, "unlisted") == healthy, 90)
+    assert len(everything("unlisted")) == 7
+    eventually(lambda: in_sync("unlisted") == {1, 2})
+
+
 def compaction_continues_after_a_repair() -> None:
     filled("compacted", [2, 3], {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01", "segment.bytes": "1048576"})
     damage(3, "compacted", 5, VALUE)
@@ -231,5 +243,6 @@ with cluster:
     run(a_follower_repairs_itself_after_a_read, a_new_follower_waits_for_its_leaders_repair,
         replicas_damaged_in_different_places_repair_each_other, damage_without_a_good_copy_costs_no_other_record,
         a_kill_before_the_repair_truncates_nothing, the_scrub_repairs_a_follower_that_nobody_reads,
-        replicas_that_lost_different_segments_repair_each_other, compaction_continues_after_a_repair,
-        a_coordinator_loads_the_repaired_offsets, a_tiered_topic_gets_no_log, apache_kafka_supplies_the_batches)
+        replicas_that_lost_different_segments_repair_each_other, a_segment_lost_with_the_manifest_is_repaired,
+        compaction_continues_after_a_repair, a_coordinator_loads_the_repaired_offsets, a_tiered_topic_gets_no_log,
+        apache_kafka_supplies_the_batches)

@@ -2,9 +2,8 @@
 #ifndef PENSTOCK_BROKER_LOG_REPAIR_LOSS_H
 #define PENSTOCK_BROKER_LOG_REPAIR_LOSS_H
 
+#include "broker/log/files/segment_gap.h"
 #include "broker/log/repair/repair.h"
-
-#define DAMAGED_FILE_SUFFIX ".log.damaged"
 
 /* Verifies the whole log, and rewrites each damaged segment without the bytes that cannot be read. Their
  * offsets become a gap, like one that compaction leaves. The old file stays as "<offset>.log.damaged". Calls

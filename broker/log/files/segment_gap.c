@@ -1,6 +1,5 @@
-#include "broker/log/segment_gap.h"
+#include "broker/log/files/segment_gap.h"
 
-#include "broker/log/repair/loss.h"
 #include "protocol/record_batch.h"
 
 #include <fcntl.h>

@@ -2,10 +2,13 @@
  * batch headers at the start and after the last index entry of a segment, never all of a large one.
  *
  * Threads: for recovery, while no other thread uses the segments. Both functions block. */
-#ifndef PENSTOCK_BROKER_LOG_SEGMENT_GAP_H
-#define PENSTOCK_BROKER_LOG_SEGMENT_GAP_H
+#ifndef PENSTOCK_BROKER_LOG_FILES_SEGMENT_GAP_H
+#define PENSTOCK_BROKER_LOG_FILES_SEGMENT_GAP_H
 
 #include "broker/log/files/segment.h"
+
+/* An accepted loss keeps the damaged file under this suffix. */
+#define DAMAGED_FILE_SUFFIX ".log.damaged"
 
 /* What the headers that were read show. */
 struct segment_signs {
