@@ -1,5 +1,6 @@
 #include "broker/share/upkeep.h"
 
+#include "broker/options/options.h"
 #include "broker/share/dead_letters.h"
 #include "broker/share/persister.h"
 #include "protocol/error_codes.h"
