@@ -12,12 +12,14 @@ struct shard_call {
     sem_t done;
 };
 
+/* The call writes nothing, so it ends at once. With shard_done it would wait for the shard's earlier writes,
+ * which takes seconds just when replicas are in trouble. */
 static void run_shard_call(struct shard *shard, struct shard_request *request)
 {
     const struct shard_call *call = CONTAINER_OF(request, struct shard_call, request);
 
     call->fn(call->arg, shard);
-    shard_done(shard, request);
+    request->sent(request, KAFKA_NONE);
 }
 
 static void shard_call_done(struct shard_request *request, int16_t error)

@@ -81,7 +81,7 @@ struct shard_env {
  * everything that it points to until `sent`. */
 struct shard_request {
     /* Handles the request on the shard's thread. Exactly one of shard_respond, shard_refuse and shard_done
-     * must end it, either now or after other requests or timers. */
+     * must end it, either now or after other requests or timers. A request for monitoring may call `sent`. */
     void (*run)(struct shard *shard, struct shard_request *request);
     const void *body;       /* the request's generated struct */
     int16_t version;        /* API version */

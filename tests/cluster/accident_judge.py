@@ -14,13 +14,17 @@ from accident_load import PARTITIONS, Acknowledged, Commits, PipelinedWriter, Re
 from history import read_replica
 from load import TRANSIENT, Fault, Worker
 from routes import GROUP, Routes
-from survey import Batch, Survey, decode, group_of, outcomes, records_of
+from survey import Batch, Survey, decode, group_of, outcomes, read_log, records_of
 from testbed import BROKERS, Testbed
 
 OFFSETS = "__consumer_offsets"
 # For how many seconds health may miss each kind of trouble. It also has to miss it in SAMPLES polls in a row, which protects a slow machine.
 GRACE = {"has no leader": 3, "takes no writes": 25, "is damaged": 40}
 SAMPLES = 5
+
+
+def holds(folder: str, records: set[tuple[int, Record]]) -> bool:
+    return records <= set(records_of(read_log(folder)))
 
 
 def excusable(acknowledged: list[Acknowledged]) -> list[Acknowledged]:
@@ -166,7 +170,7 @@ class HealthWatch(Worker):
     def __init__(self, bed: Testbed, http_ports: dict[int, int]) -> None:
         super().__init__(bed.cluster, "health", 1)
         self.bed, self.http_ports = bed, http_ports
-        self.damaged: dict[str, int] = {}  # the node, by partition; the run keeps this up to date
+        self.damaged: dict[str, tuple[int, set]] = {}  # by folder: the node, and the records that the run has spoiled
         self.missed: dict[tuple, tuple[float, int]] = {}  # since when and in how many polls, by source, partition and trouble
         self.verdicts: Counter[bool] = Counter()
         self.http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -191,7 +195,8 @@ class HealthWatch(Worker):
         """An overview has to know the metadata and its own disk. Of refused writes, one overview has to know."""
         overviews = {node_id: well for node_id in BROKERS if (well := self.overview_is_well(node_id)) is not None}
         leaderless = {node_id: self.leaderless(node_id) for node_id in overviews}
-        damaged = [(partition, node_id) for partition, node_id in self.damaged.copy().items() if node_id in overviews]
+        damaged = [(os.path.basename(folder), node_id) for folder, (node_id, records) in self.damaged.copy().items()
+                   if node_id in overviews and not holds(folder, records)]
         refusing = [worker.name for worker in self.bed.workers if isinstance(worker, PipelinedWriter) and worker.failures > 1]
         found = set()
         for node_id in (node_id for node_id, well in overviews.items() if well):

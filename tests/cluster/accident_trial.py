@@ -364,7 +364,7 @@ class AccidentTrial:
         self.counts["segments spoiled"] += len(spoiled)
         if accident.topic == "table":  # compaction may remove the records meanwhile, so only the last check can tell
             return {}
-        self.health.damaged = {os.path.basename(folder): accident.spoiled[0] for folder in spoiled}
+        self.health.damaged = {folder: (accident.spoiled[0], records) for folder, records in spoiled.items()}
         return spoiled
 
     def keep_disks(self) -> None:
@@ -454,8 +454,8 @@ class AccidentTrial:
     def wait_for_repairs(self, spoiled: dict[str, set]) -> None:
         """No client reads the segments, so the node has to find the damage by itself. A forced election may remove their records."""
         def repaired() -> bool:
-            for folder in [folder for folder, records in spoiled.items() if self.is_forced or records <= set(records_of(read_log(folder)))]:
-                del spoiled[folder], self.health.damaged[os.path.basename(folder)]
+            for folder in [folder for folder, records in spoiled.items() if self.is_forced or judge.holds(folder, records)]:
+                del spoiled[folder], self.health.damaged[folder]
             assert not spoiled, "not repaired: " + ", ".join(spoiled)
             return True
         self.bed.wait(repaired, "repairs")
