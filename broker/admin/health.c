@@ -1,7 +1,7 @@
 #include "broker/admin/health.h"
 
 #include "broker/http/http_call.h"
-#include "broker/server/health.h"
+#include "broker/request/health.h"
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
 

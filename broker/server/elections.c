@@ -4,7 +4,7 @@
 #include "broker/options/option_value.h"
 #include "broker/partition/leader_eligibility.h"
 #include "broker/partition/registry.h"
-#include "broker/server/health.h"
+#include "broker/request/health.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_BROKER_SERVER_ISOLATION_H
 #define PENSTOCK_BROKER_SERVER_ISOLATION_H
 
-#include "broker/server/health.h"
+#include "broker/request/health.h"
 
 struct api_env;
 struct metadata_image;

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_SERVER_READINESS_H
 #define PENSTOCK_BROKER_SERVER_READINESS_H
 
-#include "broker/server/health.h"
+#include "broker/request/health.h"
 
 struct api_env;
 

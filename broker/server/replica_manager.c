@@ -9,7 +9,7 @@
 #include "broker/partition/registry.h"
 #include "broker/partition/topic_config.h"
 #include "broker/replication/fetchers.h"
-#include "broker/server/health.h"
+#include "broker/request/health.h"
 #include "broker/server/tiered_storage.h"
 #include "common/bug.h"
 #include "common/os/logger.h"

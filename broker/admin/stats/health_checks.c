@@ -9,7 +9,7 @@
 #include "broker/partition/replica_health.h"
 #include "broker/peers/peer_calls.h"
 #include "broker/request/env.h"
-#include "broker/server/health.h"
+#include "broker/request/health.h"
 #include "common/text/prometheus.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

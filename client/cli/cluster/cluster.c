@@ -46,7 +46,8 @@ static const char usage[] =
     "were\n"
     "restored from backups.  Stop all nodes, run it on each that still has data, and start them all.  Give "
     "it\n"
-    "the node's log.dirs and metadata.log.dir.  The newest metadata is used, and the old logs are kept.\n";
+    "the node's log.dirs and metadata.log.dir.  The newest metadata is used, and the old logs are kept.\n"
+    "Retention and compaction then stay paused until you run the command that it prints.\n";
 
 static const char examples[] =
     "  penstock cluster status -b 127.0.0.1:9092\n"

@@ -191,6 +191,20 @@ def records_that_were_set_aside_are_a_warning_until_they_are_removed():
     wait_for(lambda: metric("health_problems", check="set_aside") == 0, "the end of the warning")
 
 
+def paused_cleanup_is_a_warning_and_holds_the_ttl():
+    def consumed():
+        return cli("consume", "brief", "-o", "beginning", "-e").stdout.split()
+    assert cli("cluster", "defaults", "penstock.log.cleanup.paused=true", "--execute").returncode == 0
+    wait_for(lambda: metric("health_problems", check="cleanup_paused") == 1, "the warning")
+    assert any(one["level"] == "warn" and "cleanup.paused= --execute" in one["text"] for one in broker.get("/overview")["health"])
+    fill("brief", 3, age_ms=7200000)
+    assert client.produce("brief", batch([b"new"]))[0] == 0
+    assert cli("configs", "set", "-t", "brief", "penstock.ttl.ms=3600000").returncode == 0
+    assert len(consumed()) == 4
+    assert cli("cluster", "defaults", "penstock.log.cleanup.paused=", "--execute").returncode == 0
+    wait_for(lambda: metric("health_problems", check="cleanup_paused") == 0 and consumed() == ["new"], "the records to expire")
+
+
 def hidden_data_is_neither_shown_nor_reported_as_healthy():
     global broker, client
     broker.stop()
@@ -215,4 +229,5 @@ run(a_group_without_commits_is_not_keeping_up, a_transaction_marker_is_no_lag, l
     a_partial_lag_is_marked_as_a_lower_bound,
     deleted_records_are_no_lag, resets_follow_one_rule, offset_files_of_kafka_and_of_spreadsheets_are_read,
     names_cannot_control_the_terminal, partitions_report_their_leader, damage_is_a_problem_until_it_is_deleted,
-    records_that_were_set_aside_are_a_warning_until_they_are_removed, hidden_data_is_neither_shown_nor_reported_as_healthy)
+    records_that_were_set_aside_are_a_warning_until_they_are_removed, paused_cleanup_is_a_warning_and_holds_the_ttl,
+    hidden_data_is_neither_shown_nor_reported_as_healthy)

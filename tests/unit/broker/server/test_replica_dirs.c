@@ -1,7 +1,7 @@
 /* The directory of a replica is reported until the metadata has it. */
 #include "broker/metadata/metadata_internal.h"
 #include "broker/partition/registry.h"
-#include "broker/server/health.h"
+#include "broker/request/health.h"
 #include "broker/server/replica_dirs.h"
 #include "protocol/error_codes.h"
 #include "tests/support/metadata_operations.h"

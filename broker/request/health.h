@@ -1,8 +1,8 @@
 /* The daemon's state, for health checks, which work even before it serves clients.
  *
  * The threads that start and stop the broker write it, and any thread may read it. */
-#ifndef PENSTOCK_BROKER_SERVER_HEALTH_H
-#define PENSTOCK_BROKER_SERVER_HEALTH_H
+#ifndef PENSTOCK_BROKER_REQUEST_HEALTH_H
+#define PENSTOCK_BROKER_REQUEST_HEALTH_H
 
 #include <stdatomic.h>
 #include <stdbool.h>
