@@ -6,6 +6,9 @@
 
 #include "common/os/clock.h"
 
+#include <stdbool.h>
+#include <stddef.h>
+
 #define WORK_STEP_US        4000
 #define WORK_STEP_BYTES_MIN (256 << 10)
 #define WORK_STEP_BYTES_MAX (16 << 20)
