@@ -8,8 +8,8 @@
 #include "broker/partition/replica_health.h"
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
-#include "common/array.h"
 #include "broker/request/health.h"
+#include "common/array.h"
 #include "protocol/error_codes.h"
 
 #include "msg/describe_log_dirs.h"
