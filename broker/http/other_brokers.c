@@ -81,7 +81,7 @@ bool other_brokers_redirect(struct http_call *call, int16_t api_key, int16_t ver
 static bool node_sees_all_groups(struct http_call *call, int32_t broker_id)
 {
     const struct describe_log_dirs_request request = {0};
-    struct describe_log_dirs_response response;
+    struct describe_log_dirs_response response = {0};
     const struct peer_call probe = {broker_id, API_DESCRIBE_LOG_DIRS, LOG_DIRS_VERSION, &request,
                                     .response = &response};
 

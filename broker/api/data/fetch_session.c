@@ -519,8 +519,10 @@ static bool admit_fetch_session(struct fetch_sessions *sessions, const struct fe
                                 unsigned count)
 {
     const struct fetch_user *user = find_fetch_user(sessions, fetch_user_key(context));
-    struct fetch_user own = user == NULL ? (struct fetch_user){0} : *user;
+    struct fetch_user own = {0};
 
+    if (user != NULL)
+        own = *user;
     if (count == 0 || count > FETCH_SESSION_PARTITIONS_MAX)
         return false;
     if (!context->is_privileged && own.partitions + count > FETCH_USER_PARTITIONS_MAX)
