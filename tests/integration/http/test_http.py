@@ -123,8 +123,10 @@ def clients_that_never_read_use_bounded_memory():
         one.sendall(b"GET /api/v1/topics/t/records/0/0/value HTTP/1.1\r\nHost: localhost\r\n\r\n")
         return one, one.recv(12, socket.MSG_WAITALL)[-3:]
 
-    answers = [ask() for _ in range(5)]  # the rest of these responses is never read
-    assert [status for _, status in answers] == [b"200"] * 4 + [b"503"]
+    before_kb = broker.rss_kb()
+    answers = [ask() for _ in range(33)]  # the rest of these responses is never read
+    assert [status for _, status in answers] == [b"200"] * 32 + [b"503"]
+    assert broker.rss_kb() - before_kb < 32 * 59_000 // 4, "downloads are streamed"
     assert get(port, "/health")[0] == 200
     for one, _ in answers:
         one.close()
