@@ -9,8 +9,8 @@
 #include "protocol/record_batch.h"
 
 #define STREAM_INFLATED_BYTES_MAX (256u << 20)
-#define STREAM_HEADERS_MAX        100000 /* of one record */
-#define STREAM_SMALL_VALUE_BYTES  65536u /* the value_max of a caller that needs no values */
+#define STREAM_HEADERS_MAX        1000000 /* of one record: more than fit in Kafka's default batch size */
+#define STREAM_SMALL_VALUE_BYTES  65536u  /* the value_max of a caller that needs no values */
 
 /* The struct must not move while it is open. */
 struct record_stream {

@@ -128,6 +128,16 @@ static void store_unused_check(struct worker_job *job)
 
 /* ---- on the check's own thread ---- */
 
+/* A group that came and went since the last check counts too. A collision of hashes only delays the expiry.
+ */
+static bool is_group_in_use(struct shard *shard, struct str id)
+{
+    const struct group_table *table = group_table(shard);
+    unsigned bit = recent_id_bit(table, id);
+
+    return group_find(shard, id) != NULL || (table->recent_ids[bit / 8] >> bit % 8 & 1) != 0;
+}
+
 /* Thread: the shard's. */
 static void look_for_groups(void *arg, struct shard *shard)
 {
@@ -137,9 +147,9 @@ static void look_for_groups(void *arg, struct shard *shard)
         struct checked_setting *setting = &check->settings[i];
 
         if (setting->partition == shard->partition)
-            setting->presence =
-                group_find(shard, setting->entry.group) != NULL ? GROUP_PRESENT : GROUP_MISSING;
+            setting->presence = is_group_in_use(shard, setting->entry.group) ? GROUP_PRESENT : GROUP_MISSING;
     }
+    memset(group_table(shard)->recent_ids, 0, sizeof group_table(shard)->recent_ids);
 }
 
 static void run_unused_check(struct worker_job *job)

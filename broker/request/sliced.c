@@ -7,7 +7,8 @@
 
 static void serve_next(struct call *call);
 
-/* Delays the response until all partitions exist. Other requests are served while they are created. */
+/* Delays the response until all partitions exist, except those whose deleted predecessor is still in use.
+ * Other requests are served while they are created. */
 static void end_when_created(struct call *call)
 {
     struct sliced *sliced = call->state;

@@ -490,8 +490,9 @@ static void search_forward(struct search *search)
             struct search_source *source = &search->sources[i];
             int64_t end = search->follow ? INT64_MAX : source->high;
             int64_t before = source->low;
+            bool has_more = search_piece(search, source, &source->low, end, send_found);
 
-            if (search_piece(search, source, &source->low, end, send_found) && source->low > before)
+            if (has_more && (source->low > before || search->lacks_memory))
                 left = true;
             else if (!search->follow && search->reason == NULL)
                 source->low = source->high;

@@ -168,6 +168,8 @@ bool config_entry_of_row(const struct config_sources *sources, const struct conf
         ret->config_source = option != NULL ? option_source(sources, option) : SOURCE_DEFAULT;
     if (sources->synonyms && !str_is_null(stored))
         add_synonym(ret, ret->name, ret->value, ret->config_source);
+    if (sources->synonyms && row->storage == STORAGE_EXTRA)
+        add_synonym(ret, ret->name, str_of(row->initial), SOURCE_DEFAULT);
     if (sources->synonyms && option != NULL && has_value(sources, option))
         add_option_synonyms(sources, option, ret);
     return finish_entry(sources, ret) && !str_is_null(ret->value);

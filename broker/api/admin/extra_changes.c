@@ -8,8 +8,8 @@
 #include "protocol/error_codes.h"
 
 #define REASON_BYTES_MAX  4096
-/* A controller writes at most 10,000 records for one request, and a setting and its user take two. */
-#define EXTRA_CHANGES_MAX 5000
+/* A controller writes at most 10,000 records for one request, and a setting and its notes take four. */
+#define EXTRA_CHANGES_MAX 2500
 
 /* Always returns false. */
 static bool refuse_extras(struct metadata_altered_resource *resource, int16_t error, const char *text)

@@ -20,6 +20,7 @@ struct group *group_find(const struct shard *shard, struct str id)
 struct group *group_get(struct shard *shard, struct str id)
 {
     struct group *group = group_find(shard, id);
+    unsigned bit;
 
     if (group != NULL)
         return group;
@@ -35,6 +36,8 @@ struct group *group_get(struct shard *shard, struct str id)
         free(group);
         return NULL;
     }
+    bit = recent_id_bit(group_table(shard), id);
+    group_table(shard)->recent_ids[bit / 8] |= (uint8_t)(1u << bit % 8);
     return group;
 }
 

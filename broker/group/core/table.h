@@ -18,7 +18,15 @@ struct group_table {
     int64_t commits;                               /* commits so far; the `order` of the next one */
     struct shard_timer expiry;                     /* of committed offsets */
     bool knows_topics;                             /* the first metadata image has arrived */
+    /* A bit for each hash of a group id that was created since unused_settings last looked and cleared them.
+     */
+    uint8_t recent_ids[256];
 };
+
+static inline unsigned recent_id_bit(const struct group_table *table, struct str id)
+{
+    return (unsigned)(str_hash(id) % (8 * sizeof table->recent_ids));
+}
 
 static inline struct group_table *group_table(const struct shard *shard)
 {

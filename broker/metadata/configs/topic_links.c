@@ -95,8 +95,9 @@ const char *topic_link_problem(enum link_state state)
         return "the user who set the link may not write to its target; allow that user Write, or set the "
                "link again as another user";
     case LINK_TOPIC_REPLACED:
-        return "the link's topic was deleted, and its user is unknown; set the link again to use a new topic "
-               "of that name";
+        return "the link's topic was deleted or did not exist at the upgrade, and its user is unknown; set "
+               "the "
+               "link again through an upgraded broker";
     default:
         return NULL;
     }

@@ -79,6 +79,7 @@ def settings_are_planned_and_then_changed():
     assert (before["value"], before["source"], before["unit"], before["type"]) == ("86400000", "broker", "ms", "number"), before
     assert before["text"] and not before["sensitive"] and not before["read_only"]
     plan = {"set": {"retention.ms": "1000"}}
+    assert setting("penstock.ttl.ms")["default"] == "-1"
     status, planned = broker.ask("PATCH", "/topics/t/settings", plan)
     assert status == 200 and planned["settings"][0]["value"] == "1000" and planned["settings"][0]["source"] == "topic"
     assert planned["warnings"] == ["deletes about 2.7 MB at once"], planned["warnings"]

@@ -56,11 +56,31 @@ def the_work_counts_against_the_quota_at_once() -> None:
     stream.close()
 
 
+def a_search_waits_for_memory_that_downloads_hold() -> None:
+    def packed(key: bytes, value: bytes) -> bytes:
+        return batch([b""], attributes=1, records=gzip.compress(record(0, key, value), 1))
+    assert client.create_topic("keys")[0] == 0 and client.produce("keys", packed(bytes(190 << 20), b""))[0] == 0
+    assert client.create_topic("mixed")[0] == 0
+    for one in (batch([b"first"]), packed(b"", bytes(12 << 20)), batch([b"last"])):
+        assert client.produce("mixed", one)[0] == 0
+    downloads = [broker.send("/api/v1/topics/keys/records/0/0/key", login="alice:secret") for _ in range(4)]
+    search = broker.send("/api/v1/topics/mixed/records?from=oldest&max_bytes=10", login="bob:secret")
+    lines = [next_line(search, "record", "progress", "end")]
+    while "record" in lines[-1]:  # until the search reports progress or ends
+        lines.append(next_line(search, "record", "progress", "end"))
+    for download in downloads:
+        download.close()
+        download.connection.close()
+    while "end" not in lines[-1]:
+        lines.append(next_line(search, "record", "progress", "end"))
+    assert [line["record"]["offset"] for line in lines if "record" in line] == [0, 1, 2], lines
+
+
 broker = HttpBroker("data", ["listeners=PLAINTEXT://127.0.0.1:0,USERS://127.0.0.1:0", "penstock.http.auth.listener=USERS",
                              "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT", *plain_users("USERS", "alice", "bob"),
                              AUTHORIZER, "allow.everyone.if.no.acl.found=true"]).start()
 client = broker.client()
 assert client.create_topic("orders")[0] == 0 and client.produce("orders", batch([b"one"])) == (0, 0)
 run(the_time_limit_is_for_the_whole_record, others_go_on_beside_slow_searches, a_topic_is_deleted_under_a_slow_search,
-    the_work_counts_against_the_quota_at_once)
+    a_search_waits_for_memory_that_downloads_hold, the_work_counts_against_the_quota_at_once)
 broker.stop()

@@ -72,5 +72,21 @@ def the_settings_of_groups_that_are_gone_expire() -> None:
     short.stop()
 
 
+def a_group_that_exists_only_between_two_checks_is_in_use() -> None:
+    def notes() -> int:
+        return rare.metadata_log().count(b"group.nightly.penstock.share.order.unused.since")
+    rare = TeamBroker("rare", ["offsets.topic.num.partitions=1", "offsets.retention.check.interval.ms=2000"]).start()
+    admin = rare.client(120)
+    create(admin, "t")
+    ask(admin, "FindCoordinator", 3, {"key": "nightly"})
+    assert alter(admin, GROUP, "nightly", ORDER)[0] == 0
+    before = wait_for(notes, "a note", 60)
+    wait_for(lambda: ask(admin, "OffsetCommit", 8, {"groupId": "nightly", "generationIdOrMemberEpoch": -1, "topics": [
+        {"name": "t", "partitions": [{"partitionIndex": 0}]}]})["topics"][0]["partitions"][0]["errorCode"] == 0, "the commit", 60)
+    assert ask(admin, "DeleteGroups", 2, {"groupsNames": ["nightly"]})["results"][0]["errorCode"] == 0
+    wait_for(lambda: notes() > before, "the removal of the note", 20)
+    rare.stop()
+
+
 broker = TeamBroker("data").start()
-run(a_user_gets_half_of_what_is_free, the_settings_of_groups_that_are_gone_expire)
+run(a_user_gets_half_of_what_is_free, the_settings_of_groups_that_are_gone_expire, a_group_that_exists_only_between_two_checks_is_in_use)

@@ -153,6 +153,8 @@ static void large_claims_leave_room_for_small_ones(void **state)
     assert_int_equal(memory_claim_set(&second, &second_bytes, MB(4)), PST_OK);
     assert_int_equal(memory_claim_set(&second, &second_bytes, MB(4) + 1), PST_BUSY);
     assert_true(memory_claim_may_stay(&first) && !memory_claim_may_stay(&second));
+    assert_int_equal(memory_claim_set(&second, &second_bytes, MB(1)), PST_OK);
+    assert_true(memory_claim_may_stay(&second));
     memory_claim_drop(&first, &first_bytes);
     memory_claim_drop(&second, &second_bytes);
     assert_int_equal(memory_budget_used(), 0);

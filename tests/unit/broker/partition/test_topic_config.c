@@ -23,7 +23,7 @@ static int compare_settings(const void *a, const void *b)
 /* `settings` ends with a NULL name. */
 static struct log_config resolve(const struct setting *settings)
 {
-    struct metadata_config sorted[CONFIG_COUNT];
+    struct metadata_config sorted[CONFIG_COUNT] = {0};
     struct metadata_configs own = {.type = METADATA_RESOURCE_TOPIC, .configs = sorted};
     struct broker_options options;
     struct log_config config;
