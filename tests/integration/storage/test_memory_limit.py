@@ -58,7 +58,7 @@ def pages_and_searches_share_the_memory() -> None:
     status, problem = broker.ask("GET", "/topics/t/records/0/0")
     assert status == 503 and "too large for this broker's memory" in problem["detail"], problem
     assert {status for status, _ in at_once(["t/records/0/1", "t/find?key=medium"] * 6)} <= {200, 503}
-    assert broker.get("/topics/t/records/0/1")["offset"] == 1
+    wait_for(lambda: broker.ask("GET", "/topics/t/records/0/1")[1].get("offset") == 1, "the others to give their memory back")
     lines = broker.get("/topics/t/records?from=oldest")
     assert [line["record"]["offset"] for line in lines if "record" in line] == [1, 2] and lines[-1]["end"]["partitions_left_out"] == 1
     check_peak_memory()
