@@ -18,7 +18,7 @@ struct worker_job {
     void (*run)(struct worker_job *job); /* runs on a worker; may free the job as its last step */
     uint64_t ordering_key;               /* 0: any order */
     /* The job does not start while this flag is set, as for a stalled disk. May be NULL. Jobs with one
-     * ordering key have the same flag. Whoever clears it calls workers_resume. */
+     * ordering key have the same flag. The thread that clears it calls workers_resume. */
     const _Atomic bool *held_while;
     struct list link; /* used by the pool while the job is queued */
 };

@@ -368,7 +368,7 @@ class AccidentTrial:
         return spoiled
 
     def keep_disks(self) -> None:
-        """Whoever looks into a violation needs the disks as they were before the restart."""
+        """The analysis of a violation needs the disks as they were before the restart."""
         folder = os.path.join(penstock.TMP, "after-accident")
         shutil.rmtree(folder, ignore_errors=True)
         for node_id, daemon in self.bed.daemons.items():
