@@ -465,6 +465,27 @@ static enum pst_status expect_gap(struct log *log, unsigned index, int64_t offse
     return status;
 }
 
+void log_find_emptied(struct log *log, struct log_opening *opening)
+{
+    for (unsigned i = 0; i + 1 < log->segment_count; i++) {
+        struct segment *segment = log->segments[i];
+        int64_t end_offset = log->segments[i + 1]->base_offset;
+        struct manifest_entry entry = {.base_offset = segment->base_offset};
+
+        /* A seal writes the snapshot last. Without it, a power loss may have emptied the file. */
+        if (!opening->clean && end_offset > opening->recovery_point &&
+            !producer_snapshot_exists(log->path, end_offset))
+            return;
+        if (segment->size_bytes > 0 || end_offset <= opening->log_start_checkpoint ||
+            !segment_was_emptied(log->path, segment))
+            continue;
+        entry.aborted_count = txn_index_count(segment->txns);
+        expect_bytes(log, segment, &entry, 0);
+        if (end_offset > opening->recovery_point)
+            opening->recovery_point = end_offset;
+    }
+}
+
 /* Returns the first missing offset after segment `index`, or -1. */
 static int64_t gap_after(const struct log *log, unsigned index)
 {

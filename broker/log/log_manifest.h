@@ -30,6 +30,9 @@ void log_refresh_manifest(struct log *log);
  * nothing. Fails with PST_NOMEM, PST_NOSPACE or PST_IO. */
 MUST_CHECK enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
                                               int64_t *ret_sealed_end);
+/* Recovery calls this next, for the segments that were sealed after the manifest was saved. One that has
+ * become empty is marked as damaged, and the recovery point in *opening is raised to its end. */
+void log_find_emptied(struct log *log, struct log_opening *opening);
 /* Recovery calls this once it knows the log's offsets. From `sealed_end` on, or everywhere if that is -1, a
  * gap between two segments becomes a missing segment, unless compaction may have made it. Fails like
  * log_apply_manifest. */

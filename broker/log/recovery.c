@@ -638,6 +638,8 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     scan.has_snapshots = listing.has_snapshots;
     if (status == PST_OK)
         status = log_apply_manifest(log, opening, &scan.sealed_end);
+    if (status == PST_OK)
+        log_find_emptied(log, opening);
     is_new = log->segment_count == 0;
     if (status == PST_OK && is_new)
         status = log_begin_empty(log, opening->log_start_checkpoint > 0 ? opening->log_start_checkpoint : 0);

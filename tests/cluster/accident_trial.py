@@ -354,7 +354,7 @@ class AccidentTrial:
         spoiled = {}
         for folder in self.folders_to_spoil(accident):
             elsewhere = survey.held(os.path.basename(folder), without=accident.spoiled[0])
-            closed = {segment: set(records_of(intact_batches(segment))) for segment in disks.segments(folder)[:-1]}
+            closed = {segment: set(records_of(intact_batches(segment))) for segment in disks.sealed_segments(folder)}
             fit = [segment for segment, records in closed.items() if records and records <= elsewhere]
             if fit:
                 segment = fit[0 if accident.place == "first" else len(fit) // 2]

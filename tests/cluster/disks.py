@@ -19,6 +19,13 @@ def segments(folder: str) -> list[str]:
     return sorted(glob.glob(os.path.join(folder, "*.log")))
 
 
+def sealed_segments(folder: str) -> list[str]:
+    """A seal ends with a snapshot at the segment's end. What an earlier crash leaves of a segment counts as a power loss."""
+    end = max(map(base_offset, glob.glob(os.path.join(folder, "*.snapshot"))), default=0)
+    listed = segments(folder)
+    return [segment for segment, following in zip(listed, listed[1:], strict=False) if base_offset(following) <= end]
+
+
 def base_offset(segment: str) -> int:
     return int(os.path.basename(segment)[:20])
 

@@ -77,6 +77,11 @@ static bool has_accepted_loss(const char *dir_path, const struct segment *segmen
     return has_kept_file || (segment->size_bytes == 0 && segment_stored_timestamp(segment) == NO_TIMESTAMP);
 }
 
+bool segment_was_emptied(const char *dir_path, struct segment *segment)
+{
+    return segment->size_bytes == 0 && !has_accepted_loss(dir_path, segment);
+}
+
 /* A follower begins a segment after a gap if the next batch ends over 2^31 offsets away. */
 static bool may_follow_roll(struct segment *next, int64_t end_offset)
 {

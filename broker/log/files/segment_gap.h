@@ -1,7 +1,7 @@
 /* Finds gaps in the offsets between segments, and signs that compaction made them. The functions read a few
  * batch headers at the start and after the last index entry of a segment, never all of a large one.
  *
- * Threads: for recovery, while no other thread uses the segments. Both functions block. */
+ * Threads: for recovery, while no other thread uses the segments. The functions block. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_SEGMENT_GAP_H
 #define PENSTOCK_BROKER_LOG_FILES_SEGMENT_GAP_H
 
@@ -19,6 +19,8 @@ struct segment_signs {
 /* Returns the first offset that is missing between the closed `segment` and `next`. Returns -1 if there is no
  * gap, if the end of the segment is unreadable, or if a follower's roll or an accepted loss explains it. */
 int64_t segment_gap_start(const char *dir_path, struct segment *segment, struct segment *next);
+/* Returns whether the closed segment has no byte, although its time index shows that it had records. */
+bool segment_was_emptied(const char *dir_path, struct segment *segment);
 /* Adds the segment's signs to *to. For a segment beside a gap, it reads more headers. */
 void segment_add_signs(const char *dir_path, struct segment *segment, bool is_beside_gap,
                        struct segment_signs *to);

@@ -591,8 +591,7 @@ static void a_gap_is_damage_without_a_manifest(void **state)
         int64_t first = suffer((enum accident)(round / 2), 6);
 
         log_fixture_remove_manifest(&fixture);
-        /* Above the recovery point, an emptied segment loses the time index that shows it had records. */
-        log_fixture_open(&fixture, clean, round / 2 == EMPTIED ? END : 0);
+        log_fixture_open(&fixture, clean, 0);
         assert_true(log_has_damage(fixture.log));
         log_set_high_watermark(fixture.log, END);
         expect_hole(first, 12);
@@ -688,6 +687,17 @@ static void a_gap_is_no_damage_in_a_compacted_log_or_below_the_start(void **stat
     assert_false(opens_damaged(-1, 12));
     fixture.config.compact = true;
     assert_false(opens_damaged(-1, -1));
+}
+
+static void an_emptied_segment_is_damage_in_a_compacted_log_too(void **state)
+{
+    (void)state;
+    fixture.config.compact = true;
+    lose_with_manifest(EMPTIED, 12);
+    reopen(false);
+    expect_hole(12, 18);
+    reopen(true);
+    expect_hole(12, 18);
 }
 
 /* Writes a segment with one batch. */
@@ -796,6 +806,7 @@ int main(void)
         CASE(an_accepted_gap_does_not_return),
         cmocka_unit_test(a_repaired_gap_has_its_aborted_transactions),
         CASE(a_gap_is_no_damage_in_a_compacted_log_or_below_the_start),
+        CASE(an_emptied_segment_is_damage_in_a_compacted_log_too),
         CASE(a_gap_is_no_damage_in_a_log_that_once_was_compacted),
         CASE(a_gap_is_no_damage_after_the_roll_of_a_follower),
         cmocka_unit_test_teardown(a_gap_is_found_after_a_large_segment, free_log),
