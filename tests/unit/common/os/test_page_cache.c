@@ -38,30 +38,39 @@ static void freshly_written_pages_are_cached(void **state)
     temp_dir_remove(dir);
 }
 
+#define HOLE_POSITION (384 * 1024)
+#define HOLE_BYTES    (256 * 1024)
+
+/* The kernel may keep busy pages, and a check may start readahead, so each attempt evicts them again. */
+static bool sees_eviction(int fd, bool by_samples, int64_t position, size_t length)
+{
+    for (int attempt = 0; attempt < 1000; attempt++) {
+        assert_int_equal(posix_fadvise(fd, HOLE_POSITION, HOLE_BYTES, POSIX_FADV_DONTNEED), 0);
+        if (by_samples ? !page_cache_holds_samples(fd, position, length)
+                       : !page_cache_holds(fd, position, length))
+            return true;
+        usleep(1000);
+    }
+    return false;
+}
+
 /* Both methods detect the eviction, even if only the middle of the range is evicted. */
 static void evicted_pages_are_not_cached(void **state)
 {
-    const int64_t hole = 384 * 1024;
-    const int64_t hole_bytes = 256 * 1024;
     char *dir = temp_dir_make();
     int fd = file_of_zeros(dir);
-    bool held = true;
+    bool can_evict;
 
     (void)state;
     assert_int_equal(fsync(fd), 0); /* dirty pages cannot be evicted */
-    for (int attempt = 0; held && attempt < 1000; attempt++) {
-        assert_int_equal(posix_fadvise(fd, hole, hole_bytes, POSIX_FADV_DONTNEED), 0);
-        held = page_cache_holds(fd, hole, (size_t)hole_bytes);
-        if (held)
-            usleep(1000);
-    }
-    if (!held) {
-        assert_false(page_cache_holds(fd, 0, FILE_BYTES));
-        assert_false(page_cache_holds_samples(fd, 0, FILE_BYTES));
+    can_evict = sees_eviction(fd, false, HOLE_POSITION, HOLE_BYTES);
+    if (can_evict) {
+        assert_true(sees_eviction(fd, false, 0, FILE_BYTES));
+        assert_true(sees_eviction(fd, true, 0, FILE_BYTES));
     }
     close(fd);
     temp_dir_remove(dir);
-    if (held)
+    if (!can_evict)
         skip(); /* tmpfs and the like keep everything */
 }
 
