@@ -102,7 +102,9 @@ static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t no
         if (segment == NULL)
             return offset < 0 ? log->end_offset : offset;
         newest_ms = log_largest_timestamp(log, segment);
-        is_lost = segment->size_bytes == 0 || newest_ms == INT64_MAX;
+        pthread_mutex_lock(&log->state_lock);
+        is_lost = segment->size_bytes == 0 || (segment->incomplete && newest_ms == INT64_MAX);
+        pthread_mutex_unlock(&log->state_lock);
         expired = !(active && is_lost) && has_expired(segment, newest_ms, retention_ms, now_ms);
         if (offset < 0)
             offset = segment->base_offset;

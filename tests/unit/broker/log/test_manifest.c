@@ -321,6 +321,25 @@ static void retention_and_deletion_end_the_damage(void **state)
     assert_int_equal(log_offsets(fixture.log).start, END);
 }
 
+static void a_segment_with_the_largest_timestamp_is_not_taken_for_lost(void **state)
+{
+    struct batch_spec far = plain;
+
+    (void)state;
+    far.timestamp_ms = INT64_MAX;
+    far.count = 1;
+    begin_log();
+    fixture.config.timestamp_after_max_ms = INT64_MAX;
+    fixture.config.retention_ms = 1000;
+    reopen(true);
+    assert_int_equal(log_fixture_append(&fixture, &far), 0);
+    for (int i = 0; i < 6; i++)
+        log_fixture_append(&fixture, &plain);
+    reopen(true);
+    manual_clock_advance_ms(&fixture.clock, 2000);
+    assert_int_equal(log_retain(fixture.log), 0);
+}
+
 static int refuse_to_rename_segments(const char *from, const char *to)
 {
     errno = EIO;
@@ -792,6 +811,7 @@ int main(void)
         CASE(a_damaged_batch_is_remembered_until_its_file_is_restored),
         CASE(a_search_by_time_does_not_pass_a_hole),
         CASE(retention_and_deletion_end_the_damage),
+        cmocka_unit_test_teardown(a_segment_with_the_largest_timestamp_is_not_taken_for_lost, free_log),
         CASE(the_start_is_saved_before_the_first_file_is_deleted),
         CASE(a_full_disk_does_not_make_the_log_forget_a_hole),
         CASE(a_full_disk_does_not_stop_a_deletion),
