@@ -16,10 +16,10 @@
 #include "broker/share/shares.h"
 #include "broker/txn/add_partitions.h"
 #include "broker/txn/kind.h"
+#include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
-#include <semaphore.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -207,13 +207,6 @@ static enum pst_status start_coordinators(struct broker *broker)
     return PST_OK;
 }
 
-/* Waits for sem_post, even if a signal interrupts the wait. */
-static void await_post(sem_t *sem)
-{
-    while (sem_wait(sem) != 0)
-        continue;
-}
-
 /* ---- the startup steps that change the metadata ---- */
 
 /* The state of these steps. It belongs to the control thread, where each completed metadata operation
@@ -226,14 +219,14 @@ struct metadata_start {
     struct metadata_registration registration;
     struct metadata_endpoint endpoints[LISTENERS_MAX];
     struct uuid directories[LOG_DIRS_MAX];
-    sem_t ended;
+    struct completion ended;
     enum pst_status status;
 };
 
 static void end_metadata_start(struct metadata_start *start, enum pst_status status)
 {
     start->status = status;
-    sem_post(&start->ended);
+    completion_signal(&start->ended);
 }
 
 static void broker_unfenced(struct metadata_op *op)
@@ -482,9 +475,9 @@ enum pst_status broker_join(struct broker *broker, struct buf *messages)
     struct metadata_start start = {
         .broker = broker, .messages = messages, .job = {.run = run_metadata_start}};
 
-    sem_init(&start.ended, 0, 0);
+    completion_init(&start.ended);
     workers_submit(broker->api.control, &start.job);
-    await_post(&start.ended);
+    completion_wait(&start.ended);
     return start.status;
 }
 
@@ -527,12 +520,12 @@ struct leaving {
     struct metadata_op op;
     struct broker *broker;
     int64_t timeout_ms;
-    sem_t left;
+    struct completion left;
 };
 
 static void broker_left(struct metadata_op *op)
 {
-    sem_post(&CONTAINER_OF(op, struct leaving, op)->left);
+    completion_signal(&CONTAINER_OF(op, struct leaving, op)->left);
 }
 
 static void run_leaving(struct worker_job *job)
@@ -549,9 +542,9 @@ void broker_leave(struct broker *broker, int64_t timeout_ms)
     int64_t epoch;
 
     if (broker->options->controlled_shutdown_enable) {
-        sem_init(&leaving.left, 0, 0);
+        completion_init(&leaving.left);
         workers_submit(broker->api.control, &leaving.job);
-        await_post(&leaving.left);
+        completion_wait(&leaving.left);
     }
     /* A broker that has not registered has changed nothing since its last shutdown, so it keeps that
      * epoch. */

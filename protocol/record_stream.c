@@ -1,5 +1,6 @@
 #include "protocol/record_stream.h"
 
+#include "common/minmax.h"
 #include "common/varint.h"
 
 #include <stdlib.h>
@@ -206,7 +207,7 @@ static enum pst_status finish_stream_cut(struct record_stream *stream)
     while (stream->cut_left > 0) {
         enum pst_status status = fill_stream_window(stream, stream->cut_at + 1);
         size_t present = stream->length - stream->cut_at;
-        size_t length = present < stream->cut_left ? present : stream->cut_left;
+        size_t length = min_size(present, stream->cut_left);
         uint8_t *cut;
 
         if (status != PST_OK)

@@ -1,6 +1,7 @@
 #include "broker/controller/addresses.h"
 
 #include "broker/controller/survey.h"
+#include "broker/metadata/image/batch.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/controller_options.h"
 #include "common/arena.h"
@@ -14,9 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CONTROL_KRAFT_VOTERS 6
-#define CONTROL_KEY_BYTES    4u
-#define VOTERS_BYTES_MAX     (1u << 20)
+#define VOTERS_BYTES_MAX (1u << 20)
 
 /* The last voters of the log, and the batch that has them. */
 struct stored_voters {

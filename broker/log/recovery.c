@@ -62,18 +62,13 @@ struct scan {
 static enum pst_status replay_producer(struct scan *scan, const struct record_batch_info *info)
 {
     struct log *log = scan->log;
-    struct txn_marker marker;
     struct aborted_txn aborted;
     bool is_aborted = false;
     enum pst_status status = PST_OK;
 
     if (info->producer_id < 0 || info->last_offset < scan->replay_from)
         return PST_OK;
-    if ((info->attributes & RECORD_BATCH_CONTROL) == 0)
-        return producer_state_update(log->producers, info);
-    if (!txn_marker_read(scan->batch, info->size_bytes, &marker))
-        return PST_OK;
-    status = producer_state_update_marker(log->producers, info, &marker, &aborted, &is_aborted);
+    status = producer_state_replay(log->producers, info, scan->batch, &aborted, &is_aborted);
     if (status == PST_OK && is_aborted) {
         status = log_note_aborted(log, scan->segment, &aborted);
         if (status == PST_INVALID) /* the index already has this entry */

@@ -1,5 +1,6 @@
 #include "broker/metadata/local.h"
 
+#include "broker/metadata/image/batch.h"
 #include "broker/metadata/image/replay.h"
 #include "broker/metadata/incarnation.h"
 #include "broker/metadata/unused_producer_id.h"
@@ -22,8 +23,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CONTROL_LEADER_CHANGE   2
-#define CONTROL_KEY_BYTES       4u
 #define READ_ARENA_BYTES        (1u << 20)
 #define PARTITION_ELR_VERSION   2
 #define REGISTER_BROKER_VERSION 3

@@ -1,6 +1,7 @@
 /* Writes an image as a snapshot, so that the log before it can be deleted. */
 #include "broker/metadata/local.h"
 
+#include "broker/metadata/image/batch.h"
 #include "protocol/record_batch_builder.h"
 
 #include "msg/config_record.h"
@@ -13,12 +14,7 @@
 
 #include <stdlib.h>
 
-#define SNAPSHOT_BATCH_BYTES  (1u << 20)
-#define CONTROL_HEADER        3
-#define CONTROL_FOOTER        4
-#define CONTROL_KRAFT_VERSION 5
-#define CONTROL_KRAFT_VOTERS  6
-#define CONTROL_KEY_BYTES     4u
+#define SNAPSHOT_BATCH_BYTES (1u << 20)
 
 struct snapshot {
     const struct snapshot_source *source;
@@ -110,7 +106,7 @@ static void put_header(struct snapshot *snapshot)
     message_init(&snapshot_header_record_schema, &header);
     header.last_contained_log_timestamp = snapshot->image->timestamp_ms;
     begin_snapshot_batch(snapshot, RECORD_BATCH_CONTROL);
-    put_control(snapshot, CONTROL_HEADER, &snapshot_header_record_schema, &header);
+    put_control(snapshot, CONTROL_SNAPSHOT_HEADER, &snapshot_header_record_schema, &header);
     if (snapshot->source->kraft_version > 0) {
         message_init(&k_raft_version_record_schema, &version);
         version.k_raft_version = snapshot->source->kraft_version;
@@ -131,7 +127,7 @@ static void put_footer(struct snapshot *snapshot)
 
     message_init(&snapshot_footer_record_schema, &footer);
     begin_snapshot_batch(snapshot, RECORD_BATCH_CONTROL);
-    put_control(snapshot, CONTROL_FOOTER, &snapshot_footer_record_schema, &footer);
+    put_control(snapshot, CONTROL_SNAPSHOT_FOOTER, &snapshot_footer_record_schema, &footer);
     end_batch(snapshot);
 }
 

@@ -132,7 +132,6 @@ static enum pst_status check_voter_ids(const struct broker_options *options, str
                                      options->node_id);
 }
 
-/* Refuses what Kafka's controller would ignore, could not start with, or would leave open. */
 /* ---- key stores: the broker reads more forms than Kafka ---- */
 
 static const char *store_option(const struct broker_options *options, const char *listener, const char *store,
@@ -219,6 +218,7 @@ static enum pst_status check_controller_store(const struct broker_options *optio
 
 /* ---- security ---- */
 
+/* Refuses what Kafka's controller would ignore, could not start with, or would leave open. */
 static enum pst_status check_controller_security(const struct broker_options *options,
                                                  const struct listener_address *listener, bool is_first,
                                                  struct buf *reason)

@@ -2,6 +2,7 @@
 
 #include "broker/partition/partition_log.h"
 #include "common/crc32c.h"
+#include "common/minmax.h"
 
 #include "msg/fetch.h"
 
@@ -99,7 +100,7 @@ static enum pst_status get_reader_bytes(struct batch_reader *reader, int64_t pos
         position + (int64_t)needed > reader->buffered_at + (int64_t)reader->bytes.length) {
         enum pst_status status;
 
-        wanted = wanted < left ? wanted : left;
+        wanted = min_size(wanted, left);
         status = reserve_reader_buffer(reader, position, wanted);
         if (status == PST_OK)
             status = fill_reader_buffer(reader, needed, wanted);

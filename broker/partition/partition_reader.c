@@ -1,6 +1,7 @@
 #include "broker/partition/partition_reader.h"
 
 #include "broker/partition/partition_verify.h"
+#include "common/minmax.h"
 #include "common/os/page_cache.h"
 
 #include <stdlib.h>
@@ -66,11 +67,16 @@ static bool needs_stalled_disk(const struct reader_part *part)
     return !is_older || !page_cache_holds(slice->fd, slice->position_bytes, slice->length_bytes);
 }
 
+static uint32_t part_length_max(const struct reader_part *part, int64_t room)
+{
+    return (uint32_t)clamp_i64(min_i64(part->bytes_max, room), 0, UINT32_MAX);
+}
+
 /* Returns false if the partition cannot be read. A reader waits for a repair as it waits for records, so that
  * its client does not retry in a tight loop. */
 static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
 {
-    int64_t length_max = part->bytes_max < room ? part->bytes_max : room;
+    uint32_t length_max = part_length_max(part, room);
 
     part->cold = false; /* warming ends if the log start offset has passed the part's offset */
     part->status = PST_OK;
@@ -80,9 +86,8 @@ static bool check_and_read(struct reader_part *part, int64_t room, bool first_wh
     if (part->held)
         length_max = 0;
     part->read.view = part->reader->view;
-    part->read.fetch = (struct log_fetch){.offset = part->offset,
-                                          .length_max = length_max > 0 ? (uint32_t)length_max : 0,
-                                          .first_whole = first_whole && !part->held};
+    part->read.fetch = (struct log_fetch){
+        .offset = part->offset, .length_max = length_max, .first_whole = first_whole && !part->held};
     part->status = partition_read(part->partition, &part->read);
     if (needs_stalled_disk(part)) { /* the reader waits, as if there were no records yet */
         drop_part_records(part);
@@ -268,10 +273,9 @@ static void park(struct partition_reader *reader)
 /* Loads and verifies what the part's next read will return, but little more than `room` bytes. */
 static void warm_part(struct reader_part *part, int64_t room)
 {
-    int64_t length_max = part->bytes_max < room ? part->bytes_max : room;
     struct partition_read read = {
         .view = part->reader->view,
-        .fetch = {.offset = part->offset, .length_max = length_max > 0 ? (uint32_t)length_max : 0}};
+        .fetch = {.offset = part->offset, .length_max = part_length_max(part, room)}};
     enum pst_status status = partition_verify(part->partition, &read);
 
     segment_unref(part->verified.segment);

@@ -1,7 +1,8 @@
 #include "broker/server/elections.h"
 
+#include "broker/metadata/configs/config_rows.h"
 #include "broker/metadata/metadata.h"
-#include "broker/options/option_value.h"
+#include "broker/options/options.h"
 #include "broker/partition/leader_eligibility.h"
 #include "broker/partition/registry.h"
 #include "broker/request/health.h"
@@ -10,7 +11,6 @@
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
-#include <strings.h>
 
 /* The request names no epoch, so it must not be repeated for as long as it takes to fence a new leader. */
 #define ELECTION_MS      2000
@@ -21,13 +21,13 @@
 bool topic_allows_unclean_election(const struct api_env *env, const struct metadata_image *image,
                                    struct str topic)
 {
-    struct str value = metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
-                                           STR_LITERAL("unclean.leader.election.enable"));
+    struct str value = config_own_value(TOPIC_UNCLEAN_LEADER_ELECTION_ENABLE,
+                                        metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic));
+    bool is_enabled;
 
     if (str_is_null(value))
         return OPTION_NOW(env->options, unclean_leader_election_enable);
-    value = option_trim(value);
-    return value.length == 4 && strncasecmp(value.at, "true", 4) == 0;
+    return config_parse_bool(value, &is_enabled) && is_enabled;
 }
 
 static int64_t election_now_us(const struct elections *elections)

@@ -2,14 +2,13 @@
 
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/listing.h"
-#include "broker/options/option_value.h"
+#include "broker/metadata/configs/config_rows.h"
 #include "common/os/logger.h"
 
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <unistd.h>
 
 /* Kafka creates this folder in one log directory when remote.log.storage.system.enable is set. */
@@ -81,13 +80,11 @@ enum pst_status tiered_storage_check_dirs(const char *const *dirs, unsigned coun
 
 bool tiered_storage_is_enabled(const struct metadata_image *image, struct str topic)
 {
-    struct str value = metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
-                                           STR_LITERAL("remote.storage.enable"));
+    struct str value = config_own_value(TOPIC_REMOTE_STORAGE_ENABLE,
+                                        metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic));
+    bool is_enabled;
 
-    if (str_is_null(value))
-        return false;
-    value = option_trim(value);
-    return value.length == strlen("true") && strncasecmp(value.at, "true", value.length) == 0;
+    return config_parse_bool(value, &is_enabled) && is_enabled;
 }
 
 bool tiered_storage_refuses(const struct metadata_image *image, struct str topic)

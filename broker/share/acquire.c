@@ -1,6 +1,7 @@
 #include "broker/share/acquire.h"
 
 #include "broker/partition/partition_verify.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
@@ -36,16 +37,6 @@ struct acquiring {
     bool is_interrupted; /* by the end of the step, so the next turn continues */
     int32_t range_capacity;
 };
-
-static int64_t lower_of(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t higher_of(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* ---- taking notes ---- */
 
@@ -110,7 +101,7 @@ static enum pst_status take_notes_in_step(struct acquiring *acquiring, struct ba
     if ((status != PST_OK && status != PST_TIMEOUT) || !batch_reader_is_in_batch(reader))
         share_partition_drop_reader(share);
     else if (batch_reader_suspend(reader, share->account))
-        share->reader_expiry_ms = higher_of(now_us, share->account->paused_until_us) / 1000 + READER_IDLE_MS;
+        share->reader_expiry_ms = max_i64(now_us, share->account->paused_until_us) / 1000 + READER_IDLE_MS;
     return status;
 }
 
@@ -148,7 +139,7 @@ static enum pst_status take_record_notes(struct acquiring *acquiring)
         acquiring->is_interrupted = true;
     else if (status == PST_BUSY)
         share->notes_retry_ms =
-            higher_of(acquiring->now_ms + READER_BUSY_MS, share->account->paused_until_us / 1000);
+            max_i64(acquiring->now_ms + READER_BUSY_MS, share->account->paused_until_us / 1000);
     else if (status != PST_EOF)
         return status;
     return PST_OK;
@@ -172,7 +163,7 @@ static struct wanted_run next_wanted_run(struct acquiring *acquiring, int64_t of
 
     for (int64_t at = offset; (span = in_flight_next_available(flight, at)) != NULL && span->first <= last;
          at = span->last + 1) {
-        struct wanted_run run = {span->first > at ? span->first : at, lower_of(span->last, last), span};
+        struct wanted_run run = {span->first > at ? span->first : at, min_i64(span->last, last), span};
 
         if (!acquiring->uses_notes || record_notes_first_run(&share->notes, &run.first, &run.last))
             return run;
@@ -201,9 +192,9 @@ static bool isolate_failing_records(struct acquiring *acquiring, const struct sp
     if (acquiring->acquired->record_count > 0)
         return false;
     if (deliveries < limit - 1) /* each further failure halves the number */
-        together = higher_of(span->origin_size >> (deliveries - suspect_from + 1), 1);
+        together = max_i64(span->origin_size >> (deliveries - suspect_from + 1), 1);
     acquiring->is_isolating = true;
-    acquiring->hard_max = lower_of(acquiring->hard_max, together);
+    acquiring->hard_max = min_i64(acquiring->hard_max, together);
     return true;
 }
 
@@ -215,12 +206,12 @@ static int64_t count_allowed(struct acquiring *acquiring, const struct wanted_ru
 
     if (!isolate_failing_records(acquiring, run->span))
         return 0;
-    allowed = lower_of(run->last - run->first + 1, acquiring->hard_max - acquiring->acquired->record_count);
+    allowed = min_i64(run->last - run->first + 1, acquiring->hard_max - acquiring->acquired->record_count);
     if (run->span != NULL) /* the records are in flight already, and need no room */
-        return lower_of(allowed, flight->rules->max_record_locks + BATCH_OVERSHOOT_MAX);
+        return min_i64(allowed, flight->rules->max_record_locks + BATCH_OVERSHOOT_MAX);
     if (acquiring->limits->is_strict)
-        return lower_of(allowed, in_flight_room(flight));
-    return lower_of(allowed, in_flight_room(flight) + BATCH_OVERSHOOT_MAX);
+        return min_i64(allowed, in_flight_room(flight));
+    return min_i64(allowed, in_flight_room(flight) + BATCH_OVERSHOOT_MAX);
 }
 
 static bool reserve_acquired_range(struct acquiring *acquiring)
@@ -289,7 +280,7 @@ static void acquire_from_batch(struct acquiring *acquiring)
     }
     acquired->slice.length_bytes = (uint32_t)length;
     acquiring->is_done |=
-        acquired->record_count >= lower_of(acquiring->limits->records_max, acquiring->hard_max);
+        acquired->record_count >= min_i64(acquiring->limits->records_max, acquiring->hard_max);
 }
 
 /* Returns PST_AGAIN if a worker has to verify the scanned batch before it is sent. */
@@ -374,7 +365,7 @@ static int64_t acquire_from_slice(struct acquiring *acquiring, int64_t wanted, e
 static enum pst_status acquire_records(struct acquiring *acquiring)
 {
     struct share_partition *share = acquiring->share;
-    int64_t length_max = lower_of(acquiring->limits->bytes_max, SLICE_BYTES_MAX);
+    int64_t length_max = min_i64(acquiring->limits->bytes_max, SLICE_BYTES_MAX);
     int64_t wanted = next_wanted_run(acquiring, share->flight.start, INT64_MAX).first;
     enum pst_status status = PST_OK;
 
@@ -384,7 +375,7 @@ static enum pst_status acquire_records(struct acquiring *acquiring)
         int64_t before = wanted;
 
         acquiring->scan->offset = acquiring->offset = wanted;
-        status = batch_reader_open(acquiring->scan, (uint32_t)higher_of(length_max, SLICE_BYTES_MIN));
+        status = batch_reader_open(acquiring->scan, (uint32_t)max_i64(length_max, SLICE_BYTES_MIN));
         if (status == PST_OK)
             wanted = acquire_from_slice(acquiring, wanted, &status);
         batch_reader_close(acquiring->scan);

@@ -7,7 +7,7 @@
 bool dead_letter_topic_is_creatable(const struct broker_options *options, struct str name)
 {
     return OPTION_NOW(options, errors_deadletterqueue_auto_create) && name.length > 0 &&
-           (name.length < 2 || memcmp(name.at, "__", 2) != 0);
+           !str_starts_with(name, "__");
 }
 
 void dead_letter_topic_create(struct shares *shares, struct str name)

@@ -54,8 +54,7 @@ static const char *const cause_texts[] = {
 
 static bool is_letter_header(struct str key)
 {
-    return key.length >= sizeof HEADER_PREFIX - 1 &&
-           memcmp(key.at, HEADER_PREFIX, sizeof HEADER_PREFIX - 1) == 0;
+    return str_starts_with(key, HEADER_PREFIX);
 }
 
 /* `record` is NULL if it is deleted, damaged or too large. Returns PST_FULL if the batch is full. */
@@ -314,7 +313,7 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
 
     if (link != LINK_ALLOWED)
         return link == LINK_TOPIC_REPLACED ? KAFKA_INCONSISTENT_TOPIC_ID : KAFKA_GROUP_AUTHORIZATION_FAILED;
-    if (name.length < strlen(prefix) || memcmp(name.at, prefix, strlen(prefix)) != 0)
+    if (!str_starts_with(name, prefix))
         return KAFKA_POLICY_VIOLATION;
     if (target == NULL)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

@@ -1,8 +1,8 @@
 #include "broker/share/figures.h"
 
 #include "broker/share/share_partition.h"
+#include "common/os/completion.h"
 
-#include <semaphore.h>
 #include <stdlib.h>
 
 struct figures_call {
@@ -11,7 +11,7 @@ struct figures_call {
     struct arena *arena;
     struct share_figures *figures;
     bool is_complete;
-    sem_t done;
+    struct completion done;
 };
 
 static int64_t lag_of_share(const struct share_partition *share)
@@ -76,7 +76,7 @@ static void collect_share_figures(struct mail *mail)
     call->is_complete = call->figures->partitions != NULL;
     for (cursor = 0; call->is_complete && hashmap_next(shares->groups, &cursor, NULL, &group);)
         call->is_complete = add_group_figures(call, group);
-    sem_post(&call->done);
+    completion_signal(&call->done);
 }
 
 static int compare_share_figures(const void *a, const void *b)
@@ -97,12 +97,9 @@ bool share_figures_get(struct shares *shares, struct arena *arena, struct share_
     *ret = (struct share_figures){.is_used = atomic_load(&shares->is_used)};
     if (!ret->is_used)
         return true;
-    sem_init(&call.done, 0, 0);
-    if (shares_post(shares, &call.mail)) {
-        while (sem_wait(&call.done) != 0) /* interrupted by a signal */
-            continue;
-    }
-    sem_destroy(&call.done);
+    completion_init(&call.done);
+    if (shares_post(shares, &call.mail))
+        completion_wait(&call.done);
     if (call.is_complete)
         qsort(ret->partitions, ret->partition_count, sizeof *ret->partitions, compare_share_figures);
     return call.is_complete;

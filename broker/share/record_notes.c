@@ -1,5 +1,7 @@
 #include "broker/share/record_notes.h"
 
+#include "common/array.h"
+
 #include <stdlib.h>
 
 /* The last such header counts, as in Kafka's clients. A record with an invalid one is delivered. */
@@ -25,15 +27,8 @@ static int64_t expiry_of_record(struct record_notes *notes, const struct record 
 static enum pst_status add_record_note(struct record_notes *notes, struct in_flight *flight,
                                        struct record_note note)
 {
-    if (notes->count == notes->capacity) {
-        size_t capacity = notes->capacity == 0 ? 64 : notes->capacity * 2;
-        struct record_note *at = realloc(notes->at, capacity * sizeof *at);
-
-        if (at == NULL)
-            return PST_NOMEM;
-        notes->at = at;
-        notes->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(notes->at, notes->capacity, notes->count + 1))
+        return PST_NOMEM;
     notes->at[notes->count++] = note;
     in_flight_extend(flight, note.offset);
     notes->end = note.offset + 1;

@@ -6,8 +6,7 @@
 #include "broker/metadata/configs/config_rows.h"
 #include "broker/options/options.h"
 #include "broker/request/env.h"
-
-#include <semaphore.h>
+#include "common/os/completion.h"
 
 #define TEXT_BYTES_MAX 65536
 
@@ -15,7 +14,7 @@ struct defaults_job {
     struct worker_job job;
     struct http_call *call;
     struct describe_configs_response_result *settings;
-    sem_t done;
+    struct completion done;
 };
 
 /* Returns the source of the option that determines the value, whatever its unit. */
@@ -62,16 +61,14 @@ static void fill_defaults(struct worker_job *job)
 
     for (int32_t i = 0; i < defaults->settings->configs_count; i++)
         fill_default(defaults->call, &defaults->settings->configs[i]);
-    sem_post(&defaults->done);
+    completion_signal(&defaults->done);
 }
 
 void topic_defaults_fill(struct http_call *call, struct describe_configs_response_result *settings)
 {
     struct defaults_job defaults = {.job.run = fill_defaults, .call = call, .settings = settings};
 
-    sem_init(&defaults.done, 0, 0);
+    completion_init(&defaults.done);
     workers_submit(call->admin->api->control, &defaults.job);
-    while (sem_wait(&defaults.done) != 0) /* interrupted by a signal */
-        ;
-    sem_destroy(&defaults.done);
+    completion_wait(&defaults.done);
 }

@@ -187,13 +187,15 @@ static bool fill_broker_health(const struct call *call, struct describe_log_dirs
 
 void api_handle_describe_log_dirs(struct call *call)
 {
+    const struct describe_log_dirs_request *request = call->request;
     struct log_manager *logs = call->env->logs;
     struct replica_list list = {.call = call};
     unsigned count = log_manager_dir_count(logs);
 
     CALL_RESPONSE(describe_log_dirs_response, response);
     response.results = arena_array(call->arena, count, sizeof *response.results);
-    dir_moves_list(call->env->moves, list_partition, list_move, &list);
+    if (request->topics_count != 0) /* the health checks ask for none */
+        dir_moves_list(call->env->moves, list_partition, list_move, &list);
     if (response.results == NULL || list.failed || !fill_broker_health(call, &response))
         goto fail;
     if (list.count > 0)

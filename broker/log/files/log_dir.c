@@ -166,7 +166,6 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     }
     dir->has_meta = status == PST_OK;
     detect_file_system(dir);
-    log_dir_watch_space(dir, 0, 0);
     *ret = dir;
     return PST_OK;
 

@@ -595,6 +595,20 @@ enum pst_status producer_state_update_marker(struct producer_state *state,
     return PST_OK;
 }
 
+enum pst_status producer_state_replay(struct producer_state *state, const struct record_batch_info *batch,
+                                      const uint8_t *bytes, struct aborted_txn *ret_aborted,
+                                      bool *ret_is_aborted)
+{
+    struct txn_marker marker;
+
+    *ret_is_aborted = false;
+    if ((batch->attributes & RECORD_BATCH_CONTROL) == 0)
+        return producer_state_update(state, batch);
+    if (!txn_marker_read(bytes, batch->size_bytes, &marker))
+        return PST_OK;
+    return producer_state_update_marker(state, batch, &marker, ret_aborted, ret_is_aborted);
+}
+
 /* ---- transactions ---- */
 
 int64_t producer_state_first_unstable(const struct producer_state *state)

@@ -96,6 +96,11 @@ MUST_CHECK enum pst_status producer_state_update_marker(struct producer_state *s
                                                         const struct txn_marker *marker,
                                                         struct aborted_txn *ret_aborted,
                                                         bool *ret_is_aborted);
+/* Applies a batch that was read back from the log, with either function above. Only a control batch needs its
+ * `bytes`. */
+MUST_CHECK enum pst_status producer_state_replay(struct producer_state *state,
+                                                 const struct record_batch_info *batch, const uint8_t *bytes,
+                                                 struct aborted_txn *ret_aborted, bool *ret_is_aborted);
 
 /* ---- transactions ---- */
 

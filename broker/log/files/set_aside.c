@@ -98,7 +98,7 @@ char *set_aside_path(const char *partition_path, enum set_aside_kind kind, int64
 /* Returns the rest of `text` after `prefix`. Returns NULL if `text` is NULL or begins otherwise. */
 static const char *after_prefix(const char *text, const char *prefix)
 {
-    return text != NULL && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+    return text != NULL && text_starts_with(text, prefix) ? text + strlen(prefix) : NULL;
 }
 
 static const char *after_kind(const char *text, enum set_aside_kind *ret)

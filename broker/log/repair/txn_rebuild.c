@@ -19,17 +19,12 @@ static enum pst_status replay_txn_batch(struct txn_replay *replay, const struct 
                                         const uint8_t *bytes, struct txn_index *txns)
 {
     struct aborted_txn aborted;
-    struct txn_marker marker;
     bool is_aborted = false;
     enum pst_status status;
 
     if (info->producer_id < 0 || info->last_offset < replay->from_offset)
         return PST_OK;
-    if ((info->attributes & RECORD_BATCH_CONTROL) == 0)
-        return producer_state_update(replay->producers, info);
-    if (!txn_marker_read(bytes, info->size_bytes, &marker))
-        return PST_OK;
-    status = producer_state_update_marker(replay->producers, info, &marker, &aborted, &is_aborted);
+    status = producer_state_replay(replay->producers, info, bytes, &aborted, &is_aborted);
     return status == PST_OK && is_aborted && txns != NULL ? txn_index_append(txns, &aborted) : status;
 }
 

@@ -8,7 +8,15 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define METADATA_REASON_MAX 1024u
+/* The types in the keys of KRaft's control records, and the size of such a key. */
+#define CONTROL_LEADER_CHANGE   2
+#define CONTROL_SNAPSHOT_HEADER 3
+#define CONTROL_SNAPSHOT_FOOTER 4
+#define CONTROL_KRAFT_VERSION   5
+#define CONTROL_KRAFT_VOTERS    6
+#define CONTROL_KEY_BYTES       4u
+
+#define METADATA_REASON_MAX     1024u
 
 /* Receives batches in order, after their CRC and offsets were checked. `batch` is borrowed. Any status
  * other than PST_OK stops the reading with that status; the callback may explain it in `reason`

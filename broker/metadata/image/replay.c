@@ -1,5 +1,6 @@
 #include "broker/metadata/image/replay.h"
 
+#include "broker/metadata/image/batch.h"
 #include "broker/metadata/image/record.h"
 #include "common/bytes.h"
 
@@ -7,13 +8,7 @@
 
 #include <stdio.h>
 
-#define CONTROL_LEADER_CHANGE   2
-#define CONTROL_SNAPSHOT_HEADER 3
-#define CONTROL_SNAPSHOT_FOOTER 4
-#define CONTROL_KRAFT_VERSION   5
-#define CONTROL_KRAFT_VOTERS    6
-#define CONTROL_KEY_BYTES       4u
-#define BATCH_INFLATED_MAX      (64u << 20)
+#define BATCH_INFLATED_MAX (64u << 20)
 
 enum pst_status replay_from(struct replay *replay, const struct metadata_image *base)
 {

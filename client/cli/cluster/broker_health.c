@@ -101,7 +101,8 @@ bool brokers_health_has_leader(const struct brokers_health *brokers, const char 
                                      partition->partition, partition->leader);
 }
 
-bool broker_is_absent(const struct pst_cluster *cluster, int32_t broker)
+/* Returns whether the broker is fenced or unregistered. */
+static bool broker_is_absent(const struct pst_cluster *cluster, int32_t broker)
 {
     for (size_t i = 0; i < cluster->broker_count; i++) {
         if (cluster->brokers[i].id == broker)

@@ -33,8 +33,6 @@ void brokers_health_each_disk(const struct brokers_health *brokers, disk_problem
 /* Returns whether the partition has a leader, and that leader has not reported its log as offline. */
 bool brokers_health_has_leader(const struct brokers_health *brokers, const char *topic,
                                const struct pst_partition_info *partition);
-/* Returns whether the broker is fenced or unregistered. */
-bool broker_is_absent(const struct pst_cluster *cluster, int32_t broker);
 /* Notes in the report what a partition without a leader waits for. */
 void note_leaderless(struct health_report *report, const struct pst_cluster *cluster,
                      const struct pst_partition_info *partition);

@@ -112,7 +112,7 @@ static bool read_controller_folder(struct quorum_recovery *recovery, const char 
     consider_source(recovery, path, METADATA_DIR_NAME);
     folder = opendir(path);
     while (folder != NULL && (entry = readdir(folder)) != NULL) {
-        if (strncmp(entry->d_name, OLD_LOG_PREFIX, strlen(OLD_LOG_PREFIX)) == 0)
+        if (text_starts_with(entry->d_name, OLD_LOG_PREFIX))
             consider_source(recovery, path, entry->d_name);
     }
     if (folder != NULL)
