@@ -6,7 +6,7 @@ import glob
 import os
 import pathlib
 
-from http_api import AUTHORIZER, HttpBroker, plain_users
+from http_api import AUTHORIZER, HttpRequests, plain_users
 from messages import ask
 from nodes import Broker, Cluster, eventually
 from penstock import Client, Closed, run
@@ -15,9 +15,8 @@ PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT, WAIT_ALL = 17, 0x4206, 0x4207, 0x
 libc = ctypes.CDLL(None, use_errno=True)
 
 
-class Node(Broker):
-    login = None
-    http_port, send, ask = HttpBroker.http_port, HttpBroker.send, HttpBroker.ask
+class Node(HttpRequests, Broker):
+    pass
 
 
 def trace(request: int, thread: int) -> None:

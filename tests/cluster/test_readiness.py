@@ -4,7 +4,7 @@ import os
 import signal
 
 from combined import START_SECONDS, CombinedCluster, CombinedNode, controller_pid, describe_quorum, signal_node
-from http_api import HttpBroker
+from http_api import HttpRequests
 from metrics import scrape
 from nodes import eventually
 from penstock import run
@@ -13,9 +13,7 @@ from routes import Routes
 CURRENT, BEHIND = ('penstock_controller_voters{state="%s"}' % state for state in ("current", "behind"))
 
 
-class Node(CombinedNode):
-    http_port, send = HttpBroker.http_port, HttpBroker.send
-
+class Node(HttpRequests, CombinedNode):
     def readiness(self) -> tuple[int, str]:
         response = self.send("/health/ready")
         return response.status, response.read().decode()

@@ -3,7 +3,7 @@
 import signal
 import threading
 
-from http_api import HttpBroker
+from http_api import HttpRequests
 from nodes import Broker, Cluster, eventually
 from penstock import batch, run
 from routes import GROUP, Routes
@@ -11,9 +11,8 @@ from routes import GROUP, Routes
 REQUEST_TIMED_OUT = 7
 
 
-class Node(Broker):
-    login = None
-    http_port, send = HttpBroker.http_port, HttpBroker.send
+class Node(HttpRequests, Broker):
+    pass
 
 
 def commit(node_id: int) -> int:

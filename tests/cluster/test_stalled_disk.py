@@ -7,7 +7,7 @@ import os
 import subprocess
 
 from faults import FaultyBroker
-from http_api import HttpBroker
+from http_api import HttpRequests
 from metrics import scrape
 from nodes import Broker, Cluster, eventually
 from penstock import BUILD, TMP, batch, run
@@ -17,9 +17,8 @@ GOOD, SLOW = (os.path.join(TMP, "disks", name) for name in ("good", "slow"))
 HTTP = "penstock.http.listener=http://127.0.0.1:0"
 
 
-class Node(Broker):
-    login = None
-    http_port, send, ask, get = HttpBroker.http_port, HttpBroker.send, HttpBroker.ask, HttpBroker.get
+class Node(HttpRequests, Broker):
+    pass
 
 
 def state(topic: str) -> dict:

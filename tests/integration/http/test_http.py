@@ -134,6 +134,28 @@ def clients_that_never_read_use_bounded_memory():
     broker.stop()
 
 
+def unread_responses_are_limited_in_total():
+    broker, port = start("held")
+    client, path = broker.client(), "/api/v1/topics/t/find?key=k&max_bytes=1048576"
+    assert client.create_topic("t", 1, [("penstock.index", "key")])[0] == 0
+    one_megabyte = batch([b"x" * 1_000_000])
+    for _ in range(17):
+        assert client.produce("t", one_megabyte)[0] == 0
+
+    def ask():
+        one = socket.create_connection(("127.0.0.1", port), 60)
+        one.sendall(b"GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n" % path.encode())
+        return one, one.recv(12, socket.MSG_WAITALL)[-3:]
+
+    answers = [ask() for _ in range(16)]  # 17 MB each, and the rest is never read
+    assert [status for _, status in answers] == [b"200"] * 15 + [b"503"]
+    assert "waiting for slow clients" in get(port, path)[1] and get(port, "/health")[0] == 200
+    for one, _ in answers:
+        one.close()
+    wait_for(lambda: get(port, path)[0] == 200, "room for others")
+    broker.stop()
+
+
 def input_that_cannot_be_parsed_yet_is_bounded():
     broker, port = start("flooded")
     pipelined = b"GET /console/uplot.js HTTP/1.1\r\nHost: localhost\r\n\r\n"
@@ -181,5 +203,5 @@ def a_wrong_address_is_refused():
 run(metrics_follow_activity, health_and_unknown_paths, a_foreign_page_reads_nothing,
     changes_are_handled_as_client_requests,
     large_responses_are_gzipped_on_request,
-    clients_that_never_read_use_bounded_memory, input_that_cannot_be_parsed_yet_is_bounded,
+    clients_that_never_read_use_bounded_memory, unread_responses_are_limited_in_total, input_that_cannot_be_parsed_yet_is_bounded,
     an_encrypted_server_has_its_own_certificate, a_wrong_address_is_refused)

@@ -6,7 +6,7 @@ from file_systems import Disk, Unavailable, command, enter_mount_namespace
 from groups import GroupClient
 from transactions import *
 
-ROUNDS = 2
+ROUNDS = 3
 KEYS = 20
 SETTINGS = ["penstock.http.listener=", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "log.cleaner.backoff.ms=0",
             "log.segment.delete.delay.ms=0", "log.flush.offset.checkpoint.interval.ms=100"]
@@ -163,7 +163,7 @@ def restore_and_judge(directory, steps):
 
 
 def back_up_under_load(name, directory, methods):
-    broker, backups = start(name, directory, "log.retention.check.interval.ms=300"), []
+    broker, backups = start(name, directory, "log.retention.check.interval.ms=300", "penstock.log.append.mode=mmap"), []
     load = Load(broker)
     load.start()
     try:

@@ -5,7 +5,7 @@ of penstockd-faults hang for any user; fsfreeze needs root."""
 import contextlib, subprocess
 from faults import *
 from file_systems import Disk, Unavailable, command, enter_mount_namespace
-from http_api import HttpBroker
+from http_api import HttpRequests
 from mapping import produce_until_mapped
 from metrics import scrape
 
@@ -14,10 +14,7 @@ STALL_MS = 1000
 PARTITIONS = 300  # more than a pool can have threads
 
 
-class Node(FaultyBroker):
-    http_port, send, ask, get = HttpBroker.http_port, HttpBroker.send, HttpBroker.ask, HttpBroker.get
-    login = None
-
+class Node(HttpRequests, FaultyBroker):
     def __init__(self, name, slow_dir, *settings):
         super().__init__(name, ["penstock.http.listener=http://127.0.0.1:0", "num.network.threads=1", "num.io.threads=1",
                                 "background.threads=1", "penstock.log.dirs.stall.ms=%d" % STALL_MS, *settings])
