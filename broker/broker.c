@@ -28,6 +28,7 @@
 #include "broker/server/tiered_storage.h"
 #include "broker/share/shares.h"
 #include "broker/txn/add_partitions.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"
 #include "common/os/thread.h"
@@ -39,9 +40,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#define OPEN_FILES_MAX     65536u
+#define OPEN_FILES_MAX       65536u
+#define OWN_DESCRIPTORS      24u /* listeners, locks, the metadata log, and the loops that serve no clients */
+#define DESCRIPTORS_PER_LOOP 5u
 /* for a larger batch, write(2) is cheaper than a copy into the mapping */
-#define MAPPED_BATCH_BYTES (100 << 10)
+#define MAPPED_BATCH_BYTES   (100 << 10)
 
 /* ---- log directories ---- */
 
@@ -104,14 +107,17 @@ static struct cleaner_settings cleaner_options(const struct broker_options *opti
     };
 }
 
-/* Reserves half of the descriptors for segments and leaves the rest for connections. There is an upper
- * limit, because each open file pins a kilobyte of kernel memory. */
-static void bound_open_files(void)
+/* Segments get half of the descriptors that the broker does not need for itself, and connections get the
+ * rest. There is an upper limit, because each open file pins a kilobyte of kernel memory. */
+static void bound_open_files(const struct broker_options *options)
 {
+    size_t own = OWN_DESCRIPTORS + DESCRIPTORS_PER_LOOP * socket_server_loops_wanted(options);
+    size_t max = OPEN_FILES_MAX;
     struct rlimit limit;
-    bool few = getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur / 2 < OPEN_FILES_MAX;
 
-    open_files_set_max(few ? (unsigned)(limit.rlim_cur / 2) : OPEN_FILES_MAX);
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
+        max = min_size(max, (limit.rlim_cur - min_size(own, limit.rlim_cur / 2)) / 2);
+    open_files_set_max((unsigned)max);
 }
 
 static enum pst_status open_logs(struct broker *broker, struct buf *messages)
@@ -140,7 +146,7 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
     char *text = NULL;
     enum pst_status status = split_dirs(options, &dirs, messages);
 
-    bound_open_files();
+    bound_open_files(options);
     if (status == PST_OK)
         status = tiered_storage_check_dirs(dirs.at, dirs.count, messages);
     if (status == PST_OK) {

@@ -23,7 +23,7 @@ static void turn_end(void *arg)
 }
 
 /* The default is one loop per CPU. With more, a record would only wake two threads on its way. */
-static unsigned loops_wanted(const struct broker_options *options)
+unsigned socket_server_loops_wanted(const struct broker_options *options)
 {
     long count = options->num_network_threads > 0 ? options->num_network_threads : cpu_count_allowed();
 
@@ -242,7 +242,7 @@ enum pst_status socket_server_open(struct socket_server *network, struct api_env
     status = parse_addresses(network, messages);
     if (status == PST_OK)
         status = loop_new(LOOP_ACCEPTOR, api->clock, &network->acceptor);
-    while (status == PST_OK && network->loop_count < loops_wanted(api->options))
+    while (status == PST_OK && network->loop_count < socket_server_loops_wanted(api->options))
         status = add_loop(network);
     if (status == PST_OK)
         status = open_admission(network, messages);
@@ -339,7 +339,7 @@ int64_t socket_server_connections(const struct socket_server *network)
 void socket_server_adjust(struct socket_server *network)
 {
     const struct broker_options *options = network->api->options;
-    unsigned wanted = loops_wanted(options);
+    unsigned wanted = socket_server_loops_wanted(options);
     enum pst_status status = PST_OK;
     struct buf reason;
 

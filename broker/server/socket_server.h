@@ -39,6 +39,9 @@ struct socket_server {
     bool stopping;
 };
 
+/* The number of loops that these options ask for. */
+unsigned socket_server_loops_wanted(const struct broker_options *options);
+
 /* Binds the addresses, but connections are still refused. On failure `messages` says what is wrong and
  * what to do. */
 MUST_CHECK enum pst_status socket_server_open(struct socket_server *network, struct api_env *api,
