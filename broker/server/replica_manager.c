@@ -138,26 +138,32 @@ static uint8_t reported_faults(const struct replica_manager *replicas,
     return mark == MARK_GAPS ? PARTITION_HAS_GAPS : mark == MARK_INCOMPLETE ? PARTITION_INCOMPLETE : 0;
 }
 
+static const char *const loss_reasons[] = {
+    [LOG_LOSS_TAIL] = "its log lacks records at its end that it once had",
+    [LOG_LOSS_FOLDER] = "no log directory has its folder",
+};
+
+static void report_lost_partition(struct str topic, int32_t index, enum log_loss loss)
+{
+    LOG_ERROR("partition.lost",
+              "topic=%.*s partition=%d reason=\"%s\" effect=\"there is no other replica, so the "
+              "partition continues with what is left\" help=\"if a disk is not mounted, stop the "
+              "broker and mount it\"",
+              STR_FORMAT(topic), index, loss_reasons[loss]);
+}
+
 /* Returns the faults (enum partition_fault) that were found when the log of an existing replica was
  * opened. */
 static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
                             const struct metadata_partition *partition)
 {
-    static const char *const reasons[] = {
-        [LOG_LOSS_TAIL] = "its log lacks records at its end that it once had",
-        [LOG_LOSS_FOLDER] = "no log directory has its folder",
-    };
     enum log_loss loss = log_manager_loss(replicas->env->logs, topic, partition->index);
     int32_t node_id = replicas->env->node_id;
     bool is_eligible = replica_is_eligible(partition, node_id);
 
     if (partition->replica_count == 1) {
         if (loss == LOG_LOSS_TAIL || loss == LOG_LOSS_FOLDER)
-            LOG_ERROR("partition.lost",
-                      "topic=%.*s partition=%d reason=\"%s\" effect=\"there is no other replica, so the "
-                      "partition continues with what is left\" help=\"if a disk is not mounted, stop the "
-                      "broker and mount it\"",
-                      STR_FORMAT(topic), partition->index, reasons[loss]);
+            report_lost_partition(topic, partition->index, loss);
         return 0;
     }
     /* A controller without eligible leader replicas keeps the last member in the ISR, even after a crash. */
@@ -169,7 +175,7 @@ static uint8_t found_faults(struct replica_manager *replicas, struct str topic,
     if (loss == LOG_LOSS_UNKNOWN)
         return 0;
     LOG_WARN("partition.incomplete", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(topic),
-             partition->index, reasons[loss]);
+             partition->index, loss_reasons[loss]);
     return PARTITION_INCOMPLETE;
 }
 
@@ -197,6 +203,9 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
         atomic_store(&partition->faults,
                      reported_faults(replicas, topic->partitions[index]) |
                          (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
+    else if (!replicas->serving && log != NULL &&
+             log_manager_loss(replicas->env->logs, name, index) == LOG_LOSS_FOLDER)
+        report_lost_partition(name, index, LOG_LOSS_FOLDER); /* the log itself reports a lost end */
     if (replicas->partitions != NULL && log != NULL && log_has_damage(log))
         partition_set_damaged(partition, true); /* until the repair is done */
     partition_assign(partition, topic->partitions[index], min_in_sync);

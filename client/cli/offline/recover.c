@@ -39,8 +39,8 @@ static const char usage[] =
     "be\n"
     "stopped.  The command changes nothing, because the broker recovers by itself when it starts.\n"
     "\n"
-    "With -q it shows only the partitions that would change.  It exits with 1 if records would be truncated\n"
-    "or a partition would not be served.\n"
+    "With -q it shows only the partitions that would change.  It exits with 1 if records are missing,\n"
+    "damaged or would be truncated, or if a partition would not be served.\n"
     "\n"
     "With --accept-loss it gives up the records of a partition that are missing or damaged, so that "
     "consumers\n"
@@ -59,6 +59,7 @@ struct notes {
     char *lines[NOTES_MAX];
     unsigned count;
     int64_t truncated_bytes;
+    bool has_damage;
 };
 
 /* Global, because file_ops take no context argument. Partitions are checked one at a time. */
@@ -80,6 +81,7 @@ struct recover {
     uint64_t partitions;
     uint64_t changed;
     uint64_t refused;
+    bool has_damage;
     int64_t truncated_bytes;
     uint64_t bytes; /* checked so far */
     uint64_t bytes_total;
@@ -375,7 +377,8 @@ static enum pst_status open_partition(const struct recover *recover, const char 
     if (opening.recovery_point < 0)
         opening.recovery_point = 0;
     status = log_open(&env, NULL, &opening, &config, &log, ret_text);
-    if (status == PST_OK && log_has_damage(log))
+    notes.has_damage = status == PST_OK && log_has_damage(log);
+    if (notes.has_damage)
         note_repair("report missing or damaged records");
     notes.listening = false;
     if (status == PST_OK && log_close(log) != PST_OK)
@@ -443,6 +446,7 @@ static bool dry_run_partition(struct recover *recover, const char *name, struct 
     recover->partitions++;
     recover->refused += reason != NULL;
     recover->changed += reason == NULL && notes.count > 0;
+    recover->has_damage |= notes.has_damage;
     recover->truncated_bytes += notes.truncated_bytes;
     recover->bytes += bytes;
     cli_progress_show(&recover->progress, recover->partitions, recover->bytes, recover->bytes,
@@ -620,7 +624,9 @@ static int run_recover(struct recover *recover)
                (unsigned long long)(recover->partitions - recover->changed - recover->refused),
                (unsigned long long)recover->changed, (unsigned long long)recover->refused,
                (long long)recover->truncated_bytes);
-    return checked && recover->refused == 0 && recover->truncated_bytes == 0 ? CLI_OK : CLI_FAILED;
+    if (!checked || recover->has_damage || recover->refused > 0 || recover->truncated_bytes > 0)
+        return CLI_FAILED;
+    return CLI_OK;
 }
 
 static const struct cli_syntax syntax = {

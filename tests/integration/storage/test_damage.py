@@ -1,6 +1,6 @@
 """Files that were damaged or lost while the daemon was down. The broker rebuilds what it can, reports the rest,
 and never silently serves wrong records."""
-import glob
+import glob, shutil
 from penstock import *
 
 CORRUPT_MESSAGE = 2
@@ -91,7 +91,8 @@ def a_lost_segment_stops_consumers_until_the_operator_gives_it_up():
     broker.start()
     broker.kill()
     os.unlink(sorted(glob.glob(folder + "/*.log"))[1])
-    assert "t-0: report missing or damaged records" in command("recover", "--dry-run", broker.dir).stdout
+    dry_run = command("recover", "--dry-run", broker.dir)
+    assert dry_run.returncode == 1 and "t-0: report missing or damaged records" in dry_run.stdout, dry_run
     broker.start()
     assert is_damaged(broker) and 'reason="the file is missing" first_offset=26 end_offset=52' in broker.text(), broker.text()
     got = consume(broker, "beginning")
@@ -104,6 +105,18 @@ def a_lost_segment_stops_consumers_until_the_operator_gives_it_up():
     broker.start()
     assert consume(broker, "beginning").stdout.split() == [str(i) for i in [*range(26), *range(52, 60)]]
     assert not is_damaged(broker)
+    broker.stop()
+
+
+def a_lost_partition_is_reported():
+    broker, folder = filled("gone")
+    broker.start()
+    assert broker.client().create_topic("new")[0] == 0
+    broker.stop()
+    assert "partition.lost" not in broker.text(), broker.text()
+    shutil.rmtree(folder)
+    broker.start()
+    assert broker.text().count("partition.lost") == 1 and "ERROR partition.lost topic=t partition=0 " in broker.text(), broker.text()
     broker.stop()
 
 
@@ -150,5 +163,5 @@ def records_later_than_the_metadata_begin_a_new_epoch():
 
 
 run(a_damaged_record_reaches_no_client, a_damaged_header_is_reported_with_file_and_position,
-    a_lost_segment_stops_consumers_until_the_operator_gives_it_up, what_can_be_rebuilt_is,
-    records_later_than_the_metadata_begin_a_new_epoch)
+    a_lost_segment_stops_consumers_until_the_operator_gives_it_up, a_lost_partition_is_reported,
+    what_can_be_rebuilt_is, records_later_than_the_metadata_begin_a_new_epoch)
