@@ -623,16 +623,6 @@ enum pst_status log_producers(struct log *log, struct log_producer **ret, unsign
 
 /* ---- start offset ---- */
 
-bool log_is_only_compacted(struct log *log)
-{
-    bool only_compacted;
-
-    pthread_mutex_lock(&log->append_lock);
-    only_compacted = log->config.compact && !log->config.delete_expired;
-    pthread_mutex_unlock(&log->append_lock);
-    return only_compacted;
-}
-
 enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start)
 {
     struct log_offsets offsets = log_offsets(log);

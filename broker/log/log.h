@@ -363,8 +363,6 @@ unsigned log_last_epochs(struct log *log, struct epoch_entry *ret, unsigned coun
 
 /* ---- retention ---- */
 
-/* Whether cleanup.policy is only "compact": records are removed by key, not by age or on request. */
-bool log_is_only_compacted(struct log *log);
 /* Raises the log start offset (DeleteRecords); -1 means the high watermark. Returns PST_OUT_OF_RANGE for
  * an offset above the high watermark. Segments entirely below the new start are unlinked in the
  * background. */

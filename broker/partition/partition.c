@@ -212,12 +212,14 @@ bool partition_is_moving(struct partition *partition)
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
-    bool moving = log != NULL && log_is_paused(log);
+    bool is_served = partition_is_led(partition) && !atomic_load(&partition->deleted);
+    bool is_moving;
 
-    if (log != NULL)
-        partition_unpin_log(partition, pin);
-    return moving || (partition_is_led(partition) && !atomic_load(&partition->deleted) &&
-                      partition_is_stalled(partition));
+    if (log == NULL)
+        return false;
+    is_moving = log_is_paused(log) || (is_served && log_dir_is_stalled(log_dir_of(log)));
+    partition_unpin_log(partition, pin);
+    return is_moving;
 }
 
 bool partition_is_stalled(struct partition *partition)
@@ -233,7 +235,7 @@ bool partition_is_stalled(struct partition *partition)
 
 /* ---- reading ---- */
 
-static int64_t end_of_view(const struct log_offsets *offsets, enum partition_view view)
+int64_t partition_view_end(const struct log_offsets *offsets, enum partition_view view)
 {
     switch (view) {
     case VIEW_LAST_STABLE:
@@ -264,7 +266,7 @@ enum pst_status partition_read(struct partition *partition, struct partition_rea
         status = PST_NOT_FOUND;
     } else {
         read->offsets = log_offsets(log);
-        read->fetch.end_offset = end_of_view(&read->offsets, read->view);
+        read->fetch.end_offset = partition_view_end(&read->offsets, read->view);
         read->fetch.names_aborted = read->view == VIEW_LAST_STABLE;
         status = view_hides_expired(read->view) && !read->shows_expired ? log_skip_expired(log, &read->fetch)
                                                                         : PST_OK;
@@ -285,8 +287,8 @@ void partition_warm(struct partition *partition, int64_t offset, enum partition_
         return;
     offsets = log_offsets(log);
     if (view_hides_expired(view))
-        offset = log_warm_expiry(log, offset, end_of_view(&offsets, view));
-    log_read_warm(log, offset, end_of_view(&offsets, view));
+        offset = log_warm_expiry(log, offset, partition_view_end(&offsets, view));
+    log_read_warm(log, offset, partition_view_end(&offsets, view));
     partition_unpin_log(partition, pin);
 }
 

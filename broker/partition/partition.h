@@ -1,8 +1,8 @@
 /* One partition as the broker serves it: its leadership, its log, and the requests that wait for it.
  *
- * Appends and fetches go through the functions here. Other users pin the log with partition_pin_log and call
- * it directly. When the partition moves to another log directory, its log is exchanged for a copy while in
- * use; callers see the same partition throughout.
+ * Appends and fetches go through the functions here, and all other uses of the log through partition_log.h
+ * and batch_reader.h. When the partition moves to another log directory, its log is exchanged for a copy
+ * while in use; callers see the same partition throughout.
  *
  * Threads: any. References keep a partition valid, even after it is deleted. Lock order: `following`, then
  * `lock`, then the log's locks. waiters_lock is taken with no other lock held. */
@@ -269,8 +269,9 @@ struct partition_read {
 MUST_CHECK enum pst_status partition_read(struct partition *partition, struct partition_read *read);
 void partition_warm(struct partition *partition, int64_t offset, enum partition_view view); /* blocks */
 
-/* Pins and returns the log, for operations that have no function here: lookups by time, leader epochs,
- * producers, disk usage. Returns NULL if the log is unusable; partition_status gives the reason. The log
+/* ---- the log itself: only for this folder, the replica manager and repairs ---- */
+
+/* Pins and returns the log. Returns NULL if the log is unusable; partition_status gives the reason. The log
  * stays open until partition_unpin_log, but accepts no more appends if it is exchanged meanwhile. Never
  * blocks. */
 struct log *partition_pin_log(struct partition *partition, unsigned *ret_pin);
@@ -307,10 +308,6 @@ bool partition_isr_proposal(struct partition *partition, struct isr_proposal *re
  * again, and the sender should back off briefly. */
 void partition_handle_isr_response(struct partition *partition, const struct isr_proposal *sent,
                                    int16_t error, const struct isr_committed *committed);
-/* Reads the offsets of `log`, which the caller has pinned, atomically with the role. Returns false if this
- * broker is not the leader, or if the high watermark has not reached the start of its epoch. In that case
- * an earlier leader may have shown consumers more (OFFSET_NOT_AVAILABLE). */
-bool partition_leader_offsets(struct partition *partition, struct log *log, struct log_offsets *ret);
 /* Gets the lowest log start offset of all live replicas, which DeleteRecords waits for. Returns
  * KAFKA_NONE, NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR; *ret is -1 after an error. */
 int16_t partition_low_watermark(struct partition *partition, int64_t *ret);

@@ -1,5 +1,5 @@
 /* Shared by the files of a partition: partition.c (appends, reads, waiters), partition_leading.c,
- * partition_following.c and partition_acks.c. */
+ * partition_following.c, partition_acks.c and partition_log.c. */
 #ifndef PENSTOCK_BROKER_PARTITION_PARTITION_INTERNAL_H
 #define PENSTOCK_BROKER_PARTITION_PARTITION_INTERNAL_H
 
@@ -25,6 +25,11 @@ struct log *partition_swap_log(struct partition *partition, struct log *log);
 /* Sets the high watermark of the new log. Call it once the old log is unpinned: until then, updates may
  * have gone to the old log. */
 void partition_publish_high_watermark(struct partition *partition);
+
+/* Reads the offsets of `log`, which the caller has pinned, atomically with the role. Returns false where
+ * partition_leader_offsets returns PST_AGAIN. */
+bool partition_certain_offsets(struct partition *partition, struct log *log, struct log_offsets *ret);
+int64_t partition_view_end(const struct log_offsets *offsets, enum partition_view view);
 
 /* These move completed or failed acks to the list `ended`; the caller holds `lock`.
  * partition_run_ack_callbacks then runs their callbacks, with no lock held. */

@@ -59,7 +59,7 @@ void partition_advance_high_watermark(struct partition *partition)
         partition_wake(partition, EVENT_FOR_CONSUMERS);
 }
 
-bool partition_leader_offsets(struct partition *partition, struct log *log, struct log_offsets *ret)
+bool partition_certain_offsets(struct partition *partition, struct log *log, struct log_offsets *ret)
 {
     const struct replication *replication = &partition->replication;
     bool is_certain;

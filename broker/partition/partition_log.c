@@ -1,31 +1,11 @@
 #include "broker/partition/partition_log.h"
 
 #include "broker/log/damage.h"
+#include "broker/log/lookup/lookup.h"
+#include "broker/partition/partition_internal.h"
+#include "protocol/offset_times.h"
 
-bool partition_offsets(struct partition *partition, struct log_offsets *ret)
-{
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-
-    if (log == NULL)
-        return false;
-    *ret = log_offsets(log);
-    partition_unpin_log(partition, pin);
-    return true;
-}
-
-bool partition_report_damage(struct partition *partition, int64_t offset, bool is_certain)
-{
-    unsigned pin;
-    struct log *log = partition_pin_any_log(partition, &pin);
-    bool is_checked;
-
-    if (log == NULL)
-        return false;
-    is_checked = log_report_damage(log, offset, is_certain);
-    partition_unpin_log(partition, pin);
-    return is_checked;
-}
+/* ---- the log's state ---- */
 
 bool partition_summarize_log(struct partition *partition, struct log_summary *ret)
 {
@@ -43,6 +23,88 @@ bool partition_summarize_log(struct partition *partition, struct log_summary *re
     return true;
 }
 
+bool partition_log_config(struct partition *partition, struct log_config *ret)
+{
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+
+    if (log == NULL)
+        return false;
+    *ret = log_config_of(log);
+    partition_unpin_log(partition, pin);
+    return true;
+}
+
+int32_t partition_latest_epoch(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+    int32_t epoch;
+
+    if (log == NULL)
+        return -1;
+    epoch = log_latest_epoch(log);
+    partition_unpin_log(partition, pin);
+    return epoch;
+}
+
+int64_t partition_newest_time(struct partition *partition)
+{
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+    int64_t newest_ms;
+
+    if (log == NULL)
+        return -1;
+    newest_ms = log_newest_time(log);
+    partition_unpin_log(partition, pin);
+    return newest_ms;
+}
+
+bool partition_hold_log(struct partition *partition, struct log_hold *ret)
+{
+    const struct log *log = partition_pin_log(partition, &ret->pin);
+
+    if (log == NULL)
+        return false;
+    ret->path = log_path(log);
+    ret->dir = log_dir_of(log);
+    ret->offsets = log_offsets(log);
+    return true;
+}
+
+void partition_release_log(struct partition *partition, const struct log_hold *hold)
+{
+    partition_unpin_log(partition, hold->pin);
+}
+
+/* ---- offsets and leader epochs ---- */
+
+bool partition_offsets(struct partition *partition, struct log_offsets *ret)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+
+    if (log == NULL)
+        return false;
+    *ret = log_offsets(log);
+    partition_unpin_log(partition, pin);
+    return true;
+}
+
+enum pst_status partition_leader_offsets(struct partition *partition, struct log_offsets *ret)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    bool is_certain;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    is_certain = partition_certain_offsets(partition, log, ret);
+    partition_unpin_log(partition, pin);
+    return is_certain ? PST_OK : PST_AGAIN;
+}
+
 bool partition_epoch_end(struct partition *partition, int32_t epoch, int32_t current_epoch,
                          int32_t *ret_epoch, int64_t *ret_end_offset)
 {
@@ -56,21 +118,183 @@ bool partition_epoch_end(struct partition *partition, int32_t epoch, int32_t cur
     return true;
 }
 
-enum pst_status partition_find_time(struct partition *partition, int64_t timestamp_ms, int64_t end_offset,
-                                    int64_t *ret_offset)
+int32_t partition_last_epochs(struct partition *partition, struct epoch_entry *ret, unsigned count_max,
+                              struct log_offsets *ret_offsets)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    unsigned count;
+
+    if (log == NULL)
+        return -1;
+    *ret_offsets = log_offsets(log);
+    count = log_last_epochs(log, ret, count_max);
+    partition_unpin_log(partition, pin);
+    return (int32_t)count;
+}
+
+static const struct listed_offset no_offset = {-1, -1, -1};
+
+static enum pst_status search_by_time(struct log *log, int64_t timestamp, int64_t end_offset,
+                                      struct listed_offset *ret)
+{
+    enum pst_status status;
+
+    if (timestamp != TIME_MAX_TIMESTAMP)
+        return log_find_time(log, timestamp, end_offset, &ret->offset, &ret->timestamp_ms,
+                             &ret->leader_epoch);
+    status = log_find_max_time(log, &ret->offset, &ret->timestamp_ms, &ret->leader_epoch);
+    /* a maximum that the consumer may not see yet hides the earlier records */
+    return status == PST_OK && ret->offset >= end_offset ? PST_NOT_FOUND : status;
+}
+
+static enum pst_status list_log_offset(struct partition *partition, struct log *log, int64_t timestamp,
+                                       enum partition_view view, struct listed_offset *ret)
+{
+    int32_t current_epoch = partition_leader_epoch(partition);
+    struct log_offsets offsets;
+    /* A new leader learns only from its followers how far the previous leader's high watermark had advanced.
+     * Until then "latest" could move backwards. */
+    bool is_end_certain = partition_certain_offsets(partition, log, &offsets) || view == VIEW_END;
+    int64_t end_offset = partition_view_end(&offsets, view);
+    enum pst_status status;
+
+    switch (timestamp) {
+    case TIME_LATEST:
+        *ret = (struct listed_offset){end_offset, -1, current_epoch};
+        return is_end_certain ? PST_OK : PST_AGAIN;
+    case TIME_EARLIEST:
+    case TIME_EARLIEST_LOCAL:
+        *ret = (struct listed_offset){offsets.start, -1,
+                                      offsets.start < offsets.end ? log_start_epoch(log) : current_epoch};
+        return PST_OK;
+    case TIME_LATEST_TIERED:
+    case TIME_EARLIEST_PENDING:
+        *ret = no_offset; /* there is no tiered storage */
+        return PST_OK;
+    default:
+        status = search_by_time(log, timestamp, end_offset, ret);
+        if (status != PST_NOT_FOUND)
+            return status;
+        *ret = no_offset;
+        return is_end_certain ? PST_OK : PST_AGAIN;
+    }
+}
+
+enum pst_status partition_list_offset(struct partition *partition, int64_t timestamp,
+                                      enum partition_view view, struct listed_offset *ret)
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
     enum pst_status status;
-    int64_t found_ms;
-    int32_t epoch;
 
     if (log == NULL)
         return PST_OFFLINE;
-    status = log_find_time(log, timestamp_ms, end_offset, ret_offset, &found_ms, &epoch);
+    status = list_log_offset(partition, log, timestamp, view, ret);
     partition_unpin_log(partition, pin);
     return status;
 }
+
+enum pst_status partition_find_time(struct partition *partition, int64_t timestamp_ms, int64_t end_offset,
+                                    struct listed_offset *ret)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    enum pst_status status;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status =
+        log_find_time(log, timestamp_ms, end_offset, &ret->offset, &ret->timestamp_ms, &ret->leader_epoch);
+    partition_unpin_log(partition, pin);
+    return status;
+}
+
+/* ---- records by key or header ---- */
+
+enum pst_status partition_lookup(struct partition *partition, struct log_lookup *lookup)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    enum pst_status status;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status = log_lookup(log, lookup);
+    partition_unpin_log(partition, pin);
+    return status;
+}
+
+bool partition_index_step(struct partition *partition, struct str fields)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    bool has_more;
+
+    if (log == NULL)
+        return false;
+    has_more = log_index_step(log, fields);
+    partition_unpin_log(partition, pin);
+    return has_more;
+}
+
+/* ---- deletion and damage ---- */
+
+enum pst_status partition_raise_start(struct partition *partition, int64_t offset, int64_t *ret_start)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    enum pst_status status;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status = partition->internal ? log_flush(log) : PST_OK;
+    if (status == PST_OK)
+        status = log_raise_start(log, offset, ret_start);
+    partition_unpin_log(partition, pin);
+    if (status == PST_OK)
+        partition_notify(partition);
+    return status;
+}
+
+void partition_keep_from(struct partition *partition, int64_t offset)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+
+    if (log == NULL)
+        return;
+    log_keep_from(log, offset);
+    partition_unpin_log(partition, pin);
+}
+
+int64_t partition_expired_bytes(struct partition *partition, const struct log_config *config)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    int64_t bytes;
+
+    if (log == NULL)
+        return 0;
+    bytes = log_expired_bytes(log, config);
+    partition_unpin_log(partition, pin);
+    return bytes;
+}
+
+bool partition_report_damage(struct partition *partition, int64_t offset, bool is_certain)
+{
+    unsigned pin;
+    struct log *log = partition_pin_any_log(partition, &pin);
+    bool is_checked;
+
+    if (log == NULL)
+        return false;
+    is_checked = log_report_damage(log, offset, is_certain);
+    partition_unpin_log(partition, pin);
+    return is_checked;
+}
+
+/* ---- producers ---- */
 
 bool partition_txn_of(struct partition *partition, int64_t producer_id, int16_t producer_epoch,
                       uint32_t *ret_guard, enum log_txn_state *ret)
@@ -91,7 +315,7 @@ enum pst_status partition_producers(struct partition *partition, struct log_prod
                                     unsigned *ret_count)
 {
     unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
+    struct log *log = partition_pin_any_log(partition, &pin);
     enum pst_status status;
 
     if (log == NULL)

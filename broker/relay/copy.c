@@ -61,13 +61,15 @@ static void count_waiting_copies(struct relay_task *task)
 /* ---- the position ---- */
 
 /* Continues after the last copy from a leader epoch up to epoch_max. Returns NULL, or the problem. */
-static const char *load_copy_position(struct topic_copy *copy, struct log *log)
+static const char *load_copy_position(struct topic_copy *copy)
 {
     struct copy_source source = source_of_copy(copy);
-    struct log_config config = log_config_of(log);
     struct copy_position last;
+    struct log_config config;
 
-    if (copy_position_read(log, &source, copy->epoch_max, &last) != PST_OK)
+    if (!partition_log_config(copy->task.own.partition, &config))
+        return relay_offline_problem;
+    if (copy_position_read(copy->task.own.partition, &source, copy->epoch_max, &last) != PST_OK)
         return relay_read_problem(PST_NOMEM);
     /* This broker's metadata is behind, and the leader that it names would seem to have lost the record. */
     if (last.leader_epoch > copy->source_epoch)
@@ -76,7 +78,7 @@ static const char *load_copy_position(struct topic_copy *copy, struct log *log)
     copy->last_epoch = last.leader_epoch < 0 ? copy->source_epoch : last.leader_epoch;
     copy->oldest_ms = INT64_MIN;
     /* A replica that was added after all copies had expired does not know the producer. */
-    if (copy->offset == 0 && copy->epoch_max == INT32_MAX && log_offsets(log).start > 0 &&
+    if (copy->offset == 0 && copy->epoch_max == INT32_MAX && copy->task.log.offsets.start > 0 &&
         config.delete_expired && config.retention_ms >= 0)
         copy->oldest_ms = clock_wall_ms(copy->task.context->env.clock) - config.retention_ms;
     return NULL;
@@ -84,7 +86,7 @@ static const char *load_copy_position(struct topic_copy *copy, struct log *log)
 
 /* A new leader of the source may have other records at the offsets that were read. Returns NULL, or the
  * problem. */
-static const char *open_topic_copy(struct topic_copy *copy, struct log *log, int32_t source_epoch)
+static const char *open_topic_copy(struct topic_copy *copy, int32_t source_epoch)
 {
     const char *problem;
 
@@ -93,21 +95,21 @@ static const char *open_topic_copy(struct topic_copy *copy, struct log *log, int
     copy->source_epoch = source_epoch;
     copy->epoch_max = INT32_MAX;
     copy->last_stable = -1;
-    problem = load_copy_position(copy, log);
+    problem = load_copy_position(copy);
     copy->is_open = problem == NULL;
     return problem;
 }
 
 /* The source does not have the last record that was copied: its latest epoch up to that record's ends at
  * `end_offset`. The next read checks the new position. */
-static int64_t rewind_topic_copy(struct topic_copy *copy, struct log *log, int32_t epoch, int64_t end_offset)
+static int64_t rewind_topic_copy(struct topic_copy *copy, int32_t epoch, int64_t end_offset)
 {
     const struct partition *own = copy->task.own.partition;
     int64_t before = copy->offset;
     const char *problem;
 
     copy->epoch_max = epoch < copy->epoch_max ? epoch : copy->epoch_max;
-    problem = load_copy_position(copy, log);
+    problem = load_copy_position(copy);
     copy->is_open = problem == NULL;
     if (problem != NULL)
         return relay_task_retry(&copy->task, problem);
@@ -123,20 +125,22 @@ static int64_t rewind_topic_copy(struct topic_copy *copy, struct log *log, int32
 /* ---- writing ---- */
 
 /* Returns NULL, or the problem. */
-static const char *append_copied_batch(struct topic_copy *copy, struct log *log)
+static const char *append_copied_batch(struct topic_copy *copy)
 {
     struct relay_task *task = &copy->task;
     struct str bytes = copy->batch.bytes;
     int64_t base_offset;
+    struct log_config config;
     int16_t error;
 
-    if (log_config_of(log).log_append_time)
+    if (!partition_log_config(task->own.partition, &config))
+        return relay_offline_problem;
+    if (config.log_append_time)
         record_batch_set_append_time((void *)(uintptr_t)bytes.at, bytes.length,
                                      clock_wall_ms(task->context->env.clock));
     /* The log lets the broker's own batches use its reserved space, which is not meant for copies. */
-    error = !log_dir_has_room(log_dir_of(log), LOG_CLAIM_CLIENT)
-                ? KAFKA_KAFKA_STORAGE_ERROR
-                : relay_task_append(task, bytes, &base_offset);
+    error = !log_dir_has_room(task->log.dir, LOG_CLAIM_CLIENT) ? KAFKA_KAFKA_STORAGE_ERROR
+                                                               : relay_task_append(task, bytes, &base_offset);
     if (error != KAFKA_NONE)
         return relay_target_problem(error);
     atomic_fetch_add(&task->moved, copy->batch.count);
@@ -144,7 +148,7 @@ static const char *append_copied_batch(struct topic_copy *copy, struct log *log)
 }
 
 /* Appends the finished batch, if it has records, and moves the position to that of the reader. */
-static int64_t commit_copied_batch(struct topic_copy *copy, struct log *log)
+static int64_t commit_copied_batch(struct topic_copy *copy)
 {
     struct relay_task *task = &copy->task;
     struct copied_batch *batch = &copy->batch;
@@ -153,7 +157,7 @@ static int64_t commit_copied_batch(struct topic_copy *copy, struct log *log)
     if (batch->status != PST_OK)
         problem = relay_read_problem(batch->status);
     else if (batch->count > 0 && !batch->is_too_large)
-        problem = append_copied_batch(copy, log);
+        problem = append_copied_batch(copy);
     if (problem == NULL && (batch->count == 0 || !batch->is_too_large))
         copy->offset = task->reader.offset;
     count_waiting_copies(task);
@@ -165,12 +169,12 @@ static int64_t commit_copied_batch(struct topic_copy *copy, struct log *log)
     return TASK_NOW;
 }
 
-static enum pst_status fill_copied_batch(struct topic_copy *copy, struct log *log)
+static enum pst_status fill_copied_batch(struct topic_copy *copy)
 {
     struct relay_task *task = &copy->task;
     const struct metadata_image *image = metadata_acquire(task->context->env.metadata);
     struct str target = partition_topic(task->own.partition);
-    struct log_config config = log_config_of(log);
+    struct log_config config;
     enum pst_status status = PST_EOF;
 
     copy->batch = (struct copied_batch){.task = task,
@@ -179,7 +183,8 @@ static enum pst_status fill_copied_batch(struct topic_copy *copy, struct log *lo
                                         .oldest_ms = copy->oldest_ms};
     /* The route may be older than the image, whose filter may be invalid or gone with the source. */
     if (str_equal_text(extra_config_text(image, EXTRA_TOPIC_COPY_OF, target), copy->source) &&
-        !extra_config_is_unusable(image, EXTRA_TOPIC_COPY_FILTER, target))
+        !extra_config_is_unusable(image, EXTRA_TOPIC_COPY_FILTER, target) &&
+        partition_log_config(task->own.partition, &config))
         status = copied_batch_fill(&copy->batch, &config,
                                    extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, target));
     metadata_release(image);
@@ -187,17 +192,17 @@ static enum pst_status fill_copied_batch(struct topic_copy *copy, struct log *lo
 }
 
 /* Copies from the reader's slice. Returns TASK_NEVER if it had nothing new. */
-static int64_t copy_from_slice(struct topic_copy *copy, struct log *log)
+static int64_t copy_from_slice(struct topic_copy *copy)
 {
     struct relay_task *task = &copy->task;
     int64_t before = copy->offset;
-    enum pst_status status = fill_copied_batch(copy, log);
+    enum pst_status status = fill_copied_batch(copy);
     int64_t wait_ms;
 
     copy->last_epoch = copy->source_epoch;
     if (task->is_busy) /* the packer finishes the batch */
         return TASK_NEVER;
-    wait_ms = commit_copied_batch(copy, log);
+    wait_ms = commit_copied_batch(copy);
     if (wait_ms != TASK_NOW)
         return wait_ms;
     if (copy->offset > before || status == PST_EOF)
@@ -234,11 +239,11 @@ static bool has_local_source_diverged(const struct topic_copy *copy, int32_t *re
     return *ret_epoch != copy->last_epoch || *ret_end_offset < copy->offset;
 }
 
-static int64_t copy_local_source(struct topic_copy *copy, struct log *log)
+static int64_t copy_local_source(struct topic_copy *copy)
 {
     struct relay_task *task = &copy->task;
     struct batch_reader *reader = &task->reader;
-    const char *problem = open_topic_copy(copy, log, partition_leader_epoch(task->source.partition));
+    const char *problem = open_topic_copy(copy, partition_leader_epoch(task->source.partition));
     enum pst_status status;
     int64_t end_offset = -1;
     int32_t epoch = -1;
@@ -254,14 +259,14 @@ static int64_t copy_local_source(struct topic_copy *copy, struct log *log)
     if (partition_check_leader(task->source.partition, copy->source_epoch) != KAFKA_NONE)
         return 1;
     if (has_diverged)
-        return rewind_topic_copy(copy, log, epoch, end_offset);
+        return rewind_topic_copy(copy, epoch, end_offset);
     if (relay_task_defers_read(task, reader, status, &wait_ms))
         return wait_ms;
     if (status == PST_OUT_OF_RANGE)
         return skip_deleted_source(copy, reader->read.offsets.start);
     if (status != PST_OK)
         return relay_task_retry(task, relay_read_problem(status));
-    return copy_from_slice(copy, log);
+    return copy_from_slice(copy);
 }
 
 static void end_copy_read(struct remote_read *read, int16_t error)
@@ -269,7 +274,7 @@ static void end_copy_read(struct remote_read *read, int16_t error)
     relay_task_complete(&CONTAINER_OF(read, struct topic_copy, remote)->task, error);
 }
 
-static int64_t copy_remote_records(struct topic_copy *copy, struct log *log)
+static int64_t copy_remote_records(struct topic_copy *copy)
 {
     int16_t error = copy->task.error;
     int64_t wait_ms;
@@ -280,11 +285,11 @@ static int64_t copy_remote_records(struct topic_copy *copy, struct log *log)
     if (error != KAFKA_NONE)
         return relay_task_retry(&copy->task, relay_source_problem(error));
     if (copy->remote.diverging_epoch >= 0)
-        return rewind_topic_copy(copy, log, copy->remote.diverging_epoch, copy->remote.diverging_end_offset);
+        return rewind_topic_copy(copy, copy->remote.diverging_epoch, copy->remote.diverging_end_offset);
     if (copy->remote.status != PST_OK)
         return relay_task_retry(&copy->task, relay_read_problem(copy->remote.status));
     copy->last_stable = copy->remote.last_stable;
-    wait_ms = copy_from_slice(copy, log);
+    wait_ms = copy_from_slice(copy);
     if (wait_ms != TASK_NEVER || copy->task.is_busy) {
         copy->poll_ms = 0;
         return wait_ms;
@@ -313,7 +318,7 @@ static int32_t find_copy_source(struct topic_copy *copy, int32_t *ret_epoch)
 }
 
 /* Reads the next slice, from this broker or from another. */
-static int64_t read_copy_source(struct topic_copy *copy, struct log *log)
+static int64_t read_copy_source(struct topic_copy *copy)
 {
     struct relay_task *task = &copy->task;
     const struct internal_producer *env = &task->context->env;
@@ -325,7 +330,7 @@ static int64_t read_copy_source(struct topic_copy *copy, struct log *log)
     batch_reader_close(&task->reader);
     task->reader.value_max = OUTGOING_BYTES;
     if (task->source.partition != NULL && partition_is_led(task->source.partition))
-        return copy_local_source(copy, log);
+        return copy_local_source(copy);
     relay_watch_set(&task->source, NULL);
     leader = find_copy_source(copy, &leader_epoch);
     if (leader == env->node_id && registry_find_by_id(env->registry, &task->route.other_id,
@@ -336,7 +341,7 @@ static int64_t read_copy_source(struct topic_copy *copy, struct log *log)
     }
     if (leader == env->node_id || leader == METADATA_NO_LEADER)
         return relay_task_retry(task, relay_source_problem(KAFKA_LEADER_NOT_AVAILABLE));
-    problem = open_topic_copy(copy, log, leader_epoch);
+    problem = open_topic_copy(copy, leader_epoch);
     if (problem != NULL)
         return relay_task_retry(task, problem);
     task->reader.offset = copy->offset;
@@ -357,7 +362,7 @@ static int64_t read_copy_source(struct topic_copy *copy, struct log *log)
     return TASK_NEVER;
 }
 
-static int64_t step_topic_copy(struct relay_task *task, struct log *log)
+static int64_t step_topic_copy(struct relay_task *task)
 {
     struct topic_copy *copy = CONTAINER_OF(task, struct topic_copy, task);
     bool must_wait = relay_task_enter_reader(task, &task->reader, task->source.partition) != PST_OK;
@@ -371,16 +376,16 @@ static int64_t step_topic_copy(struct relay_task *task, struct log *log)
         return TASK_NEVER;
     }
     if (copy->batch.is_on_packer) {
-        wait_ms = commit_copied_batch(copy, log);
+        wait_ms = commit_copied_batch(copy);
         if (wait_ms == TASK_NOW)
             relay_task_report(task, NULL);
         return wait_ms;
     }
     if (copy->is_reading)
-        return copy_remote_records(copy, log);
+        return copy_remote_records(copy);
     if (!batch_reader_has_more(&task->reader))
-        return must_wait ? READER_BUSY_MS : read_copy_source(copy, log);
-    wait_ms = copy_from_slice(copy, log);
+        return must_wait ? READER_BUSY_MS : read_copy_source(copy);
+    wait_ms = copy_from_slice(copy);
     return wait_ms == TASK_NEVER ? 1 : wait_ms; /* the source may have grown since the slice was read */
 }
 

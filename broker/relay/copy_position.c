@@ -29,12 +29,12 @@ void copy_position_write(struct record_batch_builder *builder, const struct copy
         (int32_t)(last.offset & INT32_MAX) - (record_batch_builder_count(builder) - 1));
 }
 
-enum pst_status copy_position_read(struct log *derived, const struct copy_source *source, int32_t epoch_max,
-                                   struct copy_position *ret)
+enum pst_status copy_position_read(struct partition *derived, const struct copy_source *source,
+                                   int32_t epoch_max, struct copy_position *ret)
 {
     struct log_producer *producers;
     unsigned count;
-    enum pst_status status = log_producers(derived, &producers, &count);
+    enum pst_status status = partition_producers(derived, &producers, &count);
 
     if (status != PST_OK)
         return status;

@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_BROKER_RELAY_COPY_POSITION_H
 #define PENSTOCK_BROKER_RELAY_COPY_POSITION_H
 
-#include "broker/log/log.h"
+#include "broker/partition/partition_log.h"
 #include "protocol/record_batch_builder.h"
 
 struct copy_source {
@@ -22,9 +22,9 @@ bool copy_positions_share_batch(struct copy_position first, struct copy_position
 /* Gives the builder's batch the producer fields that name `last`, the position of its last record. */
 void copy_position_write(struct record_batch_builder *builder, const struct copy_source *source,
                          struct copy_position last);
-/* Finds the last record that was copied from the latest leader epoch up to `epoch_max`. May fail with
- * PST_NOMEM. */
-MUST_CHECK enum pst_status copy_position_read(struct log *derived, const struct copy_source *source,
+/* Finds the last record that was copied from the latest leader epoch up to `epoch_max`. Fails as
+ * partition_producers does. */
+MUST_CHECK enum pst_status copy_position_read(struct partition *derived, const struct copy_source *source,
                                               int32_t epoch_max, struct copy_position *ret);
 
 #endif

@@ -35,7 +35,7 @@ struct delivery {
     int64_t goal_offset;
     int64_t goal_ms;
     int64_t cleared_ms; /* -1: no goal was reached yet */
-    int64_t kept_from;  /* as given to log_keep_from */
+    int64_t kept_from;  /* as given to partition_keep_from */
     int64_t save_at_us; /* 0: the last progress record is up to date */
     int64_t postponed_until_us;
 
@@ -108,19 +108,19 @@ static bool resize_delivery_batch(struct delivery *delivery, uint32_t room)
 }
 
 /* Called when table.last is committed. */
-static void release_delivered(struct delivery *delivery, struct log *log)
+static void release_delivered(struct delivery *delivery)
 {
     const struct timetable *table = &delivery->table;
 
     /* A progress record that says that everything before it is done is not needed itself. */
     delivery->kept_from = table->last.floor + (table->last.floor == table->last_offset);
-    log_keep_from(log, delivery->kept_from);
+    partition_keep_from(delivery->task.own.partition, delivery->kept_from);
     delivery->state = table->last.count > 0 ? DELIVERY_ANNOUNCED : DELIVERY_IDLE;
 }
 
 /* ---- loading ---- */
 
-static int64_t load_delivery(struct delivery *delivery, struct log *log)
+static int64_t load_delivery(struct delivery *delivery)
 {
     struct relay_task *task = &delivery->task;
     struct timetable *table = &delivery->table;
@@ -129,13 +129,13 @@ static int64_t load_delivery(struct delivery *delivery, struct log *log)
     int64_t wait_ms;
 
     if (delivery->state == DELIVERY_CLOSED)
-        status = timetable_open(table, log, task->context->files, task->route.default_delay_ms);
+        status = timetable_open(table, &task->log, task->context->files, task->route.default_delay_ms);
     delivery->state = DELIVERY_LOADING;
-    delivery->dir = log_dir_of(log);
+    delivery->dir = task->log.dir;
     if (status == PST_OK)
         status = relay_task_enter_reader(task, &task->reader, task->own.partition);
     if (status == PST_OK)
-        status = timetable_load(table, log, &task->reader, &is_done);
+        status = timetable_load(table, task->log.offsets.start, &task->reader, &is_done);
     if (relay_task_defers_read(task, &task->reader, status, &wait_ms))
         return wait_ms;
     if (status == PST_OK && is_done && !resize_delivery_batch(delivery, table->last.count + 1))
@@ -150,16 +150,16 @@ static int64_t load_delivery(struct delivery *delivery, struct log *log)
     return TASK_NOW;
 }
 
-static int64_t confirm_delivery(struct delivery *delivery, struct log *log)
+static int64_t confirm_delivery(struct delivery *delivery)
 {
     struct partition *partition = delivery->task.own.partition;
     struct log_offsets offsets;
 
-    if (!partition_leader_offsets(partition, log, &offsets) ||
+    if (partition_leader_offsets(partition, &offsets) != PST_OK ||
         offsets.high_watermark < delivery->table.load_end ||
         partition_leader_epoch(partition) != delivery->task.leader_epoch)
         return SAVE_AFTER_MS; /* a new high watermark ends the wait earlier */
-    release_delivered(delivery, log);
+    release_delivered(delivery);
     if (delivery->kept_from < offsets.start)
         delivery->kept_from = offsets.start;
     return TASK_NOW;
@@ -167,19 +167,23 @@ static int64_t confirm_delivery(struct delivery *delivery, struct log *log)
 
 /* ---- choosing a batch ---- */
 
-static enum pst_status scan_waiting(struct delivery *delivery, struct log *log)
+static enum pst_status scan_waiting(struct delivery *delivery)
 {
     struct relay_task *task = &delivery->task;
     enum pst_status status = PST_OK;
+    struct log_offsets offsets;
 
     if (delivery->goal_ms < 0) {
         delivery->goal_ms = delivery_wall_ms(delivery); /* the time first */
-        delivery->goal_offset = log_offsets(log).last_stable;
+        if (!partition_offsets(task->own.partition, &offsets))
+            return PST_OFFLINE;
+        delivery->goal_offset = offsets.last_stable;
     }
     if (delivery->table.scanned < delivery->goal_offset) {
         status = relay_task_enter_reader(task, &task->reader, task->own.partition);
         if (status == PST_OK)
-            status = timetable_scan(&delivery->table, log, &task->reader, delivery->goal_offset);
+            status = timetable_scan(&delivery->table, task->log.offsets.start, &task->reader,
+                                    delivery->goal_offset);
     }
     if (status == PST_OK && delivery->table.scanned >= delivery->goal_offset) {
         delivery->cleared_ms = delivery->goal_ms;
@@ -197,15 +201,18 @@ static enum pst_status postpone_record(struct delivery *delivery, struct due_ent
     return due_queue_add(delivery->table.queue, entry);
 }
 
-static enum pst_status choose_due_records(struct delivery *delivery, struct log *log, int64_t until_ms)
+static enum pst_status choose_due_records(struct delivery *delivery, int64_t until_ms)
 {
     struct timetable *table = &delivery->table;
     struct relay_origin origin = origin_of_delivery(delivery);
-    struct log_config config = log_config_of(log);
-    int64_t limit = config.scheduled_bytes_max - RECORD_BATCH_HEADER_BYTES;
     int64_t batch_bytes = 0;
     const struct due_entry *first;
+    struct log_config config;
+    int64_t limit;
 
+    if (!partition_log_config(delivery->task.own.partition, &config))
+        return PST_OFFLINE;
+    limit = config.scheduled_bytes_max - RECORD_BATCH_HEADER_BYTES;
     for (unsigned postponed = 0; table->last.count < PROGRESS_OFFSETS_MAX && postponed < POSTPONED_MAX;) {
         enum pst_status status = timetable_first(table, 0, &first);
         struct due_entry entry;
@@ -259,13 +266,13 @@ static int64_t time_to_save(struct delivery *delivery)
                                             : (delivery->save_at_us - now_us + 999) / 1000;
 }
 
-static int64_t look_for_due_records(struct delivery *delivery, struct log *log)
+static int64_t look_for_due_records(struct delivery *delivery)
 {
     const char *problem = delivery->task.route.problem;
     bool has_postponed = delivery_clock_us(delivery) < delivery->postponed_until_us;
     int64_t now_ms = delivery_wall_ms(delivery);
     const struct due_entry *first = NULL;
-    enum pst_status status = timetable_first(&delivery->table, log_offsets(log).start, &first);
+    enum pst_status status = timetable_first(&delivery->table, delivery->task.log.offsets.start, &first);
     int64_t due_ms = status != PST_OK || first == NULL ? INT64_MAX : first->due_ms;
     int64_t wait_ms;
 
@@ -273,8 +280,7 @@ static int64_t look_for_due_records(struct delivery *delivery, struct log *log)
         return TASK_NOW;
     atomic_store(&delivery->task.next_due_ms, due_ms);
     if (status == PST_OK && problem == NULL && due_ms <= now_ms)
-        status =
-            choose_due_records(delivery, log, now_ms < delivery->cleared_ms ? now_ms : delivery->cleared_ms);
+        status = choose_due_records(delivery, now_ms < delivery->cleared_ms ? now_ms : delivery->cleared_ms);
     if (status != PST_OK)
         return restart_delivery(delivery, relay_read_problem(status));
     wait_ms = delivery->table.last.count > 0 ? TASK_NOW : time_to_save(delivery);
@@ -445,12 +451,12 @@ static int64_t judge_sent_batch(struct delivery *delivery)
 
 /* ---- one step ---- */
 
-static int64_t advance_delivery(struct delivery *delivery, struct log *log)
+static int64_t advance_delivery(struct delivery *delivery)
 {
     if (delivery->state == DELIVERY_ANNOUNCING && delivery->task.error != KAFKA_NONE)
         return restart_delivery(delivery, relay_progress_problem(delivery->task.error));
     if (delivery->state == DELIVERY_ANNOUNCING)
-        release_delivered(delivery, log);
+        release_delivered(delivery);
     switch (delivery->state) {
     case DELIVERY_CHOSEN:
         return announce_batch(delivery);
@@ -459,11 +465,11 @@ static int64_t advance_delivery(struct delivery *delivery, struct log *log)
     case DELIVERY_SENDING:
         return judge_sent_batch(delivery);
     default:
-        return look_for_due_records(delivery, log);
+        return look_for_due_records(delivery);
     }
 }
 
-static int64_t step_delivery(struct relay_task *task, struct log *log)
+static int64_t step_delivery(struct relay_task *task)
 {
     struct delivery *delivery = delivery_of(task);
     const struct timetable *table = &delivery->table;
@@ -471,25 +477,25 @@ static int64_t step_delivery(struct relay_task *task, struct log *log)
     enum pst_status status;
     int64_t wait_ms;
 
-    if (delivery->state != DELIVERY_CLOSED && delivery->dir != log_dir_of(log))
+    if (delivery->state != DELIVERY_CLOSED && delivery->dir != task->log.dir)
         close_delivery(task); /* the queue's file and the limit of retention belong to the old log */
     if (delivery->state < DELIVERY_CONFIRMING)
-        return load_delivery(delivery, log);
+        return load_delivery(delivery);
     if (delivery->state == DELIVERY_CONFIRMING)
-        return confirm_delivery(delivery, log);
-    status = scan_waiting(delivery, log);
+        return confirm_delivery(delivery);
+    status = scan_waiting(delivery);
     if (!relay_task_defers_read(task, &task->reader, status, &scan_wait_ms) && status != PST_OK)
         return restart_delivery(delivery, relay_read_problem(status));
     if (status == PST_AGAIN)
         return scan_wait_ms;
-    wait_ms = advance_delivery(delivery, log);
+    wait_ms = advance_delivery(delivery);
     if (delivery->state == DELIVERY_CLOSED)
         return wait_ms;
     if (delivery->cleared_ms >= 0)
         atomic_store(&task->waiting, table->waiting.count + table->last.count);
     if (status == PST_BUSY && delivery->state == DELIVERY_IDLE) /* due records wait for the scan */
         return scan_wait_ms;
-    return table->scanned < log_offsets(log).last_stable && scan_wait_ms < wait_ms ? scan_wait_ms : wait_ms;
+    return table->scanned < task->log.offsets.last_stable && scan_wait_ms < wait_ms ? scan_wait_ms : wait_ms;
 }
 
 const struct relay_task_kind relay_delivery_kind = {

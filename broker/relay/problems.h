@@ -9,6 +9,7 @@
 extern const char relay_cycle_problem[];
 extern const char relay_setting_problem[];
 extern const char relay_epoch_problem[];
+extern const char relay_offline_problem[];
 
 /* `error` is a Kafka error code. */
 const char *relay_target_problem(int16_t error);

@@ -210,16 +210,14 @@ static void run_relay_step(struct relay_task *task)
     struct relay_context *context = task->context;
     struct partition *partition = task->own.partition;
     int64_t began_us = task_clock_us(task);
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
     int64_t wait_ms;
     int64_t now_us;
 
-    if (log == NULL) {
-        wait_ms = relay_task_retry(task, "the partition's log is offline");
+    if (!partition_hold_log(partition, &task->log)) {
+        wait_ms = relay_task_retry(task, relay_offline_problem);
     } else {
-        wait_ms = task->kind->step(task, log);
-        partition_unpin_log(partition, pin);
+        wait_ms = task->kind->step(task);
+        partition_release_log(partition, &task->log);
     }
     if (!task->lends_reader)
         leave_task_reader(task, &task->reader, wait_ms == TASK_NOW || task->is_busy);

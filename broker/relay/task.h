@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_RELAY_TASK_H
 
 #include "broker/partition/batch_reader.h"
+#include "broker/partition/partition_log.h"
 #include "broker/replication/internal_producer.h"
 #include "common/heap.h"
 #include "common/meter/durations.h"
@@ -47,10 +48,10 @@ struct relay_task;
 
 struct relay_task_kind {
     size_t size_bytes; /* of the struct that begins with the task; it starts zeroed */
-    /* Works until context->step is over at the latest, with the owning partition's log pinned. Returns the
-     * milliseconds until the next step, or TASK_NEVER. A change of a watched partition or of the route, and
-     * the end of an operation, also cause a step. There is none during an operation. */
-    int64_t (*step)(struct relay_task *task, struct log *log);
+    /* Works until context->step is over at the latest, while task->log holds the owning partition's log.
+     * Returns the milliseconds until the next step, or TASK_NEVER. A change of a watched partition or of the
+     * route, and the end of an operation, also cause a step. There is none during an operation. */
+    int64_t (*step)(struct relay_task *task);
     /* May be NULL. Updates `waiting` when a watched partition has changed, because the step may come much
      * later. */
     void (*count_waiting)(struct relay_task *task);
@@ -69,6 +70,7 @@ struct relay_task {
     struct relay_route route;
     struct relay_watch own;
     struct relay_watch source; /* of a copy, while this broker leads it */
+    struct log_hold log;       /* of `own`; valid during a step */
     int32_t leader_epoch;
     int16_t error; /* the result of the last operation */
     bool has_ended;

@@ -1,6 +1,7 @@
 #include "broker/relay/timetable.h"
 
 #include "common/crc32c.h"
+#include "common/minmax.h"
 #include "protocol/schedule_headers.h"
 
 #include <stdlib.h>
@@ -10,16 +11,16 @@
 #define RECORD_FRAME_BYTES    36 /* the most that a record has besides its key, value and headers */
 #define FORGOTTEN_AT_ONCE     16384
 
-enum pst_status timetable_open(struct timetable *table, struct log *log, const struct file_ops *files,
-                               int64_t default_delay_ms)
+enum pst_status timetable_open(struct timetable *table, const struct log_hold *log,
+                               const struct file_ops *files, int64_t default_delay_ms)
 {
-    int64_t end = log_offsets(log).end;
+    int64_t end = log->offsets.end;
 
     *table = (struct timetable){.default_delay_ms = default_delay_ms,
                                 .load_end = end,
                                 .last.offsets = calloc(PROGRESS_OFFSETS_MAX, sizeof(int64_t)),
                                 .last_offset = -1,
-                                .queue = due_queue_new(files, log_path(log)),
+                                .queue = due_queue_new(files, log->path),
                                 .range_from = end,
                                 .range_to = end,
                                 .cursor = end};
@@ -36,11 +37,9 @@ void timetable_free(struct timetable *table)
 }
 
 /* Opens a slice at `offset`, or at the log start if that is higher. */
-static enum pst_status open_timetable_slice(struct log *log, struct batch_reader *reader, int64_t offset)
+static enum pst_status open_timetable_slice(int64_t log_start, struct batch_reader *reader, int64_t offset)
 {
-    int64_t start = log_offsets(log).start;
-
-    reader->offset = offset > start ? offset : start;
+    reader->offset = max_i64(offset, log_start);
     reader->shows_expired = true;
     reader->value_max = STREAM_SMALL_VALUE_BYTES;
     return batch_reader_open(reader, TIMETABLE_SLICE_BYTES);
@@ -75,7 +74,7 @@ static enum pst_status replay_progress_record(struct timetable *table, const uin
     return PST_OK;
 }
 
-static enum pst_status read_progress_slice(struct timetable *table, struct log *log,
+static enum pst_status read_progress_slice(struct timetable *table, int64_t log_start,
                                            struct batch_reader *reader)
 {
     enum pst_status status;
@@ -83,7 +82,7 @@ static enum pst_status read_progress_slice(struct timetable *table, struct log *
 
     reader->view = VIEW_END;
     reader->end_offset = table->range_to;
-    status = open_timetable_slice(log, reader, table->cursor);
+    status = open_timetable_slice(log_start, reader, table->cursor);
     while (status == PST_OK && (status = batch_reader_next(reader)) == PST_OK) {
         status = batch_reader_bytes(reader, &batch);
         if (status == PST_OK)
@@ -98,26 +97,23 @@ static enum pst_status read_progress_slice(struct timetable *table, struct log *
     return status == PST_EOF ? PST_OK : status;
 }
 
-enum pst_status timetable_load(struct timetable *table, struct log *log, struct batch_reader *reader,
+enum pst_status timetable_load(struct timetable *table, int64_t log_start, struct batch_reader *reader,
                                bool *ret_is_done)
 {
-    int64_t start = log_offsets(log).start;
-
     *ret_is_done = table->is_replaying && table->cursor >= table->range_to;
     if (*ret_is_done)
         return PST_OK;
     if (table->cursor < table->range_to)
-        return read_progress_slice(table, log, reader);
-    if (table->last_offset < 0 && table->range_from > start) {
+        return read_progress_slice(table, log_start, reader);
+    if (table->last_offset < 0 && table->range_from > log_start) {
         int64_t length = table->load_end - table->range_from + FIRST_RANGE_OFFSETS;
 
         table->range_to = table->range_from;
-        table->cursor = table->range_from =
-            table->range_to - start > length ? table->range_to - length : start;
+        table->cursor = table->range_from = max_i64(table->range_to - length, log_start);
         return PST_OK;
     }
     table->is_replaying = true;
-    table->cursor = table->scanned = table->last.floor > start ? table->last.floor : start;
+    table->cursor = table->scanned = max_i64(table->last.floor, log_start);
     table->range_to = table->last_offset + 1;
     return PST_OK;
 }
@@ -156,7 +152,7 @@ static enum pst_status enter_record(struct timetable *table, const struct batch_
     return offset_set_add(&table->waiting, record->offset) ? due_queue_add(table->queue, &entry) : PST_NOMEM;
 }
 
-enum pst_status timetable_scan(struct timetable *table, struct log *log, struct batch_reader *reader,
+enum pst_status timetable_scan(struct timetable *table, int64_t log_start, struct batch_reader *reader,
                                int64_t end_offset)
 {
     bool opens = !batch_reader_has_more(reader) || reader->offset != table->scanned;
@@ -166,7 +162,7 @@ enum pst_status timetable_scan(struct timetable *table, struct log *log, struct 
     reader->view = VIEW_LAST_STABLE;
     reader->end_offset = end_offset;
     if (opens) {
-        status = open_timetable_slice(log, reader, table->scanned);
+        status = open_timetable_slice(log_start, reader, table->scanned);
         table->scanned_bytes += reader->read.fetch.slice.length_bytes;
     }
     while (status == PST_OK && (status = batch_reader_committed_record(reader)) == PST_OK) {

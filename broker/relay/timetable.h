@@ -6,6 +6,7 @@
 #define PENSTOCK_BROKER_RELAY_TIMETABLE_H
 
 #include "broker/partition/batch_reader.h"
+#include "broker/partition/partition_log.h"
 #include "broker/relay/due_queue.h"
 #include "broker/relay/offset_set.h"
 #include "broker/relay/progress.h"
@@ -29,16 +30,16 @@ struct timetable {
 };
 
 /* Call timetable_free even after a failure. */
-MUST_CHECK enum pst_status timetable_open(struct timetable *table, struct log *log,
+MUST_CHECK enum pst_status timetable_open(struct timetable *table, const struct log_hold *log,
                                           const struct file_ops *files, int64_t default_delay_ms);
 void timetable_free(struct timetable *table);
 
 /* Reads one slice in search of progress records, and sets *ret_is_done after the last. */
-MUST_CHECK enum pst_status timetable_load(struct timetable *table, struct log *log,
+MUST_CHECK enum pst_status timetable_load(struct timetable *table, int64_t log_start,
                                           struct batch_reader *reader, bool *ret_is_done);
 /* After loading: enters the records of one slice below `end_offset`, which is not above the last stable
  * offset. */
-MUST_CHECK enum pst_status timetable_scan(struct timetable *table, struct log *log,
+MUST_CHECK enum pst_status timetable_scan(struct timetable *table, int64_t log_start,
                                           struct batch_reader *reader, int64_t end_offset);
 /* Forgets cancelled and deleted records at the front of the queue, and returns its first entry or NULL.
  * Returns PST_AGAIN after some thousands of them, so that the caller can do other work. */

@@ -1,8 +1,8 @@
 #include "broker/server/key_indexer.h"
 
-#include "broker/log/lookup/lookup.h"
 #include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 
 #define TOPIC_IDS_BYTES_MAX (EXTRA_CONFIGS_MAX * 4 * sizeof(struct uuid))
@@ -29,16 +29,10 @@ static bool index_topic(struct key_indexer *indexer, const struct metadata_image
 
     for (int32_t i = 0; i < topic->partition_count && !indexer->stopping; i++) {
         struct partition *partition;
-        struct log *log;
-        unsigned pin;
 
         if (registry_find_by_id(indexer->api->registry, &topic->id, i, &partition) != PST_OK)
             continue;
-        log = partition_pin_log(partition, &pin);
-        if (log != NULL) {
-            has_more |= log_index_step(log, fields);
-            partition_unpin_log(partition, pin);
-        }
+        has_more |= partition_index_step(partition, fields);
         partition_unref(partition);
     }
     return has_more;

@@ -2,6 +2,7 @@
 
 #include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/relay/copy_position.h"
 #include "common/os/logger.h"
@@ -26,7 +27,7 @@ static void find_newer_log_epoch(struct partition *partition, void *arg)
 {
     struct epoch_repair *repair = arg;
     int32_t known = partition_leader_epoch(partition);
-    int32_t latest = partition_log(partition) == NULL ? -1 : log_latest_epoch(partition_log(partition));
+    int32_t latest = partition_latest_epoch(partition);
 
     if (latest <= known || repair->count == SETTLED_AT_ONCE)
         return;
@@ -40,7 +41,7 @@ static void find_newer_log_epoch(struct partition *partition, void *arg)
 
 /* Returns the latest epoch of the source from which the derived topic may have records, or -1. */
 static int32_t find_copied_epoch(struct registry *registry, const struct metadata_topic *derived,
-                                 const struct partition *source)
+                                 struct partition *source)
 {
     struct copy_source place = {source->topic_id, source->index};
     struct partition *partition = NULL;
@@ -48,9 +49,8 @@ static int32_t find_copied_epoch(struct registry *registry, const struct metadat
 
     if (registry_find_by_id(registry, &derived->id, source->index % derived->partition_count, &partition) !=
             PST_OK ||
-        partition_log(partition) == NULL ||
-        copy_position_read(partition_log(partition), &place, INT32_MAX, &last) != PST_OK)
-        last.leader_epoch = partition_log(source) == NULL ? -1 : log_latest_epoch(partition_log(source));
+        copy_position_read(partition, &place, INT32_MAX, &last) != PST_OK)
+        last.leader_epoch = partition_latest_epoch(source);
     partition_unref(partition);
     return last.leader_epoch;
 }

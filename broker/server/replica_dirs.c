@@ -2,6 +2,7 @@
 
 #include "broker/log/manager/log_manager.h"
 #include "broker/partition/leader_eligibility.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/reconfig/option_rules.h"
 #include "broker/request/health.h"
@@ -40,13 +41,20 @@ static void find_full_dirs(struct dirs_pass *pass)
     }
 }
 
-/* The coordinators' topics go on in the reserve. */
-static bool is_in_full_dir(const struct dirs_pass *pass, const struct partition *partition)
+/* Returns NULL if the log could not be opened. */
+static struct log_dir *dir_of_replica(struct partition *partition)
 {
-    const struct log *log = partition_log(partition);
+    struct log_summary log;
 
-    for (unsigned i = 0; i < pass->full_count && log != NULL; i++) {
-        if (pass->full[i] == log_dir_of(log))
+    return partition_summarize_log(partition, &log) ? log.dir : NULL;
+}
+
+/* The coordinators' topics go on in the reserve. */
+static bool is_in_full_dir(const struct dirs_pass *pass, const struct partition *partition,
+                           const struct log_dir *dir)
+{
+    for (unsigned i = 0; i < pass->full_count; i++) {
+        if (pass->full[i] == dir)
             return !partition->internal || pass->has_run_out[i];
     }
     return false;
@@ -92,13 +100,13 @@ static void note_waiting(struct dirs_pass *pass, struct partition *partition,
 /* Returns the mark that the replica should have in the metadata. Also clears a data loss that has been
  * repaired, and notes a log that must be copied again. */
 static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *partition,
-                                     const struct metadata_partition *known)
+                                     const struct log_dir *dir, const struct metadata_partition *known)
 {
     int32_t node_id = pass->dirs->env->node_id;
     unsigned faults = atomic_load(&partition->faults);
     enum replica_mark before = replica_mark_of(known, node_id), mark;
-    struct replica_condition condition = {.is_unopened = partition_log(partition) == NULL,
-                                          .is_full = is_in_full_dir(pass, partition),
+    struct replica_condition condition = {.is_unopened = dir == NULL,
+                                          .is_full = is_in_full_dir(pass, partition, dir),
                                           .lacks_room = partition->lacks_room,
                                           .min_in_sync = partition_min_in_sync(partition),
                                           .is_damaged = (faults & PARTITION_DAMAGED) != 0};
@@ -135,27 +143,26 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
     return mark;
 }
 
-static bool needs_check(const struct dirs_pass *pass, const struct partition *partition)
+static bool needs_check(const struct dirs_pass *pass, const struct partition *partition,
+                        const struct log_dir *dir)
 {
-    const struct log *log = partition_log(partition);
-
-    return pass->checks_all || log == NULL || atomic_load(&partition->faults) != 0 ||
-           partition_is_withdrawn(partition) || log_dir_is_stalled(log_dir_of(log)) ||
-           is_in_full_dir(pass, partition);
+    return pass->checks_all || dir == NULL || atomic_load(&partition->faults) != 0 ||
+           partition_is_withdrawn(partition) || log_dir_is_stalled(dir) ||
+           is_in_full_dir(pass, partition, dir);
 }
 
 static void check_replica_dir(struct partition *partition, void *arg)
 {
     struct dirs_pass *pass = arg;
     struct replica_dirs *dirs = pass->dirs;
-    const struct log *log = partition_log(partition);
+    const struct log_dir *dir = dir_of_replica(partition);
     const struct metadata_topic *topic;
     const struct metadata_partition *known;
     struct uuid assigned, wanted;
     enum replica_mark mark;
     bool must_send;
 
-    if (dirs->count == REPLICA_DIRS_BATCH || !needs_check(pass, partition))
+    if (dirs->count == REPLICA_DIRS_BATCH || !needs_check(pass, partition, dir))
         return;
     topic = metadata_topic_find_by_id(pass->image, &partition->topic_id);
     if (topic == NULL || partition->index >= topic->partition_count)
@@ -163,11 +170,11 @@ static void check_replica_dir(struct partition *partition, void *arg)
     known = topic->partitions[partition->index];
     if (!metadata_ids_have(known->replicas, known->replica_count, dirs->env->node_id))
         return;
-    mark = pass->is_clustered ? choose_mark(pass, partition, known) : MARK_NONE;
-    if (mark == MARK_NONE && log == NULL)
+    mark = pass->is_clustered ? choose_mark(pass, partition, dir, known) : MARK_NONE;
+    if (mark == MARK_NONE && dir == NULL)
         return;
     assigned = metadata_replica_directory(known, dirs->env->node_id);
-    wanted = mark == MARK_NONE ? log_dir_id(log_dir_of(log)) : replica_mark_id(mark);
+    wanted = mark == MARK_NONE ? log_dir_id(dir) : replica_mark_id(mark);
     if (!uuid_equal(&assigned, &wanted)) {
         must_send = true;
         partition->needs_election = pass->is_clustered && mark == MARK_NONE;

@@ -1,6 +1,7 @@
 #include "broker/share/persister.h"
 
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
@@ -125,20 +126,18 @@ static void share_start_found(struct mail *mail)
 
 /* Applies share.auto.offset.reset. */
 static int16_t find_first_share_offset(struct share_partition *share, struct partition *source,
-                                       struct log *log)
+                                       const struct log_offsets *offsets)
 {
-    struct log_offsets offsets;
     enum pst_status status = PST_NOT_FOUND;
-    int64_t timestamp_ms;
-    int32_t epoch;
+    struct listed_offset found;
 
-    if (!partition_leader_offsets(source, log, &offsets))
-        return KAFKA_OFFSET_NOT_AVAILABLE;
     if (share->reset_ms != RESET_EARLIEST && share->reset_ms != RESET_LATEST)
-        status = log_find_time(log, share->reset_ms, offsets.high_watermark, &share->item.start_offset,
-                               &timestamp_ms, &epoch);
-    if (status == PST_NOT_FOUND)
-        share->item.start_offset = share->reset_ms == RESET_EARLIEST ? offsets.start : offsets.high_watermark;
+        status = partition_find_time(source, share->reset_ms, offsets->high_watermark, &found);
+    if (status == PST_OK)
+        share->item.start_offset = found.offset;
+    else if (status == PST_NOT_FOUND)
+        share->item.start_offset =
+            share->reset_ms == RESET_EARLIEST ? offsets->start : offsets->high_watermark;
     return status == PST_OK || status == PST_NOT_FOUND ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
 }
 
@@ -147,16 +146,19 @@ static void find_share_start(struct worker_job *job)
 {
     struct share_partition *share = CONTAINER_OF(job, struct share_partition, start_job);
     struct partition *source = share_partition_source(share);
-    unsigned pin = 0;
-    struct log *log = source == NULL ? NULL : partition_pin_log(source, &pin);
+    struct log_offsets offsets = {0};
+    enum pst_status status = source == NULL ? PST_OFFLINE : partition_leader_offsets(source, &offsets);
 
-    share->item.error = KAFKA_KAFKA_STORAGE_ERROR;
-    if (log != NULL) {
-        share->item.error =
-            share->item.start_offset == -1 ? find_first_share_offset(share, source, log) : KAFKA_NONE;
-        share->log_end = log_offsets(log).end;
-        partition_unpin_log(source, pin);
-    }
+    if (status == PST_OFFLINE)
+        share->item.error = KAFKA_KAFKA_STORAGE_ERROR;
+    else if (share->item.start_offset != -1)
+        share->item.error = KAFKA_NONE;
+    else if (status == PST_AGAIN)
+        share->item.error = KAFKA_OFFSET_NOT_AVAILABLE;
+    else
+        share->item.error = find_first_share_offset(share, source, &offsets);
+    if (status != PST_OFFLINE)
+        share->log_end = offsets.end;
     if (source == NULL || partition_leader_epoch(source) != share->leader_epoch)
         share->item.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     partition_unref(source);

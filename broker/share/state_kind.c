@@ -2,6 +2,7 @@
 
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/share/state_table.h"
 #include "protocol/error_codes.h"
@@ -208,21 +209,13 @@ static void prune_state_log(struct shard_task *task)
 {
     const struct prune_task *prune = CONTAINER_OF(task, struct prune_task, task);
     struct partition *partition;
-    struct log *log;
     int64_t start;
-    unsigned pin;
 
     if (registry_find(prune->registry, STR_LITERAL(SHARE_STATE_TOPIC), prune->partition, &partition) !=
         PST_OK)
         return;
-    log = partition_pin_log(partition, &pin);
-    if (log != NULL) {
-        /* After a failure, the next round deletes these records too. */
-        if (partition_is_led(partition) && log_flush(log) == PST_OK &&
-            log_raise_start(log, prune->offset, &start) == PST_OK)
-            partition_notify(partition);
-        partition_unpin_log(partition, pin);
-    }
+    if (partition_is_led(partition)) /* after a failure, the next round deletes these records too */
+        (void)partition_raise_start(partition, prune->offset, &start);
     partition_unref(partition);
 }
 

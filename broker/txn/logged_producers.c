@@ -1,5 +1,6 @@
 #include "broker/txn/logged_producers.h"
 
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "common/hashmap.h"
 
@@ -40,8 +41,8 @@ static void read_logged_producers(struct partition *partition, void *arg)
     struct log_producer *producers = NULL;
     unsigned count = 0;
 
-    if (logged->status == PST_OK && partition_log(partition) != NULL)
-        logged->status = log_producers(partition_log(partition), &producers, &count);
+    if (partition_producers(partition, &producers, &count) == PST_NOMEM)
+        logged->status = PST_NOMEM;
     for (unsigned i = 0; i < count && logged->status == PST_OK; i++) {
         const struct log_producer *producer = &producers[i];
 

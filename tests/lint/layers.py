@@ -2,7 +2,8 @@
 """Checks the layers of the source tree.
 
 A folder may include only its own headers and those of folders above it in LAYERS. The check also fails for a folder that
-LAYERS does not list, for a folder with too many modules, and for a folder of tests/unit that mirrors no source folder.
+LAYERS does not list, for a folder with too many modules, for a folder of tests/unit that mirrors no source folder,
+and for a file outside LOG_OWNERS that takes a log.
 broker/README.md repeats the list as a table, which `layers.py --table` prints.
 """
 import re
@@ -103,15 +104,15 @@ INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 RANK = {folder: rank for rank, folder in enumerate(LAYERS)}
 
 
-# Only these folders may take a partition's log. The others use partition_log.h and batch_reader.h.
-LOG_OWNERS = ("broker/partition/", "broker/replication/", "broker/server/")
-TAKES_LOG = re.compile(r"\bpartition_(pin_log|pin_any_log|log)\(")
-# These files still take it, for several calls that need the same log. Add none.
-LOG_TAKERS = {
-    "broker/admin/rest/api_partitions.c", "broker/admin/stats/topic_facts.c", "broker/api/data/delete_records.c",
-    "broker/api/data/find_offsets.c", "broker/api/data/list_offsets.c", "broker/api/data/offset_for_leader_epoch.c",
-    "broker/relay/task.c", "broker/share/persister.c", "broker/share/state_kind.c", "broker/txn/logged_producers.c",
-}
+# The rest of the broker reaches a log through partition_log.h and batch_reader.h. The offline commands have no partitions.
+LOG_OWNERS = (
+    "broker/log/",
+    "broker/partition/",
+    "broker/server/replica_manager.c",  # opens, configures and deletes logs
+    "broker/replication/repairs.c",  # rewrites the segments of one log
+    "client/cli/offline/",
+)
+TAKES_LOG = re.compile(r"\bstruct log\b|\bpartition_(pin_log|pin_any_log|log)\(")
 
 
 def sources(*folders: str) -> list[Path]:
@@ -129,11 +130,8 @@ def check_includes(path: Path) -> Iterator[str]:
 
 
 def check_log_access(path: Path) -> Iterator[str]:
-    takes_log = TAKES_LOG.search((ROOT / path).read_text(encoding="utf-8")) is not None
-    if takes_log and not str(path).startswith(LOG_OWNERS) and str(path) not in LOG_TAKERS:
-        yield f"{path} takes a partition's log: use batch_reader.h, or add a function to broker/partition/partition_log.h"
-    if not takes_log and str(path) in LOG_TAKERS:
-        yield f"{path} no longer takes a partition's log: remove it from LOG_TAKERS"
+    if not str(path).startswith(LOG_OWNERS) and TAKES_LOG.search((ROOT / path).read_text(encoding="utf-8")):
+        yield f"{path} takes a partition's log: use broker/partition/batch_reader.h or partition_log.h"
 
 
 def table() -> str:

@@ -20,12 +20,13 @@ struct dir_contents {
     bool failed;
 };
 
-static void add_log_there(void *arg, struct log *log)
+static void add_log_there(void *arg, struct partition *partition, const struct log_summary *log)
 {
     struct dir_contents *contents = arg;
 
-    if (log_dir_of(log) == contents->dir)
-        contents->topic_bytes += log_size_bytes(log);
+    (void)partition;
+    if (log->dir == contents->dir)
+        contents->topic_bytes += log->size_bytes;
 }
 
 static bool add_topic_there(void *arg, const struct metadata_topic *topic)

@@ -8,8 +8,10 @@
 #include "broker/http/local_client.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/metadata/image/image.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
+#include "common/minmax.h"
 #include "common/text/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -24,47 +26,46 @@
 /* ---- describing partitions ---- */
 
 /* Returns the time since the last write of the oldest open transaction, or -1 if none is open. */
-static int64_t open_transaction_ms(struct log *log, const struct log_offsets *offsets, int64_t now_ms)
+static int64_t open_transaction_ms(struct partition *partition, const struct log_offsets *offsets,
+                                   int64_t now_ms)
 {
     struct log_producer *producers;
     int64_t silent_ms = -1;
     unsigned count;
 
-    if (offsets->last_stable >= offsets->high_watermark || log_producers(log, &producers, &count) != PST_OK)
+    if (offsets->last_stable >= offsets->high_watermark ||
+        partition_producers(partition, &producers, &count) != PST_OK)
         return -1;
     for (unsigned i = 0; i < count; i++) {
         if (producers[i].txn_first_offset == offsets->last_stable)
-            silent_ms = now_ms > producers[i].last_timestamp_ms ? now_ms - producers[i].last_timestamp_ms : 0;
+            silent_ms = max_i64(now_ms - producers[i].last_timestamp_ms, 0);
     }
     free(producers);
     return silent_ms;
 }
 
-static int64_t oldest_time(struct log *log, const struct log_offsets *offsets)
+static int64_t oldest_time(struct partition *partition, const struct log_offsets *offsets)
 {
-    int64_t offset;
-    int64_t timestamp_ms;
-    int32_t epoch;
+    struct listed_offset first;
 
-    if (log_is_offline(log) || offsets->start == offsets->high_watermark ||
-        log_find_time(log, 0, offsets->high_watermark, &offset, &timestamp_ms, &epoch) != PST_OK)
+    if (offsets->start == offsets->high_watermark ||
+        partition_find_time(partition, 0, offsets->high_watermark, &first) != PST_OK)
         return -1;
-    return timestamp_ms;
+    return first.timestamp_ms;
 }
 
-static void put_log(struct buf *to, struct log *log, int64_t now_ms, bool shows_dir)
+static void put_log(struct buf *to, struct partition *partition, const struct log_summary *log,
+                    int64_t now_ms, bool shows_dir)
 {
-    struct log_offsets offsets = log_offsets(log);
-
-    json_put_number(to, "start", offsets.start);
-    json_put_number(to, "end", offsets.end);
-    json_put_number(to, "bytes", log_size_bytes(log));
-    json_put_text(to, "dir", shows_dir ? str_of(log_dir_path(log_dir_of(log))) : str_null());
-    json_put_bool(to, "online", !log_is_offline(log));
-    json_put_known(to, "oldest_ms", oldest_time(log, &offsets));
-    json_put_known(to, "newest_ms", log_newest_time(log));
-    json_put_number(to, "last_stable", offsets.last_stable);
-    json_put_known(to, "open_transaction_ms", open_transaction_ms(log, &offsets, now_ms));
+    json_put_number(to, "start", log->offsets.start);
+    json_put_number(to, "end", log->offsets.end);
+    json_put_number(to, "bytes", log->size_bytes);
+    json_put_text(to, "dir", shows_dir ? str_of(log_dir_path(log->dir)) : str_null());
+    json_put_bool(to, "online", !log->is_offline);
+    json_put_known(to, "oldest_ms", oldest_time(partition, &log->offsets));
+    json_put_known(to, "newest_ms", partition_newest_time(partition));
+    json_put_number(to, "last_stable", log->offsets.last_stable);
+    json_put_known(to, "open_transaction_ms", open_transaction_ms(partition, &log->offsets, now_ms));
 }
 
 /* For a partition whose log could not be opened or is on other brokers. `remote` may be NULL. */
@@ -89,17 +90,14 @@ static void put_partition_facts(struct http_call *call, const struct metadata_im
 {
     const struct metadata_topic *topic = remote->topic;
     struct partition *partition = NULL;
-    struct log *log = NULL;
-    unsigned pin;
+    struct log_summary log;
 
     json_open(&call->response_body, NULL, '{');
     json_put_number(&call->response_body, "partition", index);
-    if (registry_find(call->admin->api->registry, metadata_topic_name(topic), index, &partition) == PST_OK)
-        log = partition_pin_any_log(partition, &pin);
-    if (log != NULL) {
-        put_log(&call->response_body, log, clock_wall_ms(call->admin->api->clock),
+    if (registry_find(call->admin->api->registry, metadata_topic_name(topic), index, &partition) == PST_OK &&
+        partition_summarize_log(partition, &log)) {
+        put_log(&call->response_body, partition, &log, clock_wall_ms(call->admin->api->clock),
                 api_may_cluster(call, ACL_DESCRIBE));
-        partition_unpin_log(partition, pin);
     } else {
         put_no_log(&call->response_body, remote->logs == NULL ? NULL : &remote->logs[index],
                    partition == NULL && topic->partitions[index]->leader != METADATA_NO_LEADER);

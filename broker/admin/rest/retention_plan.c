@@ -34,19 +34,21 @@ struct planned_deletion {
     int64_t bytes;
 };
 
-static void add_expired(void *arg, struct log *log)
+static void add_expired(void *arg, struct partition *partition, const struct log_summary *log)
 {
     struct planned_deletion *deletion = arg;
     const struct retention_plan *plan = deletion->plan;
-    struct log_config config = log_config_of(log);
+    struct log_config config;
 
-    /* a value that is not a number is rejected later */
+    if (log->is_offline || !partition_log_config(partition, &config))
+        return;
     config.cleanup_paused = false; /* the plan shows what goes once retention runs */
+                                   /* a value that is not a number is rejected later */
     (void)str_parse_i64(plan->retention_ms, &config.retention_ms);
     (void)str_parse_i64(plan->retention_bytes, &config.retention_bytes);
     if (!str_is_null(plan->cleanup_policy))
         config.delete_expired = str_list_has(plan->cleanup_policy, STR_LITERAL("delete"));
-    deletion->bytes += log_expired_bytes(log, &config);
+    deletion->bytes += partition_expired_bytes(partition, &config);
 }
 
 static int64_t expired_bytes(struct registry *registry, const struct metadata_topic *topic,

@@ -1,43 +1,41 @@
 #include "broker/admin/stats/topic_facts.h"
 
-#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
+#include "common/minmax.h"
 
 int32_t topic_each_log(struct registry *registry, const struct metadata_topic *topic,
-                       void (*fn)(void *arg, struct log *log), void *arg)
+                       void (*fn)(void *arg, struct partition *partition, const struct log_summary *log),
+                       void *arg)
 {
     int32_t missing = 0;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
         struct partition *partition;
-        struct log *log;
-        unsigned pin;
+        struct log_summary log;
 
         if (registry_find(registry, metadata_topic_name(topic), i, &partition) != PST_OK) {
-            /* otherwise another broker has it */
-            missing += topic->partitions[i]->leader == METADATA_NO_LEADER;
+            if (topic->partitions[i]->leader == METADATA_NO_LEADER) /* otherwise another broker has it */
+                missing++;
             continue;
         }
-        log = partition_pin_any_log(partition, &pin);
-        if (log != NULL) {
-            fn(arg, log);
-            partition_unpin_log(partition, pin);
-        }
-        missing += log == NULL;
+        if (partition_summarize_log(partition, &log))
+            fn(arg, partition, &log);
+        else
+            missing++;
         partition_unref(partition);
     }
     return missing;
 }
 
-static void add_facts(void *arg, struct log *log)
+static void add_facts(void *arg, struct partition *partition, const struct log_summary *log)
 {
-    struct log_offsets offsets = log_offsets(log);
     struct topic_facts *facts = arg;
 
-    facts->bytes += log_size_bytes(log);
-    facts->records_at_most += offsets.end - offsets.start;
-    facts->end_total += offsets.end;
-    facts->offline += log_is_offline(log);
+    (void)partition;
+    facts->bytes += log->size_bytes;
+    facts->records_at_most += log->offsets.end - log->offsets.start;
+    facts->end_total += log->offsets.end;
+    facts->offline += log->is_offline;
 }
 
 struct topic_facts topic_facts(struct registry *registry, const struct metadata_topic *topic)
@@ -48,13 +46,12 @@ struct topic_facts topic_facts(struct registry *registry, const struct metadata_
     return facts;
 }
 
-static void keep_latest(void *arg, struct log *log)
+static void keep_latest(void *arg, struct partition *partition, const struct log_summary *log)
 {
-    int64_t newest_ms = log_newest_time(log);
     int64_t *latest_ms = arg;
 
-    if (newest_ms > *latest_ms)
-        *latest_ms = newest_ms;
+    (void)log;
+    *latest_ms = max_i64(*latest_ms, partition_newest_time(partition));
 }
 
 int64_t topic_written_ms(struct registry *registry, const struct metadata_topic *topic)
@@ -70,13 +67,13 @@ struct found_config {
     bool found;
 };
 
-static void take_config(void *arg, struct log *log)
+static void take_config(void *arg, struct partition *partition, const struct log_summary *log)
 {
     struct found_config *found = arg;
 
+    (void)log;
     if (!found->found)
-        *found->config = log_config_of(log);
-    found->found = true;
+        found->found = partition_log_config(partition, found->config);
 }
 
 bool topic_log_config(struct registry *registry, const struct metadata_topic *topic, struct log_config *ret)
@@ -92,11 +89,11 @@ int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t ind
 {
     struct partition *partition;
     enum pst_status status;
-    int64_t offset;
+    struct listed_offset found;
 
     if (registry_find(registry, topic, index, &partition) != PST_OK)
         return end_offset;
-    status = partition_find_time(partition, time_ms, end_offset, &offset);
+    status = partition_find_time(partition, time_ms, end_offset, &found);
     partition_unref(partition);
-    return status == PST_OK ? offset : end_offset;
+    return status == PST_OK ? found.offset : end_offset;
 }

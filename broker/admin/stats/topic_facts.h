@@ -2,8 +2,8 @@
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_TOPIC_FACTS_H
 #define PENSTOCK_BROKER_ADMIN_STATS_TOPIC_FACTS_H
 
-#include "broker/log/log.h"
 #include "broker/metadata/image/image.h"
+#include "broker/partition/partition_log.h"
 
 struct registry;
 
@@ -17,7 +17,8 @@ struct topic_facts {
 /* Calls fn for each local log of the topic. Returns the number of partitions that have no log here and are
  * not served by another broker. */
 int32_t topic_each_log(struct registry *registry, const struct metadata_topic *topic,
-                       void (*fn)(void *arg, struct log *log), void *arg);
+                       void (*fn)(void *arg, struct partition *partition, const struct log_summary *log),
+                       void *arg);
 
 struct topic_facts topic_facts(struct registry *registry, const struct metadata_topic *topic);
 /* Returns the topic's newest record timestamp, or -1 if there is none. */

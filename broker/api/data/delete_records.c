@@ -1,4 +1,5 @@
 /* DeleteRecords: advances log start offsets, and waits until the replicas have advanced theirs. */
+#include "broker/partition/partition_log.h"
 #include "broker/request/call_access.h"
 #include "broker/request/error_map.h"
 #include "broker/request/handlers.h"
@@ -31,28 +32,24 @@ static int16_t delete_from(struct call *call, struct str topic,
                            const struct delete_records_request_partition *want, int64_t *ret_start)
 {
     struct partition *partition;
-    unsigned pin;
-    struct log *log;
+    struct log_config config;
     int16_t error;
 
     error = call_partition(call, ACL_DELETE, topic, want->partition_index, &partition);
     if (error != KAFKA_NONE)
         return error;
-    log = partition_pin_log(partition, &pin);
     if (partition->internal)
         error = KAFKA_INVALID_TOPIC_EXCEPTION;
-    else if (log == NULL || partition_is_stalled(partition))
+    else if (partition_status(partition) != PST_OK || partition_is_stalled(partition) ||
+             !partition_log_config(partition, &config))
         error = KAFKA_KAFKA_STORAGE_ERROR;
     else if (!partition_is_led(partition))
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    else if (log_is_only_compacted(log))
+    else if (config.compact && !config.delete_expired)
         error = KAFKA_POLICY_VIOLATION;
     else
-        error = error_of_status(log_raise_start(log, want->offset, ret_start));
-    if (log != NULL)
-        partition_unpin_log(partition, pin);
+        error = error_of_status(partition_raise_start(partition, want->offset, ret_start));
     if (error == KAFKA_NONE) {
-        partition_notify(partition);
         audit_change(call->principal, "records.deleted", "topic=\"%.*s\" partition=%d before_offset=%" PRId64,
                      STR_FORMAT(topic), want->partition_index, *ret_start);
     }

@@ -69,8 +69,10 @@ static void fill_partition_producers(struct call *call, struct str topic, int32_
         explain_no_partition(call, topic, ret);
         return;
     }
-    ret->error_code =
-        partition_is_stalled(partition) ? KAFKA_KAFKA_STORAGE_ERROR : list_producers(call, partition, ret);
+    if (partition_status(partition) != PST_OK || partition_is_stalled(partition))
+        ret->error_code = KAFKA_KAFKA_STORAGE_ERROR;
+    else
+        ret->error_code = list_producers(call, partition, ret);
     partition_unref(partition);
 }
 

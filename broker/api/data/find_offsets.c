@@ -6,6 +6,7 @@
 
 #include "broker/log/lookup/lookup.h"
 #include "broker/metadata/configs/extra_configs.h"
+#include "broker/partition/partition_log.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/lookup.h"
@@ -17,21 +18,19 @@
 #define FIND_US   200000 /* other requests wait for this worker */
 
 /* Uses up a part of lookup->found and lookup->limit. */
-static int16_t find_in_log(const struct call *call, struct partition *partition, struct log *log,
-                           struct log_lookup *lookup, struct list_offsets_response_partition_response *ret)
+static int16_t find_in_log(const struct call *call, struct partition *partition, struct log_lookup *lookup,
+                           struct list_offsets_response_partition_response *ret)
 {
     const struct list_offsets_request *request = call->request;
     struct log_offsets offsets;
-    enum pst_status status;
+    enum pst_status status = partition_leader_offsets(partition, &offsets);
 
-    if (!partition_leader_offsets(partition, log, &offsets))
-        return KAFKA_OFFSET_NOT_AVAILABLE;
-    lookup->end_offset = request->isolation_level != 0 ? offsets.last_stable : offsets.high_watermark;
-    status = log_lookup(log, lookup);
     if (status != PST_OK)
-        return status == PST_CORRUPT ? KAFKA_CORRUPT_MESSAGE
-               : status == PST_FULL  ? KAFKA_MESSAGE_TOO_LARGE
-                                     : error_of_status(status);
+        return status == PST_AGAIN ? KAFKA_OFFSET_NOT_AVAILABLE : KAFKA_KAFKA_STORAGE_ERROR;
+    lookup->end_offset = request->isolation_level != 0 ? offsets.last_stable : offsets.high_watermark;
+    status = partition_lookup(partition, lookup);
+    if (status != PST_OK)
+        return status == PST_FULL ? KAFKA_MESSAGE_TOO_LARGE : error_of_status(status);
     ret->offset = lookup->end_offset;
     ret->is_find = true;
     ret->find_next = lookup->offset;
@@ -50,8 +49,6 @@ static int16_t find_in_partition(const struct call *call, struct str topic,
 {
     struct partition *partition;
     int16_t error = call_partition(call, ACL_READ, topic, want->partition_index, &partition);
-    struct log *log;
-    unsigned pin;
 
     if (error != KAFKA_NONE)
         return error;
@@ -62,10 +59,7 @@ static int16_t find_in_partition(const struct call *call, struct str topic,
         error = KAFKA_INVALID_CONFIG;
     if (error == KAFKA_NONE) {
         lookup->offset = want->find_from;
-        log = partition_pin_log(partition, &pin);
-        error = log == NULL ? KAFKA_KAFKA_STORAGE_ERROR : find_in_log(call, partition, log, lookup, ret);
-        if (log != NULL)
-            partition_unpin_log(partition, pin);
+        error = find_in_log(call, partition, lookup, ret);
     }
     partition_unref(partition);
     return error;

@@ -1,6 +1,7 @@
 /* ListOffsets. The earliest and latest offsets are served on the loop; searches by timestamp run on a
  * worker. */
 #include "broker/api/data/find_offsets.h"
+#include "broker/partition/partition_log.h"
 #include "broker/relay/relay.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
@@ -49,93 +50,22 @@ static bool needs_disk(const struct list_offsets_request *request)
     return false;
 }
 
-/* The end of the log as the client may see it. A new leader learns only from its followers how far the
- * previous leader's high watermark had advanced; until then the end is uncertain, and "latest" could move
- * backwards. */
-struct visible_end {
-    int64_t end_offset;
-    bool is_uncertain;
-};
-
-static struct visible_end find_visible_end(const struct log_offsets *offsets, bool is_certain,
-                                           const struct list_offsets_request *request)
-{
-    if (request->replica_id != CONSUMER)
-        return (struct visible_end){.end_offset = offsets->end};
-    return (struct visible_end){.end_offset = request->isolation_level == READ_COMMITTED
-                                                  ? offsets->last_stable
-                                                  : offsets->high_watermark,
-                                .is_uncertain = !is_certain};
-}
-
-static int16_t search(struct log *log, int64_t timestamp, const struct visible_end *visible,
-                      struct list_offsets_response_partition_response *ret)
-{
-    enum pst_status status;
-
-    if (timestamp == TIME_MAX_TIMESTAMP) {
-        status = log_find_max_time(log, &ret->offset, &ret->timestamp, &ret->leader_epoch);
-        /* a maximum that the consumer may not see yet hides the earlier records */
-        if (status == PST_OK && ret->offset >= visible->end_offset)
-            status = PST_NOT_FOUND;
-    } else {
-        status = log_find_time(log, timestamp, visible->end_offset, &ret->offset, &ret->timestamp,
-                               &ret->leader_epoch);
-    }
-    if (status != PST_NOT_FOUND)
-        return error_of_status(status);
-    if (visible->is_uncertain)
-        return KAFKA_OFFSET_NOT_AVAILABLE;
-    ret->offset = -1;
-    ret->timestamp = -1;
-    ret->leader_epoch = -1;
-    return KAFKA_NONE;
-}
-
-static int16_t find_offset(struct partition *partition, struct log *log, int64_t timestamp,
-                           const struct list_offsets_request *request,
-                           struct list_offsets_response_partition_response *ret)
-{
-    struct log_offsets offsets;
-    bool is_certain = partition_leader_offsets(partition, log, &offsets);
-    struct visible_end visible = find_visible_end(&offsets, is_certain, request);
-
-    switch (timestamp) {
-    case TIME_LATEST:
-        if (visible.is_uncertain)
-            return KAFKA_OFFSET_NOT_AVAILABLE;
-        ret->offset = visible.end_offset;
-        return KAFKA_NONE;
-    case TIME_EARLIEST:
-    case TIME_EARLIEST_LOCAL:
-        ret->offset = offsets.start;
-        if (offsets.start < offsets.end) /* otherwise the current leader's epoch applies */
-            ret->leader_epoch = log_start_epoch(log);
-        return KAFKA_NONE;
-    case TIME_LATEST_TIERED:
-    case TIME_EARLIEST_PENDING:
-        ret->offset = -1; /* there is no tiered storage */
-        ret->leader_epoch = -1;
-        return KAFKA_NONE;
-    default:
-        return search(log, timestamp, &visible, ret);
-    }
-}
-
 static int16_t find_partition_offset(struct partition *partition, int64_t timestamp,
                                      const struct list_offsets_request *request,
                                      struct list_offsets_response_partition_response *ret)
 {
-    unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-    int16_t error;
+    enum partition_view view =
+        request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE : VIEW_HIGH_WATERMARK;
+    struct listed_offset found;
+    enum pst_status status = partition_list_offset(partition, timestamp,
+                                                   request->replica_id == CONSUMER ? view : VIEW_END, &found);
 
-    if (log == NULL)
-        return KAFKA_KAFKA_STORAGE_ERROR;
-    ret->leader_epoch = partition_leader_epoch(partition);
-    error = find_offset(partition, log, timestamp, request, ret);
-    partition_unpin_log(partition, pin);
-    return error;
+    if (status != PST_OK)
+        return status == PST_AGAIN ? KAFKA_OFFSET_NOT_AVAILABLE : error_of_status(status);
+    ret->offset = found.offset;
+    ret->timestamp = found.timestamp_ms;
+    ret->leader_epoch = found.leader_epoch;
+    return KAFKA_NONE;
 }
 
 /* Version 0 returns a list of offsets, newest first, from which a consumer can start. Kafka 3 lists

@@ -1,6 +1,7 @@
 /* OffsetForLeaderEpoch: returns the end offset of a leader epoch, so that clients can detect truncation.
  * With the tagged field WantsReplicaLogs, any replica describes its log instead (protocol/replica_log.h). */
 #include "broker/log/files/epoch_cache.h"
+#include "broker/partition/partition_log.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "protocol/error_codes.h"
@@ -13,29 +14,23 @@ static int16_t fill_epoch_end(struct call *call, enum acl_operation operation, s
                               struct offset_for_leader_epoch_response_epoch_end_offset *ret)
 {
     struct partition *partition;
-    int32_t epoch;
+    int32_t epoch, found_epoch;
+    int64_t end_offset;
     int16_t error;
-    unsigned pin;
-    struct log *log;
 
     error = call_partition(call, operation, topic, want->partition, &partition);
     if (error != KAFKA_NONE)
         return error;
     epoch = partition_leader_epoch(partition);
     error = partition_check_leader(partition, want->current_leader_epoch);
-    log = partition_pin_log(partition, &pin);
-    if (log == NULL)
+    if (!partition_epoch_end(partition, want->leader_epoch, epoch, &found_epoch, &end_offset))
         error = KAFKA_KAFKA_STORAGE_ERROR;
-    else if (error == KAFKA_NONE)
-        log_epoch_end(log, want->leader_epoch, epoch, &ret->leader_epoch, &ret->end_offset);
-    if (error == KAFKA_NONE &&
-        partition_leader_epoch(partition) != epoch) { /* this broker may have become a follower */
-        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-        ret->leader_epoch = -1;
-        ret->end_offset = -1;
+    else if (error == KAFKA_NONE && partition_leader_epoch(partition) != epoch)
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER; /* this broker may have become a follower */
+    if (error == KAFKA_NONE) {
+        ret->leader_epoch = found_epoch;
+        ret->end_offset = end_offset;
     }
-    if (log != NULL)
-        partition_unpin_log(partition, pin);
     partition_unref(partition);
     return error;
 }
@@ -45,24 +40,23 @@ static int16_t describe_replica_log(struct call *call, struct partition *partiti
 {
     struct epoch_entry epochs[REPLICA_LOG_EPOCHS];
     struct log_offsets offsets;
-    unsigned pin;
-    struct log *log;
+    int32_t count;
 
     ret->epochs = arena_array(call->arena, REPLICA_LOG_EPOCHS, sizeof *ret->epochs);
     if (ret->epochs == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
-    if (log == NULL)
+    count = partition_is_stalled(partition)
+                ? -1
+                : partition_last_epochs(partition, epochs, REPLICA_LOG_EPOCHS, &offsets);
+    if (count < 0)
         return KAFKA_KAFKA_STORAGE_ERROR;
-    offsets = log_offsets(log);
     ret->end_offset = offsets.end;
     ret->high_watermark = offsets.high_watermark;
     ret->is_damaged = (atomic_load(&partition->faults) & (PARTITION_DAMAGED | PARTITION_HAS_GAPS)) != 0;
-    ret->epochs_count = (int32_t)log_last_epochs(log, epochs, REPLICA_LOG_EPOCHS);
+    ret->epochs_count = count;
     for (int32_t i = 0; i < ret->epochs_count; i++)
         ret->epochs[i] =
             (struct offset_for_leader_epoch_response_epoch_start){epochs[i].epoch, epochs[i].start_offset};
-    partition_unpin_log(partition, pin);
     return KAFKA_NONE;
 }
 

@@ -3,6 +3,7 @@
 #include "broker/coordinator/marker.h"
 #include "broker/partition/isr_counts.h"
 #include "broker/partition/partition_internal.h"
+#include "broker/partition/partition_log.h"
 #include "common/os/delay_point.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -652,11 +653,11 @@ static void only_the_leader_reports_offsets(void **state)
     (void)state;
     assert_int_equal(produce(0, 1, &sent), APPEND_OK);
     assert_int_equal(fetch(1), FOLLOW_CONTINUE);
-    assert_true(partition_leader_offsets(partitions[0], logs[0].log, &offsets));
+    assert_int_equal(partition_leader_offsets(partitions[0], &offsets), PST_OK);
     assert_int_equal(partition_low_watermark(partitions[0], &start), KAFKA_NONE);
     lose_leadership(DELAY_PRODUCE);
-    assert_false(partition_leader_offsets(partitions[0], logs[0].log, &offsets));
-    assert_false(partition_leader_offsets(partitions[1], logs[1].log, &offsets)); /* not committed yet */
+    assert_int_equal(partition_leader_offsets(partitions[0], &offsets), PST_AGAIN);
+    assert_int_equal(partition_leader_offsets(partitions[1], &offsets), PST_AGAIN); /* not committed yet */
     assert_int_equal(partition_low_watermark(partitions[0], &start), KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
 
