@@ -25,13 +25,12 @@
 #include "broker/security/certificates.h"
 #include "broker/security/sasl/logins.h"
 #include "broker/server/readiness.h"
+#include "broker/server/ticker.h"
 #include "broker/server/tiered_storage.h"
 #include "broker/share/shares.h"
 #include "broker/txn/add_partitions.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
-#include "common/os/monotonic_cond.h"
-#include "common/os/thread.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -345,20 +344,25 @@ static void forget_partition(struct partition *partition, void *arg)
     (void)partition_exchange_log(partition, NULL); /* the log manager closes the log */
 }
 
+static void deliver_late_mail(struct broker *broker)
+{
+    for (unsigned i = 0; i < broker->network.loop_count; i++)
+        loop_deliver_late(broker->network.loops[i]);
+}
+
 /* Drains and ends the control thread, including the jobs that wait for a log to be unpinned. Requests end on
- * their loops, which have stopped, so this function delivers the loops' mail meanwhile. */
+ * their loops, which have stopped, so this function delivers the loops' mail, which may submit further jobs.
+ */
 static void finish_metadata_ops(struct broker *broker)
 {
     if (broker->api.control == NULL)
         return;
-    while (workers_backlog(broker->api.control) > 0 || !pin_waits_are_done()) {
-        for (unsigned i = 0; i < broker->network.loop_count; i++)
-            loop_deliver_late(broker->network.loops[i]);
-        usleep(200);
-    }
-    /* requests that waited for the last operation */
-    for (unsigned i = 0; i < broker->network.loop_count; i++)
-        loop_deliver_late(broker->network.loops[i]);
+    do {
+        workers_drain(broker->api.control);
+        pin_waits_drain();
+        deliver_late_mail(broker);
+    } while (workers_backlog(broker->api.control) > 0 || !pin_waits_are_done());
+    deliver_late_mail(broker); /* requests that waited for the last operation */
     workers_free(broker->api.control);
 }
 
@@ -374,51 +378,14 @@ static void finish_work(const struct api_env *api)
     } while (workers_backlog(api->workers) + workers_backlog(api->syncers) > 0);
 }
 
-/* Takes over registry_tick from the main thread, which is busy with the shutdown. Without it, writes that
- * wait for a lost follower would never time out, and neither would the threads that wait for those writes. */
-struct shutdown_ticker {
-    struct registry *registry;
-    pthread_t thread;
-    pthread_mutex_t lock;
-    pthread_cond_t wake;
-    bool is_running;
-};
-
 #define SHUTDOWN_TICK_US 250000
 
-static void *tick_during_shutdown(void *arg)
+/* Takes over registry_tick from the main thread, which is busy with the shutdown. Without it, writes that
+ * wait for a lost follower would never time out, and neither would the threads that wait for those writes. */
+static int64_t tick_during_shutdown(void *registry)
 {
-    struct shutdown_ticker *ticker = arg;
-
-    pthread_mutex_lock(&ticker->lock);
-    while (ticker->is_running) {
-        registry_tick(ticker->registry);
-        monotonic_cond_wait_for(&ticker->wake, &ticker->lock, SHUTDOWN_TICK_US);
-    }
-    pthread_mutex_unlock(&ticker->lock);
-    return NULL;
-}
-
-static void shutdown_ticker_start(struct shutdown_ticker *ticker, struct registry *registry)
-{
-    *ticker = (struct shutdown_ticker){.registry = registry, .is_running = true};
-    pthread_mutex_init(&ticker->lock, NULL);
-    monotonic_cond_init(&ticker->wake);
-    if (!thread_start_without_signals(&ticker->thread, tick_during_shutdown, ticker))
-        ticker->is_running = false;
-}
-
-static void shutdown_ticker_stop(struct shutdown_ticker *ticker)
-{
-    if (!ticker->is_running)
-        return;
-    pthread_mutex_lock(&ticker->lock);
-    ticker->is_running = false;
-    pthread_cond_signal(&ticker->wake);
-    pthread_mutex_unlock(&ticker->lock);
-    pthread_join(ticker->thread, NULL);
-    pthread_cond_destroy(&ticker->wake);
-    pthread_mutex_destroy(&ticker->lock);
+    registry_tick(registry);
+    return clock_monotonic_us(&real_clock) + SHUTDOWN_TICK_US;
 }
 
 #define LEAVE_MS 60000 /* for the controlled shutdown; service managers wait 90 s */
@@ -430,12 +397,12 @@ enum pst_status broker_stop(struct broker *broker)
 {
     enum pst_status status = PST_OK;
     bool served = broker->health.state == HEALTH_SERVING;
-    struct shutdown_ticker ticker = {.is_running = false};
+    struct ticker ticker = {.tick = tick_during_shutdown, .arg = broker->api.registry};
 
     /* 1. Hand over the leaderships while everything still runs, so that clients are served until then. */
     broker->health.state = HEALTH_STOPPING;
     if (broker->api.peers != NULL && broker->api.registry != NULL)
-        shutdown_ticker_start(&ticker, broker->api.registry);
+        (void)ticker_start(&ticker, "shutdown"); /* the shutdown goes on without it */
     if (broker->api.peers != NULL && broker->api.metadata != NULL)
         broker_leave(broker, served ? LEAVE_MS : 0);
 
@@ -458,7 +425,7 @@ enum pst_status broker_stop(struct broker *broker)
     shares_stop(broker->api.shares);
     coordinator_stop(broker->api.txns);
     add_partitions_stop(broker->api.add_partitions_manager);
-    shutdown_ticker_stop(&ticker);
+    ticker_stop(&ticker);
     cluster_stop(&broker->cluster);
     finish_metadata_ops(broker);
     dir_moves_free(broker->api.moves);

@@ -10,10 +10,8 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define ITEMS_AT_FIRST 256u
-#define CHANGE_POLL_US 5000
 #define NO_KAFKA_API   (-1) /* the audit log prints api=HTTP */
 
 /* ---- parameters ---- */
@@ -111,11 +109,14 @@ bool api_await_change(const struct http_call *call,
     for (;;) {
         const struct metadata_image *image = metadata_acquire(env->metadata);
         bool visible = is_visible(image, arg);
+        int64_t left_us = end_us - clock_monotonic_us(env->clock);
+        bool waits = !visible && env->peers != NULL && left_us > 0;
 
+        if (waits)
+            metadata_await_newer(env->metadata, image, left_us);
         metadata_release(image);
-        if (visible || env->peers == NULL || clock_monotonic_us(env->clock) >= end_us)
+        if (!waits)
             return visible;
-        usleep(CHANGE_POLL_US);
     }
 }
 

@@ -8,6 +8,7 @@
 #include "broker/log/log_manifest.h"
 #include "broker/log/window_budget.h"
 #include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
@@ -146,7 +147,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     pthread_mutex_init(&log->state_lock, NULL);
     pthread_mutex_init(&log->flush_lock, NULL);
     pthread_mutex_init(&log->sync_lock, NULL);
-    pthread_cond_init(&log->flush_idle, NULL);
+    monotonic_cond_init(&log->flush_idle);
     list_init(&log->seals);
     atomic_init(&log->high_watermark, -1);
     atomic_init(&log->first_unstable, -1);
@@ -286,33 +287,26 @@ void log_make_room(const struct log *log)
         log->env.make_room(log->env.arg);
 }
 
-static unsigned count_jobs(struct log *log)
-{
-    unsigned jobs;
-
-    pthread_mutex_lock(&log->flush_lock);
-    jobs = log->jobs;
-    pthread_mutex_unlock(&log->flush_lock);
-    return jobs;
-}
-
 /* A log that rolls faster than its segments are sealed accumulates open files. An append then waits, but
  * only while seals keep finishing, because they may need the worker that is waiting. */
-#define SEAL_WAITS   100u
-#define SEAL_WAIT_US 5000
+#define SEAL_WAIT_US 500000
 
 static void wait_for_seals(struct log *log)
 {
-    unsigned jobs = count_jobs(log);
+    int64_t until_us;
 
-    for (unsigned i = 0; i < SEAL_WAITS && jobs > 0 && open_files_full(); i++) {
-        unsigned before = jobs;
+    if (!open_files_full())
+        return;
+    until_us = clock_monotonic_us(&real_clock) + SEAL_WAIT_US;
+    pthread_mutex_lock(&log->flush_lock);
+    while (log->jobs > 0 && open_files_full() && clock_monotonic_us(&real_clock) < until_us) {
+        unsigned before = log->jobs;
 
-        usleep(SEAL_WAIT_US);
-        jobs = count_jobs(log);
-        if (jobs < before)
-            i = 0;
+        monotonic_cond_wait(&log->flush_idle, &log->flush_lock, until_us);
+        if (log->jobs < before)
+            until_us = clock_monotonic_us(&real_clock) + SEAL_WAIT_US;
     }
+    pthread_mutex_unlock(&log->flush_lock);
 }
 
 void log_append_prepare(struct log *log)

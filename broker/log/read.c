@@ -423,7 +423,7 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
         uint32_t batch_bytes;
 
         status = warm_segment(log, offset, &segment);
-        if (status == PST_NOMEM) /* the reader will retry */
+        if (status == PST_NOMEM) /* a throttle: the reader retries as soon as this returns */
             usleep(NO_ROOM_PAUSE_US);
         if (status != PST_OK)
             return;

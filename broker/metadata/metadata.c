@@ -3,6 +3,7 @@
 #include "broker/metadata/local_log.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
+#include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
@@ -29,6 +30,7 @@ enum pst_status metadata_base_init(struct metadata *md, const struct metadata_pr
 {
     md->provider = provider;
     pthread_mutex_init(&md->image_lock, NULL);
+    monotonic_cond_init(&md->image_changed);
     list_init(&md->completed);
     list_init(&md->extra_reservations);
     atomic_init(&md->broker_epoch, -1);
@@ -44,6 +46,7 @@ enum pst_status metadata_base_init(struct metadata *md, const struct metadata_pr
 void metadata_base_free(struct metadata *md)
 {
     metadata_release(md->image);
+    pthread_cond_destroy(&md->image_changed);
     pthread_mutex_destroy(&md->image_lock);
     free((char *)(uintptr_t)md->settings.cluster_id);
     free((char *)(uintptr_t)md->settings.dir);
@@ -95,6 +98,14 @@ const struct metadata_image *metadata_acquire(struct metadata *md)
     return image;
 }
 
+void metadata_await_newer(struct metadata *md, const struct metadata_image *image, int64_t timeout_us)
+{
+    pthread_mutex_lock(&md->image_lock);
+    if (md->image == image)
+        monotonic_cond_wait_for(&md->image_changed, &md->image_lock, timeout_us);
+    pthread_mutex_unlock(&md->image_lock);
+}
+
 static enum pst_status add_subscription(struct metadata *md, struct subscription subscription)
 {
     if (md->subscription_count == METADATA_SUBSCRIBERS_MAX)
@@ -131,6 +142,7 @@ void metadata_publish(struct metadata *md, struct image_change *change)
         md->subscriptions[i].subscriber(md->subscriptions[i].arg, md->image, &change->delta);
     }
     metadata_note_seen(md, md->image->offset);
+    pthread_cond_broadcast(&md->image_changed);
     metadata_release(old);
 }
 

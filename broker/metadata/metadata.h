@@ -97,6 +97,9 @@ const char *metadata_cluster_id(const struct metadata *md);
 /* Any thread. Returns a reference to the newest image, never NULL. The caller releases it with
  * metadata_release (image/image.h). */
 const struct metadata_image *metadata_acquire(struct metadata *md);
+/* Any thread that may block. Waits until `image`, which the caller holds, is no longer the newest. A wait
+ * lasts until the subscribers have seen the next image, but may end earlier. */
+void metadata_await_newer(struct metadata *md, const struct metadata_image *image, int64_t timeout_us);
 
 /* Any thread. Returns true for a standalone broker, and false if controllers own the metadata. */
 bool metadata_is_standalone(const struct metadata *md);

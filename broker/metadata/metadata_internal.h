@@ -57,6 +57,7 @@ struct metadata {
     bool is_completing;         /* metadata_complete is draining that list */
     pthread_mutex_t image_lock; /* a leaf lock; guards `image` until a reference is taken */
     const struct metadata_image *image;
+    pthread_cond_t image_changed;
     struct list extra_reservations; /* extra_room.c; also guarded by image_lock */
 };
 

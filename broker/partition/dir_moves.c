@@ -215,6 +215,7 @@ static bool move_is_ahead(struct move *move, uint64_t bytes)
     return ahead;
 }
 
+/* The throttle sleeps in steps, because the operator may change the rate or cancel the move meanwhile. */
 static void slow_down(void *arg, uint64_t bytes)
 {
     while (move_is_ahead(arg, bytes)) {

@@ -4,11 +4,11 @@
 #include "broker/metadata/image/image.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
+#include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 struct partition *partition_new(const struct partition_env *env, struct str topic,
                                 const struct uuid *topic_id, int32_t index, struct log *log)
@@ -195,6 +195,44 @@ void partition_append_blocking(struct partition *partition, struct log_append *a
     append_to_log(partition, append, 1, true);
 }
 
+/* Truncations and seals refuse appends too, but wake no waiter when they end, so the wait has a limit. */
+#define MOVE_WAIT_US 10000
+
+struct move_wait {
+    struct partition_waiter waiter;
+    pthread_mutex_t lock;
+    pthread_cond_t woken;
+    bool is_woken;
+};
+
+static void end_move_wait(struct partition_waiter *waiter)
+{
+    struct move_wait *wait = CONTAINER_OF(waiter, struct move_wait, waiter);
+
+    pthread_mutex_lock(&wait->lock);
+    wait->is_woken = true;
+    pthread_cond_signal(&wait->woken);
+    pthread_mutex_unlock(&wait->lock);
+}
+
+/* Tries once more, and if the log still refuses, waits until another try may succeed. */
+static void append_or_await_move(struct partition *partition, struct log_append *append)
+{
+    struct move_wait wait = {.waiter = {.view = VIEW_END, .wake = end_move_wait}};
+
+    pthread_mutex_init(&wait.lock, NULL);
+    monotonic_cond_init(&wait.woken);
+    partition_wait(partition, &wait.waiter);
+    append_to_log(partition, append, 1, true);
+    pthread_mutex_lock(&wait.lock);
+    if (append->outcome == APPEND_MOVING && !wait.is_woken)
+        monotonic_cond_wait_for(&wait.woken, &wait.lock, MOVE_WAIT_US);
+    pthread_mutex_unlock(&wait.lock);
+    partition_wait_end(partition, &wait.waiter);
+    pthread_cond_destroy(&wait.woken);
+    pthread_mutex_destroy(&wait.lock);
+}
+
 void partition_append_across_move(struct partition *partition, struct log_append *append)
 {
     append_to_log(partition, append, 1, true);
@@ -203,8 +241,7 @@ void partition_append_across_move(struct partition *partition, struct log_append
             append->outcome = APPEND_NO_SPACE;
             return;
         }
-        usleep(500);
-        append_to_log(partition, append, 1, true);
+        append_or_await_move(partition, append);
     }
 }
 

@@ -372,7 +372,7 @@ enum follow_outcome partition_follow_out_of_range(struct partition *partition, c
 struct partition_waiter {
     struct list link;
     enum partition_view view; /* in: the view whose growth wakes the waiter */
-    /* Runs on any thread under waiters_lock, so it may only post mail or set a flag. */
+    /* Runs on any thread under waiters_lock, so it may only post mail, set a flag or signal a thread. */
     void (*wake)(struct partition_waiter *waiter);
     /* For long-lived waiters (broker/partition/change_set.h), otherwise NULL. The rules of `wake` apply.
      * `note` reports a change that belongs in the next response but needs no wake-up. `lose` reports that

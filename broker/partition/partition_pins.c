@@ -8,7 +8,8 @@
 /* Guards `queued_waits`. Only the pool's lock is taken under it, so a thread may unpin under any lock. */
 static pthread_mutex_t waits_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct list queued_waits = {&queued_waits, &queued_waits};
-static _Atomic unsigned unfinished_waits;
+static _Atomic unsigned unfinished_waits; /* written under waits_lock */
+static pthread_cond_t wait_finished = PTHREAD_COND_INITIALIZER;
 
 struct log *partition_pin_any_log(struct partition *partition, unsigned *ret_pin)
 {
@@ -83,7 +84,10 @@ static void finish_pin_wait(struct worker_job *job)
     partition_publish_high_watermark(partition);
     wait->done(wait);
     partition_unref(partition);
+    pthread_mutex_lock(&waits_lock);
     atomic_fetch_sub(&unfinished_waits, 1);
+    pthread_cond_broadcast(&wait_finished);
+    pthread_mutex_unlock(&waits_lock);
 }
 
 bool partition_await_unpinned(struct partition *partition, struct pin_wait *wait)
@@ -110,4 +114,12 @@ bool partition_await_unpinned(struct partition *partition, struct pin_wait *wait
 bool pin_waits_are_done(void)
 {
     return atomic_load(&unfinished_waits) == 0;
+}
+
+void pin_waits_drain(void)
+{
+    pthread_mutex_lock(&waits_lock);
+    while (!pin_waits_are_done())
+        pthread_cond_wait(&wait_finished, &waits_lock);
+    pthread_mutex_unlock(&waits_lock);
 }

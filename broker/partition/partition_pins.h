@@ -24,5 +24,7 @@ struct pin_wait {
 MUST_CHECK bool partition_await_unpinned(struct partition *partition, struct pin_wait *wait);
 /* Returns false while any done() has yet to return; its pool must not be freed until then. Any thread. */
 bool pin_waits_are_done(void);
+/* Blocks until pin_waits_are_done. No pin needs an event loop to end, so the loops may have stopped. */
+void pin_waits_drain(void);
 
 #endif

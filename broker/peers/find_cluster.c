@@ -128,7 +128,7 @@ enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char
                          (int)strcspn((const char *)messages->at + initial_length, "\n"),
                          (const char *)messages->at + initial_length);
             has_warned = true;
-            usleep(PAUSE_US);
+            usleep(PAUSE_US);                  /* a throttle between rounds of connection attempts */
             messages->length = initial_length; /* keep only the errors of the last round */
             i = 0;
         }

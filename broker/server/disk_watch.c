@@ -9,12 +9,10 @@
 #include "broker/server/disk_probe.h"
 #include "broker/server/replica_dirs.h"
 #include "broker/server/socket_server.h"
+#include "broker/server/ticker.h"
 #include "common/os/logger.h"
-#include "common/os/monotonic_cond.h"
-#include "common/os/thread.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #define WATCH_TICK_MS    500
 #define SILENT_DISK_MS   1000   /* then the pools replace threads */
@@ -38,10 +36,7 @@ struct watched_dir {
 struct disk_watch {
     struct disk_watch_settings settings;
     struct workers *probers; /* a thread for each directory, and one for `rescue` */
-    pthread_t thread;
-    pthread_mutex_t lock;
-    pthread_cond_t wake;
-    bool stopping; /* lock */
+    struct ticker ticker;
 
     struct worker_job control_ping;
     _Atomic bool is_control_pinged;
@@ -294,8 +289,14 @@ static bool start_rescue(struct disk_watch *watch, struct disks_state disks)
     return true;
 }
 
-static void run_watch_tick(struct disk_watch *watch)
+static int64_t next_watch_tick_us(void)
 {
+    return clock_monotonic_us(&real_clock) + WATCH_TICK_MS * 1000;
+}
+
+static int64_t run_watch_tick(void *arg)
+{
+    struct disk_watch *watch = arg;
     const struct api_env *api = watch->settings.api;
     struct disks_state disks = probe_disks(watch);
     bool is_behind = is_control_behind(watch);
@@ -307,23 +308,7 @@ static void run_watch_tick(struct disk_watch *watch)
     api->health->has_stalled_dir = disks.is_stalled;
     if (api->peers != NULL)
         hand_over_leaderships(watch, disks.is_stalled, is_rescued);
-}
-
-static void *watch_main(void *arg)
-{
-    struct disk_watch *watch = arg;
-
-    pthread_mutex_lock(&watch->lock);
-    while (!watch->stopping) {
-        int64_t due_us = clock_monotonic_us(&real_clock) + WATCH_TICK_MS * 1000;
-
-        while (!watch->stopping && clock_monotonic_us(&real_clock) < due_us)
-            monotonic_cond_wait(&watch->wake, &watch->lock, due_us);
-        if (!watch->stopping)
-            run_watch_tick(watch);
-    }
-    pthread_mutex_unlock(&watch->lock);
-    return NULL;
+    return next_watch_tick_us();
 }
 
 /* ---- lifecycle ---- */
@@ -340,22 +325,20 @@ enum pst_status disk_watch_start(const struct disk_watch_settings *settings, str
     watch->control_ping.run = answer_control_ping;
     watch->control_cpu_clock = CLOCK_MONOTONIC; /* until then the thread counts as running */
     watch->rescue.run = run_rescue;
-    watch->follow_up.run = run_follow_up;
-    pthread_mutex_init(&watch->lock, NULL);
-    monotonic_cond_init(&watch->wake);
-    watch->dir_count = count + (settings->metadata_dir != NULL);
+    watch->follow_up = (struct worker_job){.run = run_follow_up, .ordering_key = (uintptr_t)watch};
+    watch->dir_count = settings->metadata_dir == NULL ? count : count + 1;
     for (unsigned i = 0; i < watch->dir_count; i++)
         disk_probe_open(&watch->dirs[i].probe,
                         i < count ? log_manager_dir(settings->api->logs, i) : settings->metadata_dir,
                         settings->files);
     status = workers_new("probe", watch->dir_count + 1, &watch->probers);
-    if (status == PST_OK && !thread_start_without_signals(&watch->thread, watch_main, watch))
+    watch->ticker = (struct ticker){.tick = run_watch_tick, .arg = watch, .due_us = next_watch_tick_us()};
+    if (status == PST_OK && !ticker_start(&watch->ticker, "disk-watch"))
         status = PST_IO;
     if (status != PST_OK) {
         disk_watch_free(watch);
         return status;
     }
-    pthread_setname_np(watch->thread, "disk-watch");
     (void)ping_control(watch); /* the thread's CPU clock must be known before it can hang */
     *ret = watch;
     return PST_OK;
@@ -367,11 +350,7 @@ void disk_watch_stop(struct disk_watch *watch)
 
     if (watch == NULL)
         return;
-    pthread_mutex_lock(&watch->lock);
-    watch->stopping = true;
-    pthread_cond_signal(&watch->wake);
-    pthread_mutex_unlock(&watch->lock);
-    pthread_join(watch->thread, NULL);
+    ticker_stop(&watch->ticker);
     workers_drain(watch->probers);
     for (unsigned i = 0; i < watch->dir_count; i++) {
         was_stalled |= log_dir_is_stalled(watch->dirs[i].probe.dir);
@@ -379,8 +358,8 @@ void disk_watch_stop(struct disk_watch *watch)
     }
     was_stalled |= watch->is_change_pending;
     keep_pools_running(watch, false, was_stalled);
-    while (atomic_load(&watch->is_following_up))
-        usleep(200);
+    if (atomic_load(&watch->is_following_up))
+        workers_await_key(watch->settings.api->workers, watch->follow_up.ordering_key);
     if (was_stalled || watch->has_changed)
         registry_each(watch->settings.api->registry, resume_partition, NULL);
 }
@@ -392,7 +371,5 @@ void disk_watch_free(struct disk_watch *watch)
     workers_free(watch->probers);
     for (unsigned i = 0; i < watch->dir_count; i++)
         disk_probe_close(&watch->dirs[i].probe);
-    pthread_cond_destroy(&watch->wake);
-    pthread_mutex_destroy(&watch->lock);
     free(watch);
 }

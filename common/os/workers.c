@@ -1,6 +1,7 @@
 #include "common/os/workers.h"
 
 #include "common/bug.h"
+#include "common/os/completion.h"
 
 #include <pthread.h>
 #include <stdbool.h>
@@ -221,6 +222,25 @@ void workers_submit(struct workers *workers, struct worker_job *job)
     workers->backlog++;
     pthread_cond_signal(&workers->work);
     pthread_mutex_unlock(&workers->lock);
+}
+
+struct key_wait {
+    struct worker_job job;
+    struct completion reached;
+};
+
+static void end_key_wait(struct worker_job *job)
+{
+    completion_signal(&CONTAINER_OF(job, struct key_wait, job)->reached);
+}
+
+void workers_await_key(struct workers *workers, uint64_t ordering_key)
+{
+    struct key_wait wait = {.job = {.run = end_key_wait, .ordering_key = ordering_key}};
+
+    completion_init(&wait.reached);
+    workers_submit(workers, &wait.job);
+    completion_wait(&wait.reached);
 }
 
 void workers_drain(struct workers *workers)

@@ -46,6 +46,8 @@ void workers_submit(struct workers *workers, struct worker_job *job);
 /* Waits until no job is queued or running, after which the jobs' data may be freed. Do not call it from a
  * job. */
 void workers_drain(struct workers *workers);
+/* Waits until the jobs that were submitted with this ordering key have run. Do not call it from a job. */
+void workers_await_key(struct workers *workers, uint64_t ordering_key);
 /* Returns the number of queued and running jobs, for metrics and backpressure. */
 unsigned workers_backlog(const struct workers *workers);
 

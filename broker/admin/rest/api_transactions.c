@@ -238,7 +238,7 @@ static void respond_abort_outcome(const struct txn_abort *job, const described_t
                   now.transaction_start_time_ms == before->transaction_start_time_ms;
         if (!is_same || !(is_txn_open(&now) || is_txn_ending(&now)) || clock_monotonic_us(clock) >= end_us)
             break;
-        usleep(ABORT_POLL_US);
+        usleep(ABORT_POLL_US); /* a throttle: no request of Kafka waits for a transaction to end */
     }
     if (is_same && str_equal_text(now.transaction_state, "CompleteAbort"))
         http_respond(job->call, 204, API_JSON);

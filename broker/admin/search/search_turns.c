@@ -108,7 +108,7 @@ void search_turn_pace(int64_t since_us, uint64_t read_bytes)
     int64_t due_us = since_us + (int64_t)read_bytes * 1000000 / SEARCH_BYTES_PER_SECOND;
     int64_t wait_us = due_us - clock_monotonic_us(&real_clock);
 
-    if (wait_us > 0)
+    if (wait_us > 0) /* a throttle */
         usleep((useconds_t)(wait_us > PACE_US_MAX ? PACE_US_MAX : wait_us));
 }
 

@@ -10,15 +10,14 @@
 #include "broker/request/request_errors.h"
 #include "broker/request/session.h"
 #include "broker/server/socket_server.h"
+#include "broker/server/ticker.h"
 #include "common/hashmap.h"
 #include "common/meter/histogram.h"
-#include "common/os/monotonic_cond.h"
 #include "protocol/api.h"
 
 #include <math.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define STEPS_FOR_FORECAST 30u
 #define DAYS_MAX           1000
@@ -54,20 +53,19 @@ struct seen_topics {
 
 struct series {
     const struct admin *admin;
-    pthread_t thread;
+    struct ticker ticker;
     pthread_mutex_t lock;
-    pthread_cond_t changed;
     int64_t started_ms;
     struct lag_series *lags;
 
     /* protected by `lock` */
-    bool stopping;
     double values[SERIES_COUNT][SERIES_STEPS]; /* a ring */
     uint64_t steps;                            /* samples since startup */
     int64_t latest_ms;                         /* the time of the latest sample */
     struct seen_topics topics;
 
     /* used only by the sampling thread */
+    int64_t due_us; /* of the current sample */
     int64_t seen_us;
     struct histogram flushes; /* totals at the previous sample */
     struct loop_counts loops; /* likewise */
@@ -263,25 +261,13 @@ static void sample_all_series(struct series *series)
     pthread_mutex_unlock(&series->lock);
 }
 
-static void *keep_series(void *arg)
+static int64_t tick_series(void *arg)
 {
     struct series *series = arg;
-    struct timespec next;
 
-    clock_gettime(CLOCK_MONOTONIC, &next);
-    for (;;) {
-        bool stopping;
-
-        sample_all_series(series);
-        next.tv_sec += SERIES_STEP_S;
-        pthread_mutex_lock(&series->lock);
-        while (!series->stopping && pthread_cond_timedwait(&series->changed, &series->lock, &next) == 0)
-            ;
-        stopping = series->stopping;
-        pthread_mutex_unlock(&series->lock);
-        if (stopping)
-            return NULL;
-    }
+    sample_all_series(series);
+    series->due_us += SERIES_STEP_S * INT64_C(1000000);
+    return series->due_us;
 }
 
 /* ---- lifecycle ---- */
@@ -296,13 +282,11 @@ struct series *series_start(const struct admin *admin)
     series->lags = lag_series_new();
     series->started_ms = clock_wall_ms(admin->api->clock);
     pthread_mutex_init(&series->lock, NULL);
-    monotonic_cond_init(&series->changed);
-    if (series->lags != NULL && pthread_create(&series->thread, NULL, keep_series, series) == 0) {
-        pthread_setname_np(series->thread, "series");
+    series->due_us = clock_monotonic_us(&real_clock);
+    series->ticker = (struct ticker){.tick = tick_series, .arg = series};
+    if (series->lags != NULL && ticker_start(&series->ticker, "series"))
         return series;
-    }
     lag_series_free(series->lags);
-    pthread_cond_destroy(&series->changed);
     pthread_mutex_destroy(&series->lock);
     free(series);
     return NULL;
@@ -312,14 +296,9 @@ void series_stop(struct series *series)
 {
     if (series == NULL)
         return;
-    pthread_mutex_lock(&series->lock);
-    series->stopping = true;
-    pthread_cond_signal(&series->changed);
-    pthread_mutex_unlock(&series->lock);
-    pthread_join(series->thread, NULL);
+    ticker_stop(&series->ticker);
     forget_topics(&series->topics);
     lag_series_free(series->lags);
-    pthread_cond_destroy(&series->changed);
     pthread_mutex_destroy(&series->lock);
     free(series);
 }

@@ -219,6 +219,7 @@ static void run_cleaner(struct worker_job *job)
         go_on = compact(cleaner, entry, &range);
         pthread_mutex_lock(&cleaner->manager->mutex);
         entry->cleaning = false;
+        pthread_cond_broadcast(&cleaner->manager->idle);
         pthread_mutex_unlock(&cleaner->manager->mutex);
         log_manager_release(cleaner->manager, entry);
     }

@@ -302,6 +302,7 @@ static struct manager_log *log_manager_take(struct log_manager *manager, struct 
     hashmap_remove(manager->logs, log_key(log));
     manager->dirs[entry->dir].partitions--;
     log_stop_compaction(log);
+    pthread_cond_broadcast(&manager->idle); /* a move may be waiting for its turn */
     while (entry->users > 0)
         pthread_cond_wait(&manager->idle, &manager->mutex);
     pthread_mutex_unlock(&manager->mutex);
@@ -316,6 +317,7 @@ struct manager_log *log_manager_hide(struct log_manager *manager, const struct l
     entry = log_manager_entry(manager, log);
     entry->hidden = true;
     log_stop_compaction(entry->log);
+    pthread_cond_broadcast(&manager->idle); /* a move may be waiting for its turn */
     while (entry->users > 0)
         pthread_cond_wait(&manager->idle, &manager->mutex);
     pthread_mutex_unlock(&manager->mutex);

@@ -17,10 +17,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COPY_BYTES       (1u << 20) /* size of one read or write */
-#define REST_BYTES       (4 << 20)  /* the most left to copy while appends are paused */
-#define REST_BYTES_MAX   (64 << 20) /* the same limit if appends are about as fast as the copy */
-#define CLEANING_WAIT_US 10000
+#define COPY_BYTES     (1u << 20) /* size of one read or write */
+#define REST_BYTES     (4 << 20)  /* the most left to copy while appends are paused */
+#define REST_BYTES_MAX (64 << 20) /* the same limit if appends are about as fast as the copy */
 
 struct log_move {
     struct log_manager *manager;
@@ -116,7 +115,10 @@ enum pst_status log_move_new(struct log_manager *manager, struct log *log, unsig
 
 void log_move_stop(struct log_move *move)
 {
+    pthread_mutex_lock(&move->manager->mutex);
     move->stopping = true;
+    pthread_cond_broadcast(&move->manager->idle);
+    pthread_mutex_unlock(&move->manager->mutex);
 }
 
 void log_move_forget(struct log_move *move)
@@ -149,6 +151,7 @@ void log_move_free(struct log_move *move, bool go_on_later)
             move->entry->cleaning = false;
         if (move->entry->copied_to == (int)move->to) /* otherwise another move has taken over */
             move->entry->copied_to = -1;
+        pthread_cond_broadcast(&manager->idle);
         pthread_mutex_unlock(&manager->mutex);
     }
     if (!move->done && !go_on_later)
@@ -396,14 +399,14 @@ static bool exclude_compaction(struct log_move *move)
 {
     struct log_manager *manager = move->manager;
 
+    pthread_mutex_lock(&manager->mutex);
     while (!move->exclusive && !move->stopping && !log_compaction_stopped(move->log)) {
-        pthread_mutex_lock(&manager->mutex);
-        move->exclusive = !move->entry->cleaning;
-        move->entry->cleaning = true;
-        pthread_mutex_unlock(&manager->mutex);
-        if (!move->exclusive)
-            usleep(CLEANING_WAIT_US);
+        if (move->entry->cleaning)
+            pthread_cond_wait(&manager->idle, &manager->mutex);
+        else
+            move->exclusive = move->entry->cleaning = true;
     }
+    pthread_mutex_unlock(&manager->mutex);
     return move->exclusive;
 }
 

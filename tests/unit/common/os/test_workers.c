@@ -200,6 +200,28 @@ static void freeing_runs_what_is_queued_first(void **state)
     assert_int_equal(ran, JOBS);
 }
 
+static void a_wait_for_a_key_ends_after_the_jobs_of_that_key(void **state)
+{
+    static struct key_state key;
+    static struct test_job jobs[JOBS];
+    static _Atomic bool is_held = true;
+    struct workers *workers;
+    struct test_job other = {{.run = run_ordered_job, .ordering_key = 2, .held_while = &is_held}, &key, 0};
+
+    (void)state;
+    assert_int_equal(workers_new("test", 4, &workers), PST_OK);
+    workers_submit(workers, &other.job);
+    for (unsigned i = 0; i < JOBS; i++) {
+        jobs[i] = (struct test_job){{.run = run_ordered_job, .ordering_key = 1}, &key, i};
+        workers_submit(workers, &jobs[i].job);
+    }
+    workers_await_key(workers, 1);
+    assert_int_equal(key.count, JOBS);
+    is_held = false;
+    workers_resume(workers);
+    workers_free(workers);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -208,6 +230,7 @@ int main(void)
         cmocka_unit_test(the_end_of_an_ordered_job_wakes_no_idle_threads),
         cmocka_unit_test(the_pool_grows_and_shrinks_while_jobs_run),
         cmocka_unit_test(freeing_runs_what_is_queued_first),
+        cmocka_unit_test(a_wait_for_a_key_ends_after_the_jobs_of_that_key),
     };
 
     workers_free(NULL);
