@@ -2,6 +2,7 @@
 #include "broker/log/append.h"
 
 #include "broker/log/log_internal.h"
+#include "common/array.h"
 #include "protocol/record_batch_builder.h"
 #include "protocol/record_stream.h"
 #include "protocol/schedule_headers.h"
@@ -204,19 +205,14 @@ static bool check_scheduled_records(const struct log_config *config, struct log_
     return false;
 }
 
-static int copy_headers(const struct record *record, struct record_header **headers)
+static int copy_headers(const struct record *record, struct record_header **headers, size_t *capacity)
 {
     struct str raw = record->raw_headers;
-    struct record_header *grown;
     int count = 0;
 
-    if (record->header_count == 0)
-        return 0;
-    grown = realloc(*headers, (size_t)record->header_count * sizeof *grown);
-    if (grown == NULL)
+    if (!ARRAY_RESERVE(*headers, *capacity, (size_t)record->header_count))
         return -1;
-    *headers = grown;
-    while (count < record->header_count && record_header_next(&raw, &grown[count]))
+    while (count < record->header_count && record_header_next(&raw, &(*headers)[count]))
         count++;
     return count;
 }
@@ -237,6 +233,7 @@ static enum pst_status recompress(const struct log_config *config, const struct 
     };
     struct record_batch_builder *builder = record_batch_builder_new();
     struct record_header *headers = NULL;
+    size_t header_capacity = 0;
     struct record_stream records;
     size_t built_bytes = 0;
     enum pst_status status = PST_OK;
@@ -257,7 +254,7 @@ static enum pst_status recompress(const struct log_config *config, const struct 
             status = memory_claim_set(records.claim, &built_bytes, 2 * records.inflated_bytes);
         if (status != PST_OK)
             break;
-        count = copy_headers(&record, &headers);
+        count = copy_headers(&record, &headers, &header_capacity);
         status = count < 0 ? PST_NOMEM
                            : record_batch_builder_add(builder, record.timestamp_ms, record.key, record.value,
                                                       headers, count);

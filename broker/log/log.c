@@ -7,6 +7,7 @@
 #include "broker/log/files/trash.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/window_budget.h"
+#include "common/array.h"
 #include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"
 #include "protocol/record_batch.h"
@@ -38,15 +39,8 @@ void log_fail(struct log *log, const char *operation, enum pst_status status)
 
 enum pst_status log_add_segment(struct log *log, struct segment *segment)
 {
-    if (log->segment_count == log->segment_capacity) {
-        unsigned capacity = log->segment_capacity == 0 ? 4 : log->segment_capacity * 2;
-        struct segment **segments = realloc(log->segments, capacity * sizeof(struct segment *));
-
-        if (segments == NULL)
-            return PST_NOMEM;
-        log->segments = segments;
-        log->segment_capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(log->segments, log->segment_capacity, log->segment_count + 1))
+        return PST_NOMEM;
     log->segments[log->segment_count++] = segment;
     return PST_OK;
 }

@@ -92,7 +92,7 @@ struct log {
     pthread_mutex_t state_lock;
     struct segment **segments; /* sorted by base offset; the last one is active */
     unsigned segment_count;
-    unsigned segment_capacity;
+    size_t segment_capacity;
     struct tail_batch tail[LOG_TAIL_BATCHES];
     unsigned tail_next;
     uint64_t index_uses;

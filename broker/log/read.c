@@ -451,23 +451,16 @@ static enum pst_status read_segment_batch(const struct segment *segment, int64_t
                                           uint32_t size_bytes, uint8_t **ret)
 {
     uint8_t *bytes = malloc(size_bytes);
-    size_t got = 0;
+    enum pst_status status;
 
     if (bytes == NULL)
         return PST_NOMEM;
-    while (got < size_bytes) {
-        ssize_t n = pread(segment->fd, bytes + got, size_bytes - got, position + (int64_t)got);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0) {
-            free(bytes);
-            return n < 0 ? PST_IO : PST_CORRUPT; /* another process truncated the file */
-        }
-        got += (size_t)n;
-    }
-    *ret = bytes;
-    return PST_OK;
+    status = file_read_exactly(segment->fd, bytes, size_bytes, position);
+    if (status == PST_OK)
+        *ret = bytes;
+    else
+        free(bytes);
+    return status;
 }
 
 /* Searches a batch that contains the log start, and ignores the records below it. */

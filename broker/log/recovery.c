@@ -8,6 +8,7 @@
 #include "broker/log/producer_history.h"
 #include "broker/log/swap.h"
 #include "broker/log/verify.h"
+#include "common/array.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -17,25 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
-
-static enum pst_status read_exactly(const struct segment *segment, int64_t position, uint8_t *to,
-                                    uint32_t length)
-{
-    while (length > 0) {
-        ssize_t n = pread(segment->fd, to, length, position);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return PST_IO;
-        if (n == 0)
-            return PST_CORRUPT;
-        to += n;
-        position += n;
-        length -= (uint32_t)n;
-    }
-    return PST_OK;
-}
 
 /* The state of a scan through segments. */
 struct scan {
@@ -55,7 +37,7 @@ struct scan {
     bool trusted;     /* the files are as a clean shutdown leaves them */
     bool epochs_lost; /* the epoch cache is empty or contradicts the batches */
     uint8_t *batch;
-    uint32_t batch_capacity;
+    size_t batch_capacity;
     bool old_magic;
 };
 
@@ -108,15 +90,9 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
         (info.leader_epoch >= 0 && info.leader_epoch < scan->epoch))
         return PST_CORRUPT;
     if (verify || (info.attributes & RECORD_BATCH_CONTROL) != 0) {
-        if (info.size_bytes > scan->batch_capacity) {
-            uint8_t *grown = realloc(scan->batch, info.size_bytes);
-
-            if (grown == NULL)
-                return PST_NOMEM;
-            scan->batch = grown;
-            scan->batch_capacity = info.size_bytes;
-        }
-        status = read_exactly(segment, scan->position, scan->batch, info.size_bytes);
+        if (!ARRAY_RESERVE(scan->batch, scan->batch_capacity, info.size_bytes))
+            return PST_NOMEM;
+        status = file_read_exactly(segment->fd, scan->batch, info.size_bytes, scan->position);
         if (status != PST_OK)
             return status;
         if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes))

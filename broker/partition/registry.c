@@ -1,5 +1,6 @@
 #include "broker/partition/registry.h"
 
+#include "common/array.h"
 #include "common/bug.h"
 #include "common/hashmap.h"
 
@@ -12,7 +13,7 @@ struct topic {
     size_t name_length;
     struct partition **partitions;
     int32_t count; /* the highest local index plus one */
-    int32_t capacity;
+    size_t capacity;
 };
 
 struct registry {
@@ -140,26 +141,9 @@ static enum pst_status registry_put_topic(struct registry *registry, struct topi
     return PST_OK;
 }
 
-static enum pst_status make_topic_room(struct topic *topic, int32_t count)
-{
-    int32_t capacity = topic->capacity == 0 ? 1 : topic->capacity;
-    struct partition **grown;
-
-    while (capacity < count)
-        capacity *= 2;
-    if (capacity == topic->capacity)
-        return PST_OK;
-    grown = realloc(topic->partitions, (size_t)capacity * sizeof(struct partition *));
-    if (grown == NULL)
-        return PST_NOMEM;
-    topic->partitions = grown;
-    topic->capacity = capacity;
-    return PST_OK;
-}
-
 static enum pst_status topic_add_partition(struct topic *topic, struct partition *partition)
 {
-    if (make_topic_room(topic, partition->index + 1) != PST_OK)
+    if (!ARRAY_RESERVE(topic->partitions, topic->capacity, (size_t)partition->index + 1))
         return PST_NOMEM;
     while (topic->count <= partition->index)
         topic->partitions[topic->count++] = NULL;

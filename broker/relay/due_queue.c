@@ -1,5 +1,7 @@
 #include "broker/relay/due_queue.h"
 
+#include "common/array.h"
+
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,17 +48,7 @@ static int compare_due_entries(const void *a, const void *b)
 
 static bool reserve_due_entry(struct due_heap *heap)
 {
-    size_t room = heap->room == 0 ? 16 : 2 * heap->room;
-    struct due_entry *grown;
-
-    if (heap->count < heap->room)
-        return true;
-    grown = reallocarray(heap->at, room, sizeof *grown);
-    if (grown == NULL)
-        return false;
-    heap->at = grown;
-    heap->room = room;
-    return true;
+    return ARRAY_RESERVE(heap->at, heap->room, heap->count + 1);
 }
 
 static void push_due_entry(struct due_heap *heap, struct due_entry entry)

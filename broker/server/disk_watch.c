@@ -344,6 +344,13 @@ enum pst_status disk_watch_start(const struct disk_watch_settings *settings, str
     return PST_OK;
 }
 
+static void resume_after_stop(void *arg)
+{
+    const struct disk_watch *watch = arg;
+
+    registry_each(watch->settings.api->registry, resume_partition, NULL);
+}
+
 void disk_watch_stop(struct disk_watch *watch)
 {
     bool was_stalled = false;
@@ -358,10 +365,9 @@ void disk_watch_stop(struct disk_watch *watch)
     }
     was_stalled |= watch->is_change_pending;
     keep_pools_running(watch, false, was_stalled);
-    if (atomic_load(&watch->is_following_up))
-        workers_await_key(watch->settings.api->workers, watch->follow_up.ordering_key);
-    if (was_stalled || watch->has_changed)
-        registry_each(watch->settings.api->registry, resume_partition, NULL);
+    /* The key puts the call after the last follow-up. */
+    if (was_stalled || watch->has_changed || watch->is_following_up)
+        workers_call(watch->settings.api->workers, watch->follow_up.ordering_key, resume_after_stop, watch);
 }
 
 void disk_watch_free(struct disk_watch *watch)

@@ -86,6 +86,21 @@ enum pst_status file_write_all(const struct file_ops *files, int fd, const void 
     return length == 0 ? PST_OK : file_write_parts(files, fd, &all, 1, offset);
 }
 
+enum pst_status file_read_exactly(int fd, void *to, size_t length, off_t offset)
+{
+    for (size_t done = 0; done < length;) {
+        ssize_t got = pread(fd, (char *)to + done, length - done, offset + (off_t)done);
+
+        if (got > 0)
+            done += (size_t)got;
+        else if (got == 0)
+            return PST_CORRUPT;
+        else if (errno != EINTR)
+            return PST_IO;
+    }
+    return PST_OK;
+}
+
 enum pst_status file_sync_dir(const struct file_ops *files, const char *path)
 {
     enum pst_status status = PST_OK;

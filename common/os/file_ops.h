@@ -44,6 +44,10 @@ MUST_CHECK enum pst_status file_write_parts(const struct file_ops *files, int fd
 MUST_CHECK enum pst_status file_write_all(const struct file_ops *files, int fd, const void *bytes,
                                           size_t length, off_t offset);
 
+/* Reads all the bytes, retrying after short reads and EINTR. Returns PST_CORRUPT if the file ends first, and
+ * PST_IO after any error. */
+MUST_CHECK enum pst_status file_read_exactly(int fd, void *to, size_t length, off_t offset);
+
 /* Replaces the file atomically, so that a crash leaves either the old or the new content: writes PATH.tmp,
  * syncs it, renames it and syncs the directory. */
 MUST_CHECK enum pst_status file_replace(const struct file_ops *files, const char *path, struct str content);

@@ -224,23 +224,29 @@ void workers_submit(struct workers *workers, struct worker_job *job)
     pthread_mutex_unlock(&workers->lock);
 }
 
-struct key_wait {
+struct worker_call {
     struct worker_job job;
-    struct completion reached;
+    void (*fn)(void *arg);
+    void *arg;
+    struct completion returned;
 };
 
-static void end_key_wait(struct worker_job *job)
+static void run_worker_call(struct worker_job *job)
 {
-    completion_signal(&CONTAINER_OF(job, struct key_wait, job)->reached);
+    struct worker_call *call = CONTAINER_OF(job, struct worker_call, job);
+
+    call->fn(call->arg);
+    completion_signal(&call->returned);
 }
 
-void workers_await_key(struct workers *workers, uint64_t ordering_key)
+void workers_call(struct workers *workers, uint64_t ordering_key, void (*fn)(void *arg), void *arg)
 {
-    struct key_wait wait = {.job = {.run = end_key_wait, .ordering_key = ordering_key}};
+    struct worker_call call = {
+        .job = {.run = run_worker_call, .ordering_key = ordering_key}, .fn = fn, .arg = arg};
 
-    completion_init(&wait.reached);
-    workers_submit(workers, &wait.job);
-    completion_wait(&wait.reached);
+    completion_init(&call.returned);
+    workers_submit(workers, &call.job);
+    completion_wait(&call.returned);
 }
 
 void workers_drain(struct workers *workers)

@@ -46,8 +46,9 @@ void workers_submit(struct workers *workers, struct worker_job *job);
 /* Waits until no job is queued or running, after which the jobs' data may be freed. Do not call it from a
  * job. */
 void workers_drain(struct workers *workers);
-/* Waits until the jobs that were submitted with this ordering key have run. Do not call it from a job. */
-void workers_await_key(struct workers *workers, uint64_t ordering_key);
+/* Runs fn(arg) as a job with this ordering key, and waits until it has returned. Do not call it from a job.
+ */
+void workers_call(struct workers *workers, uint64_t ordering_key, void (*fn)(void *arg), void *arg);
 /* Returns the number of queued and running jobs, for metrics and backpressure. */
 unsigned workers_backlog(const struct workers *workers);
 

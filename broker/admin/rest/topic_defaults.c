@@ -6,15 +6,13 @@
 #include "broker/metadata/configs/config_rows.h"
 #include "broker/options/options.h"
 #include "broker/request/env.h"
-#include "common/os/completion.h"
+#include "common/os/workers.h"
 
 #define TEXT_BYTES_MAX 65536
 
 struct defaults_job {
-    struct worker_job job;
     struct http_call *call;
     struct describe_configs_response_result *settings;
-    struct completion done;
 };
 
 /* Returns the source of the option that determines the value, whatever its unit. */
@@ -55,20 +53,15 @@ static void fill_default(const struct http_call *call, config_entry *setting)
     setting->synonyms_count = 1 + own;
 }
 
-static void fill_defaults(struct worker_job *job)
+static void fill_defaults(void *arg)
 {
-    struct defaults_job *defaults = CONTAINER_OF(job, struct defaults_job, job);
+    struct defaults_job *defaults = arg;
 
     for (int32_t i = 0; i < defaults->settings->configs_count; i++)
         fill_default(defaults->call, &defaults->settings->configs[i]);
-    completion_signal(&defaults->done);
 }
 
 void topic_defaults_fill(struct http_call *call, struct describe_configs_response_result *settings)
 {
-    struct defaults_job defaults = {.job.run = fill_defaults, .call = call, .settings = settings};
-
-    completion_init(&defaults.done);
-    workers_submit(call->admin->api->control, &defaults.job);
-    completion_wait(&defaults.done);
+    workers_call(call->admin->api->control, 0, fill_defaults, &(struct defaults_job){call, settings});
 }

@@ -25,6 +25,7 @@ struct health_scan {
     const struct metadata_image *image;
     struct replica_problems problems; /* of all brokers */
     struct health_report report;
+    int64_t own_damaged; /* replicas of this broker; -1: unknown */
 };
 
 static void check_own_broker(struct health_scan *scan)
@@ -37,6 +38,13 @@ static void check_own_broker(struct health_scan *scan)
     scan->report.counts[CHECK_CLEANUP_PAUSED] += OPTION_NOW(scan->api->options, log_cleanup_paused);
     scan->report.counts[CHECK_NOT_VOTING] += scan->api->health->voters.is_not_voting;
     replica_problems_find(&scan->problems, scan->api->registry, scan->api->node_id);
+    if (scan->problems.is_incomplete)
+        return;
+    scan->own_damaged = 0;
+    for (size_t i = 0; i < scan->problems.count; i++) {
+        if (scan->problems.at[i].check == CHECK_DAMAGED)
+            scan->own_damaged++;
+    }
 }
 
 static void take_broker_health(struct health_scan *scan, const struct peer_call *call)
@@ -171,13 +179,15 @@ static bool are_requests_failing(struct series *series)
     return failing == FAILING_STEPS;
 }
 
-struct health_report health_checks_run(const struct api_env *api, struct series *series)
+/* Only `report` and own_damaged of the result are valid. */
+static struct health_scan scan_health(const struct api_env *api, struct series *series)
 {
-    struct health_scan scan = {.api = api, .problems.arena = arena_new(HEALTH_ARENA_BYTES)};
+    struct health_scan scan = {
+        .api = api, .problems.arena = arena_new(HEALTH_ARENA_BYTES), .own_damaged = -1};
     int64_t *counts = scan.report.counts;
 
     if (scan.problems.arena == NULL)
-        return (struct health_report){.is_incomplete = true};
+        return (struct health_scan){.report.is_incomplete = true, .own_damaged = -1};
     scan.image = metadata_acquire(api->metadata);
     check_own_broker(&scan);
     if (api->peers != NULL)
@@ -190,28 +200,17 @@ struct health_report health_checks_run(const struct api_env *api, struct series 
     counts[CHECK_NO_CONTROLLER] = quorum_state_of(api->metadata).silence_us / 1000 > HEALTH_SILENCE_MS;
     counts[CHECK_REQUESTS_FAILING] = are_requests_failing(series);
     counts[CHECK_DISK_FILLING] = series_full_in_days(series) < 1;
-    return scan.report;
+    return scan;
 }
 
-static void write_damaged_replicas(const struct api_env *api, struct buf *to)
+struct health_report health_checks_run(const struct api_env *api, struct series *series)
 {
-    struct replica_problems own = {.arena = arena_new(HEALTH_ARENA_BYTES)};
-    int64_t count = 0;
-
-    if (own.arena == NULL)
-        return;
-    replica_problems_find(&own, api->registry, api->node_id);
-    for (size_t i = 0; i < own.count; i++)
-        count += own.at[i].check == CHECK_DAMAGED;
-    if (!own.is_incomplete)
-        metric_single(to, "penstock_damaged_replicas", "gauge",
-                      "Replicas on this broker with damaged or missing records.", count);
-    arena_free(own.arena);
+    return scan_health(api, series).report;
 }
 
 void metrics_write_health(const struct api_env *api, struct series *series, struct buf *to)
 {
-    struct health_report report = health_checks_run(api, series);
+    struct health_scan scan = scan_health(api, series);
 
     metric_family(to, "penstock_health_problems", "gauge",
                   "Log directories, partitions or brokers of the cluster that fail this health check.");
@@ -220,10 +219,12 @@ void metrics_write_health(const struct api_env *api, struct series *series, stru
             continue;
         metric_name(to, "penstock_health_problems");
         metric_label(to, "check", str_of(health_check_name(check)));
-        metric_value(to, report.counts[check]);
+        metric_value(to, scan.report.counts[check]);
     }
     metric_single(to, "penstock_health_complete", "gauge",
                   "1 if every check could be made; 0 if penstock_health_problems is only a lower bound.",
-                  !report.is_incomplete);
-    write_damaged_replicas(api, to);
+                  !scan.report.is_incomplete);
+    if (scan.own_damaged >= 0)
+        metric_single(to, "penstock_damaged_replicas", "gauge",
+                      "Replicas on this broker with damaged or missing records.", scan.own_damaged);
 }

@@ -3,7 +3,6 @@
 #include "broker/metadata/metadata.h"
 #include "broker/partition/topic_config.h"
 #include "broker/request/leader_offsets.h"
-#include "common/os/completion.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -193,37 +192,31 @@ int64_t remote_topic_written_ms(const struct api_env *api, const struct remote_t
 }
 
 struct config_lookup {
-    struct worker_job job;
     const struct api_env *api;
     struct str topic;
     struct log_config *config;
-    struct completion done;
 };
 
 /* Only the control thread may read the options that are strings. */
-static void look_up_config(struct worker_job *job)
+static void look_up_config(void *arg)
 {
-    struct config_lookup *lookup = CONTAINER_OF(job, struct config_lookup, job);
+    struct config_lookup *lookup = arg;
     const struct metadata_image *image = metadata_acquire(lookup->api->metadata);
     int32_t min_in_sync;
 
     topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, lookup->topic),
                          lookup->api->options, lookup->config, &min_in_sync);
     metadata_release(image);
-    completion_signal(&lookup->done);
 }
 
 bool remote_topic_config(const struct api_env *api, const struct remote_topic *remote, struct log_config *ret)
 {
-    struct config_lookup lookup = {
-        .job.run = look_up_config, .api = api, .topic = metadata_topic_name(remote->topic), .config = ret};
+    struct config_lookup lookup = {.api = api, .topic = metadata_topic_name(remote->topic), .config = ret};
 
     if (topic_log_config(api->registry, remote->topic, ret))
         return true;
     if (remote->logs == NULL)
         return false;
-    completion_init(&lookup.done);
-    workers_submit(api->control, &lookup.job);
-    completion_wait(&lookup.done);
+    workers_call(api->control, 0, look_up_config, &lookup);
     return true;
 }

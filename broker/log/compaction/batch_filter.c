@@ -1,4 +1,5 @@
 #include "broker/log/compaction/batch_filter.h"
+#include "common/array.h"
 #include "protocol/record_batch_builder.h"
 #include "protocol/record_stream.h"
 
@@ -12,7 +13,7 @@ struct batch_filter {
     struct record_stream records;
     size_t built_bytes;            /* in the claim of `records` */
     struct record_header *headers; /* of the current record */
-    int32_t header_capacity;
+    size_t header_capacity;
 };
 
 /* The decision for the batch as a whole. */
@@ -136,15 +137,8 @@ static enum pst_status add_kept_record(struct batch_filter *filter, const struct
     struct str raw = record->raw_headers;
     int32_t count = 0;
 
-    if (record->header_count > filter->header_capacity) {
-        struct record_header *headers =
-            realloc(filter->headers, (size_t)record->header_count * sizeof *headers);
-
-        if (headers == NULL)
-            return PST_NOMEM;
-        filter->headers = headers;
-        filter->header_capacity = record->header_count;
-    }
+    if (!ARRAY_RESERVE(filter->headers, filter->header_capacity, (size_t)record->header_count))
+        return PST_NOMEM;
     while (count < record->header_count && record_header_next(&raw, &filter->headers[count]))
         count++;
     return record_batch_builder_add_at(filter->builder, record->offset, record->timestamp_ms, record->key,

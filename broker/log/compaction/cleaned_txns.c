@@ -1,5 +1,6 @@
 #include "broker/log/compaction/cleaned_txns.h"
 
+#include "common/array.h"
 #include "common/hashmap.h"
 #include "protocol/txn_marker.h"
 
@@ -59,14 +60,8 @@ enum pst_status cleaned_txns_expect(struct cleaned_txns *txns, const struct txn_
     struct txn_index_found *known = &txns->known;
     unsigned count = known->count + found->count;
 
-    if (count > known->capacity) {
-        struct aborted_txn *grown = realloc(known->txns, count * sizeof *grown);
-
-        if (grown == NULL)
-            return PST_NOMEM;
-        known->txns = grown;
-        known->capacity = count;
-    }
+    if (!ARRAY_RESERVE(known->txns, known->capacity, count))
+        return PST_NOMEM;
     if (found->count > 0)
         memcpy(known->txns + known->count, found->txns, found->count * sizeof *found->txns);
     known->count = count;

@@ -2,6 +2,7 @@
 
 #include "broker/log/files/text_file.h"
 #include "broker/log/files/text_line.h"
+#include "common/array.h"
 #include "common/buf.h"
 #include "common/text/json_reader.h"
 
@@ -25,7 +26,7 @@ struct offset_checkpoint {
     struct stored_entry *entries; /* in insertion order */
     unsigned *sorted;             /* indexes of entries by (topic, partition); NULL until sorted */
     unsigned count;
-    unsigned capacity;
+    size_t capacity;
     struct buf names;
 };
 
@@ -68,18 +69,6 @@ struct offset_checkpoint_entry offset_checkpoint_entry(const struct offset_check
                                             entry->offset};
 }
 
-static enum pst_status grow_checkpoint(struct offset_checkpoint *checkpoint)
-{
-    unsigned capacity = checkpoint->capacity == 0 ? 16 : checkpoint->capacity * 2;
-    struct stored_entry *entries = realloc(checkpoint->entries, capacity * sizeof *entries);
-
-    if (entries == NULL)
-        return PST_NOMEM;
-    checkpoint->entries = entries;
-    checkpoint->capacity = capacity;
-    return PST_OK;
-}
-
 enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, struct str topic,
                                       int32_t partition, int64_t offset)
 {
@@ -87,7 +76,7 @@ enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, stru
 
     if (checkpoint->count == CHECKPOINT_COUNT_MAX)
         return PST_FULL;
-    if (checkpoint->count == checkpoint->capacity && grow_checkpoint(checkpoint) != PST_OK)
+    if (!ARRAY_RESERVE(checkpoint->entries, checkpoint->capacity, checkpoint->count + 1))
         return PST_NOMEM;
     entry = &checkpoint->entries[checkpoint->count];
     *entry = (struct stored_entry){checkpoint->names.length, (uint32_t)topic.length, partition, offset};

@@ -2,6 +2,7 @@
 
 #include "broker/log/files/text_file.h"
 #include "broker/log/files/text_line.h"
+#include "common/array.h"
 #include "common/buf.h"
 
 #include <inttypes.h>
@@ -14,7 +15,7 @@
 struct epoch_cache {
     struct epoch_entry *entries; /* both fields rise strictly */
     unsigned count;
-    unsigned capacity;
+    size_t capacity;
 };
 
 struct epoch_cache *epoch_cache_new(void)
@@ -32,21 +33,9 @@ void epoch_cache_free(struct epoch_cache *cache)
 
 static enum pst_status reserve(struct epoch_cache *cache, unsigned count)
 {
-    unsigned capacity = cache->capacity == 0 ? 4 : cache->capacity;
-    struct epoch_entry *entries;
-
     if (count > EPOCH_CACHE_COUNT_MAX)
         return PST_FULL;
-    if (count <= cache->capacity)
-        return PST_OK;
-    while (capacity < count)
-        capacity *= 2;
-    entries = realloc(cache->entries, capacity * sizeof *entries);
-    if (entries == NULL)
-        return PST_NOMEM;
-    cache->entries = entries;
-    cache->capacity = capacity;
-    return PST_OK;
+    return ARRAY_RESERVE(cache->entries, cache->capacity, count) ? PST_OK : PST_NOMEM;
 }
 
 /* ---- file ---- */

@@ -3,6 +3,7 @@
 #include "broker/log/files/manifest.h"
 #include "broker/log/files/segment.h"
 #include "broker/log/files/trash.h"
+#include "common/array.h"
 #include "common/str.h"
 
 #include <dirent.h>
@@ -30,22 +31,6 @@ static int by_offset(const void *a, const void *b)
     return left->has_txns - right->has_txns;
 }
 
-static enum pst_status add_listed_segment(struct segment_listing *listing, unsigned *capacity,
-                                          const struct listed_segment *entry)
-{
-    if (listing->count == *capacity) {
-        unsigned wanted = *capacity == 0 ? 4 : *capacity * 2;
-        struct listed_segment *grown = realloc(listing->segments, wanted * sizeof *grown);
-
-        if (grown == NULL)
-            return PST_NOMEM;
-        listing->segments = grown;
-        *capacity = wanted;
-    }
-    listing->segments[listing->count++] = *entry;
-    return PST_OK;
-}
-
 const char *listing_unfinished_ending(const char *name)
 {
     static const char *const endings[] = {DELETED_FILE_SUFFIX, CLEANED_FILE_SUFFIX, SWAP_FILE_SUFFIX, ".tmp"};
@@ -62,7 +47,7 @@ const char *listing_unfinished_ending(const char *name)
     return "";
 }
 
-static enum pst_status note_name(struct segment_listing *listing, unsigned *capacity, int dir_fd,
+static enum pst_status note_name(struct segment_listing *listing, size_t *capacity, int dir_fd,
                                  const char *name)
 {
     struct listed_segment entry = {0};
@@ -81,7 +66,10 @@ static enum pst_status note_name(struct segment_listing *listing, unsigned *capa
             return pst_status_of_errno(errno);
         entry.size_bytes = info.st_size;
     }
-    return add_listed_segment(listing, capacity, &entry);
+    if (!ARRAY_RESERVE(listing->segments, *capacity, listing->count + 1))
+        return PST_NOMEM;
+    listing->segments[listing->count++] = entry;
+    return PST_OK;
 }
 
 /* Merges each transaction index entry into the segment before it. */
@@ -107,7 +95,7 @@ enum pst_status listing_read(const char *dir_path, struct segment_listing *ret)
     DIR *dir = opendir(dir_path);
     enum pst_status status = PST_OK;
     const struct dirent *entry;
-    unsigned capacity = 0;
+    size_t capacity = 0;
 
     *ret = (struct segment_listing){0};
     if (dir == NULL)

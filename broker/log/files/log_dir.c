@@ -2,6 +2,8 @@
 
 #include "broker/log/files/log_types.h"
 #include "common/bug.h"
+#include "common/bytes.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -461,24 +463,27 @@ void log_dir_report_syncs(struct log_dir *dir)
     pthread_mutex_unlock(&dir->syncs_lock);
 }
 
-char *log_dir_unique_path(const char *path, const char *ending)
+char *log_dir_extended_path(const char *path, const char *ending)
 {
     const char *slash = strrchr(path, '/');
     const char *name = slash == NULL ? path : slash + 1;
     const char *dash = strrchr(name, '-');
-    struct uuid uuid = uuid_random();
-    char hex[2 * sizeof uuid.bytes + 1];
-    size_t topic_max;
+    size_t topic_length;
     char *new_path;
 
     BUG_ON(dash == NULL);
-    for (size_t i = 0; i < sizeof uuid.bytes; i++)
-        snprintf(hex + 2 * i, 3, "%02x", uuid.bytes[i]);
-    topic_max = NAME_MAX - strlen(dash) - 1 - strlen(hex) - strlen(ending);
-    if ((size_t)(dash - name) < topic_max)
-        topic_max = (size_t)(dash - name);
-    if (asprintf(&new_path, "%.*s%.*s%s.%s%s", (int)(name - path), path, (int)topic_max, name, dash, hex,
-                 ending) < 0)
+    topic_length = min_size((size_t)(dash - name), NAME_MAX - strlen(dash) - strlen(ending));
+    if (asprintf(&new_path, "%.*s%s%s", (int)(name + topic_length - path), path, dash, ending) < 0)
         return NULL;
     return new_path;
+}
+
+char *log_dir_unique_path(const char *path, const char *ending)
+{
+    struct uuid uuid = uuid_random();
+    char unique[64];
+
+    snprintf(unique, sizeof unique, ".%016" PRIx64 "%016" PRIx64 "%s", load_be64(uuid.bytes),
+             load_be64(uuid.bytes + 8), ending);
+    return log_dir_extended_path(path, unique);
 }

@@ -119,8 +119,10 @@ void log_dir_report_syncs(struct log_dir *dir);
 MUST_CHECK enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_bytes,
                                          int64_t *ret_free_bytes);
 
-/* Returns a unique malloc'ed path "…/topic-N.<32 hex><ending>" for a copy or a retired directory of the
- * partition at "…/topic-N". The topic is shortened if the name would be too long. */
+/* Returns the malloc'ed path "…/topic-N<ending>" for a copy or a retired directory of the partition at
+ * "…/topic-N", or NULL. The topic is shortened if the name would be too long. */
+char *log_dir_extended_path(const char *path, const char *ending);
+/* The same for "…/topic-N.<32 hex><ending>", with random digits and an ending of at most 30 bytes. */
 char *log_dir_unique_path(const char *path, const char *ending);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_types.h"
+#include "common/array.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
@@ -231,25 +232,10 @@ void segment_remove(struct segment *segment)
     }
 }
 
-static void *grow_index(void *array, uint32_t *capacity, size_t element_bytes)
-{
-    uint32_t more = *capacity == 0 ? 8 : *capacity * 2;
-    void *grown = realloc(array, more * element_bytes);
-
-    if (grown != NULL)
-        *capacity = more;
-    return grown;
-}
-
 static void add_offset_entry(struct segment *segment, int64_t offset, int64_t position)
 {
-    if (segment->offset_count == segment->offset_capacity) {
-        void *grown = grow_index(segment->offsets, &segment->offset_capacity, sizeof *segment->offsets);
-
-        if (grown == NULL)
-            return;
-        segment->offsets = grown;
-    }
+    if (!ARRAY_RESERVE(segment->offsets, segment->offset_capacity, segment->offset_count + 1))
+        return;
     store_be32(segment->offsets[segment->offset_count].relative_offset.bytes,
                (uint32_t)(offset - segment->base_offset));
     store_be32(segment->offsets[segment->offset_count].position.bytes, (uint32_t)position);
@@ -268,13 +254,8 @@ static void add_time_entry(struct segment *segment)
         (last != NULL && (segment->max_timestamp_ms <= (int64_t)load_be64(last->timestamp.bytes) ||
                           relative <= load_be32(last->relative_offset.bytes))))
         return;
-    if (segment->time_count == segment->time_capacity) {
-        void *grown = grow_index(segment->times, &segment->time_capacity, sizeof *segment->times);
-
-        if (grown == NULL)
-            return;
-        segment->times = grown;
-    }
+    if (!ARRAY_RESERVE(segment->times, segment->time_capacity, segment->time_count + 1))
+        return;
     store_be64(segment->times[segment->time_count].timestamp.bytes, (uint64_t)segment->max_timestamp_ms);
     store_be32(segment->times[segment->time_count].relative_offset.bytes, relative);
     segment->time_count++;
@@ -586,8 +567,8 @@ void segment_unload_indexes(struct segment *segment)
     free(segment->times);
     segment->offsets = NULL;
     segment->times = NULL;
-    segment->offset_count = segment->offset_capacity = 0;
-    segment->time_count = segment->time_capacity = 0;
+    segment->offset_count = segment->time_count = 0;
+    segment->offset_capacity = segment->time_capacity = 0;
     segment->indexes_loaded = false;
 }
 

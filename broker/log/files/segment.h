@@ -64,10 +64,10 @@ struct segment {
     uint64_t used;       /* the log's index_uses when these indexes were last used */
     struct offset_index_entry *offsets;
     uint32_t offset_count;
-    uint32_t offset_capacity;
+    size_t offset_capacity;
     struct time_index_entry *times;
     uint32_t time_count;
-    uint32_t time_capacity;
+    size_t time_capacity;
     struct txn_index *txns;    /* opened with the segment */
     bool txns_damaged;         /* `txns` is empty because its file is damaged; log_recover rebuilds it */
     unsigned aborted_expected; /* of an incomplete segment: the entries that `txns` should have */

@@ -74,25 +74,16 @@ static const char *const kind_names[SET_ASIDE_KIND_COUNT] = {
 
 char *set_aside_path(const char *partition_path, enum set_aside_kind kind, int64_t now_ms)
 {
-    const char *slash = strrchr(partition_path, '/');
-    const char *name = slash == NULL ? partition_path : slash + 1;
-    const char *dash = strrchr(name, '-');
     struct uuid random = uuid_random();
     time_t seconds = now_ms / 1000;
-    size_t topic_length = (size_t)(dash - name);
     char ending[96];
     char when[32];
     struct tm parts;
-    char *path;
 
     strftime(when, sizeof when, TIME_FORMAT, gmtime_r(&seconds, &parts));
-    snprintf(ending, sizeof ending, "%s" NAME_PREFIX "%s-%s-%0*" PRIx32 NAME_SUFFIX, dash, kind_names[kind],
-             when, RANDOM_DIGITS, load_be32(random.bytes));
-    if (topic_length > NAME_MAX - strlen(ending))
-        topic_length = NAME_MAX - strlen(ending);
-    if (asprintf(&path, "%.*s%s", (int)(name + topic_length - partition_path), partition_path, ending) < 0)
-        return NULL;
-    return path;
+    snprintf(ending, sizeof ending, NAME_PREFIX "%s-%s-%0*" PRIx32 NAME_SUFFIX, kind_names[kind], when,
+             RANDOM_DIGITS, load_be32(random.bytes));
+    return log_dir_extended_path(partition_path, ending);
 }
 
 /* Returns the rest of `text` after `prefix`. Returns NULL if `text` is NULL or begins otherwise. */

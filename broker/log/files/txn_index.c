@@ -1,6 +1,7 @@
 #include "broker/log/files/txn_index.h"
 
 #include "broker/log/files/open_files.h"
+#include "common/array.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -58,24 +59,11 @@ static int file_of(const struct txn_index *index)
 static enum pst_status read_entries(const struct txn_index *index, unsigned from, unsigned count,
                                     struct txn_index_entry *to)
 {
-    size_t length = count * ENTRY_BYTES;
-    size_t got = 0;
     int fd = file_of(index);
 
     if (fd < 0)
         return pst_status_of_errno(errno);
-    while (got < length) {
-        ssize_t n = pread(fd, (char *)to + got, length - got, (off_t)(from * ENTRY_BYTES + got));
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return PST_IO;
-        if (n == 0)
-            return PST_CORRUPT; /* another process truncated the file */
-        got += (size_t)n;
-    }
-    return PST_OK;
+    return file_read_exactly(fd, to, count * ENTRY_BYTES, (off_t)(from * ENTRY_BYTES));
 }
 
 /* Calls fn for the entries [from, count) in order until it returns false. */
@@ -302,15 +290,8 @@ static enum pst_status found_add(struct txn_index_found *found, const struct abo
 {
     if (found->count == (found->count_max == 0 ? TXN_INDEX_FOUND_MAX : found->count_max))
         return PST_FULL;
-    if (found->count == found->capacity) {
-        unsigned capacity = found->capacity == 0 ? 8 : found->capacity * 2;
-        struct aborted_txn *txns = realloc(found->txns, capacity * sizeof *txns);
-
-        if (txns == NULL)
-            return PST_NOMEM;
-        found->txns = txns;
-        found->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(found->txns, found->capacity, found->count + 1))
+        return PST_NOMEM;
     found->txns[found->count++] = *txn;
     return PST_OK;
 }

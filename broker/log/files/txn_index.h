@@ -69,7 +69,7 @@ unsigned txn_index_count(const struct txn_index *index);
 struct txn_index_found {
     struct aborted_txn *txns; /* malloc'ed; the caller frees it, also after a failure */
     unsigned count;
-    unsigned capacity;
+    size_t capacity;
     unsigned count_max; /* in; 0: TXN_INDEX_FOUND_MAX */
     bool complete;      /* no later segment can hold a match, so the search may stop */
 };

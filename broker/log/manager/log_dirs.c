@@ -9,13 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static bool dir_name_ends_with(const char *text, const char *end)
-{
-    size_t length = strlen(text);
-
-    return length >= strlen(end) && strcmp(text + length - strlen(end), end) == 0;
-}
-
 void log_manager_report(const struct log_manager *manager, struct log_dir *dir, const char *text)
 {
     if (manager->settings.report != NULL)
@@ -103,9 +96,9 @@ static void resume_deletions(struct log_manager *manager, struct manager_dir *ho
     char *path;
 
     while (listing != NULL && (entry = readdir(listing)) != NULL) {
-        bool copy = dir_name_ends_with(entry->d_name, FUTURE_DIR_SUFFIX);
+        bool copy = text_ends_with(entry->d_name, FUTURE_DIR_SUFFIX);
 
-        if ((!copy && !dir_name_ends_with(entry->d_name, DELETED_DIR_SUFFIX)) ||
+        if ((!copy && !text_ends_with(entry->d_name, DELETED_DIR_SUFFIX)) ||
             asprintf(&path, "%s/%s", log_dir_path(dir), entry->d_name) < 0)
             continue;
         if (copy) {

@@ -246,13 +246,6 @@ static int64_t moved_file_size(const char *dir, const char *name)
     return size;
 }
 
-static bool file_name_ends_with(const char *name, const char *ending)
-{
-    size_t length = strlen(name);
-
-    return length >= strlen(ending) && strcmp(name + length - strlen(ending), ending) == 0;
-}
-
 /* Brings one file of the copy up to date. A .log only grows, and the files of a sealed segment do not
  * change, so equal sizes mean equal contents. */
 static enum pst_status copy_named(struct log_move *move, const char *name, bool sealed)
@@ -266,7 +259,7 @@ static enum pst_status copy_named(struct log_move *move, const char *name, bool 
 
     if (size < 0 || (sealed && size == have))
         return PST_OK;
-    if (file_name_ends_with(name, ".log") && have > 0)
+    if (text_ends_with(name, ".log") && have > 0)
         keep = have < size ? have : size;
     if (asprintf(&path, "%s/%s", move->old_path, name) < 0)
         return PST_NOMEM;
@@ -454,9 +447,9 @@ static int64_t base_offset_of(const char *name)
 
 static bool is_temporary_file(const char *name)
 {
-    return name[0] == '.' || file_name_ends_with(name, DELETED_FILE_SUFFIX) ||
-           file_name_ends_with(name, CLEANED_FILE_SUFFIX) || file_name_ends_with(name, SWAP_FILE_SUFFIX) ||
-           file_name_ends_with(name, ".tmp");
+    return name[0] == '.' || text_ends_with(name, DELETED_FILE_SUFFIX) ||
+           text_ends_with(name, CLEANED_FILE_SUFFIX) || text_ends_with(name, SWAP_FILE_SUFFIX) ||
+           text_ends_with(name, ".tmp");
 }
 
 static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
@@ -467,7 +460,7 @@ static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
 
     while (status == PST_OK && (entry = readdir(listing)) != NULL)
         /* appends wait for this copy, and key indexes are large and are built again */
-        if (!is_temporary_file(entry->d_name) && !file_name_ends_with(entry->d_name, KEY_INDEX_SUFFIX))
+        if (!is_temporary_file(entry->d_name) && !text_ends_with(entry->d_name, KEY_INDEX_SUFFIX))
             status = copy_named(move, entry->d_name, base_offset_of(entry->d_name) < active_base);
     if (listing != NULL)
         closedir(listing);
@@ -524,22 +517,12 @@ static void give_name_back(struct log_move *move)
     move->done = false;
 }
 
-static struct log_config config_of(struct log *log)
-{
-    struct log_config config;
-
-    pthread_mutex_lock(&log->append_lock);
-    config = log->config;
-    pthread_mutex_unlock(&log->append_lock);
-    return config;
-}
-
 /* The log must be paused. */
 static enum pst_status open_copy(struct log_move *move, const struct uuid *topic_id, int32_t leader_epoch,
                                  struct log **ret, char **ret_text)
 {
     struct log_offsets offsets = log_offsets(move->log);
-    struct log_config config = config_of(move->log);
+    struct log_config config = log_config_of(move->log);
     struct log_opening opening = {.path = move->new_path,
                                   .topic_id = *topic_id,
                                   .clean = true,
@@ -603,7 +586,7 @@ void log_move_remove_source(struct log_move *move)
 {
     const struct log_env *env = &move->manager->env;
     struct log_dir *old_dir = move->manager->dirs[move->from].dir;
-    int64_t delete_delay_ms = config_of(move->log).file_delete_delay_ms;
+    int64_t delete_delay_ms = log_config_of(move->log).file_delete_delay_ms;
     int64_t start = log_offsets(move->log).start;
     char *trash_path = log_dir_unique_path(move->old_path, DELETED_DIR_SUFFIX);
 

@@ -200,13 +200,19 @@ static void freeing_runs_what_is_queued_first(void **state)
     assert_int_equal(ran, JOBS);
 }
 
-static void a_wait_for_a_key_ends_after_the_jobs_of_that_key(void **state)
+static void count_one_more(void *key)
 {
-    static struct key_state key;
+    ((struct key_state *)key)->count++;
+}
+
+static void a_call_runs_after_the_jobs_of_its_key_only(void **state)
+{
+    static struct key_state key, other_key;
     static struct test_job jobs[JOBS];
     static _Atomic bool is_held = true;
     struct workers *workers;
-    struct test_job other = {{.run = run_ordered_job, .ordering_key = 2, .held_while = &is_held}, &key, 0};
+    struct test_job other = {
+        {.run = run_ordered_job, .ordering_key = 2, .held_while = &is_held}, &other_key, 0};
 
     (void)state;
     assert_int_equal(workers_new("test", 4, &workers), PST_OK);
@@ -215,8 +221,9 @@ static void a_wait_for_a_key_ends_after_the_jobs_of_that_key(void **state)
         jobs[i] = (struct test_job){{.run = run_ordered_job, .ordering_key = 1}, &key, i};
         workers_submit(workers, &jobs[i].job);
     }
-    workers_await_key(workers, 1);
-    assert_int_equal(key.count, JOBS);
+    workers_call(workers, 1, count_one_more, &key);
+    assert_int_equal(key.count, JOBS + 1);
+    assert_int_equal(key.order[JOBS - 1], JOBS - 1);
     is_held = false;
     workers_resume(workers);
     workers_free(workers);
@@ -230,7 +237,7 @@ int main(void)
         cmocka_unit_test(the_end_of_an_ordered_job_wakes_no_idle_threads),
         cmocka_unit_test(the_pool_grows_and_shrinks_while_jobs_run),
         cmocka_unit_test(freeing_runs_what_is_queued_first),
-        cmocka_unit_test(a_wait_for_a_key_ends_after_the_jobs_of_that_key),
+        cmocka_unit_test(a_call_runs_after_the_jobs_of_its_key_only),
     };
 
     workers_free(NULL);
