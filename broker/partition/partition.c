@@ -4,11 +4,11 @@
 #include "broker/metadata/image/image.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
+#include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 struct partition *partition_new(const struct partition_env *env, struct str topic,
                                 const struct uuid *topic_id, int32_t index, struct log *log)
@@ -195,6 +195,44 @@ void partition_append_blocking(struct partition *partition, struct log_append *a
     append_to_log(partition, append, 1, true);
 }
 
+/* Truncations and seals refuse appends too, but wake no waiter when they end, so the wait has a limit. */
+#define MOVE_WAIT_US 10000
+
+struct move_wait {
+    struct partition_waiter waiter;
+    pthread_mutex_t lock;
+    pthread_cond_t woken;
+    bool is_woken;
+};
+
+static void end_move_wait(struct partition_waiter *waiter)
+{
+    struct move_wait *wait = CONTAINER_OF(waiter, struct move_wait, waiter);
+
+    pthread_mutex_lock(&wait->lock);
+    wait->is_woken = true;
+    pthread_cond_signal(&wait->woken);
+    pthread_mutex_unlock(&wait->lock);
+}
+
+/* Tries once more, and if the log still refuses, waits until another try may succeed. */
+static void append_or_await_move(struct partition *partition, struct log_append *append)
+{
+    struct move_wait wait = {.waiter = {.view = VIEW_END, .wake = end_move_wait}};
+
+    pthread_mutex_init(&wait.lock, NULL);
+    monotonic_cond_init(&wait.woken);
+    partition_wait(partition, &wait.waiter);
+    append_to_log(partition, append, 1, true);
+    pthread_mutex_lock(&wait.lock);
+    if (append->outcome == APPEND_MOVING && !wait.is_woken)
+        monotonic_cond_wait_for(&wait.woken, &wait.lock, MOVE_WAIT_US);
+    pthread_mutex_unlock(&wait.lock);
+    partition_wait_end(partition, &wait.waiter);
+    pthread_cond_destroy(&wait.woken);
+    pthread_mutex_destroy(&wait.lock);
+}
+
 void partition_append_across_move(struct partition *partition, struct log_append *append)
 {
     append_to_log(partition, append, 1, true);
@@ -203,8 +241,7 @@ void partition_append_across_move(struct partition *partition, struct log_append
             append->outcome = APPEND_NO_SPACE;
             return;
         }
-        usleep(500);
-        append_to_log(partition, append, 1, true);
+        append_or_await_move(partition, append);
     }
 }
 
@@ -212,12 +249,14 @@ bool partition_is_moving(struct partition *partition)
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
-    bool moving = log != NULL && log_is_paused(log);
+    bool is_served = partition_is_led(partition) && !atomic_load(&partition->deleted);
+    bool is_moving;
 
-    if (log != NULL)
-        partition_unpin_log(partition, pin);
-    return moving || (partition_is_led(partition) && !atomic_load(&partition->deleted) &&
-                      partition_is_stalled(partition));
+    if (log == NULL)
+        return false;
+    is_moving = log_is_paused(log) || (is_served && log_dir_is_stalled(log_dir_of(log)));
+    partition_unpin_log(partition, pin);
+    return is_moving;
 }
 
 bool partition_is_stalled(struct partition *partition)
@@ -233,7 +272,7 @@ bool partition_is_stalled(struct partition *partition)
 
 /* ---- reading ---- */
 
-static int64_t end_of_view(const struct log_offsets *offsets, enum partition_view view)
+int64_t partition_view_end(const struct log_offsets *offsets, enum partition_view view)
 {
     switch (view) {
     case VIEW_LAST_STABLE:
@@ -264,7 +303,7 @@ enum pst_status partition_read(struct partition *partition, struct partition_rea
         status = PST_NOT_FOUND;
     } else {
         read->offsets = log_offsets(log);
-        read->fetch.end_offset = end_of_view(&read->offsets, read->view);
+        read->fetch.end_offset = partition_view_end(&read->offsets, read->view);
         read->fetch.names_aborted = read->view == VIEW_LAST_STABLE;
         status = view_hides_expired(read->view) && !read->shows_expired ? log_skip_expired(log, &read->fetch)
                                                                         : PST_OK;
@@ -285,8 +324,8 @@ void partition_warm(struct partition *partition, int64_t offset, enum partition_
         return;
     offsets = log_offsets(log);
     if (view_hides_expired(view))
-        offset = log_warm_expiry(log, offset, end_of_view(&offsets, view));
-    log_read_warm(log, offset, end_of_view(&offsets, view));
+        offset = log_warm_expiry(log, offset, partition_view_end(&offsets, view));
+    log_read_warm(log, offset, partition_view_end(&offsets, view));
     partition_unpin_log(partition, pin);
 }
 

@@ -17,10 +17,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COPY_BYTES       (1u << 20) /* size of one read or write */
-#define REST_BYTES       (4 << 20)  /* the most left to copy while appends are paused */
-#define REST_BYTES_MAX   (64 << 20) /* the same limit if appends are about as fast as the copy */
-#define CLEANING_WAIT_US 10000
+#define COPY_BYTES     (1u << 20) /* size of one read or write */
+#define REST_BYTES     (4 << 20)  /* the most left to copy while appends are paused */
+#define REST_BYTES_MAX (64 << 20) /* the same limit if appends are about as fast as the copy */
 
 struct log_move {
     struct log_manager *manager;
@@ -116,7 +115,10 @@ enum pst_status log_move_new(struct log_manager *manager, struct log *log, unsig
 
 void log_move_stop(struct log_move *move)
 {
+    pthread_mutex_lock(&move->manager->mutex);
     move->stopping = true;
+    pthread_cond_broadcast(&move->manager->idle);
+    pthread_mutex_unlock(&move->manager->mutex);
 }
 
 void log_move_forget(struct log_move *move)
@@ -149,6 +151,7 @@ void log_move_free(struct log_move *move, bool go_on_later)
             move->entry->cleaning = false;
         if (move->entry->copied_to == (int)move->to) /* otherwise another move has taken over */
             move->entry->copied_to = -1;
+        pthread_cond_broadcast(&manager->idle);
         pthread_mutex_unlock(&manager->mutex);
     }
     if (!move->done && !go_on_later)
@@ -243,13 +246,6 @@ static int64_t moved_file_size(const char *dir, const char *name)
     return size;
 }
 
-static bool file_name_ends_with(const char *name, const char *ending)
-{
-    size_t length = strlen(name);
-
-    return length >= strlen(ending) && strcmp(name + length - strlen(ending), ending) == 0;
-}
-
 /* Brings one file of the copy up to date. A .log only grows, and the files of a sealed segment do not
  * change, so equal sizes mean equal contents. */
 static enum pst_status copy_named(struct log_move *move, const char *name, bool sealed)
@@ -263,7 +259,7 @@ static enum pst_status copy_named(struct log_move *move, const char *name, bool 
 
     if (size < 0 || (sealed && size == have))
         return PST_OK;
-    if (file_name_ends_with(name, ".log") && have > 0)
+    if (text_ends_with(name, ".log") && have > 0)
         keep = have < size ? have : size;
     if (asprintf(&path, "%s/%s", move->old_path, name) < 0)
         return PST_NOMEM;
@@ -396,14 +392,14 @@ static bool exclude_compaction(struct log_move *move)
 {
     struct log_manager *manager = move->manager;
 
+    pthread_mutex_lock(&manager->mutex);
     while (!move->exclusive && !move->stopping && !log_compaction_stopped(move->log)) {
-        pthread_mutex_lock(&manager->mutex);
-        move->exclusive = !move->entry->cleaning;
-        move->entry->cleaning = true;
-        pthread_mutex_unlock(&manager->mutex);
-        if (!move->exclusive)
-            usleep(CLEANING_WAIT_US);
+        if (move->entry->cleaning)
+            pthread_cond_wait(&manager->idle, &manager->mutex);
+        else
+            move->exclusive = move->entry->cleaning = true;
     }
+    pthread_mutex_unlock(&manager->mutex);
     return move->exclusive;
 }
 
@@ -451,9 +447,9 @@ static int64_t base_offset_of(const char *name)
 
 static bool is_temporary_file(const char *name)
 {
-    return name[0] == '.' || file_name_ends_with(name, DELETED_FILE_SUFFIX) ||
-           file_name_ends_with(name, CLEANED_FILE_SUFFIX) || file_name_ends_with(name, SWAP_FILE_SUFFIX) ||
-           file_name_ends_with(name, ".tmp");
+    return name[0] == '.' || text_ends_with(name, DELETED_FILE_SUFFIX) ||
+           text_ends_with(name, CLEANED_FILE_SUFFIX) || text_ends_with(name, SWAP_FILE_SUFFIX) ||
+           text_ends_with(name, ".tmp");
 }
 
 static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
@@ -464,7 +460,7 @@ static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
 
     while (status == PST_OK && (entry = readdir(listing)) != NULL)
         /* appends wait for this copy, and key indexes are large and are built again */
-        if (!is_temporary_file(entry->d_name) && !file_name_ends_with(entry->d_name, KEY_INDEX_SUFFIX))
+        if (!is_temporary_file(entry->d_name) && !text_ends_with(entry->d_name, KEY_INDEX_SUFFIX))
             status = copy_named(move, entry->d_name, base_offset_of(entry->d_name) < active_base);
     if (listing != NULL)
         closedir(listing);
@@ -521,22 +517,12 @@ static void give_name_back(struct log_move *move)
     move->done = false;
 }
 
-static struct log_config config_of(struct log *log)
-{
-    struct log_config config;
-
-    pthread_mutex_lock(&log->append_lock);
-    config = log->config;
-    pthread_mutex_unlock(&log->append_lock);
-    return config;
-}
-
 /* The log must be paused. */
 static enum pst_status open_copy(struct log_move *move, const struct uuid *topic_id, int32_t leader_epoch,
                                  struct log **ret, char **ret_text)
 {
     struct log_offsets offsets = log_offsets(move->log);
-    struct log_config config = config_of(move->log);
+    struct log_config config = log_config_of(move->log);
     struct log_opening opening = {.path = move->new_path,
                                   .topic_id = *topic_id,
                                   .clean = true,
@@ -600,7 +586,7 @@ void log_move_remove_source(struct log_move *move)
 {
     const struct log_env *env = &move->manager->env;
     struct log_dir *old_dir = move->manager->dirs[move->from].dir;
-    int64_t delete_delay_ms = config_of(move->log).file_delete_delay_ms;
+    int64_t delete_delay_ms = log_config_of(move->log).file_delete_delay_ms;
     int64_t start = log_offsets(move->log).start;
     char *trash_path = log_dir_unique_path(move->old_path, DELETED_DIR_SUFFIX);
 
