@@ -1,6 +1,6 @@
 #include "broker/share/state_call.h"
 
-#include "broker/peers/peers.h"
+#include "broker/peers/peer_batch.h"
 #include "broker/share/share_thread.h"
 #include "broker/share/state_kind.h"
 #include "broker/share/state_messages.h"
@@ -24,26 +24,27 @@ struct state_attempt {
     struct share_state_call *call;
     struct state_operation op;
     struct shard_request request;
-    struct list link; /* in `retrying` or `outgoing` */
+    struct peer_item waiting; /* in `retrying` or `outgoing` */
     struct share_timer timer;
     int64_t deadline_ms;
     int64_t backoff_ms;
-    int32_t broker_id;
     char key[];
 };
 
-/* One request to another broker. It lives in its arena, and belongs to the peers thread until `mail` is
- * posted. */
+/* One request to another broker. It belongs to the peers thread until `mail` is posted. */
 struct remote_request {
-    struct shares *shares;
-    struct arena *arena;
-    struct share_state_call batch; /* copies of the attempts' items */
-    struct state_attempt *attempts[ITEMS_PER_REQUEST];
-    struct peer_request peer;
+    struct peer_batch batch;
+    struct share_state_call copy; /* has copies of the attempts' items, in the batch's arena */
+    bool has_response;
     struct mail mail;
 };
 
 static void attempt_state_operation(struct state_attempt *attempt);
+
+static struct state_attempt *state_attempt_of(const struct list *link)
+{
+    return CONTAINER_OF(link, struct state_attempt, waiting.link);
+}
 
 /* ---- results and retries ---- */
 
@@ -89,7 +90,7 @@ static void end_state_attempt(struct state_attempt *attempt, int16_t error)
         if (!shares->is_stopped && due_ms <= attempt->deadline_ms &&
             share_timer_set(shares, &attempt->timer, due_ms)) {
             attempt->backoff_ms = min_i64(attempt->backoff_ms * 2, BACKOFF_MS_MAX);
-            list_push_back(&shares->retrying, &attempt->link);
+            list_push_back(&shares->retrying, &attempt->waiting.link);
             return;
         }
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
@@ -106,7 +107,7 @@ static void retry_state_attempt(struct share_timer *timer)
 {
     struct state_attempt *attempt = CONTAINER_OF(timer, struct state_attempt, timer);
 
-    list_remove(&attempt->link);
+    list_remove(&attempt->waiting.link);
     attempt_state_operation(attempt);
 }
 
@@ -115,9 +116,9 @@ void share_state_retry_now(struct shares *shares)
     const struct list *last = shares->retrying.previous; /* those that fail again are added behind it */
 
     for (bool is_last = list_is_empty(&shares->retrying); !is_last;) {
-        struct state_attempt *attempt = CONTAINER_OF(shares->retrying.next, struct state_attempt, link);
+        struct state_attempt *attempt = state_attempt_of(shares->retrying.next);
 
-        is_last = &attempt->link == last;
+        is_last = &attempt->waiting.link == last;
         share_timer_stop(shares, &attempt->timer);
         retry_state_attempt(&attempt->timer);
     }
@@ -125,112 +126,93 @@ void share_state_retry_now(struct shares *shares)
 
 /* ---- other brokers ---- */
 
-static void state_request_ended(struct mail *mail)
+static void end_state_request(struct mail *mail)
 {
     struct remote_request *request = CONTAINER_OF(mail, struct remote_request, mail);
+    uint32_t i = 0;
 
-    for (uint32_t i = 0; i < request->batch.item_count; i++) {
-        *request->attempts[i]->op.item = request->batch.items[i];
-        end_state_attempt(request->attempts[i], request->batch.items[i].error);
+    for (struct peer_item *item; (item = peer_items_pop(&request->batch.items)) != NULL;) {
+        struct state_attempt *attempt = state_attempt_of(&item->link);
+
+        if (request->has_response)
+            *attempt->op.item = request->copy.items[i++];
+        end_state_attempt(attempt,
+                          request->has_response ? attempt->op.item->error : KAFKA_COORDINATOR_NOT_AVAILABLE);
     }
-    arena_free(request->arena);
-}
-
-static void fail_state_request(struct remote_request *request)
-{
-    for (uint32_t i = 0; i < request->batch.item_count; i++)
-        request->batch.items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    arena_free(request->batch.arena);
+    free(request);
 }
 
 /* Runs on the peers thread. */
 static void on_state_response(struct peer_request *peer, link_err_t code, const char *text,
                               const void *response)
 {
-    struct remote_request *request = CONTAINER_OF(peer, struct remote_request, peer);
+    struct remote_request *request = CONTAINER_OF(peer, struct remote_request, batch.request);
 
-    if (code == LINK_ERR_NONE) {
-        share_state_read_response(&request->batch, response);
-    } else {
+    request->has_response = code == LINK_ERR_NONE;
+    if (request->has_response)
+        share_state_read_response(&request->copy, response);
+    else
         LOG_WARN("coordinator.share.ask", "api=%s reason=\"%s\"", api_find(peer->api_key)->name, text);
-        fail_state_request(request);
-    }
-    shares_post_result(request->shares, &request->mail);
+    request->mail.deliver = end_state_request;
+    shares_post_result(request->copy.shares, &request->mail);
 }
 
 /* A request is about one group, and names each partition once. */
-static bool fits_state_request(const struct remote_request *request, const struct state_attempt *attempt)
+static bool fits_state_request(const struct peer_batch *batch, const struct peer_item *item)
 {
-    const struct state_attempt *first = request->attempts[0];
+    const struct state_operation *first = &state_attempt_of(batch->items.next)->op;
+    const struct state_operation *op = &state_attempt_of(&item->link)->op;
 
-    if (request->batch.item_count == 0)
-        return true;
-    if (attempt->broker_id != first->broker_id || attempt->op.operation != first->op.operation ||
-        !str_equal(attempt->op.group_id, first->op.group_id))
+    if (op->operation != first->operation || !str_equal(op->group_id, first->group_id))
         return false;
-    for (uint32_t i = 0; i < request->batch.item_count; i++) {
-        if (str_equal(request->attempts[i]->op.key, attempt->op.key))
+    LIST_FOR_EACH (link, &batch->items) {
+        if (str_equal(state_attempt_of(link)->op.key, op->key))
             return false;
     }
     return true;
 }
 
-/* Takes the first outgoing attempt and those that can go with it. Returns NULL if out of memory. */
-static struct remote_request *new_state_request(struct shares *shares, struct arena *arena)
+static bool build_state_request(struct peer_batch *batch)
 {
-    struct remote_request *request = arena_alloc_zero(arena, sizeof *request);
-    struct share_state_call *batch;
+    struct share_state_call *copy = &CONTAINER_OF(batch, struct remote_request, batch)->copy;
+    const struct share_state_call *first = state_attempt_of(batch->items.next)->call;
+    const struct api *api = api_find(share_state_api_key(first->operation));
 
-    if (request == NULL)
-        return NULL;
-    batch = &request->batch;
-    LIST_FOR_EACH (link, &shares->outgoing) {
-        struct state_attempt *attempt = CONTAINER_OF(link, struct state_attempt, link);
-
-        if (batch->item_count == ITEMS_PER_REQUEST)
-            break;
-        if (fits_state_request(request, attempt))
-            request->attempts[batch->item_count++] = attempt;
-    }
-    batch->items = arena_array(arena, batch->item_count, sizeof *batch->items);
-    if (batch->items == NULL)
-        return NULL;
-    for (uint32_t i = 0; i < batch->item_count; i++) {
-        list_remove(&request->attempts[i]->link);
-        batch->items[i] = *request->attempts[i]->op.item;
-    }
-    batch->operation = request->attempts[0]->op.operation;
-    batch->group_id = request->attempts[0]->op.group_id;
-    request->shares = shares;
-    request->arena = arena;
-    request->mail.deliver = state_request_ended;
-    return request;
+    copy->shares = first->shares;
+    copy->operation = first->operation;
+    copy->group_id = first->group_id;
+    copy->items = arena_array(batch->arena, batch->count, sizeof *copy->items);
+    if (copy->items == NULL)
+        return false;
+    LIST_FOR_EACH (link, &batch->items)
+        copy->items[copy->item_count++] = *state_attempt_of(link)->op.item;
+    batch->request = (struct peer_request){.api_key = api->key,
+                                           .version_max = message_version_max(api->request),
+                                           .body = share_state_request_of(copy, batch->arena),
+                                           .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                           .on_response = on_state_response};
+    return batch->request.body != NULL;
 }
+
+static const struct peer_batch_kind state_batches = {.items_max = ITEMS_PER_REQUEST,
+                                                     .bytes_max = REQUEST_BYTES_MAX,
+                                                     .fits = fits_state_request,
+                                                     .build = build_state_request};
 
 void share_state_send(struct shares *shares)
 {
     while (!list_is_empty(&shares->outgoing)) {
-        struct state_attempt *first = CONTAINER_OF(shares->outgoing.next, struct state_attempt, link);
-        struct arena *arena = shares->is_stopped ? NULL : arena_new(REQUEST_BYTES_MAX);
-        struct remote_request *request = arena == NULL ? NULL : new_state_request(shares, arena);
-        int16_t api_key = share_state_api_key(first->op.operation);
+        struct remote_request *request = shares->is_stopped ? NULL : calloc(1, sizeof *request);
 
         if (request == NULL) {
-            arena_free(arena);
-            list_remove(&first->link);
-            end_state_attempt(first, KAFKA_COORDINATOR_NOT_AVAILABLE);
+            end_state_attempt(state_attempt_of(&peer_items_pop(&shares->outgoing)->link),
+                              KAFKA_COORDINATOR_NOT_AVAILABLE);
             continue;
         }
-        request->peer = (struct peer_request){.api_key = api_key,
-                                              .version_max = message_version_max(api_find(api_key)->request),
-                                              .body = share_state_request_of(&request->batch, arena),
-                                              .timeout_ms = RESPONSE_TIMEOUT_MS,
-                                              .on_response = on_state_response};
-        if (request->peer.body != NULL) {
-            peers_send(shares->settings.peers, first->broker_id, &request->peer);
-        } else {
-            fail_state_request(request);
-            state_request_ended(&request->mail);
-        }
+        peer_batch_take(&request->batch, &state_batches, &shares->outgoing);
+        if (!peer_batch_send(&request->batch, shares->settings.peers))
+            end_state_request(&request->mail);
     }
 }
 
@@ -256,18 +238,18 @@ static void attempt_state_operation(struct state_attempt *attempt)
         return;
     }
     partition = coordinator_partition_among(attempt->op.key, topic->partition_count);
-    attempt->broker_id = topic->partitions[partition]->leader;
+    attempt->waiting.broker_id = topic->partitions[partition]->leader;
     if (shares->settings.peers == NULL || attempt->call->is_from_peer ||
-        attempt->broker_id == shares->settings.node_id) {
+        attempt->waiting.broker_id == shares->settings.node_id) {
         attempt->request = (struct shard_request){
             .run = share_state_run, .body = &attempt->op, .sent = local_state_attempt_done};
         error = coordinator_submit(shares->coordinator, partition, &attempt->request);
         if (error != KAFKA_NONE)
             end_state_attempt(attempt, error);
-    } else if (attempt->broker_id == METADATA_NO_LEADER) {
+    } else if (attempt->waiting.broker_id == METADATA_NO_LEADER) {
         end_state_attempt(attempt, KAFKA_COORDINATOR_NOT_AVAILABLE);
     } else {
-        list_push_back(&shares->outgoing, &attempt->link);
+        list_push_back(&shares->outgoing, &attempt->waiting.link);
     }
 }
 

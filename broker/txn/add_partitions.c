@@ -2,7 +2,6 @@
 
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
-#include "broker/peers/peers.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -21,18 +20,15 @@
 typedef struct add_partitions_to_txn_request_transaction request_txn;
 typedef struct add_partitions_to_txn_response_result response_txn;
 
-/* The queue for one remote coordinator, guarded by the manager's lock. While is_busy is set, `request`,
- * `arena` and `sent` belong to the peers' thread. */
+/* The queue for one remote coordinator, guarded by the manager's lock. While is_busy is set, `sent`
+ * belongs to the peers' thread. */
 struct coordinator_queue {
     struct coordinator_queue *next;
     struct add_partitions_manager *manager;
     int32_t broker_id;
     bool is_busy;
     struct list waiting; /* struct add_partitions_call */
-    struct list sent;
-    struct arena *arena;
-    struct add_partitions_to_txn_request body;
-    struct peer_request request;
+    struct peer_batch sent;
 };
 
 struct add_partitions_manager {
@@ -64,7 +60,7 @@ void add_partitions_free(struct add_partitions_manager *manager)
         return;
     for (struct coordinator_queue *queue = manager->queues; queue != NULL; queue = next) {
         next = queue->next;
-        arena_free(queue->arena);
+        arena_free(queue->sent.arena);
         free(queue);
     }
     pthread_mutex_destroy(&manager->lock);
@@ -90,7 +86,7 @@ static void retry_add_partitions_call(struct timer *timer)
 {
     struct add_partitions_call *call = CONTAINER_OF(timer, struct add_partitions_call, timer);
 
-    list_remove(&call->link);
+    list_remove(&call->item.link);
     for (uint32_t i = 0; i < call->wanted.count; i++)
         call->wanted.partitions[i].error = KAFKA_NONE;
     add_partitions_submit(call->manager, call);
@@ -106,7 +102,7 @@ static void schedule_call_retry(struct mail *mail)
         fail_retrying_call(call);
         return;
     }
-    list_push_back(&manager->retrying, &call->link);
+    list_push_back(&manager->retrying, &call->item.link);
     timer_init(&call->timer, retry_add_partitions_call);
     reactor_arm(reactor, &call->timer,
                 reactor_now_us(reactor) +
@@ -132,11 +128,9 @@ static void fail_all_retrying_calls(void *arg)
     struct add_partitions_manager *manager = arg;
 
     manager->is_stopped = true;
-    while (!list_is_empty(&manager->retrying)) {
-        struct add_partitions_call *call =
-            CONTAINER_OF(manager->retrying.next, struct add_partitions_call, link);
+    for (struct peer_item *item; (item = peer_items_pop(&manager->retrying)) != NULL;) {
+        struct add_partitions_call *call = CONTAINER_OF(item, struct add_partitions_call, item);
 
-        list_remove(&call->link);
         reactor_disarm(peers_reactor(manager->settings.peers), &call->timer);
         fail_retrying_call(call);
     }
@@ -171,29 +165,15 @@ static void submit_to_local_coordinator(const struct add_partitions_manager *man
 /* ---- a remote coordinator: the request ---- */
 
 /* A transactional id may appear only once in a request. */
-static bool is_sent(const struct coordinator_queue *queue, struct str txn_id)
+static bool is_new_txn_id(const struct peer_batch *batch, const struct peer_item *item)
 {
-    LIST_FOR_EACH (link, &queue->sent) {
-        if (str_equal(CONTAINER_OF(link, struct add_partitions_call, link)->wanted.txn_id, txn_id))
-            return true;
-    }
-    return false;
-}
+    struct str txn_id = CONTAINER_OF(item, struct add_partitions_call, item)->wanted.txn_id;
 
-static int32_t take_waiting_calls(struct coordinator_queue *queue)
-{
-    int32_t count = 0;
-
-    LIST_FOR_EACH (link, &queue->waiting) {
-        if (count == CALLS_MAX)
-            break;
-        if (is_sent(queue, CONTAINER_OF(link, struct add_partitions_call, link)->wanted.txn_id))
-            continue;
-        list_remove(link);
-        list_push_back(&queue->sent, link);
-        count++;
+    LIST_FOR_EACH (link, &batch->items) {
+        if (str_equal(CONTAINER_OF(link, struct add_partitions_call, item.link)->wanted.txn_id, txn_id))
+            return false;
     }
-    return count;
+    return true;
 }
 
 static void clear_names(void *names)
@@ -230,27 +210,38 @@ static bool fill_request_txn(struct arena *arena, const struct txn_partitions_wa
     return true;
 }
 
-static bool fill_add_partitions_request(struct coordinator_queue *queue, int32_t count)
+static void on_add_partitions_response(struct peer_request *request, link_err_t code, const char *text,
+                                       const void *body);
+
+static bool build_add_partitions_request(struct peer_batch *batch)
 {
-    struct add_partitions_to_txn_request *body = &queue->body;
+    struct add_partitions_to_txn_request *body = arena_alloc(batch->arena, sizeof *body);
+    request_txn *txn = arena_array(batch->arena, batch->count, sizeof *txn);
 
-    if (queue->arena == NULL)
-        queue->arena = arena_new(REQUEST_BYTES_MAX);
-    if (queue->arena == NULL)
+    if (body == NULL || txn == NULL)
         return false;
-    arena_clear(queue->arena);
     message_init(&add_partitions_to_txn_request_schema, body);
-    body->transactions = arena_array(queue->arena, (size_t)count, sizeof *body->transactions);
-    if (body->transactions == NULL)
-        return false;
-    LIST_FOR_EACH (link, &queue->sent) {
-        const struct add_partitions_call *call = CONTAINER_OF(link, struct add_partitions_call, link);
+    body->transactions = txn;
+    body->transactions_count = (int32_t)batch->count;
+    LIST_FOR_EACH (link, &batch->items) {
+        const struct add_partitions_call *call = CONTAINER_OF(link, struct add_partitions_call, item.link);
 
-        if (!fill_request_txn(queue->arena, &call->wanted, &body->transactions[body->transactions_count++]))
+        if (!fill_request_txn(batch->arena, &call->wanted, txn++))
             return false;
     }
+    batch->request = (struct peer_request){.api_key = API_ADD_PARTITIONS_TO_TXN,
+                                           .version_min = VERSION_OF_BATCHES,
+                                           .version_max = VERSION_OF_ABORTABLE,
+                                           .body = body,
+                                           .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                           .on_response = on_add_partitions_response};
     return true;
 }
+
+static const struct peer_batch_kind add_partitions_batches = {.items_max = CALLS_MAX,
+                                                              .bytes_max = REQUEST_BYTES_MAX,
+                                                              .fits = is_new_txn_id,
+                                                              .build = build_add_partitions_request};
 
 /* ---- a remote coordinator: the response ---- */
 
@@ -290,10 +281,9 @@ static void finish_remote_call(struct add_partitions_call *call, const response_
 static void finish_sent_calls(struct coordinator_queue *queue,
                               const struct add_partitions_to_txn_response *response, int16_t error)
 {
-    while (!list_is_empty(&queue->sent)) {
-        struct add_partitions_call *call = CONTAINER_OF(queue->sent.next, struct add_partitions_call, link);
+    for (struct peer_item *item; (item = peer_items_pop(&queue->sent.items)) != NULL;) {
+        struct add_partitions_call *call = CONTAINER_OF(item, struct add_partitions_call, item);
 
-        list_remove(&call->link);
         finish_remote_call(call, find_txn_result(response, call->wanted.txn_id), error);
     }
 }
@@ -302,27 +292,25 @@ static void finish_sent_calls(struct coordinator_queue *queue,
 static void send_coordinator_queue(struct coordinator_queue *queue, int16_t error)
 {
     struct add_partitions_manager *manager = queue->manager;
-    int32_t count;
 
     for (;;) {
+        bool has_calls;
+
         pthread_mutex_lock(&manager->lock);
-        count = take_waiting_calls(queue);
-        queue->is_busy = count > 0;
+        has_calls = peer_batch_take(&queue->sent, &add_partitions_batches, &queue->waiting);
+        queue->is_busy = has_calls;
         pthread_mutex_unlock(&manager->lock);
-        if (count == 0)
+        if (!has_calls || (error == KAFKA_NONE && peer_batch_send(&queue->sent, manager->settings.peers)))
             return;
-        if (error == KAFKA_NONE && fill_add_partitions_request(queue, count))
-            break;
         finish_sent_calls(queue, NULL, error == KAFKA_NONE ? KAFKA_COORDINATOR_NOT_AVAILABLE : error);
     }
-    peers_send(manager->settings.peers, queue->broker_id, &queue->request);
 }
 
 /* Runs on the peers' thread. */
 static void on_add_partitions_response(struct peer_request *request, link_err_t code, const char *text,
                                        const void *body)
 {
-    struct coordinator_queue *queue = CONTAINER_OF(request, struct coordinator_queue, request);
+    struct coordinator_queue *queue = CONTAINER_OF(request, struct coordinator_queue, sent.request);
     const struct add_partitions_to_txn_response *response = body;
     int16_t error = KAFKA_NONE;
 
@@ -360,13 +348,6 @@ static struct coordinator_queue *coordinator_queue_to(struct add_partitions_mana
     queue->manager = manager;
     queue->broker_id = broker_id;
     list_init(&queue->waiting);
-    list_init(&queue->sent);
-    queue->request = (struct peer_request){.api_key = API_ADD_PARTITIONS_TO_TXN,
-                                           .version_min = VERSION_OF_BATCHES,
-                                           .version_max = VERSION_OF_ABORTABLE,
-                                           .body = &queue->body,
-                                           .timeout_ms = RESPONSE_TIMEOUT_MS,
-                                           .on_response = on_add_partitions_response};
     return queue;
 }
 
@@ -376,10 +357,11 @@ static void submit_to_remote_coordinator(struct add_partitions_manager *manager,
     struct coordinator_queue *queue;
     bool is_first = false;
 
+    call->item.broker_id = broker_id;
     pthread_mutex_lock(&manager->lock);
     queue = coordinator_queue_to(manager, broker_id);
     if (queue != NULL) {
-        list_push_back(&queue->waiting, &call->link);
+        list_push_back(&queue->waiting, &call->item.link);
         is_first = !queue->is_busy;
         queue->is_busy = true;
     }

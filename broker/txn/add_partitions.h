@@ -9,12 +9,12 @@
 #define PENSTOCK_BROKER_TXN_ADD_PARTITIONS_H
 
 #include "broker/coordinator/coordinator.h"
+#include "broker/peers/peer_batch.h"
 #include "broker/txn/requests.h"
 #include "protocol/link/reactor.h"
 
 struct broker_options;
 struct metadata;
-struct peers;
 struct add_partitions_manager;
 
 /* One call to a coordinator. The owner embeds it, and keeps it and everything it points to until the
@@ -30,7 +30,7 @@ struct add_partitions_call {
     /* private */
     struct add_partitions_manager *manager;
     struct shard_request request;
-    struct list link;
+    struct peer_item item; /* waits for a remote coordinator, or for a retry */
     struct mail mail;
     struct timer timer;
     int64_t first_attempt_us; /* time of the first attempt */

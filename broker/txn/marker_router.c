@@ -231,7 +231,7 @@ void marker_router_init(struct marker_router *router)
                                            .write_txn_marker = write_txn_marker,
                                            .flush_markers = flush_markers,
                                            .arg = router};
-    router->sender = (struct marker_sender){.peers = router->peers};
+    marker_sender_init(&router->sender, router->peers);
     if (router->peers != NULL)
         producer_ids_prepare(router->producer_ids);
 }

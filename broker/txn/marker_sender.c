@@ -1,7 +1,5 @@
 #include "broker/txn/marker_sender.h"
 
-#include "broker/peers/peers.h"
-#include "common/arena.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -16,17 +14,6 @@
 typedef struct write_txn_markers_request_writable_txn_marker marker_entry;
 typedef struct write_txn_markers_request_writable_txn_marker_topic topic_entry;
 
-/* A request to one broker. */
-struct marker_batch {
-    struct marker_batch *next;
-    int32_t broker_id;
-    struct list markers; /* struct remote_marker */
-    uint32_t count;
-    struct arena *arena; /* holds `body` */
-    struct write_txn_markers_request body;
-    struct peer_request request;
-};
-
 /* ---- the request ---- */
 
 static bool is_of_entry(const marker_entry *entry, const struct txn_marker *marker)
@@ -36,9 +23,8 @@ static bool is_of_entry(const marker_entry *entry, const struct txn_marker *mark
 }
 
 /* Returns false if out of memory. */
-static bool fill_marker_batch(struct marker_batch *batch)
+static bool fill_marker_batch(struct peer_batch *batch, struct write_txn_markers_request *body)
 {
-    struct write_txn_markers_request *body = &batch->body;
     int32_t *indexes = arena_array(batch->arena, batch->count, sizeof *indexes);
     topic_entry *topics = arena_array(batch->arena, batch->count, sizeof *topics);
     marker_entry *entry = NULL;
@@ -48,8 +34,8 @@ static bool fill_marker_batch(struct marker_batch *batch)
     body->markers = arena_array(batch->arena, batch->count, sizeof *body->markers);
     if (indexes == NULL || topics == NULL || body->markers == NULL)
         return false;
-    LIST_FOR_EACH (link, &batch->markers) {
-        const struct remote_marker *remote = CONTAINER_OF(link, struct remote_marker, link);
+    LIST_FOR_EACH (link, &batch->items) {
+        const struct remote_marker *remote = CONTAINER_OF(link, struct remote_marker, item.link);
 
         if (entry == NULL || !is_of_entry(entry, &remote->marker)) {
             entry = &body->markers[body->markers_count++];
@@ -104,15 +90,14 @@ static int16_t error_in_markers_response(const struct write_txn_markers_response
 }
 
 /* If `response` is NULL, all markers fail with `error`. */
-static void finish_marker_batch(struct marker_batch *batch, const struct write_txn_markers_response *response,
+static void finish_marker_batch(struct peer_batch *batch, const struct write_txn_markers_response *response,
                                 int16_t error)
 {
     int32_t at = 0;
 
-    while (!list_is_empty(&batch->markers)) {
-        struct remote_marker *remote = CONTAINER_OF(batch->markers.next, struct remote_marker, link);
+    for (struct peer_item *item; (item = peer_items_pop(&batch->items)) != NULL;) {
+        struct remote_marker *remote = CONTAINER_OF(item, struct remote_marker, item);
 
-        list_remove(&remote->link);
         remote->done(remote, response == NULL ? error : error_in_markers_response(response, remote, &at));
     }
     arena_free(batch->arena);
@@ -122,7 +107,7 @@ static void finish_marker_batch(struct marker_batch *batch, const struct write_t
 static void on_write_markers_response(struct peer_request *request, link_err_t code, const char *text,
                                       const void *response)
 {
-    struct marker_batch *batch = CONTAINER_OF(request, struct marker_batch, request);
+    struct peer_batch *batch = CONTAINER_OF(request, struct peer_batch, request);
 
     if (code != 0)
         LOG_WARN("txn.markers", "broker=%d reason=\"%s\"", batch->broker_id, text);
@@ -131,58 +116,48 @@ static void on_write_markers_response(struct peer_request *request, link_err_t c
 
 /* ---- sending ---- */
 
-static struct marker_batch *marker_batch_to(struct marker_sender *sender, int32_t broker_id)
+static bool build_marker_batch(struct peer_batch *batch)
 {
-    struct marker_batch *batch = sender->open;
+    struct write_txn_markers_request *body = arena_alloc(batch->arena, sizeof *body);
 
-    while (batch != NULL && batch->broker_id != broker_id)
-        batch = batch->next;
-    if (batch != NULL)
-        return batch;
-    batch = calloc(1, sizeof *batch);
-    if (batch == NULL)
-        return NULL;
-    batch->arena = arena_new(BATCH_BYTES_MAX);
-    if (batch->arena == NULL) {
-        free(batch);
-        return NULL;
-    }
-    batch->next = sender->open;
-    sender->open = batch;
-    batch->broker_id = broker_id;
-    list_init(&batch->markers);
-    return batch;
+    batch->request = (struct peer_request){.api_key = API_WRITE_TXN_MARKERS,
+                                           .version_min = 1,
+                                           .version_max = 2,
+                                           .body = body,
+                                           .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                           .on_response = on_write_markers_response};
+    return body != NULL && fill_marker_batch(batch, body);
+}
+
+static const struct peer_batch_kind marker_batches = {
+    .items_max = UINT32_MAX, .bytes_max = BATCH_BYTES_MAX, .build = build_marker_batch};
+
+void marker_sender_init(struct marker_sender *sender, struct peers *peers)
+{
+    sender->peers = peers;
+    list_init(&sender->waiting);
 }
 
 void marker_sender_add(struct marker_sender *sender, int32_t broker_id, struct remote_marker *remote)
 {
-    struct marker_batch *batch = marker_batch_to(sender, broker_id);
-
-    if (batch == NULL) {
-        remote->done(remote, KAFKA_UNKNOWN_SERVER_ERROR);
-        return;
-    }
-    list_push_back(&batch->markers, &remote->link);
-    batch->count++;
+    remote->item.broker_id = broker_id;
+    list_push_back(&sender->waiting, &remote->item.link);
 }
 
 void marker_sender_send(struct marker_sender *sender)
 {
-    struct marker_batch *next;
+    while (!list_is_empty(&sender->waiting)) {
+        struct peer_batch *batch = calloc(1, sizeof *batch);
 
-    for (struct marker_batch *batch = sender->open; batch != NULL; batch = next) {
-        next = batch->next;
-        if (!fill_marker_batch(batch)) {
-            finish_marker_batch(batch, NULL, KAFKA_UNKNOWN_SERVER_ERROR);
+        if (batch == NULL) {
+            struct remote_marker *first =
+                CONTAINER_OF(peer_items_pop(&sender->waiting), struct remote_marker, item);
+
+            first->done(first, KAFKA_UNKNOWN_SERVER_ERROR);
             continue;
         }
-        batch->request = (struct peer_request){.api_key = API_WRITE_TXN_MARKERS,
-                                               .version_min = 1,
-                                               .version_max = 2,
-                                               .body = &batch->body,
-                                               .timeout_ms = RESPONSE_TIMEOUT_MS,
-                                               .on_response = on_write_markers_response};
-        peers_send(sender->peers, batch->broker_id, &batch->request);
+        peer_batch_take(batch, &marker_batches, &sender->waiting);
+        if (!peer_batch_send(batch, sender->peers))
+            finish_marker_batch(batch, NULL, KAFKA_UNKNOWN_SERVER_ERROR);
     }
-    sender->open = NULL;
 }

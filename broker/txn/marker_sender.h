@@ -5,11 +5,9 @@
 #ifndef PENSTOCK_BROKER_TXN_MARKER_SENDER_H
 #define PENSTOCK_BROKER_TXN_MARKER_SENDER_H
 
-#include "common/list.h"
+#include "broker/peers/peer_batch.h"
 #include "common/str.h"
 #include "protocol/txn_marker.h"
-
-struct peers;
 
 /* The owner embeds it, and keeps it and the topic name until `done`. */
 struct remote_marker {
@@ -19,16 +17,15 @@ struct remote_marker {
     /* Reports the leader's result: KAFKA_NONE once the whole ISR has the marker. Runs on the peers' thread
      * or the caller's. */
     void (*done)(struct remote_marker *remote, int16_t error);
-    struct list link; /* private */
+    struct peer_item item; /* private */
 };
-
-struct marker_batch;
 
 struct marker_sender {
-    struct peers *peers;       /* borrowed; NULL on a standalone broker */
-    struct marker_batch *open; /* private; initially NULL */
+    struct peers *peers; /* borrowed; NULL on a standalone broker */
+    struct list waiting; /* private */
 };
 
+void marker_sender_init(struct marker_sender *sender, struct peers *peers);
 /* Queues a marker for the next marker_sender_send. Consecutive markers of one producer share an entry of the
  * request. */
 void marker_sender_add(struct marker_sender *sender, int32_t broker_id, struct remote_marker *remote);

@@ -133,12 +133,13 @@ static struct write_txn_markers_response respond_to_markers(const struct write_t
 
 static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
 {
-    struct marker_sender to = {0};
+    struct marker_sender to;
     const struct write_txn_markers_request *body;
     struct write_txn_markers_response response;
     struct tracked tracked[5];
 
     (void)state;
+    marker_sender_init(&to, NULL);
     post(&to, 2, &tracked[0], 10, "t", 6);
     post(&to, 2, &tracked[1], 10, "t", 0);
     post(&to, 3, &tracked[2], 10, "u", 0);
@@ -148,9 +149,9 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
     marker_sender_send(&to);
     marker_sender_send(&to); /* nothing new to send */
     assert_int_equal(sent_count, 2);
-    assert_int_equal(sent[1].broker, 2);
-    assert_int_equal(sent[1].request->api_key, API_WRITE_TXN_MARKERS);
-    body = sent[1].request->body;
+    assert_int_equal(sent[0].broker, 2);
+    assert_int_equal(sent[0].request->api_key, API_WRITE_TXN_MARKERS);
+    body = sent[0].request->body;
     assert_int_equal(body->markers_count, 2);
     assert_int_equal(body->markers[0].topics_count, 2);
     assert_int_equal(body->markers[0].topics[0].partition_indexes_count, 2);
@@ -159,13 +160,13 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
     assert_true(body->markers[0].transaction_result);
     assert_false(body->markers[1].transaction_result);
     response = respond_to_markers(body);
-    sent[1].request->on_response(sent[1].request, 0, NULL, &response);
+    sent[0].request->on_response(sent[0].request, 0, NULL, &response);
     assert_int_equal(tracked[0].error, 6);
     assert_int_equal(tracked[1].error, 0);
     assert_int_equal(tracked[3].error, 3);
     assert_int_equal(tracked[4].results, 1);
     assert_int_equal(tracked[2].results, 0);
-    sent[0].request->on_response(sent[0].request, LINK_ERR_TRANSPORT, "gone", NULL);
+    sent[1].request->on_response(sent[1].request, LINK_ERR_TRANSPORT, "gone", NULL);
     assert_int_equal(tracked[2].error, KAFKA_NETWORK_EXCEPTION);
 }
 
@@ -173,10 +174,11 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
 static void a_marker_missing_from_the_response_is_not_written(void **state)
 {
     struct write_txn_markers_response response = {0};
-    struct marker_sender to = {0};
+    struct marker_sender to;
     struct tracked tracked;
 
     (void)state;
+    marker_sender_init(&to, NULL);
     post(&to, 2, &tracked, 10, "t", 0);
     marker_sender_send(&to);
     sent[0].request->on_response(sent[0].request, 0, NULL, &response);
