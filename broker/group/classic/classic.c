@@ -272,9 +272,9 @@ static enum pst_status replay_classic_value(struct shard *shard, struct group *g
     group_clear_members(shard, group, KAFKA_NONE);
     classic = classic_group_new(group);
     group->classic = classic;
-    if (classic == NULL || classic_set_text(&classic->protocol, value.protocol) != PST_OK ||
+    if (classic == NULL || group_set_text(&classic->protocol, value.protocol) != PST_OK ||
         (value.protocol_type.length > 0 &&
-         classic_set_text(&classic->protocol_type, value.protocol_type) != PST_OK))
+         group_set_text(&classic->protocol_type, value.protocol_type) != PST_OK))
         return PST_NOMEM;
     classic->generation = value.generation;
     classic->state_ms = value.current_state_timestamp;

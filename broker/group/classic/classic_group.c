@@ -19,17 +19,6 @@ const char *classic_state_text(enum classic_state state)
     return "Unknown";
 }
 
-enum pst_status classic_set_text(struct str *text, struct str value)
-{
-    char *copy = str_dup(value);
-
-    if (copy == NULL && !str_is_null(value))
-        return PST_NOMEM;
-    free((char *)text->at);
-    *text = str_of_bytes(copy, value.length);
-    return PST_OK;
-}
-
 /* ---- the group ---- */
 
 struct classic_group *classic_group_new(struct group *group)
@@ -258,10 +247,10 @@ static struct classic_member *member_new(struct group *group, const struct class
     member->rebalance_timeout_ms = spec->rebalance_timeout_ms;
     shard_timer_init(&member->session, NULL);
     member->offers = classic_offers_copy(spec->offers, spec->offer_count, &member->offer_count);
-    if (member->offers == NULL || classic_set_text(&member->id, spec->id) != PST_OK ||
-        classic_set_text(&member->instance_id, spec->instance_id) != PST_OK ||
-        classic_set_text(&member->client_id, spec->client_id) != PST_OK ||
-        classic_set_text(&member->client_host, spec->client_host) != PST_OK) {
+    if (member->offers == NULL || group_set_text(&member->id, spec->id) != PST_OK ||
+        group_set_text(&member->instance_id, spec->instance_id) != PST_OK ||
+        group_set_text(&member->client_id, spec->client_id) != PST_OK ||
+        group_set_text(&member->client_host, spec->client_host) != PST_OK) {
         classic_member_free(member);
         return NULL;
     }
@@ -340,7 +329,7 @@ void classic_member_remove(struct classic_member *member)
 
 enum pst_status classic_member_assign(struct classic_member *member, struct str assignment)
 {
-    return classic_set_text(&member->assignment, assignment);
+    return group_set_text(&member->assignment, assignment);
 }
 
 void classic_member_wait_join(struct classic_member *member, struct shard_request *join)

@@ -137,7 +137,5 @@ struct str classic_member_metadata(const struct classic_member *member, struct s
  * NULL if memory runs out. */
 struct classic_offer *classic_offers_copy(const struct classic_offer *offers, int32_t count,
                                           int32_t *ret_count);
-/* Replaces *text, which is malloc'ed or null, with a copy of `value`. */
-MUST_CHECK enum pst_status classic_set_text(struct str *text, struct str value);
 
 #endif

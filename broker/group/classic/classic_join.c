@@ -138,7 +138,7 @@ static void add_member(struct shard *shard, struct group *group, struct shard_re
     struct classic_member *member;
 
     if (classic->member_count == 0 &&
-        classic_set_text(&classic->protocol_type, join->protocol_type) != PST_OK) {
+        group_set_text(&classic->protocol_type, join->protocol_type) != PST_OK) {
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         shard_refuse(shard, request, KAFKA_UNKNOWN_SERVER_ERROR);
         return;

@@ -152,7 +152,7 @@ static void begin_generation(struct shard *shard, struct group *group)
 {
     struct classic_group *classic = group->classic;
 
-    if (classic_set_text(&classic->protocol, classic_group_choose(classic)) != PST_OK) {
+    if (group_set_text(&classic->protocol, classic_group_choose(classic)) != PST_OK) {
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
@@ -190,7 +190,7 @@ static void complete_join(struct shard *shard, struct group *group)
     if (classic->member_count > 0) {
         begin_generation(shard, group);
         start_timer(shard, classic, syncs_expired, classic_group_rebalance_timeout_ms(classic));
-    } else if (classic_set_text(&classic->protocol, str_null()) == PST_OK) {
+    } else if (group_set_text(&classic->protocol, str_null()) == PST_OK) {
         classic_set_state(shard, group, CLASSIC_EMPTY);
         if (shard_is_writable(shard)) /* otherwise a new coordinator has to expire the members again */
             classic_write(shard, group);

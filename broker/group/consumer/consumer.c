@@ -21,12 +21,12 @@ static const char *consumer_group_state(const struct group *group)
 
     if (consumer->member_count == 0)
         return "Empty";
-    if (consumer->epoch > consumer->assignment_epoch)
+    if (consumer->epochs.group > consumer->epochs.assignment)
         return "Assigning";
     LIST_FOR_EACH (link, &consumer->members) {
         const struct consumer_member *member = CONSUMER_MEMBER(link);
 
-        if (member->state != CONSUMER_STABLE || member->epoch != consumer->assignment_epoch)
+        if (member->state != CONSUMER_STABLE || member->epoch != consumer->epochs.assignment)
             return "Reconciling";
     }
     return "Stable";
@@ -345,8 +345,8 @@ void consumer_describe(struct shard *shard, struct shard_request *request)
     }
     consumer = group->consumer;
     response.group_state = str_of(consumer_group_state(group));
-    response.group_epoch = consumer->epoch;
-    response.assignment_epoch = consumer->assignment_epoch;
+    response.group_epoch = consumer->epochs.group;
+    response.assignment_epoch = consumer->epochs.assignment;
     response.assignor_name = str_of(consumer_choose_assignor(consumer)->name);
     response.members = arena_array(request->arena, consumer->member_count, sizeof *response.members);
     if (response.members == NULL)

@@ -103,8 +103,6 @@ struct consumer_change {
 /* Changes the subscription, and writes the member's record if anything has changed. */
 void consumer_subscribe(struct shard *shard, struct consumer_member *member, struct consumer_change *change);
 
-/* Returns true if the metadata has changed since the group's topics were last hashed. */
-bool consumer_metadata_is_new(const struct shard *shard, const struct consumer_group *consumer);
 /* Bumps the group epoch if `changed` is true or the subscribed topics have changed. */
 void consumer_update_epoch(struct shard *shard, struct consumer_group *consumer, bool changed);
 /* Returns the assignor that most members prefer. */

@@ -1,18 +1,12 @@
 /* The group epoch, and the target assignment that follows it. */
 #include "broker/group/consumer/assignor.h"
 #include "broker/group/consumer/consumer.h"
-#include "broker/group/consumer/topic_hash.h"
-#include "broker/group/core/group_config.h"
+#include "broker/group/core/topic_hash.h"
 #include "broker/metadata/image/image.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
-
-bool consumer_metadata_is_new(const struct shard *shard, const struct consumer_group *consumer)
-{
-    return shard->image != NULL && consumer->hashed_offset != metadata_image_offset(shard->image);
-}
 
 void consumer_update_epoch(struct shard *shard, struct consumer_group *consumer, bool changed)
 {
@@ -23,14 +17,8 @@ void consumer_update_epoch(struct shard *shard, struct consumer_group *consumer,
 
     if (topics == NULL)
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
-    if (shard->image != NULL)
-        consumer->hashed_offset = metadata_image_offset(shard->image);
-    if (changed || hash != consumer->metadata_hash) {
-        consumer->epoch++;
-        consumer->group->rebalances++;
-        consumer->metadata_hash = hash;
+    if (group_bump_epoch(shard, consumer->group, &consumer->epochs, hash, changed))
         consumer_write_group(shard, consumer);
-    }
     consumer_write_old_metadata_tombstone(shard, consumer);
 }
 
@@ -178,7 +166,7 @@ static void take_targets(struct shard *shard, struct consumer_group *consumer,
 
         if (partition_set_same(&member->target, &group->members[i].result))
             continue;
-        consumer_member_set_target(shard, member, &group->members[i].result);
+        store_partition_set(shard, &member->target, &group->members[i].result);
         consumer_write_target(shard, member);
         shard_end_operation_if_large(shard);
     }
@@ -190,28 +178,21 @@ static bool compute(struct assignment *a, const struct consumer_group *consumer)
            consumer_choose_assignor(consumer)->assign(&a->group) == PST_OK;
 }
 
-static bool is_too_early(const struct shard *shard, const struct consumer_group *consumer)
-{
-    int64_t interval_ms = group_config_get(GROUP_CONSUMER_ASSIGNMENT_INTERVAL_MS, group_id(consumer->group),
-                                           shard->image, shard->env->options);
-
-    return consumer->assignment_ms != 0 && interval_ms != 0 &&
-           shard_now_ms(shard) < consumer->assignment_ms + interval_ms;
-}
-
 void consumer_assign(struct shard *shard, struct consumer_group *consumer)
 {
     struct assignment a = {.shard = shard, .group.arena = shard->scratch};
 
-    if (consumer->assignment_epoch >= consumer->epoch || is_too_early(shard, consumer))
+    if (consumer->epochs.assignment >= consumer->epochs.group ||
+        group_assignment_delay_ms(shard, consumer->group, &consumer->epochs,
+                                  GROUP_CONSUMER_ASSIGNMENT_INTERVAL_MS) > 0)
         return;
-    consumer->assignment_ms = shard_now_ms(shard);
+    consumer->epochs.assignment_ms = shard_now_ms(shard);
     if (!compute(&a, consumer)) { /* every member keeps its target */
         LOG_ERROR("group.not.assigned", "group=\"%s\" members=%u reason=\"too many subscriptions\"",
                   consumer->group->id, consumer->member_count);
         return;
     }
     take_targets(shard, consumer, &a.group);
-    consumer->assignment_epoch = consumer->epoch;
+    consumer->epochs.assignment = consumer->epochs.group;
     consumer_write_assignment(shard, consumer);
 }

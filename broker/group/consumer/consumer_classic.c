@@ -108,9 +108,9 @@ static bool change_member(const struct joining *joining, struct consumer_member 
     if (!str_is_null(body->group_instance_id))
         consumer_member_set_instance(shard, member, body->group_instance_id);
     if (!str_is_null(joining->subscription.rack_id))
-        consumer_member_set_text(shard, &member->rack_id, joining->subscription.rack_id);
-    consumer_member_set_text(shard, &member->client_id, joining->request->client_id);
-    consumer_member_set_text(shard, &member->client_host, joining->request->client_host);
+        store_member_text(shard, &member->rack_id, joining->subscription.rack_id);
+    store_member_text(shard, &member->client_id, joining->request->client_id);
+    store_member_text(shard, &member->client_host, joining->request->client_host);
     consumer_member_set_offers(shard, member, offers, count);
     member->session_timeout_ms = body->session_timeout_ms;
     member->rebalance_timeout_ms =
@@ -136,7 +136,7 @@ static void respond_consumer_join(const struct joining *joining, int32_t generat
 static bool join_classic_group(const struct joining *joining, struct consumer_member *member, bool changed)
 {
     struct consumer_group *consumer = joining->group->consumer;
-    bool stale = consumer->assignment_epoch < consumer->epoch;
+    bool stale = consumer->epochs.assignment < consumer->epochs.group;
     enum pst_status status;
     int32_t generation;
 
@@ -168,7 +168,7 @@ static void join_classic_member(const struct joining *joining, struct consumer_m
         return;
     }
     changed = change_member(joining, member);
-    if (changed || consumer_metadata_is_new(shard, consumer))
+    if (changed || group_metadata_is_new(shard, &consumer->epochs))
         consumer_update_epoch(shard, consumer, changed);
     if (replaces && consumer_should_downgrade(shard, consumer) &&
         join_classic_group(joining, member, changed))
@@ -240,7 +240,7 @@ static int16_t check_consumer_sync(struct shard *shard, const struct consumer_gr
     if ((!str_is_null(sync->protocol_type) && !str_equal_text(sync->protocol_type, "consumer")) ||
         (!str_is_null(sync->protocol_name) && !str_equal(sync->protocol_name, (*ret)->offers[0].name)))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (consumer->assignment_epoch <= (*ret)->epoch || (*ret)->state == CONSUMER_UNREVOKED)
+    if (consumer->epochs.assignment <= (*ret)->epoch || (*ret)->state == CONSUMER_UNREVOKED)
         return KAFKA_NONE;
     expect_join(shard, *ret);
     return KAFKA_REBALANCE_IN_PROGRESS;
@@ -302,7 +302,7 @@ void consumer_classic_heartbeat(struct shard *shard, struct group *group, struct
     }
     message_init(&heartbeat_response_schema, &response);
     consumer_start_session(shard, member);
-    if (member->epoch < group->consumer->assignment_epoch || member->state == CONSUMER_UNREVOKED ||
+    if (member->epoch < group->consumer->epochs.assignment || member->state == CONSUMER_UNREVOKED ||
         (member->state == CONSUMER_UNRELEASED && !waits_for_others(member))) {
         response.error_code = KAFKA_REBALANCE_IN_PROGRESS;
         expect_join(shard, member);

@@ -109,19 +109,19 @@ static void add_converted(struct shard *shard, struct group *group, const struct
     if (member == NULL)
         return;
     consumer_member_set_instance(shard, member, from->spec.instance_id);
-    consumer_member_set_text(shard, &member->rack_id, from->subscription.rack_id);
-    consumer_member_set_text(shard, &member->client_id, from->spec.client_id);
-    consumer_member_set_text(shard, &member->client_host, from->spec.client_host);
+    store_member_text(shard, &member->rack_id, from->subscription.rack_id);
+    store_member_text(shard, &member->client_id, from->spec.client_id);
+    store_member_text(shard, &member->client_host, from->spec.client_host);
     consumer_member_set_topics(shard, member, from->subscription.topics,
                                (uint32_t)from->subscription.topic_count);
     consumer_member_set_offers(shard, member, from->spec.offers, from->spec.offer_count);
     member->rebalance_timeout_ms = from->spec.rebalance_timeout_ms;
     member->session_timeout_ms = from->spec.session_timeout_ms;
-    member->epoch = member->previous_epoch = group->consumer->epoch;
+    member->epoch = member->previous_epoch = group->consumer->epochs.group;
     for (size_t i = 0; i < from->assigned.count; i++)
         from->assigned.items[i].epoch = member->epoch;
     consumer_member_set_partitions(shard, member, &from->assigned, &nothing);
-    consumer_member_set_target(shard, member, &from->assigned);
+    store_partition_set(shard, &member->target, &from->assigned);
     consumer_start_session(shard, member);
 }
 
@@ -154,7 +154,7 @@ bool consumer_upgrade(struct shard *shard, struct group *group)
         return false;
     if (count == 0)
         return true;
-    group->consumer->epoch = group->consumer->assignment_epoch = generation;
+    group->consumer->epochs.group = group->consumer->epochs.assignment = generation;
     for (uint32_t i = 0; i < count; i++)
         add_converted(shard, group, &members[i]);
     write_all(shard, group->consumer);
@@ -211,13 +211,13 @@ static bool begin_classic(struct shard *shard, struct group *group, int32_t gene
     struct classic_group *classic = classic_group_new(group);
 
     group->classic = classic;
-    if (classic == NULL || classic_set_text(&classic->protocol_type, STR_LITERAL("consumer")) != PST_OK)
+    if (classic == NULL || group_set_text(&classic->protocol_type, STR_LITERAL("consumer")) != PST_OK)
         return false;
     classic->generation = generation;
     for (uint32_t i = 0; i < count; i++)
         if (!add_classic(shard, group, &specs[i], assignments[i]))
             return false;
-    if (classic_set_text(&classic->protocol, classic_group_choose(classic)) != PST_OK)
+    if (group_set_text(&classic->protocol, classic_group_choose(classic)) != PST_OK)
         return false;
     classic_set_state(shard, group, CLASSIC_STABLE);
     return true;
@@ -233,7 +233,7 @@ bool consumer_should_downgrade(const struct shard *shard, const struct consumer_
 enum pst_status consumer_downgrade(struct shard *shard, struct group *group)
 {
     struct consumer_group *consumer = group->consumer;
-    int32_t generation = consumer->epoch;
+    int32_t generation = consumer->epochs.group;
     uint32_t count = consumer->member_count, i = 0;
     struct classic_member_spec *specs = arena_array(shard->scratch, count, sizeof *specs);
     struct str *assignments = arena_array(shard->scratch, count, sizeof *assignments);

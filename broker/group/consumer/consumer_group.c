@@ -42,12 +42,6 @@ bool consumer_member_subscribes(const struct consumer_member *member, struct str
            (member->pattern != NULL && name_set_has(&member->pattern->topics, topic));
 }
 
-static int compare_subscribed_topics(const void *a, const void *b)
-{
-    return str_compare(metadata_topic_name(*(const struct metadata_topic *const *)a),
-                       metadata_topic_name(*(const struct metadata_topic *const *)b));
-}
-
 const struct metadata_topic **consumer_group_topics(const struct consumer_group *consumer,
                                                     const struct metadata_image *image, struct arena *arena,
                                                     uint32_t *ret_count)
@@ -66,7 +60,7 @@ const struct metadata_topic **consumer_group_topics(const struct consumer_group 
             topics[(*ret_count)++] = topic;
     }
     if (*ret_count > 1)
-        qsort(topics, *ret_count, sizeof *topics, compare_subscribed_topics);
+        qsort(topics, *ret_count, sizeof *topics, metadata_compare_topics);
     return topics;
 }
 
@@ -92,7 +86,7 @@ struct consumer_pattern *consumer_pattern_get(struct shard *shard, struct consum
     if (pattern != NULL)
         return pattern;
     pattern = calloc(1, sizeof *pattern);
-    if (pattern == NULL || classic_set_text(&pattern->text, text) != PST_OK ||
+    if (pattern == NULL || group_set_text(&pattern->text, text) != PST_OK ||
         hashmap_put(consumer->patterns, text, pattern) != PST_OK) {
         if (pattern != NULL)
             pattern_free(pattern);
@@ -218,16 +212,10 @@ void consumer_member_set_partitions(struct shard *shard, struct consumer_member 
 {
     disown(member, &member->assigned);
     disown(member, &member->revoking);
-    check_group_change(shard, partition_set_assign(&member->assigned, assigned));
-    check_group_change(shard, partition_set_assign(&member->revoking, revoking));
+    store_partition_set(shard, &member->assigned, assigned);
+    store_partition_set(shard, &member->revoking, revoking);
     own_partitions(shard, member, &member->assigned);
     own_partitions(shard, member, &member->revoking);
-}
-
-void consumer_member_set_target(struct shard *shard, struct consumer_member *member,
-                                const struct partition_set *target)
-{
-    check_group_change(shard, partition_set_assign(&member->target, target));
 }
 
 /* ---- members ---- */
@@ -264,9 +252,9 @@ struct consumer_member *consumer_member_add(struct shard *shard, struct group *g
     struct consumer_group *consumer = group->consumer;
     struct consumer_member *member = calloc(1, sizeof *member);
 
-    if (member == NULL || classic_set_text(&member->id, id) != PST_OK ||
-        classic_set_text(&member->client_id, STR_LITERAL("")) != PST_OK ||
-        classic_set_text(&member->client_host, STR_LITERAL("")) != PST_OK ||
+    if (member == NULL || group_set_text(&member->id, id) != PST_OK ||
+        group_set_text(&member->client_id, STR_LITERAL("")) != PST_OK ||
+        group_set_text(&member->client_host, STR_LITERAL("")) != PST_OK ||
         hashmap_put(consumer->by_id, id, member) != PST_OK) {
         if (member != NULL)
             consumer_member_free(member);
@@ -308,13 +296,7 @@ void consumer_member_rename(struct shard *shard, struct consumer_member *member,
         return;
     check_group_change(shard, hashmap_put(by_id, id, member));
     hashmap_remove(by_id, member->id);
-    consumer_member_set_text(shard, &member->id, id);
-}
-
-void consumer_member_set_text(struct shard *shard, struct str *text, struct str value)
-{
-    if (!str_equal(*text, value))
-        check_group_change(shard, classic_set_text(text, value));
+    store_member_text(shard, &member->id, id);
 }
 
 void consumer_member_set_instance(struct shard *shard, struct consumer_member *member, struct str instance_id)
@@ -325,7 +307,7 @@ void consumer_member_set_instance(struct shard *shard, struct consumer_member *m
         hashmap_remove(by_instance, member->instance_id);
     if (!str_is_null(instance_id))
         check_group_change(shard, hashmap_put(by_instance, instance_id, member));
-    consumer_member_set_text(shard, &member->instance_id, instance_id);
+    store_member_text(shard, &member->instance_id, instance_id);
 }
 
 void consumer_member_set_topics(struct shard *shard, struct consumer_member *member, const struct str *names,
@@ -378,8 +360,8 @@ struct consumer_group *consumer_group_new(struct shard *shard, struct group *gro
         consumer_group_free(shard, consumer);
         return NULL;
     }
-    consumer->epoch = 1;
-    consumer->hashed_offset = consumer->matched_offset = -1;
+    consumer->epochs.group = 1;
+    consumer->epochs.hashed_offset = consumer->matched_offset = -1;
     return consumer;
 }
 

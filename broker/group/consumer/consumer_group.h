@@ -1,9 +1,7 @@
 /* The state of a group under the consumer protocol (KIP-848): its members, their subscriptions and their
  * partitions. This module has only the data and its invariants; consumer.h has the requests.
  *
- * Epochs only increase. The group epoch increases with every change that may need a new assignment: a
- * join, a new subscription, a new partition. The assignment epoch is the group epoch at which the target
- * was computed. A member epoch is the epoch of the target that the member has reached.
+ * A member epoch is the epoch of the target that the member has reached; membership.h has the other epochs.
  *
  * A partition has one owner. A member that must revoke a partition still owns it, in `revoking`, until it
  * stops reporting it.
@@ -13,8 +11,8 @@
 #define PENSTOCK_BROKER_GROUP_CONSUMER_CONSUMER_GROUP_H
 
 #include "broker/group/classic/classic_group.h"
+#include "broker/group/core/membership.h"
 #include "broker/group/core/name_set.h"
-#include "broker/group/core/partition_set.h"
 
 #define CONSUMER_EPOCH_LEFT        (-1)
 #define CONSUMER_EPOCH_LEFT_STATIC (-2) /* left temporarily; the same instance will return */
@@ -67,12 +65,8 @@ struct consumer_member {
 };
 
 struct consumer_group {
-    int32_t epoch;
-    int32_t assignment_epoch;
-    int64_t assignment_ms;  /* wall-clock time; 0: unknown */
-    uint64_t metadata_hash; /* of the subscribed topics (topic_hash.h) */
-    int64_t hashed_offset;  /* offset of the image that was hashed; -1: unknown */
-    bool has_old_metadata;  /* has a record from Kafka before 4.1, to be deleted */
+    struct group_epochs epochs;
+    bool has_old_metadata; /* has a record from Kafka before 4.1, to be deleted */
 
     struct list members;
     uint32_t member_count;
@@ -107,7 +101,6 @@ void consumer_member_remove(struct shard *shard, struct consumer_member *member)
 /* Gives the member another id. */
 void consumer_member_rename(struct shard *shard, struct consumer_member *member, struct str id);
 
-void consumer_member_set_text(struct shard *shard, struct str *text, struct str value);
 void consumer_member_set_instance(struct shard *shard, struct consumer_member *member,
                                   struct str instance_id);
 void consumer_member_set_topics(struct shard *shard, struct consumer_member *member, const struct str *names,
@@ -121,8 +114,6 @@ void consumer_member_set_offers(struct shard *shard, struct consumer_member *mem
 void consumer_member_set_partitions(struct shard *shard, struct consumer_member *member,
                                     const struct partition_set *assigned,
                                     const struct partition_set *revoking);
-void consumer_member_set_target(struct shard *shard, struct consumer_member *member,
-                                const struct partition_set *target);
 /* Returns NULL if no member owns the partition. */
 struct consumer_member *consumer_owner(const struct consumer_group *consumer,
                                        const struct owned_partition *partition);

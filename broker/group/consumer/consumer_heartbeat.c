@@ -14,7 +14,6 @@
 
 typedef struct consumer_group_heartbeat_request heartbeat_request;
 typedef struct consumer_group_heartbeat_response heartbeat_response;
-typedef struct consumer_group_heartbeat_response_topic_partitions response_topic;
 
 struct heartbeat {
     struct shard *shard;
@@ -42,7 +41,6 @@ static void respond_consumer_heartbeat(struct heartbeat *heartbeat, const struct
 {
     struct shard *shard = heartbeat->shard;
     struct consumer_group_heartbeat_response_assignment assignment = {0};
-    struct topic_partitions *topics;
     heartbeat_response response;
 
     message_init(&consumer_group_heartbeat_response_schema, &response);
@@ -50,21 +48,12 @@ static void respond_consumer_heartbeat(struct heartbeat *heartbeat, const struct
     response.member_epoch = member->epoch;
     response.heartbeat_interval_ms = group_config_get(
         GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS, group_id(member->group), shard->image, shard->env->options);
-    if (with_assignment) {
-        topics =
-            partition_set_by_topic(&member->assigned, shard->scratch, &assignment.topic_partitions_count);
-        assignment.topic_partitions = arena_array(shard->scratch, (size_t)assignment.topic_partitions_count,
-                                                  sizeof *assignment.topic_partitions);
-        if (topics == NULL || assignment.topic_partitions == NULL) {
-            shard_refuse(shard, heartbeat->request, KAFKA_UNKNOWN_SERVER_ERROR);
-            return;
-        }
-        for (int32_t i = 0; i < assignment.topic_partitions_count; i++)
-            assignment.topic_partitions[i] =
-                (response_topic){topics[i].topic_id, topics[i].partitions, topics[i].count};
-        response.assignment = &assignment;
-    }
-    shard_respond(shard, heartbeat->request, &response);
+    response.assignment = with_assignment ? &assignment : NULL;
+    if (with_assignment &&
+        !PARTITION_SET_TO_FIELD(&member->assigned, shard->scratch, assignment.topic_partitions))
+        shard_refuse(shard, heartbeat->request, KAFKA_UNKNOWN_SERVER_ERROR);
+    else
+        shard_respond(shard, heartbeat->request, &response);
 }
 
 /* ---- validating the request ---- */
@@ -91,25 +80,6 @@ static const char *validate_heartbeat_request(const heartbeat_request *body, int
     if (body->subscribed_topic_names_count < 0 && str_is_null(body->subscribed_topic_regex))
         return "a joining member must provide topic names or a regular expression";
     return NULL;
-}
-
-static bool read_owned(struct heartbeat *heartbeat)
-{
-    const heartbeat_request *body = heartbeat->body;
-    struct partition_set *owned = &heartbeat->owned;
-    size_t total = 0;
-
-    for (int32_t t = 0; t < body->topic_partitions_count; t++)
-        total += (size_t)body->topic_partitions[t].partitions_count;
-    owned->items = arena_array(heartbeat->shard->scratch, total, sizeof *owned->items);
-    if (owned->items == NULL)
-        return false;
-    for (int32_t t = 0; t < body->topic_partitions_count; t++)
-        for (int32_t p = 0; p < body->topic_partitions[t].partitions_count; p++)
-            owned->items[owned->count++] = (struct owned_partition){
-                body->topic_partitions[t].topic_id, body->topic_partitions[t].partitions[p], 0};
-    partition_set_sort(owned);
-    return true;
 }
 
 /* Returns true if the subscription would make the member's record larger than the batch limit. */
@@ -180,9 +150,9 @@ static int16_t check_pattern(struct heartbeat *heartbeat, const struct group *gr
         return KAFKA_NONE;
     status = regex_new(text, &regex, heartbeat->regex_error);
     regex_free(regex);
-    return status == PST_OK        ? KAFKA_NONE
-           : status == PST_INVALID ? KAFKA_INVALID_REGULAR_EXPRESSION
-                                   : KAFKA_UNKNOWN_SERVER_ERROR;
+    if (status == PST_OK)
+        return KAFKA_NONE;
+    return status == PST_INVALID ? KAFKA_INVALID_REGULAR_EXPRESSION : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
 /* Runs before any state changes, so an error leaves the group untouched. */
@@ -219,14 +189,6 @@ static struct group *get_consumer_group(struct heartbeat *heartbeat)
     return group;
 }
 
-static bool change_text(struct shard *shard, struct str *text, struct str value)
-{
-    if (str_equal(*text, value))
-        return false;
-    consumer_member_set_text(shard, text, value);
-    return true;
-}
-
 /* Fields that the request omits stay unchanged. Returns true if something other than the subscription has
  * changed. */
 static bool change_details(struct heartbeat *heartbeat, struct consumer_member *member)
@@ -240,11 +202,11 @@ static bool change_details(struct heartbeat *heartbeat, struct consumer_member *
         changed = true;
     }
     if (!str_is_null(body->rack_id))
-        changed |= change_text(shard, &member->rack_id, body->rack_id);
+        changed |= store_member_text(shard, &member->rack_id, body->rack_id);
     if (!str_is_null(body->server_assignor))
-        changed |= change_text(shard, &member->assignor, body->server_assignor);
-    changed |= change_text(shard, &member->client_id, heartbeat->request->client_id);
-    changed |= change_text(shard, &member->client_host, heartbeat->request->client_host);
+        changed |= store_member_text(shard, &member->assignor, body->server_assignor);
+    changed |= store_member_text(shard, &member->client_id, heartbeat->request->client_id);
+    changed |= store_member_text(shard, &member->client_host, heartbeat->request->client_host);
     if (body->rebalance_timeout_ms != -1 && body->rebalance_timeout_ms != member->rebalance_timeout_ms) {
         member->rebalance_timeout_ms = body->rebalance_timeout_ms;
         changed = true;
@@ -289,7 +251,7 @@ static void serve_heartbeat(struct heartbeat *heartbeat)
                                       .pattern = body->subscribed_topic_regex,
                                       .details_changed = change_details(heartbeat, member) || is_new};
     consumer_subscribe(shard, member, &change);
-    if (change.topics_known || consumer_metadata_is_new(shard, group->consumer))
+    if (change.topics_known || group_metadata_is_new(shard, &group->consumer->epochs))
         consumer_update_epoch(shard, group->consumer, change.topics_known);
     consumer_assign(shard, group->consumer);
     assigned_changed = consumer_reconcile(shard, member, owned_of(heartbeat), change.changed);
@@ -308,7 +270,7 @@ static bool is_keepalive_heartbeat(const heartbeat_request *body, const struct c
 {
     return member != NULL && body->member_epoch != EPOCH_JOIN && body->subscribed_topic_names_count < 0 &&
            str_is_null(body->subscribed_topic_regex) && member->state == CONSUMER_STABLE &&
-           member->epoch == member->group->consumer->assignment_epoch;
+           member->epoch == member->group->consumer->epochs.assignment;
 }
 
 /* Rejects a heartbeat that needs a write while the shard has too few in-sync replicas, and returns true if
@@ -398,7 +360,8 @@ static void run_heartbeat(struct heartbeat *heartbeat)
     } else if (is_subscription_too_large(heartbeat)) {
         refuse_member(heartbeat, KAFKA_UNKNOWN_SERVER_ERROR, /* the error that Kafka returns */
                       "the subscription is larger than max.message.bytes of " OFFSETS_TOPIC);
-    } else if (!read_owned(heartbeat)) {
+    } else if (!PARTITION_SET_OF_FIELD(body->topic_partitions, heartbeat->shard->scratch,
+                                       &heartbeat->owned)) {
         shard_refuse(heartbeat->shard, heartbeat->request, KAFKA_UNKNOWN_SERVER_ERROR);
     } else {
         group = group_find(heartbeat->shard, body->group_id);

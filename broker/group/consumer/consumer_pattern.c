@@ -197,7 +197,8 @@ void consumer_resolve_if_due(struct shard *shard, struct consumer_group *consume
     if (hashmap_count(consumer->patterns) == 0 || consumer->resolving || shard->image == NULL)
         return;
     changed = consumer->patterns_changed || consumer->matched_offset != metadata_image_offset(shard->image);
-    if (age_ms <= (changed ? PAUSE_MS : INTERVAL_MS))
+    /* A negative age means that the clock was set back. */
+    if (age_ms >= 0 && age_ms <= (changed ? PAUSE_MS : INTERVAL_MS))
         return;
     matching = matching_new(shard, consumer, request);
     if (matching == NULL)

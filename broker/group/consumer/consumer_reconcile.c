@@ -77,7 +77,7 @@ static void compare_target(const struct shard *shard, const struct consumer_memb
             const struct consumer_member *owner = consumer_owner(member->group->consumer, item);
 
             if (owner == NULL || owner == member)
-                put_owned_partition(&step->add, item, member->group->consumer->assignment_epoch);
+                put_owned_partition(&step->add, item, member->group->consumer->epochs.assignment);
             else
                 step->others_have_some = true;
         }
@@ -129,7 +129,7 @@ static bool advance_member(struct shard *shard, struct consumer_member *member,
         put_owned_partition(&step->keep, &step->add.items[i], step->add.items[i].epoch);
     partition_set_sort(&step->keep);
     return set_member_state(shard, member, step->others_have_some ? CONSUMER_UNRELEASED : CONSUMER_STABLE,
-                            member->group->consumer->assignment_epoch, &step->keep, &nothing);
+                            member->group->consumer->epochs.assignment, &step->keep, &nothing);
 }
 
 /* Without a newer target, revokes at once the topics that the member has just unsubscribed from. */
@@ -158,7 +158,7 @@ static bool revoke_unsubscribed(struct shard *shard, struct consumer_member *mem
 bool consumer_reconcile(struct shard *shard, struct consumer_member *member,
                         const struct partition_set *owned, bool subscribed)
 {
-    bool behind = member->epoch != member->group->consumer->assignment_epoch;
+    bool behind = member->epoch != member->group->consumer->epochs.assignment;
     bool may_advance = member->state == CONSUMER_UNREVOKED ? !has_some(owned, &member->revoking)
                                                            : behind || member->state != CONSUMER_STABLE;
     struct reconcile_step step;

@@ -1,12 +1,12 @@
 /* Writes the records of a consumer group, and replays them. */
 #include "broker/group/consumer/consumer.h"
 
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include "msg/consumer_group_current_member_assignment_log.h"
 #include "msg/consumer_group_member_metadata_log.h"
 #include "msg/consumer_group_metadata_log.h"
-#include "msg/consumer_group_partition_metadata_log.h"
 #include "msg/consumer_group_regular_expression_log.h"
 #include "msg/consumer_group_target_assignment_member_log.h"
 #include "msg/consumer_group_target_assignment_metadata_log.h"
@@ -14,13 +14,6 @@
 #include <stdlib.h>
 
 typedef struct consumer_group_current_member_assignment_value_topic_partitions current_topic;
-typedef struct consumer_group_target_assignment_member_value_topic_partition target_topic;
-
-/* All these records are written in version 0. */
-#define WRITE(shard, type, name, key, value)                                                                 \
-    shard_write(shard, type, &name##_key_schema, key, &name##_value_schema, 0, value)
-#define WRITE_TOMBSTONE(shard, type, name, key)                                                              \
-    shard_write(shard, type, &name##_key_schema, key, NULL, 0, NULL)
 
 /* ---- writing ---- */
 
@@ -31,24 +24,24 @@ static void out_of_memory(struct shard *shard)
 
 void consumer_write_group(struct shard *shard, const struct consumer_group *consumer)
 {
-    struct consumer_group_metadata_key key = {group_id(consumer->group)};
-    struct consumer_group_metadata_value value = {consumer->epoch, (int64_t)consumer->metadata_hash};
+    struct consumer_group_metadata_value value = {consumer->epochs.group,
+                                                  (int64_t)consumer->epochs.metadata_hash};
 
-    WRITE(shard, RECORD_CONSUMER_GROUP, consumer_group_metadata, &key, &value);
+    group_write_record(shard, consumer->group, RECORD_CONSUMER_GROUP, &consumer_group_metadata_value_schema,
+                       &value);
 }
 
 void consumer_write_assignment(struct shard *shard, const struct consumer_group *consumer)
 {
-    struct consumer_group_target_assignment_metadata_key key = {group_id(consumer->group)};
-    struct consumer_group_target_assignment_metadata_value value = {consumer->assignment_epoch,
-                                                                    consumer->assignment_ms};
+    struct consumer_group_target_assignment_metadata_value value = {consumer->epochs.assignment,
+                                                                    consumer->epochs.assignment_ms};
 
-    WRITE(shard, RECORD_CONSUMER_TARGET, consumer_group_target_assignment_metadata, &key, &value);
+    group_write_record(shard, consumer->group, RECORD_CONSUMER_TARGET,
+                       &consumer_group_target_assignment_metadata_value_schema, &value);
 }
 
 void consumer_write_member(struct shard *shard, const struct consumer_member *member)
 {
-    struct consumer_group_member_metadata_key key = {group_id(member->group), member->id};
     struct consumer_group_member_metadata_value_classic_member_metadata classic = {
         .session_timeout_ms = member->session_timeout_ms, .supported_protocols_count = member->offer_count};
     struct consumer_group_member_metadata_value value = {
@@ -72,25 +65,18 @@ void consumer_write_member(struct shard *shard, const struct consumer_member *me
     for (int32_t i = 0; i < member->offer_count; i++)
         classic.supported_protocols[i] = (struct consumer_group_member_metadata_value_classic_protocol){
             member->offers[i].name, member->offers[i].metadata};
-    WRITE(shard, RECORD_CONSUMER_MEMBER, consumer_group_member_metadata, &key, &value);
+    member_write_record(shard, member->group, member->id, RECORD_CONSUMER_MEMBER,
+                        &consumer_group_member_metadata_value_schema, &value);
 }
 
 void consumer_write_target(struct shard *shard, const struct consumer_member *member)
 {
-    struct consumer_group_target_assignment_member_key key = {group_id(member->group), member->id};
     struct consumer_group_target_assignment_member_value value = {0};
-    struct topic_partitions *topics =
-        partition_set_by_topic(&member->target, shard->scratch, &value.topic_partitions_count);
 
-    value.topic_partitions =
-        arena_array(shard->scratch, (size_t)value.topic_partitions_count, sizeof *value.topic_partitions);
-    if (topics == NULL || value.topic_partitions == NULL) {
+    if (!PARTITION_SET_TO_FIELD(&member->target, shard->scratch, value.topic_partitions))
         out_of_memory(shard);
-        return;
-    }
-    for (int32_t i = 0; i < value.topic_partitions_count; i++)
-        value.topic_partitions[i] = (target_topic){topics[i].topic_id, topics[i].partitions, topics[i].count};
-    WRITE(shard, RECORD_CONSUMER_TARGET_MEMBER, consumer_group_target_assignment_member, &key, &value);
+    member_write_record(shard, member->group, member->id, RECORD_CONSUMER_TARGET_MEMBER,
+                        &consumer_group_target_assignment_member_value_schema, &value);
 }
 
 static current_topic *current_topics(struct shard *shard, const struct partition_set *set, int32_t *ret_count)
@@ -111,7 +97,6 @@ static current_topic *current_topics(struct shard *shard, const struct partition
 
 void consumer_write_current(struct shard *shard, const struct consumer_member *member)
 {
-    struct consumer_group_current_member_assignment_key key = {group_id(member->group), member->id};
     struct consumer_group_current_member_assignment_value value = {.member_epoch = member->epoch,
                                                                    .previous_member_epoch =
                                                                        member->previous_epoch,
@@ -120,63 +105,45 @@ void consumer_write_current(struct shard *shard, const struct consumer_member *m
     value.assigned_partitions = current_topics(shard, &member->assigned, &value.assigned_partitions_count);
     value.partitions_pending_revocation =
         current_topics(shard, &member->revoking, &value.partitions_pending_revocation_count);
-    WRITE(shard, RECORD_CONSUMER_CURRENT, consumer_group_current_member_assignment, &key, &value);
+    member_write_record(shard, member->group, member->id, RECORD_CONSUMER_CURRENT,
+                        &consumer_group_current_member_assignment_value_schema, &value);
 }
 
 void consumer_write_pattern(struct shard *shard, const struct consumer_group *consumer,
                             const struct consumer_pattern *pattern)
 {
-    struct consumer_group_regular_expression_key key = {group_id(consumer->group), pattern->text};
     struct consumer_group_regular_expression_value value = {
         pattern->topics.names, (int32_t)pattern->topics.count, pattern->version, pattern->resolved_ms};
 
-    WRITE(shard, RECORD_CONSUMER_REGEX, consumer_group_regular_expression, &key, &value);
+    member_write_record(shard, consumer->group, pattern->text, RECORD_CONSUMER_REGEX,
+                        &consumer_group_regular_expression_value_schema, &value);
 }
 
 /* ---- tombstones ---- */
 
-static void write_current_tombstone(struct shard *shard, const struct consumer_member *member)
+static void write_member_tombstone(struct shard *shard, const struct consumer_member *member,
+                                   enum group_record type)
 {
-    struct consumer_group_current_member_assignment_key key = {group_id(member->group), member->id};
-
-    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_CURRENT, consumer_group_current_member_assignment, &key);
-}
-
-static void write_target_tombstone(struct shard *shard, const struct consumer_member *member)
-{
-    struct consumer_group_target_assignment_member_key key = {group_id(member->group), member->id};
-
-    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_TARGET_MEMBER, consumer_group_target_assignment_member, &key);
-}
-
-static void write_metadata_tombstone(struct shard *shard, const struct consumer_member *member)
-{
-    struct consumer_group_member_metadata_key key = {group_id(member->group), member->id};
-
-    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_MEMBER, consumer_group_member_metadata, &key);
+    member_write_record(shard, member->group, member->id, type, NULL, NULL);
 }
 
 void consumer_write_member_tombstones(struct shard *shard, const struct consumer_member *member)
 {
-    write_current_tombstone(shard, member);
-    write_target_tombstone(shard, member);
-    write_metadata_tombstone(shard, member);
+    write_member_tombstone(shard, member, RECORD_CONSUMER_CURRENT);
+    write_member_tombstone(shard, member, RECORD_CONSUMER_TARGET_MEMBER);
+    write_member_tombstone(shard, member, RECORD_CONSUMER_MEMBER);
 }
 
 void consumer_write_pattern_tombstone(struct shard *shard, const struct consumer_group *consumer,
                                       struct str text)
 {
-    struct consumer_group_regular_expression_key key = {group_id(consumer->group), text};
-
-    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_REGEX, consumer_group_regular_expression, &key);
+    member_write_record(shard, consumer->group, text, RECORD_CONSUMER_REGEX, NULL, NULL);
 }
 
 void consumer_write_old_metadata_tombstone(struct shard *shard, struct consumer_group *consumer)
 {
-    struct consumer_group_partition_metadata_key key = {group_id(consumer->group)};
-
     if (consumer->has_old_metadata)
-        WRITE_TOMBSTONE(shard, RECORD_CONSUMER_PARTITIONS, consumer_group_partition_metadata, &key);
+        group_write_record(shard, consumer->group, RECORD_CONSUMER_PARTITIONS, NULL, NULL);
     consumer->has_old_metadata = false;
 }
 
@@ -184,39 +151,26 @@ void consumer_write_old_metadata_tombstone(struct shard *shard, struct consumer_
 void consumer_write_tombstones(struct shard *shard, struct group *group)
 {
     struct consumer_group *consumer = group->consumer;
-    struct consumer_group_target_assignment_metadata_key assignment_key = {group_id(group)};
-    struct consumer_group_metadata_key key = {group_id(group)};
     size_t cursor = 0;
     struct str text;
     void *pattern;
 
     LIST_FOR_EACH (current_link, &consumer->members)
-        write_current_tombstone(shard, CONSUMER_MEMBER(current_link));
+        write_member_tombstone(shard, CONSUMER_MEMBER(current_link), RECORD_CONSUMER_CURRENT);
     LIST_FOR_EACH (target_link, &consumer->members)
-        write_target_tombstone(shard, CONSUMER_MEMBER(target_link));
-    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_TARGET, consumer_group_target_assignment_metadata,
-                    &assignment_key);
+        write_member_tombstone(shard, CONSUMER_MEMBER(target_link), RECORD_CONSUMER_TARGET_MEMBER);
+    group_write_record(shard, group, RECORD_CONSUMER_TARGET, NULL, NULL);
     LIST_FOR_EACH (member_link, &consumer->members)
-        write_metadata_tombstone(shard, CONSUMER_MEMBER(member_link));
+        write_member_tombstone(shard, CONSUMER_MEMBER(member_link), RECORD_CONSUMER_MEMBER);
     while (hashmap_next(consumer->patterns, &cursor, &text, &pattern))
         consumer_write_pattern_tombstone(shard, consumer, text);
     consumer_write_old_metadata_tombstone(shard, consumer);
-    WRITE_TOMBSTONE(shard, RECORD_CONSUMER_GROUP, consumer_group_metadata, &key);
+    group_write_record(shard, group, RECORD_CONSUMER_GROUP, NULL, NULL);
 }
 
 /* ---- replay ---- */
 
-#define DECODE(shard, schema, bytes, ret) decode(shard, &schema##_schema, bytes, ret)
-
-/* Decodes a record's value: its version, then its fields. */
-static enum pst_status decode(struct shard *shard, const struct message_schema *schema, struct str bytes,
-                              void *ret)
-{
-    struct wire_reader reader = wire_reader_of(bytes.at, bytes.length);
-    int16_t version = (int16_t)wire_read_u16(&reader);
-
-    return message_decode(schema, version, &reader, shard->scratch, ret);
-}
+#define DECODE(shard, schema, bytes, ret) membership_read_value(shard, &schema##_schema, bytes, ret)
 
 /* Returns the group that a record belongs to. Members of the other protocol are removed, because this
  * record is newer. */
@@ -249,10 +203,10 @@ static enum pst_status replay_member(struct shard *shard, struct consumer_member
     if (status != PST_OK)
         return status;
     consumer_member_set_instance(shard, member, value.instance_id);
-    consumer_member_set_text(shard, &member->rack_id, value.rack_id);
-    consumer_member_set_text(shard, &member->client_id, value.client_id);
-    consumer_member_set_text(shard, &member->client_host, value.client_host);
-    consumer_member_set_text(shard, &member->assignor, value.server_assignor);
+    store_member_text(shard, &member->rack_id, value.rack_id);
+    store_member_text(shard, &member->client_id, value.client_id);
+    store_member_text(shard, &member->client_host, value.client_host);
+    store_member_text(shard, &member->assignor, value.server_assignor);
     consumer_member_set_topics(shard, member, value.subscribed_topic_names,
                                (uint32_t)value.subscribed_topic_names_count);
     consumer_member_set_pattern(shard, member, value.subscribed_topic_regex);
@@ -275,23 +229,14 @@ static enum pst_status replay_member(struct shard *shard, struct consumer_member
 static enum pst_status replay_target(struct shard *shard, struct consumer_member *member, struct str bytes)
 {
     struct consumer_group_target_assignment_member_value value;
-    struct partition_set target = {NULL, 0};
-    size_t total = 0;
+    struct partition_set target;
     enum pst_status status = DECODE(shard, consumer_group_target_assignment_member_value, bytes, &value);
 
     if (status != PST_OK)
         return status;
-    for (int32_t t = 0; t < value.topic_partitions_count; t++)
-        total += (size_t)value.topic_partitions[t].partitions_count;
-    target.items = arena_array(shard->scratch, total, sizeof *target.items);
-    if (target.items == NULL)
+    if (!PARTITION_SET_OF_FIELD(value.topic_partitions, shard->scratch, &target))
         return PST_NOMEM;
-    for (int32_t t = 0; t < value.topic_partitions_count; t++)
-        for (int32_t p = 0; p < value.topic_partitions[t].partitions_count; p++)
-            target.items[target.count++] = (struct owned_partition){
-                value.topic_partitions[t].topic_id, value.topic_partitions[t].partitions[p], 0};
-    partition_set_sort(&target);
-    consumer_member_set_target(shard, member, &target);
+    store_partition_set(shard, &member->target, &target);
     return PST_OK;
 }
 
@@ -309,7 +254,7 @@ static enum pst_status current_set(struct shard *shard, const current_topic *top
     for (int32_t t = 0; t < count; t++)
         for (int32_t p = 0; p < topics[t].partitions_count; p++) {
             bool has_epoch = topics[t].assignment_epochs_count == topics[t].partitions_count;
-            int32_t epoch = has_epoch ? topics[t].assignment_epochs[p] : member_epoch < 0 ? 0 : member_epoch;
+            int32_t epoch = has_epoch ? topics[t].assignment_epochs[p] : (int32_t)max_i64(member_epoch, 0);
 
             ret->items[ret->count++] =
                 (struct owned_partition){topics[t].topic_id, topics[t].partitions[p], epoch};
@@ -368,15 +313,15 @@ static enum pst_status replay_group_value(struct shard *shard, enum group_record
     if (type == RECORD_CONSUMER_GROUP) {
         status = DECODE(shard, consumer_group_metadata_value, bytes, &value);
         if (status == PST_OK) {
-            consumer->epoch = value.epoch;
-            consumer->metadata_hash = (uint64_t)value.metadata_hash;
+            consumer->epochs.group = value.epoch;
+            consumer->epochs.metadata_hash = (uint64_t)value.metadata_hash;
         }
         return status;
     }
     status = DECODE(shard, consumer_group_target_assignment_metadata_value, bytes, &assignment);
     if (status == PST_OK) {
-        consumer->assignment_epoch = assignment.assignment_epoch;
-        consumer->assignment_ms = assignment.assignment_timestamp;
+        consumer->epochs.assignment = assignment.assignment_epoch;
+        consumer->epochs.assignment_ms = assignment.assignment_timestamp;
     }
     return status;
 }
@@ -386,8 +331,8 @@ static void replay_group_tombstone(struct shard *shard, enum group_record type, 
     if (type == RECORD_CONSUMER_PARTITIONS) {
         group->consumer->has_old_metadata = false;
     } else if (type == RECORD_CONSUMER_TARGET) {
-        group->consumer->assignment_epoch = -1;
-        group->consumer->assignment_ms = 0;
+        group->consumer->epochs.assignment = -1;
+        group->consumer->epochs.assignment_ms = 0;
     } else {
         group_clear_members(shard, group, KAFKA_NONE);
         group_drop_if_unused(shard, group);
@@ -402,7 +347,7 @@ static void replay_member_tombstone(struct shard *shard, enum group_record type,
     if (type == RECORD_CONSUMER_MEMBER) {
         consumer_member_remove(shard, member);
     } else if (type == RECORD_CONSUMER_TARGET_MEMBER) {
-        consumer_member_set_target(shard, member, &nothing);
+        partition_set_free(&member->target);
     } else {
         member->epoch = member->previous_epoch = CONSUMER_EPOCH_LEFT;
         consumer_member_set_partitions(shard, member, &nothing, &nothing);
@@ -412,8 +357,7 @@ static void replay_member_tombstone(struct shard *shard, enum group_record type,
 /* In a compacted log, records are in the order of their last update. So the first record that names a
  * group, a member or a pattern creates it. */
 static enum pst_status replay_consumer_value(struct shard *shard, enum group_record type,
-                                             const struct consumer_group_member_metadata_key *key,
-                                             struct str value)
+                                             const struct membership_key *key, struct str value)
 {
     struct consumer_group *consumer = get_group(shard, key->group_id);
     struct consumer_member *member;
@@ -433,8 +377,7 @@ static enum pst_status replay_consumer_value(struct shard *shard, enum group_rec
                                            : replay_target(shard, member, value);
 }
 
-static void replay_tombstone(struct shard *shard, enum group_record type,
-                             const struct consumer_group_member_metadata_key *key)
+static void replay_tombstone(struct shard *shard, enum group_record type, const struct membership_key *key)
 {
     struct group *group = group_find(shard, key->group_id);
     struct consumer_member *member;
@@ -457,11 +400,8 @@ enum pst_status consumer_replay(struct shard *shard, enum group_record type, str
 {
     bool of_group =
         type == RECORD_CONSUMER_GROUP || type == RECORD_CONSUMER_PARTITIONS || type == RECORD_CONSUMER_TARGET;
-    /* Whatever the type, a key is the group id, optionally followed by the member id or the pattern. */
-    const struct message_schema *schema =
-        of_group ? &consumer_group_metadata_key_schema : &consumer_group_member_metadata_key_schema;
-    struct consumer_group_member_metadata_key key = {.member_id = str_null()};
-    enum pst_status status = message_decode(schema, 0, reader, shard->scratch, &key);
+    struct membership_key key;
+    enum pst_status status = membership_read_key(shard, reader, of_group, &key);
 
     if (status != PST_OK)
         return status;

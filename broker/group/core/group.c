@@ -12,6 +12,17 @@ bool group_id_is_blank(struct str id)
     return !str_is_null(id);
 }
 
+enum pst_status group_set_text(struct str *text, struct str value)
+{
+    char *copy = str_dup(value);
+
+    if (copy == NULL && !str_is_null(value))
+        return PST_NOMEM;
+    free((char *)text->at);
+    *text = str_of_bytes(copy, value.length);
+    return PST_OK;
+}
+
 struct group *group_find(const struct shard *shard, struct str id)
 {
     return hashmap_get(group_table(shard)->groups, id);

@@ -107,6 +107,8 @@ static inline struct str group_id(const struct group *group)
 
 /* Returns true if an id is not null but has only white space, which Kafka takes for empty. */
 bool group_id_is_blank(struct str id);
+/* Replaces a malloc'ed string with a copy of `value`, which may be null. On PST_NOMEM, *text is unchanged. */
+MUST_CHECK enum pst_status group_set_text(struct str *text, struct str value);
 
 /* Returns NULL if the group does not exist. */
 struct group *group_find(const struct shard *shard, struct str id);

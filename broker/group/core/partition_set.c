@@ -105,23 +105,27 @@ bool partition_set_touches(const struct partition_set *a, const struct partition
     return false;
 }
 
+bool partition_set_begins_topic(const struct partition_set *set, size_t i)
+{
+    return i == 0 || !uuid_equal(&set->items[i].topic_id, &set->items[i - 1].topic_id);
+}
+
 struct topic_partitions *partition_set_by_topic(const struct partition_set *set, struct arena *arena,
                                                 int32_t *ret_count)
 {
     int32_t *numbers = arena_array(arena, set->count * 2, sizeof *numbers);
-    struct topic_partitions *topics;
+    struct topic_partitions *topics, *topic = NULL;
     size_t count = 0;
 
     for (size_t i = 0; i < set->count; i++)
-        count += i == 0 || !uuid_equal(&set->items[i].topic_id, &set->items[i - 1].topic_id);
+        if (partition_set_begins_topic(set, i))
+            count++;
     topics = arena_array(arena, count, sizeof *topics);
     if (numbers == NULL || topics == NULL)
         return NULL;
     *ret_count = 0;
     for (size_t i = 0; i < set->count; i++) {
-        struct topic_partitions *topic = &topics[*ret_count - 1];
-
-        if (i == 0 || !uuid_equal(&set->items[i].topic_id, &set->items[i - 1].topic_id)) {
+        if (partition_set_begins_topic(set, i)) {
             topic = &topics[(*ret_count)++];
             *topic =
                 (struct topic_partitions){set->items[i].topic_id, &numbers[i], &numbers[set->count + i], 0};
@@ -130,4 +134,52 @@ struct topic_partitions *partition_set_by_topic(const struct partition_set *set,
         topic->epochs[topic->count++] = set->items[i].epoch;
     }
     return topics;
+}
+
+bool partition_set_to_field(const struct partition_set *set, struct arena *arena, struct topic_layout layout,
+                            void *array_variable, int32_t *ret_count)
+{
+    int32_t count = 0;
+    const struct topic_partitions *topics = partition_set_by_topic(set, arena, &count);
+    char *to = topics == NULL ? NULL : arena_array(arena, (size_t)count, layout.bytes);
+
+    memcpy(array_variable, &to, sizeof to);
+    *ret_count = to == NULL ? 0 : count;
+    for (int32_t i = 0; i < *ret_count; i++, to += layout.bytes) {
+        memcpy(to + layout.id_at, &topics[i].topic_id, sizeof(struct uuid));
+        memcpy(to + layout.partitions_at, &topics[i].partitions, sizeof(int32_t *));
+        memcpy(to + layout.count_at, &topics[i].count, sizeof(int32_t));
+    }
+    return to != NULL;
+}
+
+static struct topic_partitions topic_of_field(const char *array, int32_t index, struct topic_layout layout)
+{
+    const char *from = array + (size_t)index * layout.bytes;
+    struct topic_partitions topic = {0};
+
+    memcpy(&topic.topic_id, from + layout.id_at, sizeof(struct uuid));
+    memcpy(&topic.partitions, from + layout.partitions_at, sizeof(int32_t *));
+    memcpy(&topic.count, from + layout.count_at, sizeof(int32_t));
+    return topic;
+}
+
+bool partition_set_of_field(const void *array, int32_t count, struct topic_layout layout, struct arena *arena,
+                            struct partition_set *ret)
+{
+    size_t total = 0;
+
+    for (int32_t t = 0; t < count; t++)
+        total += (size_t)topic_of_field(array, t, layout).count;
+    *ret = (struct partition_set){arena_array(arena, total, sizeof *ret->items), 0};
+    if (ret->items == NULL)
+        return false;
+    for (int32_t t = 0; t < count; t++) {
+        struct topic_partitions topic = topic_of_field(array, t, layout);
+
+        for (int32_t p = 0; p < topic.count; p++)
+            ret->items[ret->count++] = (struct owned_partition){topic.topic_id, topic.partitions[p], 0};
+    }
+    partition_set_sort(ret);
+    return true;
 }

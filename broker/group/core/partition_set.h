@@ -44,6 +44,8 @@ bool partition_set_same(const struct partition_set *a, const struct partition_se
 bool partition_set_within(const struct partition_set *a, const struct partition_set *b);
 /* Returns true if some partition is in both. */
 bool partition_set_touches(const struct partition_set *a, const struct partition_set *b);
+/* Returns true if items[i] is the first partition of its topic. */
+bool partition_set_begins_topic(const struct partition_set *set, size_t i);
 
 /* The partitions of one topic, as messages list them. */
 struct topic_partitions {
@@ -56,5 +58,34 @@ struct topic_partitions {
 /* Groups the set by topic, in the arena. Returns NULL if the arena's budget is exhausted. */
 struct topic_partitions *partition_set_by_topic(const struct partition_set *set, struct arena *arena,
                                                 int32_t *ret_count);
+
+/* Convert between a set and an array field of a message whose structs have `topic_id` and `partitions`. The
+ * result is in the arena; epochs and other members are 0. Both return false if the arena's budget is
+ * exhausted. */
+#define PARTITION_SET_TO_FIELD(set, arena, field)                                                            \
+    partition_set_to_field(set, arena, TOPIC_LAYOUT_OF(field), &(field), &field##_count)
+#define PARTITION_SET_OF_FIELD(field, arena, ret)                                                            \
+    partition_set_of_field(field, field##_count, TOPIC_LAYOUT_OF(field), arena, ret)
+
+/* ---- for these macros ---- */
+
+struct topic_layout {
+    size_t bytes;
+    size_t id_at;
+    size_t partitions_at;
+    size_t count_at;
+};
+
+#define TOPIC_LAYOUT_OF(field)                                                                               \
+    (struct topic_layout)                                                                                    \
+    {                                                                                                        \
+        sizeof *(field), offsetof(__typeof__(*(field)), topic_id),                                           \
+            offsetof(__typeof__(*(field)), partitions), offsetof(__typeof__(*(field)), partitions_count)     \
+    }
+
+MUST_CHECK bool partition_set_to_field(const struct partition_set *set, struct arena *arena,
+                                       struct topic_layout layout, void *array_variable, int32_t *ret_count);
+MUST_CHECK bool partition_set_of_field(const void *array, int32_t count, struct topic_layout layout,
+                                       struct arena *arena, struct partition_set *ret);
 
 #endif

@@ -262,8 +262,8 @@ void share_group_describe(struct shard *shard, struct shard_request *request)
         return;
     }
     response.group_state = str_of(share_group_state_name(share->group));
-    response.group_epoch = share->epoch;
-    response.assignment_epoch = share->assignment_epoch;
+    response.group_epoch = share->epochs.group;
+    response.assignment_epoch = share->epochs.assignment;
     response.assignor_name = STR_LITERAL(SIMPLE_ASSIGNOR_NAME);
     response.members = arena_array(request->arena, share->member_count, sizeof *response.members);
     fits = response.members != NULL;

@@ -1,20 +1,14 @@
 /* The group epoch, the target assignment, and each member's step to its target. */
-#include "broker/group/consumer/topic_hash.h"
-#include "broker/group/core/group_config.h"
+#include "broker/group/core/topic_hash.h"
 #include "broker/group/share/share.h"
 #include "broker/group/share/simple_assignor.h"
 #include "broker/metadata/configs/extra_configs.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
 
 /* ---- the group epoch ---- */
-
-static int compare_share_topics(const void *a, const void *b)
-{
-    return str_compare(metadata_topic_name(*(const struct metadata_topic *const *)a),
-                       metadata_topic_name(*(const struct metadata_topic *const *)b));
-}
 
 /* Returns how many subscribed topics exist, some of them more than once, and lists them unless `to` is NULL.
  */
@@ -32,9 +26,11 @@ static size_t list_share_subscriptions(const struct metadata_image *image, const
         for (uint32_t i = 0; i < names->count && image != NULL; i++) {
             const struct metadata_topic *topic = metadata_topic_find(image, names->names[i]);
 
-            if (topic != NULL && to != NULL)
+            if (topic == NULL)
+                continue;
+            if (to != NULL)
                 to[count] = topic;
-            count += topic != NULL;
+            count++;
         }
         before = names;
     }
@@ -54,7 +50,7 @@ const struct metadata_topic **share_subscribed_topics(struct shard *shard, const
         return NULL;
     }
     list_share_subscriptions(shard->image, share, topics);
-    qsort(topics, count, sizeof(const struct metadata_topic *), compare_share_topics);
+    qsort(topics, count, sizeof(const struct metadata_topic *), metadata_compare_topics);
     for (size_t i = 0; i < count; i++)
         if (i == 0 || topics[i] != topics[i - 1])
             topics[(*ret_count)++] = topics[i];
@@ -81,11 +77,8 @@ static int64_t lowest_priority(const struct metadata_image *image, const struct 
 {
     int64_t lowest = INT64_MAX;
 
-    for (uint32_t i = 0; i < count; i++) {
-        int64_t priority = priority_of_topic(image, topics[i]);
-
-        lowest = priority < lowest ? priority : lowest;
-    }
+    for (uint32_t i = 0; i < count; i++)
+        lowest = min_i64(lowest, priority_of_topic(image, topics[i]));
     return lowest;
 }
 
@@ -109,17 +102,13 @@ void share_update_epoch(struct shard *shard, struct share_group *share, bool cha
     uint64_t hash = hash_share_topics(shard->image, topics, count);
 
     /* Kafka initializes partitions without a new epoch, so a loaded assignment may lack some. */
-    changed |= share->hashed_offset < 0;
-    share->hashed_offset = shard->image == NULL ? 0 : metadata_image_offset(shard->image);
+    changed |= share->epochs.hashed_offset < 0;
+    share->epochs.hashed_offset = 0; /* also without an image */
     share->lacks_state = false;
     for (uint32_t i = 0; i < count && !share->lacks_state; i++)
         share->lacks_state = !is_topic_initialized(share, topics[i]);
-    if (!changed && hash == share->metadata_hash)
-        return;
-    share->metadata_hash = hash;
-    share->epoch += share->epoch < INT32_MAX;
-    share->group->rebalances++;
-    share_write_group(shard, share);
+    if (group_bump_epoch(shard, share->group, &share->epochs, hash, changed))
+        share_write_group(shard, share);
 }
 
 /* ---- the target assignment ---- */
@@ -140,10 +129,10 @@ static bool list_assignable(struct shard *shard, const struct share_group *share
     if (topics == NULL || names == NULL || is_preferred == NULL || ret->partitions.items == NULL)
         return false;
     for (size_t i = 0; i < all->count && count > 0; i++) {
-        if (i == 0 || !uuid_equal(&all->items[i].topic_id, &all->items[i - 1].topic_id)) {
+        if (partition_set_begins_topic(all, i)) {
             topic = metadata_topic_find_by_id(shard->image, &all->items[i].topic_id);
             if (topic != NULL && bsearch(&topic, topics, count, sizeof(const struct metadata_topic *),
-                                         compare_share_topics) == NULL)
+                                         metadata_compare_topics) == NULL)
                 topic = NULL;
             if (topic != NULL && priority_of_topic(shard->image, topic) > lowest) {
                 is_preferred[named] = true;
@@ -172,15 +161,7 @@ static bool compute_share_targets(struct shard *shard, const struct share_group 
 
 int64_t share_assignment_delay_ms(const struct shard *shard, const struct share_group *share)
 {
-    int64_t interval_ms = group_config_get(GROUP_SHARE_ASSIGNMENT_INTERVAL_MS, group_id(share->group),
-                                           shard->image, shard->env->options);
-    int64_t now_ms = shard_now_ms(shard);
-
-    /* A time in the future means that the clock was set back. */
-    if (share->assignment_ms <= 0 || share->assignment_ms > now_ms ||
-        now_ms - share->assignment_ms >= interval_ms)
-        return 0;
-    return share->assignment_ms + interval_ms - now_ms;
+    return group_assignment_delay_ms(shard, share->group, &share->epochs, GROUP_SHARE_ASSIGNMENT_INTERVAL_MS);
 }
 
 /* The assignment epoch is written last, so a crash before it leads to a new computation. */
@@ -189,7 +170,7 @@ void share_assign(struct shard *shard, struct share_group *share)
     struct simple_group computed = {0};
     const struct simple_member *next;
 
-    if (share->assignment_epoch >= share->epoch || share_assignment_delay_ms(shard, share) > 0)
+    if (share->epochs.assignment >= share->epochs.group || share_assignment_delay_ms(shard, share) > 0)
         return;
     if (!compute_share_targets(shard, share, &computed)) {
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
@@ -202,12 +183,12 @@ void share_assign(struct shard *shard, struct share_group *share)
 
         if (partition_set_same(&member->target, target))
             continue;
-        share_set_assign(shard, &member->target, target);
+        store_partition_set(shard, &member->target, target);
         share_write_target(shard, member);
         shard_end_operation_if_large(shard);
     }
-    share->assignment_epoch = share->epoch;
-    share->assignment_ms = shard_now_ms(shard);
+    share->epochs.assignment = share->epochs.group;
+    share->epochs.assignment_ms = shard_now_ms(shard);
     share_write_assignment(shard, share);
 }
 
@@ -217,7 +198,7 @@ bool share_reconcile(struct shard *shard, struct share_member *member)
 {
     const struct partition_set *target = &member->target;
     struct partition_set next = {arena_array(shard->scratch, target->count, sizeof *next.items), 0};
-    int32_t epoch = member->share->assignment_epoch;
+    int32_t epoch = member->share->epochs.assignment;
     bool changed;
 
     if (next.items == NULL) {
@@ -238,7 +219,7 @@ bool share_reconcile(struct shard *shard, struct share_member *member)
         member->previous_epoch = member->epoch;
         member->epoch = epoch;
     }
-    share_set_assign(shard, &member->assigned, &next);
+    store_partition_set(shard, &member->assigned, &next);
     share_write_current(shard, member);
     return changed;
 }

@@ -123,7 +123,7 @@ static void record_intention(struct shard *shard, struct share_group *share, str
     share_update_epoch(shard, share, true);
     share_write_partitions(shard, share);
     for (uint32_t i = 0; i < change->item_count; i++) {
-        change->items[i].state_epoch = share->epoch;
+        change->items[i].state_epoch = share->epochs.group;
         change->items[i].error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     share->change = change;
@@ -197,7 +197,7 @@ static void record_initialized(struct shard *shard, struct share_group *share,
     share_set_remove(&share->initializing, &done);
     share_set_add(shard, &share->initialized, done.items, done.count);
     share_set_remove(&share->deleting, &topics);
-    share->assignment_ms = 0;
+    share->epochs.assignment_ms = 0;
     share_update_epoch(shard, share, true);
     share_write_partitions(shard, share);
 }

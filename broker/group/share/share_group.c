@@ -25,8 +25,8 @@ struct share_group *share_group_new(struct shard *shard, struct group *group)
         return NULL;
     }
     share->group = group;
-    share->epoch = share->assignment_epoch = first_share_epoch(shard);
-    share->hashed_offset = -1;
+    share->epochs.group = share->epochs.assignment = first_share_epoch(shard);
+    share->epochs.hashed_offset = -1;
     list_init(&share->members);
     return share;
 }
@@ -69,8 +69,8 @@ struct share_member *share_member_add(struct shard *shard, struct share_group *s
     member->waits_since_ms = -1;
     list_push_back(&share->members, &member->link);
     share->member_count++;
-    share_member_set_text(shard, &member->client_id, STR_LITERAL(""));
-    share_member_set_text(shard, &member->client_host, STR_LITERAL(""));
+    store_member_text(shard, &member->client_id, STR_LITERAL(""));
+    store_member_text(shard, &member->client_host, STR_LITERAL(""));
     return member;
 }
 
@@ -87,22 +87,6 @@ void share_member_remove(struct shard *shard, struct share_member *member)
     partition_set_free(&member->assigned);
     partition_set_free(&member->target);
     free(member);
-}
-
-bool share_member_set_text(struct shard *shard, struct str *text, struct str value)
-{
-    char *copy;
-
-    if (str_equal(*text, value))
-        return false;
-    copy = str_dup(value);
-    if (copy == NULL && !str_is_null(value)) {
-        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
-        return false;
-    }
-    free((void *)text->at);
-    *text = str_of_bytes(copy, value.length);
-    return true;
 }
 
 bool share_member_set_topics(struct shard *shard, struct share_member *member, const struct str *names,
@@ -122,12 +106,6 @@ bool share_member_set_topics(struct shard *shard, struct share_member *member, c
 }
 
 /* ---- sets of partitions ---- */
-
-void share_set_assign(struct shard *shard, struct partition_set *set, const struct partition_set *from)
-{
-    if (partition_set_assign(set, from) != PST_OK)
-        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
-}
 
 void share_set_add(struct shard *shard, struct partition_set *set, const struct owned_partition *item,
                    size_t count)

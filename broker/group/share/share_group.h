@@ -4,9 +4,8 @@
 #ifndef PENSTOCK_BROKER_GROUP_SHARE_SHARE_GROUP_H
 #define PENSTOCK_BROKER_GROUP_SHARE_SHARE_GROUP_H
 
-#include "broker/group/core/group.h"
+#include "broker/group/core/membership.h"
 #include "broker/group/core/name_set.h"
-#include "broker/group/core/partition_set.h"
 
 #define SHARE_EPOCH_JOIN 0
 #define SHARE_EPOCH_LEFT (-1)
@@ -31,11 +30,7 @@ struct share_member {
 
 struct share_group {
     struct group *group;
-    int32_t epoch;
-    int32_t assignment_epoch;
-    int64_t assignment_ms;  /* wall-clock time; 0: the next assignment need not wait */
-    uint64_t metadata_hash; /* of the subscribed topics (topic_hash.h) */
-    int64_t hashed_offset;  /* offset of the image that was hashed; -1: none since the load */
+    struct group_epochs epochs;
 
     struct list members;
     uint32_t member_count;
@@ -63,13 +58,11 @@ struct share_member *share_member_find(const struct share_group *share, struct s
 /* Adds a blank member with epoch 0; share_admit adds the timer. Returns NULL if the shard has failed. */
 struct share_member *share_member_add(struct shard *shard, struct share_group *share, struct str id);
 void share_member_remove(struct shard *shard, struct share_member *member);
-/* These return true if the value has changed. */
-bool share_member_set_text(struct shard *shard, struct str *text, struct str value);
+/* Returns true if the subscription has changed. */
 bool share_member_set_topics(struct shard *shard, struct share_member *member, const struct str *names,
                              uint32_t count);
 
 /* These change a set of the group or of a member. */
-void share_set_assign(struct shard *shard, struct partition_set *set, const struct partition_set *from);
 void share_set_add(struct shard *shard, struct partition_set *set, const struct owned_partition *item,
                    size_t count);
 /* `other` must be sorted. */

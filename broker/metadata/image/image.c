@@ -165,7 +165,7 @@ static bool collect_topic(void *arg, const struct metadata_topic *topic)
     return true;
 }
 
-static int compare_image_topics(const void *a, const void *b)
+int metadata_compare_topics(const void *a, const void *b)
 {
     return str_compare(metadata_topic_name(*(const struct metadata_topic *const *)a),
                        metadata_topic_name(*(const struct metadata_topic *const *)b));
@@ -179,7 +179,7 @@ const struct metadata_topic **metadata_topics_sorted(const struct metadata_image
     if (collector.topics == NULL)
         return NULL;
     metadata_topic_each(image, collect_topic, &collector);
-    qsort(collector.topics, collector.count, sizeof(struct metadata_topic *), compare_image_topics);
+    qsort(collector.topics, collector.count, sizeof(struct metadata_topic *), metadata_compare_topics);
     *ret_count = collector.count;
     return collector.topics;
 }

@@ -169,6 +169,8 @@ size_t metadata_partition_total(const struct metadata_image *image);
 /* Calls `fn` for every topic, in no particular order, until `fn` returns false. */
 void metadata_topic_each(const struct metadata_image *image,
                          bool (*fn)(void *arg, const struct metadata_topic *topic), void *arg);
+/* For qsort and bsearch: orders an array of pointers to topics by name. */
+int metadata_compare_topics(const void *a, const void *b);
 /* Returns all topics sorted by name, in an array that the caller frees. Returns NULL if out of memory. */
 const struct metadata_topic **metadata_topics_sorted(const struct metadata_image *image, size_t *ret_count);
 

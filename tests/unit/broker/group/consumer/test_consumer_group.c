@@ -192,6 +192,44 @@ static void members_that_come_together_are_assigned_once(void **state)
     }
 }
 
+static void a_clock_that_is_set_back_delays_no_assignment_and_no_pattern(void **state)
+{
+    struct reader m = reader("a");
+
+    (void)state;
+    fixture.options.group_consumer_assignment_interval_ms = 1000;
+    m.topics = "";
+    m.regex = "fo+";
+    reader_beat(&m);
+    group_fixture_wait(&fixture, 1000);
+    readers_settle(&m, 1);
+    assert_string_equal(reader_owns(&m), ALL);
+    fixture.clock.wall_base_ms -= 3600 * 1000;
+    assert_int_equal(reader_change(&m, "bar", NULL), KAFKA_NONE);
+    assert_string_equal(reader_owns(&m), "bar:0-1 foo:0-2");
+    topic_set(&fixture, "fooo", 1);
+    reader_beat(&m);
+    group_fixture_wait(&fixture, 1000);
+    readers_settle(&m, 1);
+    assert_int_equal(m.owned.count, 6);
+    reader_free(&m);
+}
+
+static void the_group_epoch_does_not_overflow(void **state)
+{
+    struct reader m = reader("a");
+    struct group_epochs *epochs;
+
+    (void)state;
+    reader_beat(&m);
+    epochs = &group_find(fixture.shard, STR_LITERAL("g"))->consumer->epochs;
+    epochs->group = INT32_MAX;
+    assert_int_equal(reader_change(&m, "foo bar", NULL), KAFKA_NONE);
+    assert_int_equal(epochs->group, INT32_MAX);
+    assert_int_equal(m.epoch, INT32_MAX);
+    reader_free(&m);
+}
+
 /* The targets fill several batches. A restart in between would be harmless, and a restart afterwards finds
  * them all. */
 static void a_large_group_is_assigned_and_survives(void **state)
@@ -677,8 +715,8 @@ static void a_log_that_kafka_wrote_is_read(void **state)
     read_file("tests/vectors/consumer-group.log", &fixture.log);
     restart_with_topics(&fixture);
     consumer = group_find(fixture.shard, STR_LITERAL("keep"))->consumer;
-    assert_int_equal(consumer->epoch, 6);
-    assert_int_equal(consumer->assignment_epoch, 6);
+    assert_int_equal(consumer->epochs.group, 6);
+    assert_int_equal(consumer->epochs.assignment, 6);
     assert_int_equal(consumer->member_count, 4);
     assert_int_equal(consumer->classic_count, 0);
     assert_true(consumer_group_subscribes(consumer, STR_LITERAL("kb")));
@@ -775,6 +813,8 @@ int main(void)
         TEST(a_silent_member_is_removed_and_its_partitions_are_free),
         TEST(without_enough_replicas_members_stay_as_they_are),
         TEST(members_that_come_together_are_assigned_once),
+        TEST(a_clock_that_is_set_back_delays_no_assignment_and_no_pattern),
+        TEST(the_group_epoch_does_not_overflow),
         TEST(a_large_group_is_assigned_and_survives),
         TEST(the_heartbeat_interval_stays_below_the_session_timeout),
         TEST(a_commit_is_not_stale_because_of_topics_that_are_gone),

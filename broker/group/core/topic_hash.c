@@ -1,4 +1,4 @@
-#include "broker/group/consumer/topic_hash.h"
+#include "broker/group/core/topic_hash.h"
 
 #include "broker/metadata/image/image.h"
 #include "common/bytes.h"

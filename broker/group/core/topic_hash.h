@@ -1,8 +1,8 @@
 /* A hash of a group's topics: their ids, names, partition counts and racks. When it changes, the group
  * needs a new assignment. Kafka 4.3 computes the same hash, so a group does not rebalance when Kafka takes
  * over the directory. */
-#ifndef PENSTOCK_BROKER_GROUP_CONSUMER_TOPIC_HASH_H
-#define PENSTOCK_BROKER_GROUP_CONSUMER_TOPIC_HASH_H
+#ifndef PENSTOCK_BROKER_GROUP_CORE_TOPIC_HASH_H
+#define PENSTOCK_BROKER_GROUP_CORE_TOPIC_HASH_H
 
 #include <stdint.h>
 
