@@ -14,6 +14,7 @@
 #include "broker/request/session.h"
 #include "broker/security/audit.h"
 #include "broker/share/share_connection.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -168,7 +169,7 @@ void session_free(struct session *session)
 
 void session_note_text(struct str *kept, struct str text)
 {
-    text.length = text.length > NOTED_BYTES_MAX ? NOTED_BYTES_MAX : text.length;
+    text.length = min_size(text.length, NOTED_BYTES_MAX);
     if (text.at == NULL || str_equal(*kept, text))
         return;
     free((char *)(uintptr_t)kept->at);

@@ -4,6 +4,7 @@
 #include "broker/metadata/image/replay.h"
 #include "broker/metadata/incarnation.h"
 #include "broker/metadata/unused_producer_id.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
@@ -525,7 +526,7 @@ static int64_t first_free_producer_id(const struct local_metadata *local)
 {
     int64_t next = metadata_next_producer_id(local->md.image);
 
-    return next > local->producer_id_min ? next : local->producer_id_min;
+    return max_i64(next, local->producer_id_min);
 }
 
 void metadata_skip_producer_ids(struct metadata *md, int64_t highest_logged)

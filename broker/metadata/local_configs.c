@@ -86,6 +86,16 @@ static struct str edit_list(struct str old, struct str items, bool add, struct a
     return result;
 }
 
+static const char *not_a_list_text(enum metadata_resource type, bool add, struct str name,
+                                   struct arena *arena)
+{
+    if (type == METADATA_RESOURCE_BROKER)
+        return arena_printf(arena, "Config value %s is not allowed for config key: %.*s",
+                            add ? "append" : "subtract", STR_FORMAT(name));
+    return arena_printf(arena, "Can't %s to key %.*s because its type is not LIST.",
+                        add ? "APPEND" : "SUBTRACT", STR_FORMAT(name));
+}
+
 static void change_list(struct metadata *md, struct metadata_altered_resource *resource,
                         const struct metadata_config_change *change, struct draft *draft, struct arena *arena)
 {
@@ -96,11 +106,7 @@ static void change_list(struct metadata *md, struct metadata_altered_resource *r
     if (md->settings.rules.is_list == NULL ||
         !md->settings.rules.is_list(md->settings.rules.arg, resource->type, change->name, arena, &now)) {
         refuse_resource(resource, KAFKA_INVALID_CONFIG,
-                        resource->type == METADATA_RESOURCE_BROKER
-                            ? arena_printf(arena, "Config value %s is not allowed for config key: %.*s",
-                                           add ? "append" : "subtract", STR_FORMAT(change->name))
-                            : arena_printf(arena, "Can't %s to key %.*s because its type is not LIST.",
-                                           add ? "APPEND" : "SUBTRACT", STR_FORMAT(change->name)));
+                        not_a_list_text(resource->type, add, change->name, arena));
         return;
     }
     if (there != NULL)
@@ -226,7 +232,7 @@ static void add_config_change(struct local_write *write, const struct metadata_a
 }
 
 /* Only metadata_store_extra_configs changes these. */
-static bool is_kept_apart(const struct metadata_altered_resource *resource, struct str name)
+static bool is_reserved_config(const struct metadata_altered_resource *resource, struct str name)
 {
     return resource->type == METADATA_RESOURCE_BROKER && extra_key_is_reserved(name);
 }
@@ -240,7 +246,8 @@ static void add_changes(struct local_write *write, const struct metadata_altered
             add_config_change(write, resource, draft->configs[i].name, draft->configs[i].value);
     }
     for (unsigned i = 0; now != NULL && i < now->count; i++) {
-        if (!is_kept_apart(resource, now->configs[i].name) && draft_find(draft, now->configs[i].name) == NULL)
+        if (!is_reserved_config(resource, now->configs[i].name) &&
+            draft_find(draft, now->configs[i].name) == NULL)
             add_config_change(write, resource, now->configs[i].name, str_null());
     }
 }
@@ -266,7 +273,7 @@ static void alter_resource(struct metadata *md, struct local_write *write,
         return;
     }
     for (unsigned i = 0; now != NULL && !resource->replace && i < now->count; i++) {
-        if (!is_kept_apart(resource, now->configs[i].name))
+        if (!is_reserved_config(resource, now->configs[i].name))
             draft.configs[draft.count++] = now->configs[i];
     }
     for (int32_t i = 0; i < resource->change_count && resource->error == KAFKA_NONE; i++)

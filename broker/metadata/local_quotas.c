@@ -108,7 +108,8 @@ static void sort_parts(struct metadata_altered_quota *quota)
         while (at < left && !str_equal(quota->parts[at].type, quota->parts[i].type))
             at++;
         quota->parts[at] = quota->parts[i];
-        left += at == left;
+        if (at == left) /* a new type */
+            left++;
         if (left > QUOTA_PARTS_MAX)
             break; /* more types than exist, so validation will reject one */
     }

@@ -160,7 +160,8 @@ static const char *factor_fault(const struct metadata *md, int32_t factor, struc
     for (unsigned i = 0; i < metadata_broker_count(image); i++) {
         const struct metadata_broker *broker = metadata_broker_at(image, i);
 
-        usable += !broker->fenced && (broker->id != md->settings.node_id || !takes_no_replicas(md));
+        if (!broker->fenced && (broker->id != md->settings.node_id || !takes_no_replicas(md)))
+            usable++;
     }
     if (usable == 0)
         return arena_printf(

@@ -1,5 +1,6 @@
 #include "broker/metadata/quorum_lifecycle.h"
 
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -363,7 +364,7 @@ static void send_heartbeat(struct broker_lifecycle *lifecycle)
     if (lifecycle->is_leaving) {
         int64_t left_ms = (lifecycle->leave_by_us - reactor_now_us(reactor_of(lifecycle))) / 1000;
 
-        timeout_ms = left_ms < 0 ? 0 : left_ms < timeout_ms ? left_ms : timeout_ms;
+        timeout_ms = clamp_i64(left_ms, 0, timeout_ms);
     }
     message_init(&broker_heartbeat_request_schema, body);
     body->broker_id = lifecycle->settings.node_id;

@@ -3,6 +3,7 @@
 #include "broker/options/cluster_options.h"
 #include "broker/options/listener_options.h"
 #include "common/auth/tls_store.h"
+#include "common/minmax.h"
 #include "common/os/file_ops.h"
 
 #include <inttypes.h>
@@ -98,7 +99,7 @@ int64_t controller_session_timeout_ms(const struct broker_options *options)
 
     if (written != NULL)
         return str_parse_i64(option_trim(str_of(written)), &session_ms) ? session_ms : -1;
-    return session_ms < SESSION_MS ? SESSION_MS : session_ms < INT32_MAX ? session_ms : INT32_MAX;
+    return clamp_i64(session_ms, SESSION_MS, INT32_MAX);
 }
 
 static enum pst_status check_voter_ids(const struct broker_options *options, struct buf *reason)

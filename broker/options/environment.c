@@ -204,7 +204,7 @@ static char *respell(char *text, const char *list)
     }
     for (size_t i = 0; i < best.length; i++)
         text[i] = (char)tolower((unsigned char)best.at[i]);
-    return text + best.length + (best.length > 0);
+    return best.length == 0 ? text : text + best.length + 1;
 }
 
 /* Users write the listener SASL_SSL and the mechanism SCRAM-SHA-512 with single underscores, which Kafka's

@@ -81,7 +81,8 @@ void environment_read_java(struct environment *environment, const struct variabl
     bool has_others = false;
 
     for (const char *rest = variable->value; next_java_option(environment, &rest, &option);) {
-        const char *path = option.value + (option.value[0] == '='); /* "==" means "this file only" */
+        const char *path =
+            option.value[0] == '=' ? option.value + 1 : option.value; /* "==": this file only */
 
         if (strcmp(option.property, JAAS_PROPERTY) != 0) {
             has_others = true;

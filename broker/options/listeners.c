@@ -69,7 +69,9 @@ enum pst_status listeners_parse(const char *text, struct listener_addresses *ret
                 return refuse_listener(entry, "two listeners have the same name", reason);
         }
         ret->count++;
-        text += length + (text[length] == ',');
+        text += length;
+        if (*text == ',')
+            text++;
     }
     if (ret->count == 0) {
         buf_append_text(reason, "no listener; expected NAME://host:port");

@@ -41,7 +41,7 @@ static unsigned edit_distance(const char *a, const char *b)
         row[0] = (unsigned)i;
         for (size_t k = 1; k <= length; k++) {
             unsigned above = row[k];
-            unsigned best = diagonal + (a[i - 1] != b[k - 1]);
+            unsigned best = a[i - 1] == b[k - 1] ? diagonal : diagonal + 1;
 
             if (above + 1 < best)
                 best = above + 1;

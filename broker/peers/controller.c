@@ -1,4 +1,5 @@
 #include "broker/peers/peers_internal.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -31,7 +32,7 @@ static void set_controller_timer(struct peers *peers)
 
 static void wait_for_controller(struct peers *peers, struct peer_request *request, int64_t retry_at_us)
 {
-    request->retry_at_us = retry_at_us < request->deadline_us ? retry_at_us : request->deadline_us;
+    request->retry_at_us = min_i64(retry_at_us, request->deadline_us);
     list_push_back(&peers->controller.waiting, &request->link);
     set_controller_timer(peers);
 }

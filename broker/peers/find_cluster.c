@@ -1,5 +1,6 @@
 #include "broker/options/cluster_options.h"
 #include "broker/peers/peers_internal.h"
+#include "common/minmax.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "msg/describe_cluster.h"
@@ -42,7 +43,8 @@ static void note_cluster(struct peer_request *request, link_err_t error, const c
     const struct describe_cluster_response *response = message;
 
     if (error != LINK_ERR_NONE) {
-        lookup->too_old_count += error == LINK_ERR_UNSUPPORTED;
+        if (error == LINK_ERR_UNSUPPORTED)
+            lookup->too_old_count++;
         buf_printf(lookup->messages, "%s\n", text);
     } else if (response->error_code != KAFKA_NONE) {
         refuse_controller(lookup, kafka_error_text(response->error_code));
@@ -89,7 +91,7 @@ static bool request_cluster_id(struct cluster_id_lookup *lookup, int64_t timeout
                                             .version_min = 1,
                                             .version_max = 2,
                                             .body = &lookup->body,
-                                            .timeout_ms = timeout_ms < ATTEMPT_MS ? timeout_ms : ATTEMPT_MS,
+                                            .timeout_ms = min_i64(timeout_ms, ATTEMPT_MS),
                                             .on_response = note_cluster};
     completion_init(&lookup->done);
     reactor_run(&lookup->peers->reactor, begin_cluster_id_lookup, lookup);

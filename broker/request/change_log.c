@@ -204,11 +204,18 @@ static void log_elections(const struct call *call, const struct elect_leaders_re
 
 static const char *resource_type_name(enum metadata_resource type)
 {
-    return type == METADATA_RESOURCE_TOPIC           ? "topic"
-           : type == METADATA_RESOURCE_BROKER        ? "broker"
-           : type == METADATA_RESOURCE_BROKER_LOGGER ? "logger"
-           : type == METADATA_RESOURCE_GROUP         ? "group"
-                                                     : "client-metrics";
+    switch (type) {
+    case METADATA_RESOURCE_TOPIC:
+        return "topic";
+    case METADATA_RESOURCE_BROKER:
+        return "broker";
+    case METADATA_RESOURCE_BROKER_LOGGER:
+        return "logger";
+    case METADATA_RESOURCE_GROUP:
+        return "group";
+    default:
+        return "client-metrics";
+    }
 }
 
 /* An unknown broker setting may be a secret, and a URL may contain a password before its "@". */

@@ -1,6 +1,7 @@
 #include "broker/security/audit.h"
 
 #include "common/crc32c.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 
@@ -58,7 +59,7 @@ static bool take_line(struct line_budget *budget, int64_t now_us)
     int64_t next_us;
 
     do {
-        next_us = (seen_us > now_us ? seen_us : now_us) + LINE_COST_US;
+        next_us = max_i64(seen_us, now_us) + LINE_COST_US;
         if (next_us - now_us > AUDIT_BURST_LINES * LINE_COST_US) {
             atomic_fetch_add(&budget->suppressed, 1);
             return false;

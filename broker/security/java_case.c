@@ -29,7 +29,8 @@ static wchar_t take(struct str *text)
 
     if (length > text->length)
         return -1;
-    length += length == 0; /* a NUL is one byte */
+    if (length == 0) /* a NUL is one byte */
+        length = 1;
     *text = str_of_bytes(text->at + length, text->length - length);
     return letter;
 }

@@ -67,8 +67,10 @@ static const char *find_difference(struct str pattern, bool *any_case)
                 difference = "a class within a class, or && in one, is not supported";
         } else if (*at == '[') {
             in_class = true;
-            at += next == '^';
-            at += at + 1 < end && at[1] == ']'; /* a leading ] is literal */
+            if (next == '^')
+                at++;
+            if (at + 1 < end && at[1] == ']') /* a leading ] is literal */
+                at++;
         } else if (*at == '(' && next == '?') {
             difference = check_flags(at + 2, end, any_case);
         }
@@ -219,7 +221,8 @@ static enum pst_status compile_replacement(struct java_regex *regex, struct str 
         }
         if (*at == '\\') { /* the next character is literal */
             start = ++at;
-            at += at < end;
+            if (at < end)
+                at++;
         }
         while (at < end && *at != '$' && *at != '\\')
             at++;

@@ -34,7 +34,8 @@ static bool take_up_to_slash(struct str *text, struct str *ret)
             *text = str_of_bytes(text->at + i + 1, text->length - i - 1);
             return true;
         }
-        i += text->at[i] == '\\';
+        if (text->at[i] == '\\') /* skips the escaped character */
+            i++;
     }
     return false;
 }

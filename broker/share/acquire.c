@@ -163,7 +163,7 @@ static struct wanted_run next_wanted_run(struct acquiring *acquiring, int64_t of
 
     for (int64_t at = offset; (span = in_flight_next_available(flight, at)) != NULL && span->first <= last;
          at = span->last + 1) {
-        struct wanted_run run = {span->first > at ? span->first : at, min_i64(span->last, last), span};
+        struct wanted_run run = {max_i64(span->first, at), min_i64(span->last, last), span};
 
         if (!acquiring->uses_notes || record_notes_first_run(&share->notes, &run.first, &run.last))
             return run;

@@ -5,6 +5,7 @@
 #include "broker/quota/work_accounts.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/dead_letter_topic.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 
@@ -74,7 +75,8 @@ static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t off
     if (headers == NULL)
         return PST_NOMEM;
     while (record_header_next(&original, &headers[used]))
-        used += !is_letter_header(headers[used].key);
+        if (!is_letter_header(headers[used].key))
+            used++;
     snprintf(partition, sizeof partition, "%d", share->key.index);
     snprintf(offset_text, sizeof offset_text, "%" PRId64, offset);
     snprintf(count, sizeof count, "%d", range->delivery_count);
@@ -98,7 +100,7 @@ static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t off
 /* Moves `end` to the first offset of a range at or after `offset`. Returns false if there is none. */
 static bool seek_dead_letter(struct letter_batch *letters, int64_t offset)
 {
-    letters->end = offset > letters->end ? offset : letters->end;
+    letters->end = max_i64(offset, letters->end);
     while (letters->next < letters->range_count && letters->ranges[letters->next].last < letters->end)
         letters->next++;
     if (letters->next == letters->range_count)
@@ -249,8 +251,7 @@ static void apply_letter_result(struct letter_batch *letters)
         for (unsigned i = 0; i < letters->range_count; i++) {
             const struct letter_range *range = &letters->ranges[i];
 
-            in_flight_archive(&share->flight, range->first,
-                              range->last < letters->end ? range->last : letters->end - 1);
+            in_flight_archive(&share->flight, range->first, min_i64(range->last, letters->end - 1));
         }
         shares_of(share)->counts.dead_letters += (uint64_t)count;
         share->letter_error = KAFKA_NONE;

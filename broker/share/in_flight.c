@@ -1,5 +1,6 @@
 #include "broker/share/in_flight.h"
 
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -141,13 +142,13 @@ void in_flight_settle(struct in_flight *flight)
 void in_flight_load(struct in_flight *flight, int64_t start, const struct state_batch *batches,
                     uint32_t count, int64_t limit)
 {
-    flight->start = flight->end = start < limit ? start : limit;
+    flight->start = flight->end = min_i64(start, limit);
     for (uint32_t i = 0; i < count && batches[i].first_offset < limit; i++) {
         const struct state_batch *batch = &batches[i];
         int64_t size = batch->last_offset - batch->first_offset + 1;
 
         in_flight_extend(flight, batch->first_offset - 1);
-        append_span(flight, (struct span){.last = batch->last_offset < limit ? batch->last_offset : limit - 1,
+        append_span(flight, (struct span){.last = min_i64(batch->last_offset, limit - 1),
                                           .origin_size = size < UINT32_MAX ? (uint32_t)size : UINT32_MAX,
                                           .delivery_count = batch->delivery_count,
                                           .state = batch->delivery_state == RECORD_ACQUIRED
@@ -245,7 +246,7 @@ static int64_t archive_spans(struct in_flight *flight, int64_t first, int64_t la
 {
     int64_t count = 0;
 
-    for (int64_t at = first > flight->start ? first : flight->start; at <= last && at < flight->end;) {
+    for (int64_t at = max_i64(first, flight->start); at <= last && at < flight->end;) {
         struct span *span = in_flight_find(flight, at);
 
         if (span->state == state) {
@@ -328,7 +329,7 @@ static int16_t check_ack_batch(struct in_flight *flight, uint64_t owner, const s
 {
     if (batch->last >= flight->end)
         return flight->head == NULL ? KAFKA_INVALID_RECORD_STATE : KAFKA_INVALID_REQUEST;
-    for (int64_t at = batch->first > flight->start ? batch->first : flight->start; at <= batch->last;) {
+    for (int64_t at = max_i64(batch->first, flight->start); at <= batch->last;) {
         const struct span *span = in_flight_find(flight, at);
 
         /* A range may reach over offsets that the broker has skipped, because Kafka would have delivered
@@ -368,7 +369,7 @@ static void acknowledge_span(struct in_flight *flight, struct span *span, enum a
 
 static void apply_ack_batch(struct in_flight *flight, const struct ack_batch *batch, int64_t now_ms)
 {
-    for (int64_t at = batch->first > flight->start ? batch->first : flight->start; at <= batch->last;) {
+    for (int64_t at = max_i64(batch->first, flight->start); at <= batch->last;) {
         int8_t type = batch->types[batch->type_count == 1 ? 0 : at - batch->first];
         int64_t last = batch->type_count == 1 ? batch->last : at;
 
@@ -408,7 +409,8 @@ struct state_batch *in_flight_take_changes(struct in_flight *flight, uint32_t *r
     *ret_count = 0;
     flight->is_dirty = false;
     for (const struct span *span = flight->head; span != NULL; span = span->next)
-        count += span->is_dirty;
+        if (span->is_dirty)
+            count++;
     batches = count == 0 ? NULL : malloc(count * sizeof *batches);
     flight->is_broken |= count > 0 && batches == NULL;
     for (struct span *span = flight->head; span != NULL && batches != NULL; span = span->next) {

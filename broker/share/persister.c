@@ -263,7 +263,7 @@ bool persister_await(struct share_partition *share, struct share_wait *wait)
 
     if (!has_changes && !share->is_writing)
         return false;
-    wait->write = share->writes_begun + has_changes;
+    wait->write = has_changes ? share->writes_begun + 1 : share->writes_begun;
     list_remove(&wait->link);
     list_push_back(&share->write_waits, &wait->link);
     share_partition_touch(share);
@@ -274,8 +274,9 @@ void persister_wake(struct share_partition *share)
 {
     while (!list_is_empty(&share->write_waits)) {
         struct share_wait *wait = CONTAINER_OF(share->write_waits.next, struct share_wait, link);
+        uint64_t writes_ended = share->is_writing ? share->writes_begun - 1 : share->writes_begun;
 
-        if (share->phase != SHARE_DISCARDED && wait->write > share->writes_begun - share->is_writing)
+        if (share->phase != SHARE_DISCARDED && wait->write > writes_ended)
             return;
         list_remove(&wait->link);
         wait->wake(wait);

@@ -449,8 +449,8 @@ static void share_request_arrived(struct mail *mail)
     }
     served_group_refresh(session->group);
     request->lock_duration_ms = session->group->config.lock_duration_ms;
-    if (!begin_share_parts(request,
-                           session)) { /* the client gets the partitions' errors, and opens another */
+    if (!begin_share_parts(request, session)) {
+        /* The client gets the partitions' errors, and opens another session. */
         share_session_close(session);
         limit_share_wait(request, SHORT_WAIT_MS);
         return;

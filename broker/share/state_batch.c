@@ -1,5 +1,7 @@
 #include "broker/share/state_batch.h"
 
+#include "common/minmax.h"
+
 #include <stdlib.h>
 
 bool state_batches_are_valid(int64_t start_offset, const struct state_batch *batches, uint32_t count)
@@ -53,7 +55,7 @@ static void overlay_state_batches(const struct state_batch *lists[2], const uint
                 continue;
             batch = &lists[side][next[side]];
             edge = batch->first_offset > at ? batch->first_offset : batch->last_offset + 1;
-            until = edge < until ? edge : until;
+            until = min_i64(edge, until);
             if (batch->first_offset <= at && (winner == NULL || outranks(batch, winner)))
                 winner = batch;
         }

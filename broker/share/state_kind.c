@@ -4,6 +4,7 @@
 #include "broker/options/options.h"
 #include "broker/partition/registry.h"
 #include "broker/share/state_table.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -121,7 +122,7 @@ static int16_t write_state(struct shard *shard, struct stored_state *state,
         return KAFKA_FENCED_STATE_EPOCH;
     if (!state_batches_are_valid(item->start_offset, item->batches, item->batch_count))
         return KAFKA_INVALID_REQUEST;
-    start_offset = item->start_offset > state->start_offset ? item->start_offset : state->start_offset;
+    start_offset = max_i64(item->start_offset, state->start_offset);
     if (!shard_is_writable(shard) ||
         state_batches_merge(&state->batches, item->batches, item->batch_count, start_offset) != PST_OK)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;

@@ -107,7 +107,9 @@ static int compare_listed_replicas(const void *a, const void *b)
 
     if (order == 0)
         order = (left->partition > right->partition) - (left->partition < right->partition);
-    return order != 0 ? order : left->is_copy - right->is_copy;
+    if (order == 0 && left->is_copy != right->is_copy)
+        order = left->is_copy ? 1 : -1;
+    return order;
 }
 
 static bool fill_dir_topics(const struct replica_list *list, const struct log_dir *dir,

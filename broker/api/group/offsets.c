@@ -111,7 +111,8 @@ static void log_deleted_offsets(const struct call *call, struct str group_id,
     int32_t deleted = 0;
 
     for (int32_t k = 0; k < topic->partitions_count; k++)
-        deleted += topic->partitions[k].error_code == KAFKA_NONE;
+        if (topic->partitions[k].error_code == KAFKA_NONE)
+            deleted++;
     if (deleted > 0)
         audit_change(call->principal, "group.offsets.deleted", "group=\"%s\" topic=\"%s\" partitions=%d",
                      audit_escape(group_id, &group), audit_escape(topic->name, &name), deleted);

@@ -87,7 +87,8 @@ static void share_offsets_altered(struct share_change_run *run, int16_t error)
             if (partition->error_code == KAFKA_NONE)
                 partition->error_code = item++->error;
             partition->error_message = share_error_text(partition->error_code);
-            altered += partition->error_code == KAFKA_NONE;
+            if (partition->error_code == KAFKA_NONE)
+                altered++;
         }
         if (altered > 0)
             audit_change(change->call->principal, "group.share.offsets.altered",

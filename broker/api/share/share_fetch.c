@@ -7,6 +7,7 @@
 #include "broker/share/share_connection.h"
 #include "broker/share/share_request.h"
 #include "broker/share/state_table.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include "msg/share_acknowledge.h"
@@ -300,10 +301,10 @@ static void set_share_fetch_limits(const struct call *call, const struct share_f
     int64_t burst =
         call->throttle.client == NULL ? INT64_MAX : quota_client_burst(call->throttle.client, QUOTA_FETCH);
 
-    bytes_max = body->max_bytes < bytes_max ? body->max_bytes : bytes_max;
+    bytes_max = min_i64(body->max_bytes, bytes_max);
     request->is_fetch = true;
     request->wait_ms = body->max_wait_ms;
-    request->bytes_max = burst < bytes_max ? burst : bytes_max;
+    request->bytes_max = min_i64(burst, bytes_max);
     request->bytes_min = body->min_bytes < request->bytes_max ? body->min_bytes : request->bytes_max;
     request->records_max = body->max_records;
     request->is_strict = body->share_acquire_mode == MODE_RECORD_LIMIT;

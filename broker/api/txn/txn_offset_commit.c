@@ -115,7 +115,8 @@ static void committed(struct shard_request *request, const void *shard_response)
     for (int32_t i = 0; i < from->topics_count; i++) {
         for (int32_t k = 0; k < from->topics[i].partitions_count; k++)
             response.topics[at].partitions[k].error_code = from->topics[i].partitions[k].error_code;
-        at += from->topics[i].partitions_count > 0;
+        if (from->topics[i].partitions_count > 0) /* the response omits the others */
+            at++;
     }
     call_prepare(commit->call, &response);
 }

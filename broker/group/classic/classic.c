@@ -18,7 +18,8 @@ static enum classic_state state_of(const struct group *group)
 
 void classic_set_state(struct shard *shard, struct group *group, enum classic_state state)
 {
-    group->rebalances += state == CLASSIC_PREPARING_REBALANCE;
+    if (state == CLASSIC_PREPARING_REBALANCE)
+        group->rebalances++;
     group->classic->previous = group->classic->state;
     group->classic->state = state;
     group->classic->state_ms = shard_now_ms(shard);

@@ -334,7 +334,10 @@ enum pst_status classic_member_assign(struct classic_member *member, struct str 
 
 void classic_member_wait_join(struct classic_member *member, struct shard_request *join)
 {
-    member->group->classic->join_count += (join != NULL) - (member->join != NULL);
+    if (member->join != NULL)
+        member->group->classic->join_count--;
+    if (join != NULL)
+        member->group->classic->join_count++;
     member->join = join;
 }
 

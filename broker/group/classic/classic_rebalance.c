@@ -3,6 +3,7 @@
 #include "broker/group/classic/classic.h"
 
 #include "broker/options/options.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -213,7 +214,7 @@ static void delay_expired(struct shard *shard, struct shard_timer *timer)
 {
     struct classic_group *classic = CONTAINER_OF(timer, struct classic_group, rebalance);
     int64_t initial_ms = OPTION_NOW(shard->env->options, group_initial_rebalance_delay_ms);
-    int64_t next_ms = classic->delay_left_ms < initial_ms ? classic->delay_left_ms : initial_ms;
+    int64_t next_ms = min_i64(classic->delay_left_ms, initial_ms);
 
     if (!classic->joined_in_delay || classic->delay_left_ms == 0) {
         complete_join(shard, classic->group);

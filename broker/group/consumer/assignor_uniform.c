@@ -60,7 +60,7 @@ static enum pst_status assign_equal(struct assignor_group *group, struct assigno
     if (missing == NULL)
         return PST_FULL;
     for (uint32_t m = 0; m < group->member_count; m++) {
-        uint32_t kept = keep_current(group, table, m, quota + (extras > 0));
+        uint32_t kept = keep_current(group, table, m, extras > 0 ? quota + 1 : quota);
 
         /* Extra partitions go to the members that already have one, then to the last members. */
         if (extras > 0 && (kept > quota || group->member_count - m <= extras)) {

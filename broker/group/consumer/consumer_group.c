@@ -280,7 +280,8 @@ void consumer_member_remove(struct shard *shard, struct consumer_member *member)
     disown(member, &member->revoking);
     consumer_member_set_pattern(shard, member, str_null());
     count_topics(shard, consumer, &member->topics, -1);
-    consumer->classic_count -= member->classic;
+    if (member->classic)
+        consumer->classic_count--;
     consumer_member_set_instance(shard, member, str_null());
     hashmap_remove(consumer->by_id, member->id);
     list_remove(&member->link);
@@ -333,8 +334,11 @@ void consumer_member_set_offers(struct shard *shard, struct consumer_member *mem
     free(member->offers);
     member->offers = copy;
     member->offer_count = copy == NULL ? 0 : count;
-    member->group->consumer->classic_count += (copy != NULL) - member->classic;
+    if (member->classic)
+        member->group->consumer->classic_count--;
     member->classic = copy != NULL;
+    if (member->classic)
+        member->group->consumer->classic_count++;
 }
 
 /* ---- the group ---- */

@@ -57,7 +57,8 @@ static bool match_topic(void *arg, const struct metadata_topic *topic)
     if (status == PST_OK &&
         authorize(matching->authorizer, matching->principal, ACL_DESCRIBE, ACL_TOPIC, name))
         matching->names[matching->name_count++] = name;
-    matching->given_up += status == PST_FULL;
+    if (status == PST_FULL)
+        matching->given_up++;
     matching->late = clock_monotonic_us(matching->clock) > matching->end_us;
     return !matching->late;
 }

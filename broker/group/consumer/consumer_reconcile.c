@@ -62,27 +62,26 @@ static void compare_target(const struct shard *shard, const struct consumer_memb
 {
     const struct partition_set *assigned = &member->assigned, *target = &member->target;
     struct subscription_cache subscription = {.shard = shard, .member = member};
-    size_t a = 0, t = 0;
 
-    while (a < assigned->count || t < target->count) {
-        int order = a == assigned->count ? 1
-                    : t == target->count ? -1
-                                         : partition_compare(&assigned->items[a], &target->items[t]);
-        const struct owned_partition *item = order <= 0 ? &assigned->items[a] : &target->items[t];
-        bool wanted = order >= 0 && is_partition_subscribed(&subscription, item);
+    for (size_t i = 0; i < assigned->count; i++) {
+        const struct owned_partition *item = &assigned->items[i];
+        bool is_wanted = partition_set_find(target, &item->topic_id, item->partition) != NULL &&
+                         is_partition_subscribed(&subscription, item);
 
-        if (order <= 0) {
-            put_owned_partition(wanted ? &step->keep : &step->revoke, item, item->epoch);
-        } else if (wanted) {
-            const struct consumer_member *owner = consumer_owner(member->group->consumer, item);
+        put_owned_partition(is_wanted ? &step->keep : &step->revoke, item, item->epoch);
+    }
+    for (size_t i = 0; i < target->count; i++) {
+        const struct owned_partition *item = &target->items[i];
+        const struct consumer_member *owner;
 
-            if (owner == NULL || owner == member)
-                put_owned_partition(&step->add, item, member->group->consumer->epochs.assignment);
-            else
-                step->others_have_some = true;
-        }
-        a += order <= 0;
-        t += order >= 0;
+        if (partition_set_find(assigned, &item->topic_id, item->partition) != NULL ||
+            !is_partition_subscribed(&subscription, item))
+            continue;
+        owner = consumer_owner(member->group->consumer, item);
+        if (owner == NULL || owner == member)
+            put_owned_partition(&step->add, item, member->group->consumer->epochs.assignment);
+        else
+            step->others_have_some = true;
     }
 }
 

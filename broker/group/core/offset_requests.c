@@ -98,8 +98,10 @@ static size_t utf16_length(struct str s)
     for (size_t i = 0; i < s.length; i++) {
         uint8_t byte = (uint8_t)s.at[i];
 
-        length += (byte & 0xc0) != 0x80; /* the first byte of a character */
-        length += byte >= 0xf0;          /* outside the basic plane: a surrogate pair */
+        if (byte >= 0xf0) /* begins a character outside the basic plane: a surrogate pair */
+            length += 2;
+        else if ((byte & 0xc0) != 0x80) /* begins any other character */
+            length++;
     }
     return length;
 }

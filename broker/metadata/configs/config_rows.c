@@ -1,6 +1,7 @@
 #include "broker/metadata/configs/config_rows.h"
 
 #include "broker/options/options.h"
+#include "common/minmax.h"
 #include "common/text/iso_duration.h"
 
 #include <ctype.h>
@@ -99,7 +100,7 @@ static int64_t default_number(const struct config_row *row, const struct broker_
         return number;
     }
     number = config_option_number(options, row->option);
-    return number < row->min ? row->min : number;
+    return max_i64(number, row->min);
 }
 
 struct str config_own_value(enum config_id which, const struct metadata_configs *own)
@@ -121,7 +122,7 @@ int64_t config_number(enum config_id which, const struct metadata_configs *own,
     if (number < limit)
         return limit;
     limit = config_option_number(options, row->max_option);
-    return number > limit ? limit : number;
+    return min_i64(number, limit);
 }
 
 static bool is_whole_number(const struct config_row *row)

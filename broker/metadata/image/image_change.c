@@ -210,8 +210,10 @@ static enum pst_status list_broker_changes(struct image_change *change)
             else
                 one.before = NULL;
         }
-        i += one.before != NULL;
-        k += one.after != NULL;
+        if (one.before != NULL)
+            i++;
+        if (one.after != NULL)
+            k++;
         if (one.before == NULL || one.after == NULL || !str_equal(one.before->record, one.after->record))
             change->broker_changes[change->delta.broker_count++] = one;
     }
@@ -322,7 +324,8 @@ enum pst_status change_remove_topic(struct image_change *change, const struct uu
         status = persistent_map_remove(&next->topics_by_name, metadata_topic_name(topic));
     if (status == PST_OK) {
         for (int32_t i = 0; i < topic->partition_count; i++)
-            next->partition_total -= topic->partitions[i] != NULL;
+            if (topic->partitions[i] != NULL)
+                next->partition_total--;
     }
     topic_entry_unref(topic);
     return status;
@@ -366,7 +369,8 @@ enum pst_status change_put_partition(struct image_change *change, const struct u
         goto fail;
     if (partition->index >= topic->partition_count)
         topic->partition_count = partition->index + 1;
-    change->next->partition_total += topic->partitions[partition->index] == NULL;
+    if (topic->partitions[partition->index] == NULL)
+        change->next->partition_total++;
     partition_entry_unref(topic->partitions[partition->index]);
     topic->partitions[partition->index] = partition;
     return PST_OK;

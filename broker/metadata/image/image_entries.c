@@ -372,7 +372,8 @@ static struct str acl_entry_key(const void *value)
     size_t at = 0;
 
     for (int varints = 0; varints < 3; at++) /* skip frame version, type and version */
-        varints += (record.at[at] & 0x80) == 0;
+        if ((record.at[at] & 0x80) == 0)
+            varints++;
     at += sizeof(struct uuid);
     return str_of_bytes(record.at + at, record.length - at);
 }

@@ -224,7 +224,7 @@ static enum pst_status apply_partition_change(struct image_change *change, const
         return PST_NOMEM;
     p->index = old->index;
     p->leader = r->leader == NO_LEADER_CHANGE ? old->leader : r->leader;
-    p->leader_epoch = old->leader_epoch + (r->leader != NO_LEADER_CHANGE);
+    p->leader_epoch = r->leader == NO_LEADER_CHANGE ? old->leader_epoch : old->leader_epoch + 1;
     p->partition_epoch = old->partition_epoch + 1;
     p->recovery_state = r->leader_recovery_state == -1 ? old->recovery_state : r->leader_recovery_state;
     p->unclean_epoch = p->recovery_state == 1 ? p->leader_epoch : old->unclean_epoch;

@@ -46,7 +46,8 @@ static enum pst_status replay_record(struct replay *replay, struct str value)
         replay->in_transaction = false;
         return replay_from(replay, replay->change.base);
     default:
-        replay->applied += type != RECORD_NO_OP;
+        if (type != RECORD_NO_OP)
+            replay->applied++;
         return record_apply(&replay->change, value);
     }
 }

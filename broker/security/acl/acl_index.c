@@ -350,7 +350,8 @@ struct grantee_search {
 static void add_found_grantee(struct grantee_search *search)
 {
     search->found[search->count] = grantee_find(search->index, &search->key);
-    search->count += search->found[search->count] != NULL;
+    if (search->found[search->count] != NULL)
+        search->count++;
 }
 
 static void search_host(struct grantee_search *search, struct str host)

@@ -2,6 +2,7 @@
 
 #include "broker/security/sasl/jwks_fetch.h"
 #include "common/arena.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 
@@ -159,7 +160,7 @@ static bool await_refresh(const struct jwks_source *source)
         int64_t left_ms = (pause_us - (clock_monotonic_us(&real_clock) - since_us)) / 1000;
         eventfd_t count;
 
-        poll(fds, 2, left_ms <= 0 ? 0 : left_ms > INT32_MAX ? INT32_MAX : (int)left_ms);
+        poll(fds, 2, (int)clamp_i64(left_ms, 0, INT32_MAX));
         if (fds[0].revents != 0 || left_ms <= 0)
             return fds[0].revents == 0;
         if (eventfd_read(source->miss_fd, &count) == 0 && pause_us > FETCH_INTERVAL_US)
@@ -232,7 +233,7 @@ static int64_t clamp_pause_ms(int64_t pause_ms, const char *url)
 {
     if (jwks_file_path(url) != NULL && pause_ms > FILE_REFRESH_MS)
         return FILE_REFRESH_MS;
-    return pause_ms > PAUSE_MS_MIN ? pause_ms : PAUSE_MS_MIN;
+    return max_i64(pause_ms, PAUSE_MS_MIN);
 }
 
 /* Replaces *text, unless it is NULL, with a copy. Returns false if out of memory. */

@@ -45,7 +45,8 @@ static size_t count_json_values(struct str text)
     size_t count = 0;
 
     for (size_t i = 0; i < text.length; i++)
-        count += text.at[i] == ',' || text.at[i] == '[' || text.at[i] == '{';
+        if (text.at[i] == ',' || text.at[i] == '[' || text.at[i] == '{')
+            count++;
     return count;
 }
 

@@ -125,11 +125,17 @@ static unsigned http_rank(const struct broker_options *options, const struct lis
                           unsigned index)
 {
     const struct listener_address *listener = &listeners->at[index];
+    unsigned rank = 0;
 
-    return (listener_is_anonymous(options, listener) ? 0 : 8u) +
-           (listener->protocol == LISTENER_SSL ? 0 : 4u) +
-           (listener_host_is_loopback(listener->host) ? 0 : 2u) +
-           (listeners_find_inter_broker(options, listeners) == (int)index ? 0 : 1u);
+    if (!listener_is_anonymous(options, listener))
+        rank += 8;
+    if (listener->protocol != LISTENER_SSL)
+        rank += 4;
+    if (!listener_host_is_loopback(listener->host))
+        rank += 2;
+    if (listeners_find_inter_broker(options, listeners) != (int)index)
+        rank += 1;
+    return rank;
 }
 
 enum pst_status logins_http_listener(const struct broker_options *options,

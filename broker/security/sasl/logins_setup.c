@@ -158,7 +158,8 @@ static enum pst_status note_keys(const struct login_setup *setup, const char *ke
     buf_printf(&setting, "=%s", value);
     *keys = (struct login_keys){source, str_dup(buf_view(&setting))};
     buf_free(&setting);
-    setup->logins->keys_count += keys->setting != NULL;
+    if (keys->setting != NULL)
+        setup->logins->keys_count++;
     return keys->setting != NULL ? PST_OK : PST_NOMEM;
 }
 

@@ -1,6 +1,7 @@
 #include "broker/security/sasl/oauth_tokens.h"
 
 #include "common/list.h"
+#include "common/minmax.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -35,7 +36,7 @@ static struct str quote_claim(struct str text)
 {
     if (str_is_null(text))
         return STR_LITERAL("missing");
-    return str_of_bytes(text.at, text.length < QUOTED_BYTES_MAX ? text.length : QUOTED_BYTES_MAX);
+    return str_of_bytes(text.at, min_size(text.length, QUOTED_BYTES_MAX));
 }
 
 static bool is_claim_blank(char c)
