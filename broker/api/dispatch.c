@@ -167,15 +167,15 @@ void session_free(struct session *session)
     free(session);
 }
 
-void session_note_text(struct str *kept, struct str text)
+void session_note_text(struct str *stored, struct str text)
 {
     text.length = min_size(text.length, NOTED_BYTES_MAX);
-    if (text.at == NULL || str_equal(*kept, text))
+    if (text.at == NULL || str_equal(*stored, text))
         return;
-    free((char *)(uintptr_t)kept->at);
-    *kept = str_of_bytes(str_dup(text), text.length);
-    if (kept->at == NULL)
-        *kept = str_null();
+    free((char *)(uintptr_t)stored->at);
+    *stored = str_of_bytes(str_dup(text), text.length);
+    if (stored->at == NULL)
+        *stored = str_null();
 }
 
 struct session *session_new_internal(struct api_env *env, struct principal *principal)

@@ -44,19 +44,19 @@ void environment_note_status(struct environment *environment, enum pst_status st
 
 const char *environment_text(struct environment *environment, const char *format, ...)
 {
-    const char *kept = NULL;
+    const char *copy = NULL;
     va_list arguments;
     char *text;
 
     va_start(arguments, format);
     if (vasprintf(&text, format, arguments) >= 0) {
-        kept = arena_str_dup(environment->arena, str_of(text));
+        copy = arena_str_dup(environment->arena, str_of(text));
         free(text);
     }
     va_end(arguments);
-    if (kept == NULL)
+    if (copy == NULL)
         environment_note_status(environment, PST_NOMEM);
-    return kept == NULL ? "" : kept;
+    return copy == NULL ? "" : copy;
 }
 
 void environment_refuse(struct environment *environment, const char *where, const char *format, ...)
@@ -110,7 +110,7 @@ bool environment_may_exist(const char *path)
 
 const char *environment_file(struct environment *environment, const char *path, const char *where)
 {
-    const char *kept;
+    const char *copy;
     size_t length;
     char *text;
     enum pst_status status = file_read_all(path, FILE_BYTES_MAX, &text, &length);
@@ -122,9 +122,9 @@ const char *environment_file(struct environment *environment, const char *path, 
     }
     while (length > 0 && (text[length - 1] == '\n' || text[length - 1] == '\r'))
         text[--length] = '\0';
-    kept = environment_text(environment, "%s", text_starts_with(text, "\xef\xbb\xbf") ? text + 3 : text);
+    copy = environment_text(environment, "%s", text_starts_with(text, "\xef\xbb\xbf") ? text + 3 : text);
     free(text);
-    return kept;
+    return copy;
 }
 
 /* ---- names ---- */

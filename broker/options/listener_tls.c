@@ -84,28 +84,28 @@ static bool keep_text(struct listener_tls *tls, size_t i, const char *text, cons
 
 static bool keep_providers(struct listener_tls *tls, const struct written_text *from, unsigned count)
 {
-    bool kept;
+    bool is_copied;
 
     tls->provider_count = 0;
     tls->providers = calloc(count + 1, sizeof *tls->providers);
-    kept = tls->providers != NULL;
-    for (unsigned i = 0; i < count && kept; i++) {
+    is_copied = tls->providers != NULL;
+    for (unsigned i = 0; i < count && is_copied; i++) {
         struct written_text *to = &tls->providers[tls->provider_count];
 
         if (strncmp(from[i].key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) != 0)
             continue;
         *to = (struct written_text){strdup(from[i].key), strdup(from[i].text)};
         tls->provider_count++;
-        kept = to->key != NULL && to->text != NULL;
+        is_copied = to->key != NULL && to->text != NULL;
     }
-    return kept;
+    return is_copied;
 }
 
-static enum pst_status end_copy(struct listener_tls *tls, bool kept)
+static enum pst_status end_copy(struct listener_tls *tls, bool is_copied)
 {
-    if (!kept)
+    if (!is_copied)
         listener_tls_free(tls);
-    return kept ? PST_OK : PST_NOMEM;
+    return is_copied ? PST_OK : PST_NOMEM;
 }
 
 enum pst_status listener_tls_read(const struct broker_options *options,
@@ -113,7 +113,7 @@ enum pst_status listener_tls_read(const struct broker_options *options,
                                   struct listener_tls *ret, struct buf *reason)
 {
     const char *name = listener->name;
-    bool kept;
+    bool is_copied;
 
     *ret = (struct listener_tls){.settings.server = server};
     if (read_client_auth(options, listener, &ret->settings.client_auth, reason) != PST_OK)
@@ -122,26 +122,27 @@ enum pst_status listener_tls_read(const struct broker_options *options,
         !server && listener_option(options, name, NULL, "ssl.endpoint.identification.algorithm")[0] == '\0';
     ret->any_subject = listener_number(options, name, NULL, "ssl.allow.dn.changes") != 0;
     ret->any_hosts = listener_number(options, name, NULL, "ssl.allow.san.changes") != 0;
-    kept = keep_providers(ret, options->written, options->written_count);
+    is_copied = keep_providers(ret, options->written, options->written_count);
     for (size_t i = 0; i < TEXT_COUNT; i++) {
         const struct listener_setting *own = find_own_setting(options, name, texts[i].key);
         bool reloads = (options_find(texts[i].key)->flags & RELOADABLE) != 0;
 
-        kept &= keep_text(ret, i, listener_option(options, name, NULL, texts[i].key),
-                          reloads ? options_written(options, own == NULL ? texts[i].key : own->key) : NULL);
+        is_copied &=
+            keep_text(ret, i, listener_option(options, name, NULL, texts[i].key),
+                      reloads ? options_written(options, own == NULL ? texts[i].key : own->key) : NULL);
     }
-    return end_copy(ret, kept);
+    return end_copy(ret, is_copied);
 }
 
 enum pst_status listener_tls_copy(const struct listener_tls *from, struct listener_tls *ret)
 {
-    bool kept;
+    bool is_copied;
 
     *ret = *from;
-    kept = keep_providers(ret, from->providers, from->provider_count);
+    is_copied = keep_providers(ret, from->providers, from->provider_count);
     for (size_t i = 0; i < TEXT_COUNT; i++)
-        kept &= keep_text(ret, i, *text_at(&from->settings, i), from->references[i]);
-    return end_copy(ret, kept);
+        is_copied &= keep_text(ret, i, *text_at(&from->settings, i), from->references[i]);
+    return end_copy(ret, is_copied);
 }
 
 static void wipe_text(struct listener_tls *tls, size_t i)
@@ -252,17 +253,17 @@ enum pst_status listener_tls_combine(const struct listener_tls *keys, const stru
                                      struct listener_tls *ret, struct buf *reason)
 {
     enum pst_status status;
-    bool kept;
+    bool is_copied;
 
     *ret = *trust;
-    kept = keep_providers(ret, trust->providers, trust->provider_count);
+    is_copied = keep_providers(ret, trust->providers, trust->provider_count);
     for (size_t i = 0; i < TEXT_COUNT; i++) {
         if (i < KEY_STORE_TEXTS)
-            kept &= keep_text(ret, i, *text_at(&keys->settings, i), NULL);
+            is_copied &= keep_text(ret, i, *text_at(&keys->settings, i), NULL);
         else
-            kept &= keep_text(ret, i, *text_at(&trust->settings, i), trust->references[i]);
+            is_copied &= keep_text(ret, i, *text_at(&trust->settings, i), trust->references[i]);
     }
-    status = kept ? listener_tls_scan(ret, reason) : PST_NOMEM;
+    status = is_copied ? listener_tls_scan(ret, reason) : PST_NOMEM;
     ret->files[0] = keys->files[0];
     if (status != PST_OK)
         listener_tls_free(ret);

@@ -28,7 +28,7 @@ struct session {
 };
 
 /* Stores a copy of the string, truncated if it is long. */
-void session_note_text(struct str *kept, struct str text);
+void session_note_text(struct str *stored, struct str text);
 
 /* Creates the session (the conn_data) of an internal connection, on which `principal` is served without
  * authentication. Returns NULL if memory runs out. */

@@ -13,5 +13,5 @@ bool dead_letter_topic_is_creatable(const struct broker_options *options, struct
 void dead_letter_topic_create(struct shares *shares, struct str name)
 {
     if (!shares->is_stopped)
-        share_topic_create(shares, OWN_TOPIC_DEAD_LETTERS, name, &shares->is_creating_letter_topic);
+        share_topic_create(shares, OWN_TOPIC_DEAD_LETTERS, name, &shares->is_creating_dead_letter_topic);
 }

@@ -13,13 +13,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LETTER_RANGES_MAX  512
-#define LETTER_BATCH_BYTES (256u << 10)
-#define LETTER_RETRY_MS    1000
-#define HEADER_PREFIX      "__dlq.errors."
-#define OWN_HEADERS        6
+#define RANGES_MAX    512
+#define BATCH_BYTES   (256u << 10)
+#define RETRY_MS      1000
+#define HEADER_PREFIX "__dlq.errors."
+#define OWN_HEADERS   6
 
-struct letter_range {
+struct dead_letter_range {
     int64_t first;
     int64_t last;
     int16_t delivery_count;
@@ -27,7 +27,7 @@ struct letter_range {
 };
 
 /* One batch of dead letters. A worker builds it, and the share thread produces it. */
-struct letter_batch {
+struct dead_letter_batch {
     struct share_partition *share;
     struct worker_job job;
     struct mail mail;
@@ -41,7 +41,7 @@ struct letter_batch {
     int64_t end;   /* the offsets of the ranges below this one are dealt with */
     unsigned next; /* the first range that reaches `end` */
     unsigned range_count;
-    struct letter_range ranges[LETTER_RANGES_MAX];
+    struct dead_letter_range ranges[RANGES_MAX];
 };
 
 /* ---- building, on a worker ---- */
@@ -53,18 +53,18 @@ static const char *const cause_texts[] = {
     [CAUSE_EXPIRED] = "The record expired.",
 };
 
-static bool is_letter_header(struct str key)
+static bool is_dead_letter_header(struct str key)
 {
     return str_starts_with(key, HEADER_PREFIX);
 }
 
 /* `record` is NULL if it is deleted, damaged or too large. Returns PST_FULL if the batch is full. */
-static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t offset,
+static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t offset,
                                        const struct record *record)
 {
-    const struct share_partition *share = letters->share;
-    const struct letter_range *range = &letters->ranges[letters->next];
-    const struct record *copied = letters->copies_records ? record : NULL;
+    const struct share_partition *share = batch->share;
+    const struct dead_letter_range *range = &batch->ranges[batch->next];
+    const struct record *copied = batch->copies_records ? record : NULL;
     struct record_header *headers =
         malloc((OWN_HEADERS + (size_t)(copied != NULL ? copied->header_count : 0)) * sizeof *headers);
     struct str original = copied != NULL ? copied->raw_headers : STR_LITERAL("");
@@ -75,7 +75,7 @@ static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t off
     if (headers == NULL)
         return PST_NOMEM;
     while (record_header_next(&original, &headers[used]))
-        if (!is_letter_header(headers[used].key))
+        if (!is_dead_letter_header(headers[used].key))
             used++;
     snprintf(partition, sizeof partition, "%d", share->key.index);
     snprintf(offset_text, sizeof offset_text, "%" PRId64, offset);
@@ -89,114 +89,114 @@ static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t off
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "delivery.count"), str_of(count)};
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "message"), str_of(message)};
     status =
-        record_batch_builder_add(letters->builder, letters->now_ms, copied != NULL ? copied->key : str_null(),
+        record_batch_builder_add(batch->builder, batch->now_ms, copied != NULL ? copied->key : str_null(),
                                  copied != NULL ? copied->value : str_null(), headers, used);
     free(headers);
     if (status == PST_OK)
-        letters->end = offset + 1;
+        batch->end = offset + 1;
     return status;
 }
 
 /* Moves `end` to the first offset of a range at or after `offset`. Returns false if there is none. */
-static bool seek_dead_letter(struct letter_batch *letters, int64_t offset)
+static bool seek_dead_letter(struct dead_letter_batch *batch, int64_t offset)
 {
-    letters->end = max_i64(offset, letters->end);
-    while (letters->next < letters->range_count && letters->ranges[letters->next].last < letters->end)
-        letters->next++;
-    if (letters->next == letters->range_count)
+    batch->end = max_i64(offset, batch->end);
+    while (batch->next < batch->range_count && batch->ranges[batch->next].last < batch->end)
+        batch->next++;
+    if (batch->next == batch->range_count)
         return false;
-    if (letters->ranges[letters->next].first > letters->end)
-        letters->end = letters->ranges[letters->next].first;
+    if (batch->ranges[batch->next].first > batch->end)
+        batch->end = batch->ranges[batch->next].first;
     return true;
 }
 
-static enum pst_status add_letters_without_records(struct letter_batch *letters, int64_t last)
+static enum pst_status add_dead_letters_without_records(struct dead_letter_batch *batch, int64_t last)
 {
     enum pst_status status = PST_OK;
 
-    while (status == PST_OK && seek_dead_letter(letters, letters->end) && letters->end <= last)
-        status = add_dead_letter(letters, letters->end, NULL);
+    while (status == PST_OK && seek_dead_letter(batch, batch->end) && batch->end <= last)
+        status = add_dead_letter(batch, batch->end, NULL);
     return status;
 }
 
 /* The builder holds a second copy of the record, and keeps it until the batch is produced. */
-static enum pst_status add_letter_of_record(struct letter_batch *letters, const struct record *record)
+static enum pst_status add_dead_letter_of_record(struct dead_letter_batch *batch, const struct record *record)
 {
     size_t bytes = record->key.length + record->value.length + record->raw_headers.length;
     enum pst_status status = PST_OK;
 
-    if (letters->copies_records && record_batch_builder_count(letters->builder) == 0)
-        status = memory_claim_set(&letters->claim, &letters->claimed_bytes, bytes);
+    if (batch->copies_records && record_batch_builder_count(batch->builder) == 0)
+        status = memory_claim_set(&batch->claim, &batch->claimed_bytes, bytes);
     if (status == PST_FULL)
-        return add_dead_letter(letters, record->offset, NULL);
-    return status == PST_OK ? add_dead_letter(letters, record->offset, record) : status;
+        return add_dead_letter(batch, record->offset, NULL);
+    return status == PST_OK ? add_dead_letter(batch, record->offset, record) : status;
 }
 
-static enum pst_status add_letters_of_batch(struct letter_batch *letters, struct batch_reader *reader)
+static enum pst_status add_dead_letters_of_batch(struct dead_letter_batch *batch, struct batch_reader *reader)
 {
     enum pst_status status = reader->is_hidden ? PST_EOF : PST_OK;
 
     while (status == PST_OK && (status = batch_reader_record(reader)) == PST_OK) {
-        if (seek_dead_letter(letters, reader->record.offset) && reader->record.offset == letters->end) {
-            status = add_letter_of_record(letters, &reader->record);
+        if (seek_dead_letter(batch, reader->record.offset) && reader->record.offset == batch->end) {
+            status = add_dead_letter_of_record(batch, &reader->record);
             if (status != PST_OK)
                 return status;
         }
-        if (!seek_dead_letter(letters, reader->record.offset + 1))
+        if (!seek_dead_letter(batch, reader->record.offset + 1))
             return PST_OK;
-        reader->offset = letters->end;
+        reader->offset = batch->end;
     }
-    if ((status == PST_CORRUPT || status == PST_FULL) && seek_dead_letter(letters, reader->batch.base_offset))
-        return add_letters_without_records(letters, reader->batch.last_offset);
+    if ((status == PST_CORRUPT || status == PST_FULL) && seek_dead_letter(batch, reader->batch.base_offset))
+        return add_dead_letters_without_records(batch, reader->batch.last_offset);
     if (status != PST_EOF && status != PST_CORRUPT && status != PST_FULL)
         return status;
-    seek_dead_letter(letters, reader->batch.last_offset + 1);
+    seek_dead_letter(batch, reader->batch.last_offset + 1);
     return PST_OK;
 }
 
-static enum pst_status read_dead_letters(struct letter_batch *letters, struct batch_reader *reader)
+static enum pst_status read_dead_letters(struct dead_letter_batch *batch, struct batch_reader *reader)
 {
     enum pst_status status = PST_OK;
 
-    while (status == PST_OK && seek_dead_letter(letters, letters->end)) {
-        reader->offset = letters->end;
+    while (status == PST_OK && seek_dead_letter(batch, batch->end)) {
+        reader->offset = batch->end;
         status = batch_reader_open(reader, 0);
         if (status == PST_OK && (status = batch_reader_next(reader)) == PST_OK)
-            status = add_letters_of_batch(letters, reader);
-        else if (status == PST_OUT_OF_RANGE && letters->end < reader->read.offsets.start)
-            status = add_letters_without_records(letters, reader->read.offsets.start - 1);
+            status = add_dead_letters_of_batch(batch, reader);
+        else if (status == PST_OUT_OF_RANGE && batch->end < reader->read.offsets.start)
+            status = add_dead_letters_without_records(batch, reader->read.offsets.start - 1);
     }
     return status;
 }
 
 static void build_dead_letters(struct worker_job *job)
 {
-    struct letter_batch *letters = CONTAINER_OF(job, struct letter_batch, job);
+    struct dead_letter_batch *batch = CONTAINER_OF(job, struct dead_letter_batch, job);
     struct batch_reader reader =
-        BATCH_READER(.partition = share_partition_source(letters->share), .view = VIEW_WITH_EXPIRED,
+        BATCH_READER(.partition = share_partition_source(batch->share), .view = VIEW_WITH_EXPIRED,
                      .may_block = true, .reads_headers = true);
     enum pst_status status;
-    struct str batch = str_null();
+    struct str bytes = str_null();
 
-    if (!letters->copies_records)
+    if (!batch->copies_records)
         reader.value_max = STREAM_SMALL_VALUE_BYTES;
-    status = reader.partition == NULL ? PST_NOT_FOUND : read_dead_letters(letters, &reader);
+    status = reader.partition == NULL ? PST_NOT_FOUND : read_dead_letters(batch, &reader);
     batch_reader_free(&reader);
     partition_unref(reader.partition);
-    if (record_batch_builder_count(letters->builder) > 0 && status != PST_NOMEM)
-        status = record_batch_builder_finish(letters->builder, &batch);
+    if (record_batch_builder_count(batch->builder) > 0 && status != PST_NOMEM)
+        status = record_batch_builder_finish(batch->builder, &bytes);
     if (status != PST_OK) {
-        letters->error = KAFKA_OFFSET_NOT_AVAILABLE;
-    } else if (record_batch_builder_count(letters->builder) > 0) {
-        letters->produce.batch = (uint8_t *)(uintptr_t)batch.at;
-        letters->produce.batch_bytes = (uint32_t)batch.length;
+        batch->error = KAFKA_OFFSET_NOT_AVAILABLE;
+    } else if (record_batch_builder_count(batch->builder) > 0) {
+        batch->produce.batch = (uint8_t *)(uintptr_t)bytes.at;
+        batch->produce.batch_bytes = (uint32_t)bytes.length;
     }
-    shares_post_result(shares_of(letters->share), &letters->mail);
+    shares_post_result(shares_of(batch->share), &batch->mail);
 }
 
 /* ---- producing ---- */
 
-static const char *advice_on_letter_error(int16_t error)
+static const char *advice_on_dead_letter_error(int16_t error)
 {
     switch (error) {
     case KAFKA_UNKNOWN_TOPIC_ID:
@@ -228,68 +228,68 @@ static const char *advice_on_letter_error(int16_t error)
     }
 }
 
-static void note_letter_error(struct share_partition *share, int16_t error)
+static void note_dead_letter_error(struct share_partition *share, int16_t error)
 {
     struct shares *shares = shares_of(share);
     struct str target =
         extra_config_text(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
 
-    if (error != share->letter_error)
+    if (error != share->dead_letter_error)
         LOG_SHARE(LOGGER_ERROR, "coordinator.share.dead_letters", share,
                   "target=%.*s error=%s reason=\"%s; %s\"", STR_FORMAT(target), kafka_error_name(error),
-                  advice_on_letter_error(error), "the records wait until then");
-    share->letter_error = error;
-    share->letter_retry_ms = shares_time_ms(shares) + LETTER_RETRY_MS;
+                  advice_on_dead_letter_error(error), "the records wait until then");
+    share->dead_letter_error = error;
+    share->dead_letter_retry_ms = shares_time_ms(shares) + RETRY_MS;
 }
 
-static void apply_letter_result(struct letter_batch *letters)
+static void apply_dead_letter_result(struct dead_letter_batch *batch)
 {
-    struct share_partition *share = letters->share;
-    int32_t count = record_batch_builder_count(letters->builder);
+    struct share_partition *share = batch->share;
+    int32_t count = record_batch_builder_count(batch->builder);
 
-    if (letters->error == KAFKA_NONE) {
-        for (unsigned i = 0; i < letters->range_count; i++) {
-            const struct letter_range *range = &letters->ranges[i];
+    if (batch->error == KAFKA_NONE) {
+        for (unsigned i = 0; i < batch->range_count; i++) {
+            const struct dead_letter_range *range = &batch->ranges[i];
 
-            in_flight_archive(&share->flight, range->first, min_i64(range->last, letters->end - 1));
+            in_flight_archive(&share->flight, range->first, min_i64(range->last, batch->end - 1));
         }
         shares_of(share)->counts.dead_letters += (uint64_t)count;
-        share->letter_error = KAFKA_NONE;
+        share->dead_letter_error = KAFKA_NONE;
     } else if (count > 1 &&
-               (letters->error == KAFKA_MESSAGE_TOO_LARGE || letters->error == KAFKA_RECORD_LIST_TOO_LARGE)) {
-        share->sends_single_letters = true;
+               (batch->error == KAFKA_MESSAGE_TOO_LARGE || batch->error == KAFKA_RECORD_LIST_TOO_LARGE)) {
+        share->sends_single_dead_letters = true;
     } else {
-        note_letter_error(share, letters->error);
+        note_dead_letter_error(share, batch->error);
     }
-    share->is_sending_letters = false;
+    share->is_sending_dead_letters = false;
     share_partition_wake(share);
 }
 
 static void end_dead_letters(struct mail *mail)
 {
-    struct letter_batch *letters = CONTAINER_OF(mail, struct letter_batch, mail);
+    struct dead_letter_batch *batch = CONTAINER_OF(mail, struct dead_letter_batch, mail);
 
-    if (letters->share->phase == SHARE_READY)
-        apply_letter_result(letters);
-    share_partition_unref(letters->share);
-    record_batch_builder_free(letters->builder);
-    memory_claim_drop(&letters->claim, &letters->claimed_bytes);
-    free(letters);
+    if (batch->share->phase == SHARE_READY)
+        apply_dead_letter_result(batch);
+    share_partition_unref(batch->share);
+    record_batch_builder_free(batch->builder);
+    memory_claim_drop(&batch->claim, &batch->claimed_bytes);
+    free(batch);
 }
 
 /* Any thread. */
 static void dead_letters_produced(struct internal_produce *produce, int16_t error)
 {
-    struct letter_batch *letters = CONTAINER_OF(produce, struct letter_batch, produce);
+    struct dead_letter_batch *batch = CONTAINER_OF(produce, struct dead_letter_batch, produce);
 
-    letters->error = error;
-    shares_post_result(shares_of(letters->share), &letters->mail);
+    batch->error = error;
+    shares_post_result(shares_of(batch->share), &batch->mail);
 }
 
 static void produce_dead_letters(struct mail *mail)
 {
-    struct letter_batch *letters = CONTAINER_OF(mail, struct letter_batch, mail);
-    const struct shares_settings *settings = &shares_of(letters->share)->settings;
+    struct dead_letter_batch *batch = CONTAINER_OF(mail, struct dead_letter_batch, mail);
+    const struct shares_settings *settings = &shares_of(batch->share)->settings;
     struct internal_producer producer = {.clock = settings->clock,
                                          .metadata = settings->metadata,
                                          .registry = settings->registry,
@@ -297,13 +297,13 @@ static void produce_dead_letters(struct mail *mail)
                                          .node_id = settings->node_id};
 
     mail->deliver = end_dead_letters;
-    if (letters->produce.batch == NULL || letters->share->phase != SHARE_READY)
+    if (batch->produce.batch == NULL || batch->share->phase != SHARE_READY)
         end_dead_letters(mail);
     else
-        internal_produce(&producer, &letters->produce);
+        internal_produce(&producer, &batch->produce);
 }
 
-static int16_t find_letter_target(struct share_partition *share, struct internal_produce *ret)
+static int16_t find_dead_letter_topic(struct share_partition *share, struct internal_produce *ret)
 {
     const struct metadata_image *image = shares_image(shares_of(share));
     struct str name = extra_config_text(image, EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
@@ -332,59 +332,58 @@ static int16_t find_letter_target(struct share_partition *share, struct internal
 
 /* Creates a missing target if that is allowed. Returns true if the error needs no report, because the first
  * creation is under way. In it the topic exists a moment before it accepts dead letters. */
-static bool await_letter_topic(struct share_partition *share, int16_t error)
+static bool await_dead_letter_topic(struct share_partition *share, int16_t error)
 {
     struct shares *shares = shares_of(share);
     struct str name =
         extra_config_text(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_TOPIC, share->group->id);
-    bool is_under_way = atomic_load(&shares->is_creating_letter_topic);
+    bool is_under_way = atomic_load(&shares->is_creating_dead_letter_topic);
 
-    share->letter_retry_ms = shares_time_ms(shares) + LETTER_RETRY_MS;
+    share->dead_letter_retry_ms = shares_time_ms(shares) + RETRY_MS;
     if (error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
         !dead_letter_topic_is_creatable(shares->settings.options, name))
         return error == KAFKA_INVALID_CONFIG && is_under_way;
     if (is_under_way)
         return true;
     dead_letter_topic_create(shares, name);
-    return share->letter_topic_creations++ == 0;
+    return share->dead_letter_topic_creations++ == 0;
 }
 
 /* Takes only spans whose state is committed, so a leader that has been replaced writes no dead letters. */
-static struct letter_batch *letter_batch_new(struct share_partition *share)
+static struct dead_letter_batch *dead_letter_batch_new(struct share_partition *share)
 {
     struct record_batch_settings settings = {.codec = COMPRESS_NONE,
                                              .producer_id = NO_PRODUCER_ID,
                                              .producer_epoch = -1,
                                              .base_sequence = NO_SEQUENCE,
-                                             .size_max =
-                                                 share->sends_single_letters ? 1 : LETTER_BATCH_BYTES};
-    struct letter_batch *letters = calloc(1, sizeof *letters);
+                                             .size_max = share->sends_single_dead_letters ? 1 : BATCH_BYTES};
+    struct dead_letter_batch *batch = calloc(1, sizeof *batch);
 
-    if (letters == NULL)
+    if (batch == NULL)
         return NULL;
-    for (const struct span *span = share->flight.head;
-         span != NULL && letters->range_count < LETTER_RANGES_MAX; span = span->next) {
+    for (const struct span *span = share->flight.head; span != NULL && batch->range_count < RANGES_MAX;
+         span = span->next) {
         if (span->state == RECORD_ARCHIVING && !span->is_dirty)
-            letters->ranges[letters->range_count++] = (struct letter_range){
+            batch->ranges[batch->range_count++] = (struct dead_letter_range){
                 span->first, span->last, span->delivery_count, (enum archive_cause)span->cause};
     }
-    letters->builder = letters->range_count == 0 ? NULL : record_batch_builder_new();
-    if (letters->builder == NULL) {
-        free(letters);
+    batch->builder = batch->range_count == 0 ? NULL : record_batch_builder_new();
+    if (batch->builder == NULL) {
+        free(batch);
         return NULL;
     }
-    record_batch_builder_reset(letters->builder, &settings);
-    return letters;
+    record_batch_builder_reset(batch->builder, &settings);
+    return batch;
 }
 
 void dead_letters_send(struct share_partition *share)
 {
     struct shares *shares = shares_of(share);
     struct internal_produce produce;
-    struct letter_batch *letters;
+    struct dead_letter_batch *batch;
     int16_t error;
 
-    if (share->is_sending_letters)
+    if (share->is_sending_dead_letters)
         return;
     if (share->flight.by_state[RECORD_ARCHIVING] > 0 && !share->group->delivery.has_dead_letters) {
         in_flight_archive(&share->flight, share->flight.start, share->flight.end - 1);
@@ -392,34 +391,34 @@ void dead_letters_send(struct share_partition *share)
         share->has_more_work = true;
     }
     if (share->flight.by_state[RECORD_ARCHIVING] == 0) {
-        share->sends_single_letters = false;
-        share->letter_error = KAFKA_NONE;
-        share->letter_retry_ms = 0;
+        share->sends_single_dead_letters = false;
+        share->dead_letter_error = KAFKA_NONE;
+        share->dead_letter_retry_ms = 0;
         return;
     }
-    if (share->letter_retry_ms > shares_time_ms(shares))
+    if (share->dead_letter_retry_ms > shares_time_ms(shares))
         return;
-    share->letter_retry_ms = 0;
-    error = find_letter_target(share, &produce);
+    share->dead_letter_retry_ms = 0;
+    error = find_dead_letter_topic(share, &produce);
     if (error != KAFKA_NONE) {
-        if (!await_letter_topic(share, error))
-            note_letter_error(share, error);
+        if (!await_dead_letter_topic(share, error))
+            note_dead_letter_error(share, error);
         return;
     }
-    share->letter_topic_creations = 0;
-    letters = letter_batch_new(share);
-    if (letters == NULL)
+    share->dead_letter_topic_creations = 0;
+    batch = dead_letter_batch_new(share);
+    if (batch == NULL)
         return;
-    letters->share = share;
-    letters->produce = produce;
-    letters->copies_records =
+    batch->share = share;
+    batch->produce = produce;
+    batch->copies_records =
         extra_config_number(shares_image(shares), EXTRA_GROUP_DEAD_LETTERS_COPY, share->group->id) != 0;
-    letters->now_ms = clock_wall_ms(shares->settings.clock);
-    letters->job.run = build_dead_letters;
+    batch->now_ms = clock_wall_ms(shares->settings.clock);
+    batch->job.run = build_dead_letters;
     /* Reading large batches can take long, so one user gets one worker at a time. */
-    letters->job.ordering_key = share->account != NULL ? (uintptr_t)share->account : (uintptr_t)share->group;
-    letters->mail.deliver = produce_dead_letters;
+    batch->job.ordering_key = share->account != NULL ? (uintptr_t)share->account : (uintptr_t)share->group;
+    batch->mail.deliver = produce_dead_letters;
     share->references++;
-    share->is_sending_letters = true;
-    workers_submit(shares->settings.workers, &letters->job);
+    share->is_sending_dead_letters = true;
+    workers_submit(shares->settings.workers, &batch->job);
 }

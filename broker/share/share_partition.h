@@ -84,11 +84,11 @@ struct share_partition {
     int64_t reader_expiry_ms;         /* when a suspended note_reader is freed; 0: there is none */
 
     /* dead letters */
-    bool is_sending_letters;
-    bool sends_single_letters;       /* a batch of them was too large */
-    unsigned letter_topic_creations; /* attempts since the dead letter topic was last found */
-    int16_t letter_error;            /* of the last attempt */
-    int64_t letter_retry_ms;
+    bool is_sending_dead_letters;
+    bool sends_single_dead_letters;       /* a batch of them was too large */
+    unsigned dead_letter_topic_creations; /* attempts since the dead letter topic was last found */
+    int16_t dead_letter_error;            /* of the last attempt */
+    int64_t dead_letter_retry_ms;
 
     /* a full window whose start offset does not move */
     int64_t blocked_offset; /* -1: not blocked */

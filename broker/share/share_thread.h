@@ -48,8 +48,8 @@ struct shares {
                            int32_t partition);
 
     /* groups, sessions and share partitions */
-    _Atomic bool is_creating_letter_topic; /* any thread */
-    struct hashmap *groups;                /* struct served_group, by id */
+    _Atomic bool is_creating_dead_letter_topic; /* any thread */
+    struct hashmap *groups;                     /* struct served_group, by id */
     struct list changed; /* struct share_partition, to be looked at by the end of the turn */
     uint32_t session_count;
     uint32_t session_partition_count; /* in all sessions together */

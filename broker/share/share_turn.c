@@ -124,8 +124,8 @@ static void set_share_partition_timer(struct share_partition *share)
 {
     int64_t due_ms = share->flight.next_due_ms;
 
-    if (share->letter_retry_ms != 0 && !share->is_writing && share->letter_retry_ms < due_ms)
-        due_ms = share->letter_retry_ms;
+    if (share->dead_letter_retry_ms != 0 && !share->is_writing && share->dead_letter_retry_ms < due_ms)
+        due_ms = share->dead_letter_retry_ms;
     if (share->blocked_offset != -1 && !share->has_reported_block &&
         share->blocked_since_ms + BLOCK_REPORT_MS < due_ms)
         due_ms = share->blocked_since_ms + BLOCK_REPORT_MS;
@@ -237,7 +237,7 @@ void share_partition_configure(struct share_partition *share)
                                            : KAFKA_NOT_LEADER_OR_FOLLOWER);
     partition_unref(source);
     share->priority = (int32_t)extra_config_number(image, EXTRA_TOPIC_SHARE_PRIORITY, str_of(share->topic));
-    share->letter_retry_ms = 0;
+    share->dead_letter_retry_ms = 0;
     share->may_have_records = true;
     share_partition_touch(share);
 }

@@ -1,6 +1,6 @@
 #include "broker/admin/metrics/metrics_shares.h"
 
-#include "broker/share/figures.h"
+#include "broker/share/share_stats.h"
 #include "common/text/prometheus.h"
 #include "protocol/error_codes.h"
 
@@ -34,32 +34,32 @@ static const struct {
 };
 
 static int64_t add_to_share_gauge(enum share_gauge gauge, int64_t value,
-                                  const struct share_partition_figures *figures)
+                                  const struct share_partition_stats *stats)
 {
     switch (gauge) {
     case SHARE_ACQUIRED:
-        return value + figures->acquired;
+        return value + stats->acquired;
     case SHARE_DELAYED:
-        return value + figures->delayed;
+        return value + stats->delayed;
     case SHARE_ARCHIVING:
-        return value + figures->archiving;
+        return value + stats->archiving;
     case SHARE_LETTERS_FAILING:
-        return value + (figures->dead_letter_error != KAFKA_NONE);
+        return value + (stats->dead_letter_error != KAFKA_NONE);
     default:
-        return figures->blocked_ms > value ? figures->blocked_ms : value;
+        return stats->blocked_ms > value ? stats->blocked_ms : value;
     }
 }
 
-static void write_share_gauge(const struct share_figures *figures, enum share_gauge gauge, struct buf *to)
+static void write_share_gauge(const struct share_stats *stats, enum share_gauge gauge, struct buf *to)
 {
     int64_t value = 0;
 
     metric_family(to, share_gauges[gauge].name, "gauge", share_gauges[gauge].help);
-    for (uint32_t i = 0; i < figures->partition_count; i++) {
-        const struct share_partition_figures *at = &figures->partitions[i];
+    for (uint32_t i = 0; i < stats->partition_count; i++) {
+        const struct share_partition_stats *at = &stats->partitions[i];
 
         value = add_to_share_gauge(gauge, value, at);
-        if (i + 1 < figures->partition_count && str_equal(at[1].group_id, at->group_id) &&
+        if (i + 1 < stats->partition_count && str_equal(at[1].group_id, at->group_id) &&
             str_equal(at[1].topic, at->topic))
             continue;
         metric_name(to, share_gauges[gauge].name);
@@ -102,13 +102,13 @@ static void write_share_counts(const struct share_counts *counts, struct buf *to
 void metrics_write_shares(struct shares *shares, struct buf *to)
 {
     struct arena *arena = arena_new(FIGURES_BYTES_MAX);
-    struct share_figures figures;
+    struct share_stats stats;
 
-    if (arena != NULL && share_figures_get(shares, arena, &figures)) {
-        metric_single(to, "penstock_share_sessions", "gauge", "Open share sessions.", figures.session_count);
-        write_share_counts(&figures.counts, to);
+    if (arena != NULL && share_stats_get(shares, arena, &stats)) {
+        metric_single(to, "penstock_share_sessions", "gauge", "Open share sessions.", stats.session_count);
+        write_share_counts(&stats.counts, to);
         for (enum share_gauge gauge = 0; gauge < SHARE_GAUGES; gauge++)
-            write_share_gauge(&figures, gauge, to);
+            write_share_gauge(&stats, gauge, to);
     }
     arena_free(arena);
 }

@@ -5,7 +5,7 @@
 #include "broker/http/context.h"
 #include "broker/metadata/configs/extra_configs.h"
 #include "broker/request/env.h"
-#include "broker/share/figures.h"
+#include "broker/share/share_stats.h"
 #include "common/text/json_writer.h"
 #include "protocol/error_codes.h"
 
@@ -36,7 +36,7 @@ static void put_share_rules(struct http_call *call, const struct metadata_image 
     json_close(to, '}');
 }
 
-static void put_delivered_partition(struct buf *to, const struct share_partition_figures *partition)
+static void put_delivered_partition(struct buf *to, const struct share_partition_stats *partition)
 {
     int16_t error = partition->dead_letter_error;
 
@@ -59,19 +59,19 @@ void handle_get_share_delivery(struct http_call *call)
     const struct metadata_image *image =
         api_require(call, ACL_DESCRIBE, ACL_GROUP, group) ? api_image(call) : NULL;
     struct buf *to = &call->response_body;
-    struct share_figures figures;
+    struct share_stats stats;
 
     if (image == NULL)
         return;
-    if (!share_figures_get(call->admin->api->shares, call->arena, &figures)) {
+    if (!share_stats_get(call->admin->api->shares, call->arena, &stats)) {
         http_problem(call, 503, NULL, NULL, "the broker is stopping, or is short of memory; try again");
         return;
     }
     json_open(to, NULL, '{');
     put_share_rules(call, image, group);
     json_open(to, "partitions", '[');
-    for (uint32_t i = 0; i < figures.partition_count; i++) {
-        const struct share_partition_figures *partition = &figures.partitions[i];
+    for (uint32_t i = 0; i < stats.partition_count; i++) {
+        const struct share_partition_stats *partition = &stats.partitions[i];
 
         if (str_equal(partition->group_id, group) && api_may(call, ACL_DESCRIBE, ACL_TOPIC, partition->topic))
             put_delivered_partition(to, partition);

@@ -243,15 +243,15 @@ static void on_offset_fetch_response(struct call_series *series, const void *res
     const wanted_group *wanted = &fetching->wanted[series->index];
     int32_t allowed = fetching->allowed.topics_count;
     fetched_group *group = &fetching->fetched[series->index];
-    bool kept =
+    bool is_copied =
         message_copy(&offset_fetch_response_group_schema, 9, response, series->call->arena, group) == PST_OK;
 
-    if (kept && wanted->topics_count < 0)
+    if (is_copied && wanted->topics_count < 0)
         group->topics_count = call_sort_topics(series->call, ACL_DESCRIBE, group->topics, group->topics_count,
                                                sizeof *group->topics);
-    else if (kept && allowed < wanted->topics_count)
-        kept = add_refused_topics(series->call, wanted, allowed, group);
-    if (!kept)
+    else if (is_copied && allowed < wanted->topics_count)
+        is_copied = add_refused_topics(series->call, wanted, allowed, group);
+    if (!is_copied)
         fetch_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 

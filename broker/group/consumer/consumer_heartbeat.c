@@ -298,15 +298,16 @@ static bool refuse_change(struct heartbeat *heartbeat, const struct group *group
 static void leave_as_static_member(struct shard *shard, struct consumer_member *member)
 {
     static const struct partition_set nothing = {NULL, 0};
-    struct partition_set kept = {arena_array(shard->scratch, member->assigned.count, sizeof *kept.items), 0};
+    struct partition_set assigned = {
+        arena_array(shard->scratch, member->assigned.count, sizeof *assigned.items), 0};
 
-    for (; kept.items != NULL && kept.count < member->assigned.count; kept.count++) {
-        kept.items[kept.count] = member->assigned.items[kept.count];
-        kept.items[kept.count].epoch = 0;
+    for (; assigned.items != NULL && assigned.count < member->assigned.count; assigned.count++) {
+        assigned.items[assigned.count] = member->assigned.items[assigned.count];
+        assigned.items[assigned.count].epoch = 0;
     }
     member->epoch = CONSUMER_EPOCH_LEFT_STATIC;
     shard_timer_stop(shard, &member->rebalance);
-    consumer_member_set_partitions(shard, member, &kept, &nothing);
+    consumer_member_set_partitions(shard, member, &assigned, &nothing);
     consumer_write_current(shard, member);
 }
 

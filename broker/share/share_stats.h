@@ -1,14 +1,14 @@
-/* Figures about the share partitions that this broker has in memory, for monitoring. There is no
+/* Statistics about the share partitions that this broker has in memory, for monitoring. There is no
  * authorization. Threads: any thread that may block, except the share thread. */
-#ifndef PENSTOCK_BROKER_SHARE_FIGURES_H
-#define PENSTOCK_BROKER_SHARE_FIGURES_H
+#ifndef PENSTOCK_BROKER_SHARE_SHARE_STATS_H
+#define PENSTOCK_BROKER_SHARE_SHARE_STATS_H
 
 #include "broker/share/counts.h"
 #include "common/arena.h"
 
 struct shares;
 
-struct share_partition_figures {
+struct share_partition_stats {
     struct str group_id;
     struct str topic;
     int32_t partition;
@@ -22,15 +22,15 @@ struct share_partition_figures {
     int64_t blocked_ms; /* for how long the record at start_offset has kept new ones from being delivered */
 };
 
-struct share_figures {
+struct share_stats {
     bool is_used; /* false: no share group has been used here since the start, and all else is zero */
     uint32_t session_count;
     struct share_counts counts;
-    struct share_partition_figures *partitions; /* sorted by group, topic and partition */
+    struct share_partition_stats *partitions; /* sorted by group, topic and partition */
     uint32_t partition_count;
 };
 
 /* Allocates in the arena. Returns false if that fails, or if the broker is stopping. */
-MUST_CHECK bool share_figures_get(struct shares *shares, struct arena *arena, struct share_figures *ret);
+MUST_CHECK bool share_stats_get(struct shares *shares, struct arena *arena, struct share_stats *ret);
 
 #endif

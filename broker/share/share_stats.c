@@ -1,15 +1,15 @@
-#include "broker/share/figures.h"
+#include "broker/share/share_stats.h"
 
 #include "broker/share/share_partition.h"
 #include "common/os/completion.h"
 
 #include <stdlib.h>
 
-struct figures_call {
+struct stats_call {
     struct mail mail;
     struct shares *shares;
     struct arena *arena;
-    struct share_figures *figures;
+    struct share_stats *stats;
     bool is_complete;
     struct completion done;
 };
@@ -30,7 +30,7 @@ static int64_t lag_of_share(const struct share_partition *share)
     return lag;
 }
 
-static bool add_group_figures(struct figures_call *call, const struct served_group *group)
+static bool add_group_stats(struct stats_call *call, const struct served_group *group)
 {
     const char *id = arena_str_dup(call->arena, group->id);
     size_t cursor = 0;
@@ -44,7 +44,7 @@ static bool add_group_figures(struct figures_call *call, const struct served_gro
             return false;
         if (share->phase != SHARE_READY)
             continue;
-        call->figures->partitions[call->figures->partition_count++] = (struct share_partition_figures){
+        call->stats->partitions[call->stats->partition_count++] = (struct share_partition_stats){
             .group_id = str_of_bytes(id, group->id.length),
             .topic = str_of(topic),
             .partition = share->key.index,
@@ -53,16 +53,16 @@ static bool add_group_figures(struct figures_call *call, const struct served_gro
             .acquired = share->flight.by_state[RECORD_ACQUIRED],
             .delayed = share->flight.delayed,
             .archiving = share->flight.by_state[RECORD_ARCHIVING],
-            .dead_letter_error = share->letter_error,
+            .dead_letter_error = share->dead_letter_error,
             .blocked_ms =
                 share->blocked_offset == -1 ? 0 : shares_time_ms(call->shares) - share->blocked_since_ms};
     }
     return id != NULL;
 }
 
-static void collect_share_figures(struct mail *mail)
+static void collect_share_stats(struct mail *mail)
 {
-    struct figures_call *call = CONTAINER_OF(mail, struct figures_call, mail);
+    struct stats_call *call = CONTAINER_OF(mail, struct stats_call, mail);
     const struct shares *shares = call->shares;
     size_t cursor = 0;
     size_t count = 0;
@@ -70,37 +70,37 @@ static void collect_share_figures(struct mail *mail)
 
     while (hashmap_next(shares->groups, &cursor, NULL, &group))
         count += hashmap_count(((const struct served_group *)group)->partitions);
-    call->figures->session_count = shares->session_count;
-    call->figures->counts = shares->counts;
-    call->figures->partitions = arena_array(call->arena, count, sizeof *call->figures->partitions);
-    call->is_complete = call->figures->partitions != NULL;
+    call->stats->session_count = shares->session_count;
+    call->stats->counts = shares->counts;
+    call->stats->partitions = arena_array(call->arena, count, sizeof *call->stats->partitions);
+    call->is_complete = call->stats->partitions != NULL;
     for (cursor = 0; call->is_complete && hashmap_next(shares->groups, &cursor, NULL, &group);)
-        call->is_complete = add_group_figures(call, group);
+        call->is_complete = add_group_stats(call, group);
     completion_signal(&call->done);
 }
 
-static int compare_share_figures(const void *a, const void *b)
+static int compare_share_stats(const void *a, const void *b)
 {
-    const struct share_partition_figures *left = a;
-    const struct share_partition_figures *right = b;
+    const struct share_partition_stats *left = a;
+    const struct share_partition_stats *right = b;
     int order = str_compare(left->group_id, right->group_id);
 
     order = order != 0 ? order : str_compare(left->topic, right->topic);
     return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
 }
 
-bool share_figures_get(struct shares *shares, struct arena *arena, struct share_figures *ret)
+bool share_stats_get(struct shares *shares, struct arena *arena, struct share_stats *ret)
 {
-    struct figures_call call = {
-        .mail.deliver = collect_share_figures, .shares = shares, .arena = arena, .figures = ret};
+    struct stats_call call = {
+        .mail.deliver = collect_share_stats, .shares = shares, .arena = arena, .stats = ret};
 
-    *ret = (struct share_figures){.is_used = atomic_load(&shares->is_used)};
+    *ret = (struct share_stats){.is_used = atomic_load(&shares->is_used)};
     if (!ret->is_used)
         return true;
     completion_init(&call.done);
     if (shares_post(shares, &call.mail))
         completion_wait(&call.done);
     if (call.is_complete)
-        qsort(ret->partitions, ret->partition_count, sizeof *ret->partitions, compare_share_figures);
+        qsort(ret->partitions, ret->partition_count, sizeof *ret->partitions, compare_share_stats);
     return call.is_complete;
 }
