@@ -208,6 +208,7 @@ static void a_clock_that_is_set_back_delays_no_assignment_and_no_pattern(void **
     assert_int_equal(reader_change(&m, "bar", NULL), KAFKA_NONE);
     assert_string_equal(reader_owns(&m), "bar:0-1 foo:0-2");
     topic_set(&fixture, "fooo", 1);
+    group_fixture_wait(&fixture, 10001); /* patterns are matched at most every 10 seconds */
     reader_beat(&m);
     group_fixture_wait(&fixture, 1000);
     readers_settle(&m, 1);
