@@ -28,6 +28,11 @@ int str_compare(struct str a, struct str b)
     return (a.length > b.length) - (a.length < b.length);
 }
 
+int str_compare_elements(const void *a, const void *b)
+{
+    return str_compare(*(const struct str *)a, *(const struct str *)b);
+}
+
 char *str_dup(struct str s)
 {
     char *copy;

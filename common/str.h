@@ -96,6 +96,8 @@ static inline bool text_ends_with(const char *text, const char *suffix)
 
 /* Orders by memcmp, then by length. Null sorts first. */
 int str_compare(struct str a, struct str b);
+/* str_compare for qsort and bsearch. The elements are strings, or structs whose first member is one. */
+int str_compare_elements(const void *a, const void *b);
 
 /* Returns a malloc'ed, NUL-terminated copy, or NULL if `s` is null or the allocation fails. */
 char *str_dup(struct str s);

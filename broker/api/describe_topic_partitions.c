@@ -3,6 +3,7 @@
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/describe_topic_partitions.h"
 
@@ -153,12 +154,10 @@ static void refuse_cursor(struct call *call)
     const struct describe_topic_partitions_request *request = call->request;
 
     CALL_RESPONSE(describe_topic_partitions_response, response);
-    response.topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response.topics);
-    if (response.topics == NULL) {
+    if (!MESSAGE_ARRAY(call->arena, response.topics, request->topics_count)) {
         call_fail(call, "out of memory");
         return;
     }
-    response.topics_count = request->topics_count;
     for (int32_t i = 0; i < request->topics_count; i++) {
         message_init(&describe_topic_partitions_response_topic_schema, &response.topics[i]);
         response.topics[i].name = request->topics[i].name;

@@ -8,6 +8,7 @@
 #include "broker/request/lookup.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/metadata.h"
 
@@ -264,12 +265,10 @@ static void refuse_metadata(struct call *call)
     const struct metadata_request *request = call->request;
 
     CALL_RESPONSE(metadata_response, response);
-    response.topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response.topics);
-    if (response.topics == NULL) {
+    if (!MESSAGE_ARRAY(call->arena, response.topics, request->topics_count)) {
         call_fail(call, "out of memory");
         return;
     }
-    response.topics_count = request->topics_count;
     for (int32_t i = 0; i < request->topics_count; i++) {
         const struct metadata_request_topic *want = &request->topics[i];
 

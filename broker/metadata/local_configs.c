@@ -136,11 +136,6 @@ static void change_one(struct metadata *md, struct metadata_altered_resource *re
         change_list(md, resource, change, draft, arena);
 }
 
-static int compare_draft_configs(const void *a, const void *b)
-{
-    return str_compare(((const struct metadata_config *)a)->name, ((const struct metadata_config *)b)->name);
-}
-
 int16_t metadata_changes_fault(const struct metadata_altered_resource *resource, struct arena *arena,
                                const char **ret_text)
 {
@@ -282,7 +277,7 @@ static void alter_resource(struct metadata *md, struct local_write *write,
         refuse_resource(resource, KAFKA_POLICY_VIOLATION, "The resource has too many settings.");
     if (resource->error != KAFKA_NONE)
         return;
-    qsort(draft.configs, draft.count, sizeof *draft.configs, compare_draft_configs);
+    qsort(draft.configs, draft.count, sizeof *draft.configs, str_compare_elements);
     if (md->settings.rules.check != NULL)
         code = md->settings.rules.check(md->settings.rules.arg, resource->type, resource->name, draft.configs,
                                         draft.count, arena, &text);

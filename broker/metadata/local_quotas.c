@@ -28,12 +28,6 @@ static bool count_quota(void *arg, void *value)
     return true;
 }
 
-static int compare_quota_parts(const void *a, const void *b)
-{
-    return str_compare(((const struct metadata_quota_part *)a)->type,
-                       ((const struct metadata_quota_part *)b)->type);
-}
-
 bool metadata_quota_read(struct str frame, struct arena *arena, struct metadata_quota *ret)
 {
     const struct client_quota_record *record = record_read(frame, &client_quota_record_schema, arena);
@@ -45,7 +39,7 @@ bool metadata_quota_read(struct str frame, struct arena *arena, struct metadata_
     for (int32_t i = 0; i < record->entity_count; i++)
         parts[i] = (struct metadata_quota_part){record->entity[i].entity_type, record->entity[i].entity_name};
     if (record->entity_count > 1)
-        qsort(parts, (size_t)record->entity_count, sizeof *parts, compare_quota_parts);
+        qsort(parts, (size_t)record->entity_count, sizeof *parts, str_compare_elements);
     *ret = (struct metadata_quota){parts, record->entity_count, record->key, record->value};
     return true;
 }
@@ -115,7 +109,7 @@ static void sort_parts(struct metadata_altered_quota *quota)
     }
     quota->part_count = left;
     if (left > 1)
-        qsort(quota->parts, (size_t)left, sizeof *quota->parts, compare_quota_parts);
+        qsort(quota->parts, (size_t)left, sizeof *quota->parts, str_compare_elements);
 }
 
 static bool is_address(struct str name)

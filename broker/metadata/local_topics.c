@@ -242,11 +242,6 @@ static void check_counts(struct metadata *md, struct metadata_new_topic *topic, 
         refuse_topic(&topic->error, &topic->error_text, KAFKA_INVALID_REPLICATION_FACTOR, text);
 }
 
-static int compare_topic_configs(const void *a, const void *b)
-{
-    return str_compare(((const struct metadata_config *)a)->name, ((const struct metadata_config *)b)->name);
-}
-
 /* Sorts the topic's settings by name and validates them. If a name occurs several times, the last value
  * wins. Null values are dropped. */
 static void check_configs(struct metadata *md, struct metadata_new_topic *topic, struct arena *arena)
@@ -275,7 +270,7 @@ static void check_configs(struct metadata *md, struct metadata_new_topic *topic,
         if (repeated[i].first == i && !str_is_null(topic->configs[all - 1 - i].value))
             sorted[count++] = topic->configs[all - 1 - i];
     }
-    qsort(sorted, count, sizeof *sorted, compare_topic_configs);
+    qsort(sorted, count, sizeof *sorted, str_compare_elements);
     topic->configs = sorted;
     topic->config_count = (int32_t)count;
     if (md->settings.rules.check == NULL)

@@ -3,6 +3,7 @@
 #include "broker/share/state_messages.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/alter_client_quotas.h"
 #include "msg/alter_partition_reassignments.h"
@@ -32,8 +33,9 @@ static bool refuse_topic_creations(struct call *call, int16_t error, void *to)
     const struct create_topics_request *request = call->request;
     struct create_topics_response *response = to;
 
-    response->topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response->topics);
-    for (int32_t i = 0; i < request->topics_count && response->topics != NULL; i++) {
+    if (!MESSAGE_ARRAY(call->arena, response->topics, request->topics_count))
+        return false;
+    for (int32_t i = 0; i < request->topics_count; i++) {
         struct create_topics_response_creatable_topic_result *result = &response->topics[i];
 
         message_init(&create_topics_response_creatable_topic_result_schema, result);
@@ -41,8 +43,7 @@ static bool refuse_topic_creations(struct call *call, int16_t error, void *to)
         result->error_code = error;
         result->error_message = str_of(kafka_error_text(error));
     }
-    response->topics_count = request->topics_count;
-    return response->topics != NULL;
+    return true;
 }
 
 /* Before version 6 the request has only names. */
@@ -53,16 +54,14 @@ static bool refuse_topic_deletions(struct call *call, int16_t error, void *to)
     bool has_ids = call->version >= 6;
     int32_t count = has_ids ? request->topics_count : request->topic_names_count;
 
-    response->responses = arena_array(call->arena, (size_t)count, sizeof *response->responses);
-    while (response->responses != NULL && response->responses_count < count) {
-        int32_t i = response->responses_count++;
-
+    if (!MESSAGE_ARRAY(call->arena, response->responses, count))
+        return false;
+    for (int32_t i = 0; i < count; i++)
         response->responses[i] = (struct delete_topics_response_deletable_topic_result){
             .name = has_ids ? request->topics[i].name : request->topic_names[i],
             .topic_id = has_ids ? request->topics[i].topic_id : (struct uuid){{0}},
             .error_code = error};
-    }
-    return response->responses != NULL;
+    return true;
 }
 
 static bool refuse_partition_creations(struct call *call, int16_t error, void *to)
@@ -70,14 +69,12 @@ static bool refuse_partition_creations(struct call *call, int16_t error, void *t
     const struct create_partitions_request *request = call->request;
     struct create_partitions_response *response = to;
 
-    response->results = arena_array(call->arena, (size_t)request->topics_count, sizeof *response->results);
-    while (response->results != NULL && response->results_count < request->topics_count) {
-        int32_t i = response->results_count++;
-
+    if (!MESSAGE_ARRAY(call->arena, response->results, request->topics_count))
+        return false;
+    for (int32_t i = 0; i < request->topics_count; i++)
         response->results[i] = (struct create_partitions_response_topic_result){
             request->topics[i].name, error, str_of(kafka_error_text(error))};
-    }
-    return response->results != NULL;
+    return true;
 }
 
 /* ---- partitions ---- */
@@ -99,12 +96,10 @@ static bool refuse_replica_moves(struct call *call, int16_t error, void *to)
                 &response->results[response->results_count++];
 
             result->topic_name = topic->name;
-            result->partitions =
-                arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->partitions);
-            if (result->partitions == NULL)
+            if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
                 return false;
             for (int32_t k = 0; k < topic->partitions_count; k++)
-                result->partitions[result->partitions_count++] =
+                result->partitions[k] =
                     (struct alter_replica_log_dirs_response_alter_replica_log_dir_partition_result){
                         topic->partitions[k], error};
         }
@@ -127,14 +122,11 @@ static bool refuse_elections(struct call *call, int16_t error, void *to)
             &response->replica_election_results[response->replica_election_results_count++];
 
         result->topic = topic->topic;
-        result->partition_result =
-            arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->partition_result);
-        if (result->partition_result == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->partition_result, topic->partitions_count))
             return false;
         for (int32_t k = 0; k < topic->partitions_count; k++)
-            result->partition_result[result->partition_result_count++] =
-                (struct elect_leaders_response_partition_result){topic->partitions[k], error,
-                                                                 str_of(kafka_error_text(error))};
+            result->partition_result[k] = (struct elect_leaders_response_partition_result){
+                topic->partitions[k], error, str_of(kafka_error_text(error))};
     }
     return response->replica_election_results != NULL;
 }
@@ -146,24 +138,22 @@ static bool refuse_reassignments(struct call *call, int16_t error, void *to)
 
     response->error_code = error;
     response->error_message = str_of(kafka_error_text(error));
-    response->responses =
-        arena_array(call->arena, (size_t)request->topics_count, sizeof *response->responses);
-    for (int32_t i = 0; i < request->topics_count && response->responses != NULL; i++) {
+    if (!MESSAGE_ARRAY(call->arena, response->responses, request->topics_count))
+        return false;
+    for (int32_t i = 0; i < request->topics_count; i++) {
         const struct alter_partition_reassignments_request_reassignable_topic *topic = &request->topics[i];
         struct alter_partition_reassignments_response_reassignable_topic_response *result =
-            &response->responses[response->responses_count++];
+            &response->responses[i];
 
         result->name = topic->name;
-        result->partitions =
-            arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->partitions);
-        if (result->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
             return false;
         for (int32_t k = 0; k < topic->partitions_count; k++)
-            result->partitions[result->partitions_count++] =
+            result->partitions[k] =
                 (struct alter_partition_reassignments_response_reassignable_partition_response){
                     topic->partitions[k].partition_index, error, str_of(kafka_error_text(error))};
     }
-    return response->responses != NULL;
+    return true;
 }
 
 /* Before version 3 the result is an empty response without an error code. */
@@ -181,37 +171,33 @@ static bool refuse_marker(struct call *call,
                           struct write_txn_markers_response_writable_txn_marker_result *ret)
 {
     ret->producer_id = marker->producer_id;
-    ret->topics = arena_array(call->arena, (size_t)marker->topics_count, sizeof *ret->topics);
-    for (int32_t i = 0; i < marker->topics_count && ret->topics != NULL; i++) {
+    if (!MESSAGE_ARRAY(call->arena, ret->topics, marker->topics_count))
+        return false;
+    for (int32_t i = 0; i < marker->topics_count; i++) {
         const struct write_txn_markers_request_writable_txn_marker_topic *topic = &marker->topics[i];
-        struct write_txn_markers_response_writable_txn_marker_topic_result *result =
-            &ret->topics[ret->topics_count++];
+        struct write_txn_markers_response_writable_txn_marker_topic_result *result = &ret->topics[i];
 
         result->name = topic->name;
-        result->partitions =
-            arena_array(call->arena, (size_t)topic->partition_indexes_count, sizeof *result->partitions);
-        if (result->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partition_indexes_count))
             return false;
         for (int32_t k = 0; k < topic->partition_indexes_count; k++)
-            result->partitions[result->partitions_count++] =
-                (struct write_txn_markers_response_writable_txn_marker_partition_result){
-                    topic->partition_indexes[k], error};
+            result->partitions[k] = (struct write_txn_markers_response_writable_txn_marker_partition_result){
+                topic->partition_indexes[k], error};
     }
-    return ret->topics != NULL;
+    return true;
 }
 
 static bool refuse_markers(struct call *call, int16_t error, void *to)
 {
     const struct write_txn_markers_request *request = call->request;
     struct write_txn_markers_response *response = to;
-    bool filled;
 
-    response->markers = arena_array(call->arena, (size_t)request->markers_count, sizeof *response->markers);
-    filled = response->markers != NULL;
-    for (int32_t i = 0; i < request->markers_count && filled; i++)
-        filled =
-            refuse_marker(call, &request->markers[i], error, &response->markers[response->markers_count++]);
-    return filled;
+    if (!MESSAGE_ARRAY(call->arena, response->markers, request->markers_count))
+        return false;
+    for (int32_t i = 0; i < request->markers_count; i++)
+        if (!refuse_marker(call, &request->markers[i], error, &response->markers[i]))
+            return false;
+    return true;
 }
 
 static bool refuse_txn_offsets(struct call *call, int16_t error, void *to)
@@ -219,21 +205,20 @@ static bool refuse_txn_offsets(struct call *call, int16_t error, void *to)
     const struct txn_offset_commit_request *request = call->request;
     struct txn_offset_commit_response *response = to;
 
-    response->topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response->topics);
-    for (int32_t i = 0; i < request->topics_count && response->topics != NULL; i++) {
+    if (!MESSAGE_ARRAY(call->arena, response->topics, request->topics_count))
+        return false;
+    for (int32_t i = 0; i < request->topics_count; i++) {
         const struct txn_offset_commit_request_topic *topic = &request->topics[i];
-        struct txn_offset_commit_response_topic *result = &response->topics[response->topics_count++];
+        struct txn_offset_commit_response_topic *result = &response->topics[i];
 
         result->name = topic->name;
-        result->partitions =
-            arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->partitions);
-        if (result->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
             return false;
         for (int32_t k = 0; k < topic->partitions_count; k++)
-            result->partitions[result->partitions_count++] =
+            result->partitions[k] =
                 (struct txn_offset_commit_response_partition){topic->partitions[k].partition_index, error};
     }
-    return response->topics != NULL;
+    return true;
 }
 
 /* ---- ACLs, quotas, credentials ---- */
@@ -243,11 +228,12 @@ static bool refuse_acl_creations(struct call *call, int16_t error, void *to)
     const struct create_acls_request *request = call->request;
     struct create_acls_response *response = to;
 
-    response->results = arena_array(call->arena, (size_t)request->creations_count, sizeof *response->results);
-    while (response->results != NULL && response->results_count < request->creations_count)
-        response->results[response->results_count++] =
+    if (!MESSAGE_ARRAY(call->arena, response->results, request->creations_count))
+        return false;
+    for (int32_t i = 0; i < request->creations_count; i++)
+        response->results[i] =
             (struct create_acls_response_acl_creation_result){error, str_of(kafka_error_text(error))};
-    return response->results != NULL;
+    return true;
 }
 
 static bool refuse_acl_deletions(struct call *call, int16_t error, void *to)
@@ -255,13 +241,12 @@ static bool refuse_acl_deletions(struct call *call, int16_t error, void *to)
     const struct delete_acls_request *request = call->request;
     struct delete_acls_response *response = to;
 
-    response->filter_results =
-        arena_array(call->arena, (size_t)request->filters_count, sizeof *response->filter_results);
-    while (response->filter_results != NULL && response->filter_results_count < request->filters_count)
-        response->filter_results[response->filter_results_count++] =
-            (struct delete_acls_response_filter_result){.error_code = error,
-                                                        .error_message = str_of(kafka_error_text(error))};
-    return response->filter_results != NULL;
+    if (!MESSAGE_ARRAY(call->arena, response->filter_results, request->filters_count))
+        return false;
+    for (int32_t i = 0; i < request->filters_count; i++)
+        response->filter_results[i] = (struct delete_acls_response_filter_result){
+            .error_code = error, .error_message = str_of(kafka_error_text(error))};
+    return true;
 }
 
 /* The entries are null, not an empty list. */
@@ -281,22 +266,21 @@ static bool refuse_quotas(struct call *call, int16_t error, void *to)
     const struct alter_client_quotas_request *request = call->request;
     struct alter_client_quotas_response *response = to;
 
-    response->entries = arena_array(call->arena, (size_t)request->entries_count, sizeof *response->entries);
-    for (int32_t i = 0; i < request->entries_count && response->entries != NULL; i++) {
+    if (!MESSAGE_ARRAY(call->arena, response->entries, request->entries_count))
+        return false;
+    for (int32_t i = 0; i < request->entries_count; i++) {
         const struct alter_client_quotas_request_entry_data *entry = &request->entries[i];
-        struct alter_client_quotas_response_entry_data *result =
-            &response->entries[response->entries_count++];
+        struct alter_client_quotas_response_entry_data *result = &response->entries[i];
 
         result->error_code = error;
         result->error_message = str_of(kafka_error_text(error));
-        result->entity = arena_array(call->arena, (size_t)entry->entity_count, sizeof *result->entity);
-        if (result->entity == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->entity, entry->entity_count))
             return false;
         for (int32_t k = 0; k < entry->entity_count; k++)
-            result->entity[result->entity_count++] = (struct alter_client_quotas_response_entity_data){
+            result->entity[k] = (struct alter_client_quotas_response_entity_data){
                 entry->entity[k].entity_type, entry->entity[k].entity_name};
     }
-    return response->entries != NULL;
+    return true;
 }
 
 /* The response has one result per requested user, with an empty name. */
@@ -309,21 +293,12 @@ static bool refuse_credential_description(struct call *call, int16_t error, void
     response->error_message = str_of(kafka_error_text(error));
     if (request->users_count <= 0)
         return true;
-    response->results = arena_array(call->arena, (size_t)request->users_count, sizeof *response->results);
-    while (response->results != NULL && response->results_count < request->users_count)
-        response->results[response->results_count++] =
-            (struct describe_user_scram_credentials_response_result){.user = STR_LITERAL(""),
-                                                                     .error_code = error,
-                                                                     .error_message =
-                                                                         str_of(kafka_error_text(error))};
-    return response->results != NULL;
-}
-
-static int compare_users(const void *a, const void *b)
-{
-    const struct alter_user_scram_credentials_response_result *left = a, *right = b;
-
-    return str_compare(left->user, right->user);
+    if (!MESSAGE_ARRAY(call->arena, response->results, request->users_count))
+        return false;
+    for (int32_t i = 0; i < request->users_count; i++)
+        response->results[i] = (struct describe_user_scram_credentials_response_result){
+            .user = STR_LITERAL(""), .error_code = error, .error_message = str_of(kafka_error_text(error))};
+    return true;
 }
 
 /* The response lists each user once, sorted by name. */
@@ -342,9 +317,9 @@ static bool refuse_credentials(struct call *call, int16_t error, void *to)
                                          : request->upsertions[i - request->deletions_count].name,
             error, str_of(kafka_error_text(error))};
     if (count > 1)
-        qsort(response->results, (size_t)count, sizeof *response->results, compare_users);
+        qsort(response->results, (size_t)count, sizeof *response->results, str_compare_elements);
     for (int32_t i = 0; i < count; i++)
-        if (i == 0 || compare_users(&response->results[i], &response->results[i - 1]) != 0)
+        if (i == 0 || str_compare_elements(&response->results[i], &response->results[i - 1]) != 0)
             response->results[response->results_count++] = response->results[i];
     return true;
 }

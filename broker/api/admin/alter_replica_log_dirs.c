@@ -5,6 +5,7 @@
 #include "broker/request/handlers.h"
 #include "broker/security/audit.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/alter_replica_log_dirs.h"
 
@@ -15,11 +16,8 @@ static bool move_topic(struct call *call, struct str path,
     struct audit_text dir;
 
     result->topic_name = topic->name;
-    result->partitions =
-        arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->partitions);
-    if (result->partitions == NULL)
+    if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
         return false;
-    result->partitions_count = topic->partitions_count;
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         result->partitions[i].partition_index = topic->partitions[i];
         result->partitions[i].error_code =

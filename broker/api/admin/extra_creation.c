@@ -11,8 +11,7 @@
 
 #include <stdlib.h>
 
-#define VERSION_WITH_IDS   7
-#define RESPONSE_BYTES_MAX (64u << 20)
+#define VERSION_WITH_IDS 7
 
 typedef struct create_topics_response_creatable_topic_result topic_result;
 
@@ -145,17 +144,12 @@ static void respond_with_extras(struct extra_changes *changes)
     call_respond(changes->call, creation->response);
 }
 
-static int compare_topic_results(const void *a, const void *b)
-{
-    return str_compare(((const topic_result *)a)->name, ((const topic_result *)b)->name);
-}
-
 void extra_creation_end(struct extra_creation *creation, struct create_topics_response *response)
 {
     const struct create_topics_request *request = creation->changes.call->request;
     size_t count = (size_t)response->topics_count;
 
-    qsort(response->topics, count, sizeof *response->topics, compare_topic_results);
+    qsort(response->topics, count, sizeof *response->topics, str_compare_elements);
     for (uint32_t i = 0; i < creation->count; i++) {
         struct extra_topic *topic = &creation->topics[i];
         topic_result *result;
@@ -163,7 +157,7 @@ void extra_creation_end(struct extra_creation *creation, struct create_topics_re
         if (topic->change == NULL)
             continue;
         result = bsearch(&(topic_result){.name = topic->resource.name}, response->topics, count,
-                         sizeof *result, compare_topic_results);
+                         sizeof *result, str_compare_elements);
         if (result == NULL || result->error_code != KAFKA_NONE) {
             topic->resource.error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* so that nothing is stored */
             continue;
@@ -211,24 +205,6 @@ static void end_forwarded_creation(struct call *call)
     extra_creation_end(creation, response);
 }
 
-/* The controller's response is valid only during the callback. */
-static bool keep_creation_response(struct arena *arena, const void *response,
-                                   struct create_topics_response *ret)
-{
-    struct wire_reader reader;
-    struct buf bytes;
-    void *copy = NULL;
-
-    buf_init(&bytes, RESPONSE_BYTES_MAX);
-    if (message_encode(&create_topics_response_schema, VERSION_WITH_IDS, response, &bytes) == PST_OK)
-        copy = arena_alloc(arena, bytes.length);
-    if (copy != NULL)
-        reader = wire_reader_of(memcpy(copy, bytes.at, bytes.length), bytes.length);
-    buf_free(&bytes);
-    return copy != NULL &&
-           message_decode(&create_topics_response_schema, VERSION_WITH_IDS, &reader, arena, ret) == PST_OK;
-}
-
 static void topics_forwarded(struct forwarding *forwarding, int16_t error, const void *response)
 {
     struct extra_creation *creation = CONTAINER_OF(forwarding, struct extra_creation, forwarding);
@@ -238,7 +214,8 @@ static void topics_forwarded(struct forwarding *forwarding, int16_t error, const
         forward_close(call);
     else if (error != KAFKA_NONE)
         refuse_request(call, error);
-    else if (!keep_creation_response(call->arena, response, creation->response))
+    else if (message_copy(&create_topics_response_schema, VERSION_WITH_IDS, response, call->arena,
+                          creation->response) != PST_OK)
         call_fail(call, "out of memory");
     else
         call_on_control(call, end_forwarded_creation);

@@ -4,6 +4,7 @@
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/describe_quorum.h"
 #include "msg/unregister_broker.h"
@@ -43,10 +44,8 @@ static bool add_nodes(struct call *call, const struct metadata_image *image,
     if (node == NULL)
         return false;
     node->node_id = call->env->node_id;
-    node->listeners = arena_array(call->arena, count, sizeof *node->listeners);
-    if (node->listeners == NULL)
+    if (!MESSAGE_ARRAY(call->arena, node->listeners, count))
         return false;
-    node->listeners_count = (int32_t)count;
     for (unsigned i = 0; i < count; i++) {
         node->listeners[i].name = broker->endpoints[i].name;
         node->listeners[i].host = broker->endpoints[i].host;
@@ -74,11 +73,8 @@ void api_handle_describe_quorum(struct call *call)
         struct describe_quorum_response_topic_data *topic = &response.topics[i];
 
         topic->topic_name = want->topic_name;
-        topic->partitions =
-            arena_array(call->arena, (size_t)want->partitions_count, sizeof *topic->partitions);
-        if (topic->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, topic->partitions, want->partitions_count))
             goto fail;
-        topic->partitions_count = want->partitions_count;
         for (int32_t k = 0; k < want->partitions_count; k++) {
             struct describe_quorum_response_partition_data *part = &topic->partitions[k];
 

@@ -5,6 +5,7 @@
 #include "broker/request/lookup.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/alter_client_quotas.h"
 #include "msg/describe_client_quotas.h"
@@ -256,12 +257,10 @@ static void respond_quota_alteration(struct metadata_op *op)
         response->entries_count++;
         entry->error_code = quota->error;
         entry->error_message = quota->error == KAFKA_NONE ? str_null() : str_of(quota->error_text);
-        entry->entity = arena_array(call->arena, (size_t)quota->part_count, sizeof *entry->entity);
-        if (entry->entity == NULL) {
+        if (!MESSAGE_ARRAY(call->arena, entry->entity, quota->part_count)) {
             call_fail(call, "out of memory");
             return;
         }
-        entry->entity_count = quota->part_count;
         for (int32_t k = 0; k < quota->part_count; k++) {
             entry->entity[k].entity_type = quota->parts[k].type;
             entry->entity[k].entity_name = quota->parts[k].name;

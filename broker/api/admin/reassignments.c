@@ -4,6 +4,7 @@
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 #include "protocol/replica_log.h"
 
 #include "msg/alter_partition_reassignments.h"
@@ -47,22 +48,16 @@ static bool elect_wanted(struct call *call, const struct metadata_image *image,
 {
     const struct elect_leaders_request *request = call->request;
 
-    response->replica_election_results = arena_array(call->arena, (size_t)request->topic_partitions_count,
-                                                     sizeof *response->replica_election_results);
-    if (response->replica_election_results == NULL)
+    if (!MESSAGE_ARRAY(call->arena, response->replica_election_results, request->topic_partitions_count))
         return false;
-    response->replica_election_results_count = request->topic_partitions_count;
     for (int32_t i = 0; i < request->topic_partitions_count; i++) {
         const struct elect_leaders_request_topic_partitions *want = &request->topic_partitions[i];
         struct elect_leaders_response_replica_election_result *result =
             &response->replica_election_results[i];
 
         result->topic = want->topic;
-        result->partition_result =
-            arena_array(call->arena, (size_t)want->partitions_count, sizeof *result->partition_result);
-        if (result->partition_result == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->partition_result, want->partitions_count))
             return false;
-        result->partition_result_count = want->partitions_count;
         for (int32_t k = 0; k < want->partitions_count; k++)
             elect(call, image, want->topic, want->partitions[k], &result->partition_result[k]);
     }
@@ -167,10 +162,8 @@ static void respond_reassignments(struct metadata_op *op)
         size_t partitions = (size_t)request->topics[i].partitions_count;
 
         topic->name = request->topics[i].name;
-        topic->partitions = arena_array(call->arena, partitions, sizeof *topic->partitions);
-        if (topic->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, topic->partitions, partitions))
             goto fail;
-        topic->partitions_count = (int32_t)partitions;
         for (size_t k = 0; k < partitions; k++, one++) {
             topic->partitions[k].partition_index = one->partition;
             topic->partitions[k].error_code = one->error;

@@ -9,6 +9,7 @@
 #include "broker/share/state_topic.h"
 #include "broker/txn/table.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/find_coordinator.h"
 
@@ -135,11 +136,8 @@ static void respond_coordinators(struct call *call)
         response.host = one.host;
         response.port = one.port;
     } else {
-        response.coordinators =
-            arena_array(call->arena, (size_t)request->coordinator_keys_count, sizeof *response.coordinators);
-        if (response.coordinators == NULL)
+        if (!MESSAGE_ARRAY(call->arena, response.coordinators, request->coordinator_keys_count))
             goto fail;
-        response.coordinators_count = request->coordinator_keys_count;
         for (int32_t i = 0; i < request->coordinator_keys_count; i++)
             fill_coordinator(call, image, request->coordinator_keys[i], request->key_type,
                              &response.coordinators[i]);

@@ -5,6 +5,7 @@
 #include "broker/request/handlers.h"
 #include "broker/security/audit.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/offset_commit.h"
 #include "msg/offset_delete.h"
@@ -26,12 +27,10 @@ static bool add_commit_errors(struct call *call, struct offset_commit_response *
         struct offset_commit_response_topic *result = &response->topics[response->topics_count++];
 
         result->name = topic->name;
-        result->partitions =
-            arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->partitions);
-        if (result->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
             return false;
         for (int32_t k = 0; k < topic->partitions_count; k++)
-            result->partitions[result->partitions_count++] =
+            result->partitions[k] =
                 (struct offset_commit_response_partition){topic->partitions[k].partition_index, error};
     }
     return true;
@@ -135,12 +134,10 @@ static void prepare_delete_response(struct call *call, const void *shard_respons
         struct offset_delete_response_topic *result = &response.topics[response.topics_count++];
 
         result->name = topic->name;
-        result->partitions =
-            arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->partitions);
-        if (result->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->partitions, topic->partitions_count))
             return;
         for (int32_t k = 0; k < topic->partitions_count; k++)
-            result->partitions[result->partitions_count++] = (struct offset_delete_response_partition){
+            result->partitions[k] = (struct offset_delete_response_partition){
                 topic->partitions[k].partition_index, KAFKA_TOPIC_AUTHORIZATION_FAILED};
     }
     for (int32_t i = 0; i < response.topics_count; i++)
@@ -204,8 +201,9 @@ static void fetch_refused(struct call_series *series, int16_t error)
         (fetched_group){.group_id = fetching->wanted[series->index].group_id, .error_code = error};
 }
 
-/* Adds the unauthorized topics, which the coordinator did not see. Returns false if memory runs out. */
-static bool add_refused_topics(struct call *call, const wanted_group *wanted, int32_t allowed,
+/* Adds the wanted topics from index `from` on, with `error` on each partition. Returns false if memory runs
+ * out. */
+static bool add_refused_topics(struct call *call, const wanted_group *wanted, int32_t from, int16_t error,
                                fetched_group *group)
 {
     struct offset_fetch_response_topics *topics =
@@ -216,22 +214,20 @@ static bool add_refused_topics(struct call *call, const wanted_group *wanted, in
     if (group->topics_count > 0)
         memcpy(topics, group->topics, (size_t)group->topics_count * sizeof *topics);
     group->topics = topics;
-    for (int32_t i = allowed; i < wanted->topics_count; i++) {
+    for (int32_t i = from; i < wanted->topics_count; i++) {
         struct offset_fetch_response_topics *topic = &topics[group->topics_count++];
         int32_t count = wanted->topics[i].partition_indexes_count;
 
         topic->name = wanted->topics[i].name;
-        topic->partitions = arena_array(call->arena, (size_t)count, sizeof *topic->partitions);
-        if (topic->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, topic->partitions, count))
             return false;
-        topic->partitions_count = count;
         for (int32_t k = 0; k < count; k++)
             topic->partitions[k] = (struct offset_fetch_response_partitions){
                 .partition_index = wanted->topics[i].partition_indexes[k],
                 .committed_offset = -1,
                 .committed_leader_epoch = -1,
                 .metadata = STR_LITERAL(""),
-                .error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED};
+                .error_code = error};
     }
     return true;
 }
@@ -250,58 +246,23 @@ static void on_offset_fetch_response(struct call_series *series, const void *res
         group->topics_count = call_sort_topics(series->call, ACL_DESCRIBE, group->topics, group->topics_count,
                                                sizeof *group->topics);
     else if (is_copied && allowed < wanted->topics_count)
-        is_copied = add_refused_topics(series->call, wanted, allowed, group);
+        is_copied =
+            add_refused_topics(series->call, wanted, allowed, KAFKA_TOPIC_AUTHORIZATION_FAILED, group);
     if (!is_copied)
         fetch_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 
-/* Before version 2 there is no top-level error code, so each partition carries the error. */
-static bool fill_errors(struct call *call, const wanted_group *wanted, int16_t error,
-                        struct offset_fetch_response *response)
-{
-    response->error_code = call->version >= 2 ? error : KAFKA_NONE;
-    if (call->version >= 2)
-        return true;
-    response->topics = arena_array(call->arena, (size_t)wanted->topics_count, sizeof *response->topics);
-    if (response->topics == NULL)
-        return false;
-    response->topics_count = wanted->topics_count;
-    for (int32_t i = 0; i < wanted->topics_count; i++) {
-        struct offset_fetch_response_topic *topic = &response->topics[i];
-        int32_t count = wanted->topics[i].partition_indexes_count;
-
-        topic->name = wanted->topics[i].name;
-        topic->partitions = arena_array(call->arena, (size_t)count, sizeof *topic->partitions);
-        if (topic->partitions == NULL)
-            return false;
-        topic->partitions_count = count;
-        for (int32_t k = 0; k < count; k++)
-            topic->partitions[k] = (struct offset_fetch_response_partition){
-                .partition_index = wanted->topics[i].partition_indexes[k],
-                .committed_offset = -1,
-                .committed_leader_epoch = -1,
-                .metadata = STR_LITERAL(""),
-                .error_code = error};
-    }
-    return true;
-}
-
 static bool fill_single(struct call *call, const fetched_group *group, struct offset_fetch_response *response)
 {
-    response->topics = arena_array(call->arena, (size_t)group->topics_count, sizeof *response->topics);
-    if (response->topics == NULL)
+    if (!MESSAGE_ARRAY(call->arena, response->topics, group->topics_count))
         return false;
-    response->topics_count = group->topics_count;
     for (int32_t i = 0; i < group->topics_count; i++) {
         struct offset_fetch_response_topic *topic = &response->topics[i];
         const struct offset_fetch_response_topics *from = &group->topics[i];
 
         topic->name = from->name;
-        topic->partitions =
-            arena_array(call->arena, (size_t)from->partitions_count, sizeof *topic->partitions);
-        if (topic->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, topic->partitions, from->partitions_count))
             return false;
-        topic->partitions_count = from->partitions_count;
         for (int32_t k = 0; k < from->partitions_count; k++)
             topic->partitions[k] = (struct offset_fetch_response_partition){
                 .partition_index = from->partitions[k].partition_index,
@@ -311,6 +272,17 @@ static bool fill_single(struct call *call, const fetched_group *group, struct of
                 .error_code = from->partitions[k].error_code};
     }
     return true;
+}
+
+/* Before version 2 there is no top-level error code, so each partition carries the error. */
+static bool fill_errors(struct call *call, const wanted_group *wanted, int16_t error,
+                        struct offset_fetch_response *response)
+{
+    fetched_group group = {0};
+
+    response->error_code = call->version >= 2 ? error : KAFKA_NONE;
+    return call->version >= 2 ||
+           (add_refused_topics(call, wanted, 0, error, &group) && fill_single(call, &group, response));
 }
 
 static void fetch_end(struct call_series *series)

@@ -16,6 +16,7 @@
 #include "broker/request/refusals.h"
 #include "broker/txn/add_partitions.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/offset_commit.h"
 #include "msg/txn_offset_commit.h"
@@ -61,10 +62,8 @@ static bool fill_response(const struct txn_commit *commit, int16_t error,
             continue;
         ret->topics_count++;
         topic->name = request->topics[i].name;
-        topic->partitions = arena_array(call->arena, (size_t)count, sizeof *topic->partitions);
-        if (topic->partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, topic->partitions, count))
             return false;
-        topic->partitions_count = count;
         for (int32_t k = 0; k < count; k++) {
             int32_t index = request->topics[i].partitions[k].partition_index;
 
@@ -144,18 +143,14 @@ static bool translate(struct txn_commit *commit)
     to->generation_id_or_member_epoch = from->generation_id;
     to->member_id = from->member_id;
     to->group_instance_id = from->group_instance_id;
-    to->topics = arena_array(call->arena, (size_t)commit->allowed, sizeof *to->topics);
-    if (to->topics == NULL)
+    if (!MESSAGE_ARRAY(call->arena, to->topics, commit->allowed))
         return false;
-    to->topics_count = commit->allowed;
     for (int32_t i = 0; i < commit->allowed; i++) {
         int32_t count = from->topics[i].partitions_count;
 
         to->topics[i].name = from->topics[i].name;
-        to->topics[i].partitions = arena_array(call->arena, (size_t)count, sizeof *to->topics[i].partitions);
-        if (to->topics[i].partitions == NULL)
+        if (!MESSAGE_ARRAY(call->arena, to->topics[i].partitions, count))
             return false;
-        to->topics[i].partitions_count = count;
         for (int32_t k = 0; k < count; k++) {
             to->topics[i].partitions[k].partition_index = from->topics[i].partitions[k].partition_index;
             to->topics[i].partitions[k].committed_offset = from->topics[i].partitions[k].committed_offset;
@@ -205,42 +200,23 @@ static void commit_verified(struct add_partitions_call *txn_request, int16_t err
 
 /* Takes the transaction guard, because a marker can overtake the response of a remote coordinator. Returns
  * true if the transaction already has offsets in this partition and needs no verification. */
-static bool begin_guard(struct txn_commit *commit)
+static bool begin_guard(struct txn_commit *commit, struct partition *partition)
 {
     const struct txn_offset_commit_request *request = commit->call->request;
-    struct partition *partition;
     enum log_txn_state state;
-    bool is_open;
 
-    if (commit->call->env->peers == NULL ||
-        registry_find(commit->call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition,
-                      &partition) != PST_OK)
-        return false;
-    is_open = partition_txn_of(partition, request->producer_id, request->producer_epoch, &commit->txn_guard,
-                               &state) &&
-              state == LOG_TXN_OPEN;
-    partition_unref(partition);
-    return is_open;
-}
-
-/* begin_guard would then wait for the log's lock, on the event loop. */
-static bool is_offsets_log_stalled(const struct txn_commit *commit)
-{
-    struct partition *partition;
-    bool is_stalled;
-
-    if (registry_find(commit->call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition,
-                      &partition) != PST_OK)
-        return false;
-    is_stalled = partition_is_stalled(partition);
-    partition_unref(partition);
-    return is_stalled;
+    return commit->call->env->peers != NULL &&
+           partition_txn_of(partition, request->producer_id, request->producer_epoch, &commit->txn_guard,
+                            &state) &&
+           state == LOG_TXN_OPEN;
 }
 
 static void verify_commit(struct txn_commit *commit)
 {
     struct call *call = commit->call;
     const struct txn_offset_commit_request *request = call->request;
+    struct partition *partition;
+    bool is_stalled = false, is_open = false;
 
     commit->named =
         (struct txn_named_partition){.topic = STR_LITERAL(OFFSETS_TOPIC), .index = commit->partition};
@@ -258,15 +234,18 @@ static void verify_commit(struct txn_commit *commit)
         commit_txn_offsets(commit);
         return;
     }
-    if (is_offsets_log_stalled(commit)) {
+    if (registry_find(call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition, &partition) ==
+        PST_OK) {
+        is_stalled = partition_is_stalled(partition); /* begin_guard would block the event loop */
+        is_open = !is_stalled && begin_guard(commit, partition);
+        partition_unref(partition);
+    }
+    if (is_stalled)
         refuse_txn_commit(commit, KAFKA_NOT_COORDINATOR);
-        return;
-    }
-    if (begin_guard(commit)) {
+    else if (is_open)
         commit_txn_offsets(commit);
-        return;
-    }
-    add_partitions_submit(call->env->add_partitions_manager, &commit->txn_request);
+    else
+        add_partitions_submit(call->env->add_partitions_manager, &commit->txn_request);
 }
 
 static bool has_some_partition(const struct txn_commit *commit, const struct metadata_image *image)

@@ -7,6 +7,7 @@
 #include "broker/request/lookup.h"
 #include "broker/txn/requests.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/add_offsets_to_txn.h"
 #include "msg/add_partitions_to_txn.h"
@@ -47,11 +48,9 @@ static void respond_add_partitions(struct call *call, const struct metadata_imag
     const struct add_partitions_to_txn_request *request = call->request;
 
     CALL_RESPONSE(add_partitions_to_txn_response, response);
-    response.results_by_topic_v3_and_below =
-        arena_array(call->arena, (size_t)request->v3_and_below_topics_count, sizeof(topic_result));
-    if (response.results_by_topic_v3_and_below == NULL)
+    if (!MESSAGE_ARRAY(call->arena, response.results_by_topic_v3_and_below,
+                       request->v3_and_below_topics_count))
         goto fail;
-    response.results_by_topic_v3_and_below_count = request->v3_and_below_topics_count;
     for (int32_t i = 0; i < request->v3_and_below_topics_count; i++) {
         const wanted_topic *topic = &request->v3_and_below_topics[i];
         topic_result *result = &response.results_by_topic_v3_and_below[i];
@@ -59,11 +58,8 @@ static void respond_add_partitions(struct call *call, const struct metadata_imag
         int16_t of_topic = image == NULL ? error : find_written_topic(call, image, topic->name, &found);
 
         result->name = topic->name;
-        result->results_by_partition =
-            arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->results_by_partition);
-        if (result->results_by_partition == NULL)
+        if (!MESSAGE_ARRAY(call->arena, result->results_by_partition, topic->partitions_count))
             goto fail;
-        result->results_by_partition_count = topic->partitions_count;
         for (int32_t k = 0; k < topic->partitions_count; k++) {
             int16_t own = of_topic != KAFKA_NONE || found == NULL
                               ? of_topic

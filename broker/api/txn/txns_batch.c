@@ -6,6 +6,7 @@
 #include "broker/request/refusals.h"
 #include "broker/txn/requests.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/add_partitions_to_txn.h"
 
@@ -36,19 +37,15 @@ static bool fill_txn_result(struct arena *arena, const requested_txn *requested,
     const struct txn_named_partition *partition = txn->wanted.partitions;
 
     ret->transactional_id = requested->transactional_id;
-    ret->topic_results = arena_array(arena, (size_t)requested->topics_count, sizeof *ret->topic_results);
-    if (ret->topic_results == NULL)
+    if (!MESSAGE_ARRAY(arena, ret->topic_results, requested->topics_count))
         return false;
-    ret->topic_results_count = requested->topics_count;
     for (int32_t i = 0; i < requested->topics_count; i++) {
         struct add_partitions_to_txn_response_topic_result *topic = &ret->topic_results[i];
         size_t count = (size_t)requested->topics[i].partitions_count;
 
         topic->name = requested->topics[i].name;
-        topic->results_by_partition = arena_array(arena, count, sizeof *topic->results_by_partition);
-        if (topic->results_by_partition == NULL)
+        if (!MESSAGE_ARRAY(arena, topic->results_by_partition, count))
             return false;
-        topic->results_by_partition_count = (int32_t)count;
         for (size_t k = 0; k < count; k++, partition++) {
             topic->results_by_partition[k].partition_index = partition->index;
             topic->results_by_partition[k].partition_error_code =

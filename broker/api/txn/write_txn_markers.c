@@ -11,6 +11,7 @@
 #include "broker/request/handlers.h"
 #include "broker/security/audit.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/write_txn_markers.h"
 
@@ -160,19 +161,15 @@ static bool write_topic_markers(struct marker_writes *writes, const wanted_marke
                                 .commit = wanted->transaction_result};
 
     ret->producer_id = wanted->producer_id;
-    ret->topics = arena_array(arena, (size_t)wanted->topics_count, sizeof *ret->topics);
-    if (ret->topics == NULL)
+    if (!MESSAGE_ARRAY(arena, ret->topics, wanted->topics_count))
         return false;
-    ret->topics_count = wanted->topics_count;
     for (int32_t i = 0; i < wanted->topics_count; i++) {
         int32_t count = wanted->topics[i].partition_indexes_count;
         marked_topic *topic = &ret->topics[i];
 
         topic->name = wanted->topics[i].name;
-        topic->partitions = arena_array(arena, (size_t)count, sizeof *topic->partitions);
-        if (topic->partitions == NULL)
+        if (!MESSAGE_ARRAY(arena, topic->partitions, count))
             return false;
-        topic->partitions_count = count;
         for (int32_t k = 0; k < count; k++) {
             topic->partitions[k].partition_index = wanted->topics[i].partition_indexes[k];
             if (!write_partition_marker(writes, &marker, topic->name, &topic->partitions[k]))
@@ -194,10 +191,7 @@ void api_handle_write_txn_markers(struct call *call)
     message_init(&write_txn_markers_response_schema, &writes->response);
     writes->call = call;
     atomic_init(&writes->open, 1);
-    writes->response.markers =
-        arena_array(call->arena, (size_t)request->markers_count, sizeof *writes->response.markers);
-    writes->failed = writes->response.markers == NULL;
-    writes->response.markers_count = writes->failed ? 0 : request->markers_count;
+    writes->failed = !MESSAGE_ARRAY(call->arena, writes->response.markers, request->markers_count);
     for (int32_t i = 0; i < writes->response.markers_count && !writes->failed; i++)
         writes->failed = !write_topic_markers(writes, &request->markers[i], &writes->response.markers[i]);
     release_marker_writes(writes);

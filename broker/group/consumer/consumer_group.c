@@ -165,33 +165,24 @@ bool consumer_pattern_resolve(struct shard *shard, struct consumer_group *consum
 
 /* ---- owners of partitions ---- */
 
-struct owner_key {
-    struct uuid topic_id;
-    int32_t partition;
-};
-
-static struct str owner_key_of(const struct owned_partition *partition, struct owner_key *key)
+/* The key is the topic id and the index, without the epoch. */
+static struct str owner_key_of(const struct owned_partition *partition)
 {
-    *key = (struct owner_key){partition->topic_id, partition->partition};
-    return str_of_bytes(key, sizeof *key);
+    return str_of_bytes(partition, offsetof(struct owned_partition, epoch));
 }
 
 struct consumer_member *consumer_owner(const struct consumer_group *consumer,
                                        const struct owned_partition *partition)
 {
-    struct owner_key key;
-
-    return hashmap_get(consumer->owners, owner_key_of(partition, &key));
+    return hashmap_get(consumer->owners, owner_key_of(partition));
 }
 
 static void own_partitions(struct shard *shard, struct consumer_member *member,
                            const struct partition_set *set)
 {
-    struct owner_key key;
-
     for (size_t i = 0; i < set->count; i++)
         check_group_change(
-            shard, hashmap_put(member->group->consumer->owners, owner_key_of(&set->items[i], &key), member));
+            shard, hashmap_put(member->group->consumer->owners, owner_key_of(&set->items[i]), member));
 }
 
 /* During replay, the record of a partition's next owner may come before the record that takes it from the
@@ -199,11 +190,10 @@ static void own_partitions(struct shard *shard, struct consumer_member *member,
 static void disown(struct consumer_member *member, const struct partition_set *set)
 {
     struct consumer_group *consumer = member->group->consumer;
-    struct owner_key key;
 
     for (size_t i = 0; i < set->count; i++)
         if (consumer_owner(consumer, &set->items[i]) == member)
-            hashmap_remove(consumer->owners, owner_key_of(&set->items[i], &key));
+            hashmap_remove(consumer->owners, owner_key_of(&set->items[i]));
 }
 
 void consumer_member_set_partitions(struct shard *shard, struct consumer_member *member,

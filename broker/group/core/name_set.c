@@ -2,11 +2,6 @@
 
 #include <stdlib.h>
 
-static int compare_set_names(const void *a, const void *b)
-{
-    return str_compare(*(const struct str *)a, *(const struct str *)b);
-}
-
 enum pst_status name_set_assign(struct name_set *set, const struct str *names, uint32_t count)
 {
     struct name_set made = {NULL, 0};
@@ -20,7 +15,7 @@ enum pst_status name_set_assign(struct name_set *set, const struct str *names, u
         if (made.names == NULL)
             return PST_NOMEM;
         memcpy(made.names, names, count * sizeof *names);
-        qsort(made.names, count, sizeof *names, compare_set_names);
+        qsort(made.names, count, sizeof *names, str_compare_elements);
         text = (char *)(made.names + count);
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -45,7 +40,8 @@ void name_set_free(struct name_set *set)
 
 bool name_set_has(const struct name_set *set, struct str name)
 {
-    return set->count > 0 && bsearch(&name, set->names, set->count, sizeof name, compare_set_names) != NULL;
+    return set->count > 0 &&
+           bsearch(&name, set->names, set->count, sizeof name, str_compare_elements) != NULL;
 }
 
 bool name_set_equal(const struct name_set *a, const struct name_set *b)

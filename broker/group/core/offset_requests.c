@@ -6,6 +6,7 @@
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
 #include "protocol/error_codes.h"
+#include "protocol/message_array.h"
 
 #include "msg/offset_commit.h"
 #include "msg/offset_commit_log.h"
@@ -186,19 +187,15 @@ static bool write_commits(struct shard *shard, const struct shard_request *reque
 {
     size_t metadata_max = (size_t)OPTION_NOW(shard->env->options, offset_metadata_max_bytes);
 
-    response->topics = arena_array(request->arena, (size_t)commit->topics_count, sizeof *response->topics);
-    if (response->topics == NULL)
+    if (!MESSAGE_ARRAY(request->arena, response->topics, commit->topics_count))
         return false;
-    response->topics_count = commit->topics_count;
     for (int32_t i = 0; i < commit->topics_count; i++) {
         const struct offset_commit_request_topic *topic = &commit->topics[i];
         struct offset_commit_response_topic *to = &response->topics[i];
 
         to->name = topic->name;
-        to->partitions = arena_array(request->arena, (size_t)topic->partitions_count, sizeof *to->partitions);
-        if (to->partitions == NULL)
+        if (!MESSAGE_ARRAY(request->arena, to->partitions, topic->partitions_count))
             return false;
-        to->partitions_count = topic->partitions_count;
         for (int32_t k = 0; k < topic->partitions_count; k++) {
             struct committed committed =
                 committed_of(&topic->partitions[k], now_ms, commit->retention_time_ms);
@@ -334,10 +331,8 @@ static bool fill_wanted(struct arena *arena, const struct group *group,
     size_t count = (size_t)want->partition_indexes_count;
 
     ret->name = want->name;
-    ret->partitions = arena_array(arena, count, sizeof *ret->partitions);
-    if (ret->partitions == NULL)
+    if (!MESSAGE_ARRAY(arena, ret->partitions, count))
         return false;
-    ret->partitions_count = (int32_t)count;
     for (size_t i = 0; i < count; i++) {
         int32_t partition = want->partition_indexes[i];
         const struct committed *committed =
@@ -351,10 +346,8 @@ static bool fill_wanted(struct arena *arena, const struct group *group,
 static bool fill_all(struct arena *arena, const struct offsets_topic *topic, fetched_topic *ret)
 {
     ret->name = topic->name;
-    ret->partitions = arena_array(arena, topic->count, sizeof *ret->partitions);
-    if (ret->partitions == NULL)
+    if (!MESSAGE_ARRAY(arena, ret->partitions, topic->count))
         return false;
-    ret->partitions_count = (int32_t)topic->count;
     for (uint32_t i = 0; i < topic->count; i++)
         ret->partitions[i] = fetched_of(&topic->partitions[i], topic->partitions[i].partition);
     return true;

@@ -34,11 +34,6 @@ static void hash_text(XXH3_state_t *state, struct str s)
     hash_u32(state, (uint32_t)s.length);
 }
 
-static int compare_racks(const void *a, const void *b)
-{
-    return str_compare(*(const struct str *)a, *(const struct str *)b);
-}
-
 static void hash_racks(XXH3_state_t *state, const struct metadata_image *image,
                        const struct metadata_partition *partition)
 {
@@ -52,7 +47,7 @@ static void hash_racks(XXH3_state_t *state, const struct metadata_image *image,
             racks[count++] = broker->rack;
     }
     if (count > 1)
-        qsort(racks, count, sizeof *racks, compare_racks);
+        qsort(racks, count, sizeof *racks, str_compare_elements);
     for (size_t i = 0; i < count; i++) {
         hash_u32(state, (uint32_t)racks[i].length);
         hash_text(state, racks[i]);

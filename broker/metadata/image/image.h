@@ -119,7 +119,7 @@ struct metadata_configs {
     char *key; /* private: type and name as the table's key */
     size_t key_length;
     unsigned count; /* at least 1 in an image */
-    unsigned capacity;
+    size_t capacity;
     struct metadata_config *configs; /* sorted by name; values are never null */
 };
 

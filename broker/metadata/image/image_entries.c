@@ -1,5 +1,7 @@
 #include "broker/metadata/image/image_entries.h"
 
+#include "common/array.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -241,15 +243,8 @@ enum pst_status configs_entry_put(struct metadata_configs *configs, struct str n
         configs->configs[at] = entry;
         return PST_OK;
     }
-    if (configs->count == configs->capacity) {
-        unsigned capacity = configs->capacity == 0 ? 4 : configs->capacity * 2;
-        struct metadata_config *more = realloc(configs->configs, capacity * sizeof *more);
-
-        if (more == NULL)
-            goto nomem;
-        configs->configs = more;
-        configs->capacity = capacity;
-    }
+    if (!ARRAY_RESERVE(configs->configs, configs->capacity, configs->count + 1))
+        goto nomem;
     memmove(&configs->configs[at + 1], &configs->configs[at], (configs->count - at) * sizeof entry);
     configs->configs[at] = entry;
     configs->count++;

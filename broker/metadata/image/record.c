@@ -630,12 +630,6 @@ static enum pst_status apply_unregister_controller(struct image_change *change, 
     return keep_named(change, "controller", record->controller_id, STR_LITERAL(""), value, false);
 }
 
-static int compare_record_entities(const void *a, const void *b)
-{
-    return str_compare(((const struct client_quota_record_entity_data *)a)->entity_type,
-                       ((const struct client_quota_record_entity_data *)b)->entity_type);
-}
-
 static void put_counted(struct buf *key, struct str s)
 {
     buf_put_varint(key, str_is_null(s) ? -1 : (int64_t)s.length);
@@ -648,8 +642,7 @@ void record_quota_key(struct client_quota_record *record, struct buf *out)
     buf_append_text(out, "quota:");
     put_counted(out, record->key);
     if (record->entity_count > 1) /* the parts of an entity may come in any order */
-        qsort(record->entity, (size_t)record->entity_count, sizeof record->entity[0],
-              compare_record_entities);
+        qsort(record->entity, (size_t)record->entity_count, sizeof record->entity[0], str_compare_elements);
     for (int32_t i = 0; i < record->entity_count; i++) {
         put_counted(out, record->entity[i].entity_type);
         put_counted(out, record->entity[i].entity_name);
