@@ -160,7 +160,8 @@ static const char *factor_fault(const struct metadata *md, int32_t factor, struc
     for (unsigned i = 0; i < metadata_broker_count(image); i++) {
         const struct metadata_broker *broker = metadata_broker_at(image, i);
 
-        usable += !broker->fenced && (broker->id != md->settings.node_id || !takes_no_replicas(md));
+        if (!broker->fenced && (broker->id != md->settings.node_id || !takes_no_replicas(md)))
+            usable++;
     }
     if (usable == 0)
         return arena_printf(
@@ -241,11 +242,6 @@ static void check_counts(struct metadata *md, struct metadata_new_topic *topic, 
         refuse_topic(&topic->error, &topic->error_text, KAFKA_INVALID_REPLICATION_FACTOR, text);
 }
 
-static int compare_topic_configs(const void *a, const void *b)
-{
-    return str_compare(((const struct metadata_config *)a)->name, ((const struct metadata_config *)b)->name);
-}
-
 /* Sorts the topic's settings by name and validates them. If a name occurs several times, the last value
  * wins. Null values are dropped. */
 static void check_configs(struct metadata *md, struct metadata_new_topic *topic, struct arena *arena)
@@ -274,7 +270,7 @@ static void check_configs(struct metadata *md, struct metadata_new_topic *topic,
         if (repeated[i].first == i && !str_is_null(topic->configs[all - 1 - i].value))
             sorted[count++] = topic->configs[all - 1 - i];
     }
-    qsort(sorted, count, sizeof *sorted, compare_topic_configs);
+    qsort(sorted, count, sizeof *sorted, str_compare_elements);
     topic->configs = sorted;
     topic->config_count = (int32_t)count;
     if (md->settings.rules.check == NULL)
