@@ -15,7 +15,7 @@ static inline int64_t max_i64(int64_t a, int64_t b)
     return a > b ? a : b;
 }
 
-/* Requires low <= high. */
+/* Returns `high` if the bounds conflict. */
 static inline int64_t clamp_i64(int64_t value, int64_t low, int64_t high)
 {
     return min_i64(max_i64(value, low), high);

@@ -1,5 +1,7 @@
 #include "broker/log/append_rate.h"
 
+#include "common/minmax.h"
+
 #define SECOND_US          INT64_C(1000000)
 #define RECENT_SECONDS     24
 #define RESET_SECONDS      300
@@ -24,16 +26,6 @@
 #define HUGE_BURST_BYTES   (INT64_C(1) << 20)
 
 #define APPENDS_AHEAD      4
-
-static int64_t greater(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
-static int64_t lesser(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 static int64_t averaged(int64_t average, int64_t value)
 {
@@ -64,24 +56,24 @@ void append_rate_note(struct append_rate *rate, int64_t now_us, int64_t size_byt
     rate->sporadic = gap_us > SPORADIC_US;
     rate->started = true;
     rate->last_us = now_us;
-    rate->gap_us = greater(gap_us > QUIET_US_MAX ? 0 : gap_us, rate->gap_us - rate->gap_us / 8);
+    rate->gap_us = max_i64(gap_us > QUIET_US_MAX ? 0 : gap_us, rate->gap_us - rate->gap_us / 8);
     rate->second_bytes += size_bytes;
     rate->recent_bytes += size_bytes;
-    rate->append_bytes = greater(size_bytes, rate->append_bytes - rate->append_bytes / 8);
+    rate->append_bytes = max_i64(size_bytes, rate->append_bytes - rate->append_bytes / 8);
     rate->batch_bytes = averaged(rate->batch_bytes, size_bytes / batches);
     rate->record_bytes = averaged(rate->record_bytes, size_bytes / records);
 }
 
 bool append_rate_is_quiet(const struct append_rate *rate, int64_t now_us)
 {
-    int64_t quiet_us = lesser(greater(QUIET_GAPS * rate->gap_us, QUIET_US_MIN), QUIET_US_MAX);
+    int64_t quiet_us = clamp_i64(QUIET_GAPS * rate->gap_us, QUIET_US_MIN, QUIET_US_MAX);
 
     return now_us - rate->last_us >= quiet_us;
 }
 
 static int64_t bytes_per_second(const struct append_rate *rate)
 {
-    return greater(rate->second_bytes, rate->previous_second_bytes);
+    return max_i64(rate->second_bytes, rate->previous_second_bytes);
 }
 
 static int64_t dirty_bytes(const struct append_rate *rate, const struct window_terms *terms)
@@ -90,13 +82,13 @@ static int64_t dirty_bytes(const struct append_rate *rate, const struct window_t
     int64_t dirty = rate->recent_bytes / DIRTY_DIVISOR;
 
     if (per_second >= BURST_BYTES)
-        dirty = greater(dirty, per_second / 2);
+        dirty = max_i64(dirty, per_second / 2);
     if (per_second >= HUGE_BURST_BYTES)
-        dirty = greater(dirty, HUGE_PAGE_BYTES);
+        dirty = max_i64(dirty, HUGE_PAGE_BYTES);
     if (terms->flush_ms < WRITEBACK_MS) /* log_tick flushes once a second at most */
-        dirty = lesser(dirty, per_second * greater(terms->flush_ms, 1000) / 1000 / DIRTY_DIVISOR);
+        dirty = min_i64(dirty, per_second * max_i64(terms->flush_ms, 1000) / 1000 / DIRTY_DIVISOR);
     if (terms->flush_messages < INT32_MAX)
-        dirty = lesser(dirty, terms->flush_messages * rate->record_bytes / DIRTY_DIVISOR);
+        dirty = min_i64(dirty, terms->flush_messages * rate->record_bytes / DIRTY_DIVISOR);
     return dirty;
 }
 
@@ -116,14 +108,14 @@ static bool reaches(int64_t bytes, int64_t threshold, bool reached)
 
 struct window_plan append_rate_plan(const struct append_rate *rate, const struct window_terms *terms)
 {
-    int64_t most = lesser(terms->allowed_bytes, WINDOW_BYTES_MAX);
+    int64_t most = min_i64(terms->allowed_bytes, WINDOW_BYTES_MAX);
     int64_t dirty = dirty_bytes(rate, terms);
     int64_t appends = APPENDS_AHEAD * rate->append_bytes;
     /* The window ends on a huge page boundary, so it may be up to one huge page shorter. */
-    int64_t large = lesser(HUGE_PAGE_BYTES + greater(dirty / 2, appends), most);
+    int64_t large = min_i64(HUGE_PAGE_BYTES + max_i64(dirty / 2, appends), most);
     bool may_be_large = reaches(most, 2 * HUGE_PAGE_BYTES,
                                 terms->current == WINDOW_HUGE_PAGES || terms->current == WINDOW_ALLOCATED);
-    int64_t small = greater(greater(dirty, bytes_per_second(rate) / 2), greater(appends, WINDOW_BYTES_MIN));
+    int64_t small = max_i64(max_i64(dirty, bytes_per_second(rate) / 2), max_i64(appends, WINDOW_BYTES_MIN));
 
     if (most < WINDOW_BYTES_MIN)
         return (struct window_plan){WINDOW_NONE, 0, 0};
@@ -135,5 +127,5 @@ struct window_plan append_rate_plan(const struct append_rate *rate, const struct
     /* Huge pages are all writable: the first store to a read-only one would split its mapping. */
     if (may_be_large && reaches(dirty, HUGE_PAGE_BYTES, terms->current == WINDOW_HUGE_PAGES))
         return (struct window_plan){WINDOW_HUGE_PAGES, large, large};
-    return (struct window_plan){WINDOW_SMALL_PAGES, lesser(small, most), lesser(dirty, most)};
+    return (struct window_plan){WINDOW_SMALL_PAGES, min_i64(small, most), min_i64(dirty, most)};
 }

@@ -3,6 +3,7 @@
 #include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/window_budget.h"
+#include "common/minmax.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -56,14 +57,6 @@ static int64_t round_down(int64_t value, int64_t step)
 static int64_t round_up(int64_t value, int64_t step)
 {
     return round_down(value + step - 1, step);
-}
-
-/* `high` wins where the two bounds conflict. */
-static int64_t clamp(int64_t value, int64_t low, int64_t high)
-{
-    if (value < low)
-        value = low;
-    return value > high ? high : value;
 }
 
 static int64_t small_page_bytes(void)
@@ -133,19 +126,18 @@ static int64_t affordable_bytes(const struct window *window)
     if (ahead <= SPACE_CHECK_BYTES || window->log->dir == NULL ||
         log_dir_space(window->log->dir, &total_bytes, &free_bytes) != PST_OK)
         return ahead;
-    return free_bytes / SPACE_DIVISOR < ahead ? free_bytes / SPACE_DIVISOR : ahead;
+    return min_i64(free_bytes / SPACE_DIVISOR, ahead);
 }
 
 /* A small window is allocated twice as far as it is populated: that halves the calls and the extents. */
 static bool allocate_to(struct window *window, int64_t target, int64_t ahead_bytes)
 {
-    int64_t from =
-        clamp(window->allocated_to, round_down(window->segment->size_bytes, small_page_bytes()), INT64_MAX);
+    int64_t from = max_i64(window->allocated_to, round_down(window->segment->size_bytes, small_page_bytes()));
 
     if (target <= from)
         return true;
     if (window->kind == WINDOW_SMALL_PAGES)
-        target = clamp(round_down(target + ahead_bytes, window->page_bytes), target, window->end);
+        target = clamp_i64(round_down(target + ahead_bytes, window->page_bytes), target, window->end);
     if (window->log->env.files->fallocate(window->segment->fd, 0, from, target - from) != 0)
         return false;
     window->allocated_to = target;
@@ -189,16 +181,16 @@ static bool populate_to(struct window *window, int64_t target, int64_t writable_
 {
     for (int64_t to = window->ready_to; to < target;) {
         int64_t tail = tail_page(window);
-        int64_t from = clamp(to, tail, target);
-        int64_t writable_from = clamp(window->writable_to, tail, target);
+        int64_t from = clamp_i64(to, tail, target);
+        int64_t writable_from = clamp_i64(window->writable_to, tail, target);
         int64_t writable_to;
 
-        to = clamp(from + HUGE_PAGE_BYTES, from, target);
-        writable_to = clamp(writable_target, writable_from, to);
+        to = clamp_i64(from + HUGE_PAGE_BYTES, from, target);
+        writable_to = clamp_i64(writable_target, writable_from, to);
         if (window->kind == WINDOW_SMALL_PAGES) /* one call brings all pages into the cache */
             (void)madvise(mapped_at(window, from), (size_t)(to - from), MADV_WILLNEED);
         if (!populate(window, writable_from, writable_to, true) ||
-            !populate(window, clamp(writable_to, from, to), to, false))
+            !populate(window, clamp_i64(writable_to, from, to), to, false))
             return false;
         window->writable_to = writable_to;
         atomic_store_explicit(&window->ready_to, to, memory_order_release);
@@ -209,7 +201,7 @@ static bool populate_to(struct window *window, int64_t target, int64_t writable_
 /* Writeback has to write-protect every page that is still mapped, and such pages count as resident. */
 static void unmap_published(struct window *window)
 {
-    int64_t to = clamp(tail_page(window), window->unmapped_to, window->end);
+    int64_t to = clamp_i64(tail_page(window), window->unmapped_to, window->end);
 
     if (to - window->unmapped_to >= UNMAP_BYTES_MIN &&
         window->log->env.files->unmap(mapped_at(window, window->unmapped_to),
@@ -234,12 +226,12 @@ static bool prepare_ahead(struct window *window)
 {
     int64_t ahead = affordable_bytes(window);
     int64_t tail = window->segment->size_bytes;
-    int64_t target = clamp(round_down(tail + ahead, window->page_bytes), 0, window->end);
+    int64_t target = clamp_i64(round_down(tail + ahead, window->page_bytes), 0, window->end);
     int64_t writable_target = round_down(tail + dirty_ahead_bytes(window, tail), window->page_bytes);
 
     if (!file_is_whole(window) || !allocate_to(window, target, ahead))
         return false;
-    window->extend_at = target - clamp(ahead - window->page_bytes, 0, ahead) / 2;
+    window->extend_at = target - clamp_i64(ahead - window->page_bytes, 0, ahead) / 2;
     if (ahead < window->plan.ahead_bytes && target <= tail) /* the disk is nearly full */
         return false;
     if (window->kind == WINDOW_ALLOCATED) {
@@ -392,7 +384,7 @@ static int64_t allowed_window_bytes(const struct log *log)
         return memory_bytes;
     if (!log_dir_can_map(log->dir) || log_dir_is_full(log->dir))
         return 0;
-    return clamp(window_budget_disk_share(held_bytes, log_dir_room_bytes(log->dir)), 0, memory_bytes);
+    return clamp_i64(window_budget_disk_share(held_bytes, log_dir_room_bytes(log->dir)), 0, memory_bytes);
 }
 
 static struct window_plan plan_window(const struct log *log)
@@ -409,7 +401,7 @@ static struct window_plan plan_window(const struct log *log)
     };
 
     if (zero_credit_is_spent(&log->zero_credit)) /* too little for huge pages */
-        terms.allowed_bytes = clamp(terms.allowed_bytes, 0, HUGE_PAGE_BYTES);
+        terms.allowed_bytes = clamp_i64(terms.allowed_bytes, 0, HUGE_PAGE_BYTES);
     return append_rate_plan(&log->rate, &terms);
 }
 
@@ -442,8 +434,8 @@ static struct window *new_window(struct log *log, const struct window_plan *plan
     window->truncations = log->truncations;
     window->page_bytes = plan->kind == WINDOW_SMALL_PAGES ? small_page_bytes() : HUGE_PAGE_BYTES;
     window->begin = window->unmapped_to = tail_page(window);
-    window->end = clamp(window->begin + round_up(SPAN_WINDOWS * plan->ahead_bytes, window->page_bytes), 0,
-                        segment_end(log));
+    window->end = clamp_i64(window->begin + round_up(SPAN_WINDOWS * plan->ahead_bytes, window->page_bytes), 0,
+                            segment_end(log));
     return window;
 }
 
@@ -470,7 +462,7 @@ static void replace_window(struct log *log, const struct window_plan *plan)
 
 static void extend_window(struct window *window, const struct window_plan *plan)
 {
-    int64_t held_bytes = clamp(window->ready_to - window->segment->size_bytes, plan->ahead_bytes, INT64_MAX);
+    int64_t held_bytes = max_i64(window->ready_to - window->segment->size_bytes, plan->ahead_bytes);
 
     if (window_budget_resize(window->held_bytes, held_bytes)) {
         window->held_bytes = held_bytes;
@@ -517,7 +509,7 @@ void window_note(struct log *log, int64_t size_bytes, unsigned batches)
 {
     struct window *window = log->window;
     int64_t now_us = clock_monotonic_us(log->env.clock);
-    int64_t records = clamp(log->end_offset - log->rate_end_offset, batches, size_bytes);
+    int64_t records = clamp_i64(log->end_offset - log->rate_end_offset, batches, size_bytes);
     bool new_second;
 
     if (batches == 0)

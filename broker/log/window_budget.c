@@ -2,6 +2,7 @@
 
 #include "broker/log/append_rate.h"
 #include "broker/log/files/open_files.h"
+#include "common/minmax.h"
 #include "common/os/memory.h"
 
 #include <inttypes.h>
@@ -22,10 +23,8 @@ static _Atomic int64_t windows_used, bytes_used;
 
 struct window_budget window_budget_for(int64_t max_map_count, uint64_t memory_bytes)
 {
-    uint64_t bytes = memory_bytes / MEMORY_DIVISOR;
-
     return (struct window_budget){.windows = max_map_count / MAP_COUNT_DIVISOR,
-                                  .bytes = bytes < (uint64_t)BYTES_MAX ? (int64_t)bytes : BYTES_MAX};
+                                  .bytes = min_i64((int64_t)(memory_bytes / MEMORY_DIVISOR), BYTES_MAX)};
 }
 
 static void store_limits(struct window_budget limits)
@@ -61,10 +60,7 @@ void window_budget_set(struct window_budget limits)
 
 struct window_budget window_budget_limits(void)
 {
-    int64_t windows = windows_max;
-    int64_t files = open_files_max() / 2;
-
-    return (struct window_budget){.windows = windows < files ? windows : files, .bytes = bytes_max};
+    return (struct window_budget){.windows = min_i64(windows_max, open_files_max() / 2), .bytes = bytes_max};
 }
 
 struct window_budget window_budget_used(void)
@@ -78,7 +74,7 @@ int64_t window_budget_share(int64_t held_bytes)
 
     if (free_bytes < WINDOW_BYTES_MIN)
         return 0;
-    return free_bytes / SHARE_DIVISOR > WINDOW_BYTES_MIN ? free_bytes / SHARE_DIVISOR : WINDOW_BYTES_MIN;
+    return max_i64(free_bytes / SHARE_DIVISOR, WINDOW_BYTES_MIN);
 }
 
 int64_t window_budget_disk_share(int64_t held_bytes, int64_t room_bytes)

@@ -1,5 +1,7 @@
 #include "broker/log/zero_credit.h"
 
+#include "common/minmax.h"
+
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <stdatomic.h>
@@ -31,7 +33,7 @@ void zero_credit_begin(struct zero_credit *credit, int64_t tail)
 int64_t zero_credit_grant(struct zero_credit *credit, int fd, int64_t tail, int64_t dirty_to,
                           int64_t wanted_bytes)
 {
-    int64_t unpaid_from = credit->paid_to > credit->tail ? credit->paid_to : credit->tail;
+    int64_t unpaid_from = max_i64(credit->paid_to, credit->tail);
 
     credit->bytes += (tail - credit->tail) / EARNING_DIVISOR;
     credit->tail = tail;
@@ -46,7 +48,7 @@ int64_t zero_credit_grant(struct zero_credit *credit, int fd, int64_t tail, int6
     }
     if (-credit->bytes >= wanted_bytes / 2)
         atomic_store_explicit(&credit->spent, true, memory_order_relaxed);
-    return wanted_bytes + credit->bytes > 0 ? wanted_bytes + credit->bytes : 0;
+    return max_i64(wanted_bytes + credit->bytes, 0);
 }
 
 bool zero_credit_is_spent(const struct zero_credit *credit)
