@@ -61,7 +61,7 @@ class Daemon(nodes.Broker):
         self.disks = [os.path.join(self.dir, "disk%d" % (i + 1)) for i in range(disks)]
         self.settings.append("log.dirs=" + ",".join(self.disks))
         if node_id == WRITING_BROKER:
-            self.settings.append("penstock.log.map.landing.enable=false")
+            self.settings.append("penstock.log.append.mode=write")
         self.environment["PENSTOCK_FAULTS"] = self.dir + ".faults"
         self.environment["PENSTOCK_DELAYS"] = RARE_DELAYS
         with open(self.dir + ".faults", "w+b") as f:
