@@ -1,6 +1,6 @@
 #include "broker/controller/addresses.h"
 
-#include "broker/controller/survey.h"
+#include "broker/controller/node_query.h"
 #include "broker/metadata/image/batch.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/controller_options.h"
@@ -117,7 +117,7 @@ static bool move_stored_voter(struct voters_record_voter *voter, const struct co
         return false;
     old.port = voter->endpoints[0].port;
     snprintf(old.host, sizeof old.host, "%.*s", STR_FORMAT(voter->endpoints[0].host));
-    if (survey_query(&old, SURVEY_TIMEOUT_MS, &ignored) == SURVEY_CONTROLLER) /* a rolling restart */
+    if (query_node(&old, QUERY_TIMEOUT_MS, &ignored) == QUERY_CONTROLLER) /* a rolling restart */
         return false;
     if (address == NULL) {
         LOG_WARN(

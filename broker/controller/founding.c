@@ -2,7 +2,7 @@
 
 #include "broker/controller/format.h"
 #include "broker/controller/new_quorum.h"
-#include "broker/controller/survey.h"
+#include "broker/controller/node_query.h"
 #include "common/crc32c.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
@@ -17,7 +17,7 @@
 #define SLOW_PAUSE_MS      500
 #define FAST_US            10000000 /* nodes that start together meet within this time */
 #define LINGER_MS          200      /* the others learn of the founding without waiting for the JVM */
-#define QUICK_TIMEOUT_MS   300      /* for the survey that delays every start of a voter */
+#define QUICK_TIMEOUT_MS   300      /* for the query that delays every start of a voter */
 #define ABSENT_US          30000000 /* how long a new quorum waits for a minority, which may have newer metadata */
 #define LOG_FIRST_US       1000000
 #define LOG_EVERY_US       30000000
@@ -32,7 +32,7 @@ struct founding {
     const char *dir;
     bool is_alone; /* as in struct new_quorum_request */
     int64_t began_us;
-    enum survey_result results[CONTROLLERS_MAX];
+    enum query_result results[CONTROLLERS_MAX];
     struct node_state states[CONTROLLERS_MAX];
     char reason[1024]; /* for the wait */
 };
@@ -66,30 +66,30 @@ static enum founding_step wait_because(struct founding *founding, unsigned i, co
 
 static bool is_own_state(const struct founding *founding, unsigned i)
 {
-    return founding->results[i] == SURVEY_NODE &&
+    return founding->results[i] == QUERY_NODE &&
            uuid_equal(&founding->states[i].directory, &founding->self.directory);
 }
 
 /* Whether the listed node belongs to this cluster and has responded with that state. */
 static bool has_past(const struct founding *founding, unsigned i, enum node_past past)
 {
-    return founding->results[i] == SURVEY_NODE && founding->states[i].past == past &&
+    return founding->results[i] == QUERY_NODE && founding->states[i].past == past &&
            founding->states[i].quorum == founding->self.quorum;
 }
 
 static bool has_quorum_at(const struct founding *founding, unsigned i)
 {
-    return founding->results[i] == SURVEY_CONTROLLER || has_past(founding, i, NODE_VOTER);
+    return founding->results[i] == QUERY_CONTROLLER || has_past(founding, i, NODE_VOTER);
 }
 
 /* A node that is known by its id need not be able to reach its own address. */
-static void survey_all_nodes(struct founding *founding)
+static void query_all_nodes(struct founding *founding)
 {
     for (unsigned i = 0; i < founding->controllers.count; i++) {
         founding->results[i] =
-            survey_query(&founding->controllers.at[i], SURVEY_TIMEOUT_MS, &founding->states[i]);
-        if (founding->results[i] == SURVEY_SILENT && founding->controllers.at[i].id == founding->self.id) {
-            founding->results[i] = SURVEY_NODE;
+            query_node(&founding->controllers.at[i], QUERY_TIMEOUT_MS, &founding->states[i]);
+        if (founding->results[i] == QUERY_SILENT && founding->controllers.at[i].id == founding->self.id) {
+            founding->results[i] = QUERY_NODE;
             founding->states[i] = founding->self;
         }
     }
@@ -101,7 +101,7 @@ static enum founding_step judge_listed_node(struct founding *founding, unsigned 
     const struct node_state *state = &founding->states[i];
     int32_t listed_id = founding->controllers.at[i].id;
 
-    if (founding->results[i] != SURVEY_NODE)
+    if (founding->results[i] != QUERY_NODE)
         return wait_because(founding, i,
                             "does not respond; a new cluster begins when all its controllers run");
     if (state->quorum != founding->self.quorum)
@@ -163,7 +163,7 @@ static enum founding_step judge_other_survivor(struct founding *founding, unsign
             "runs a controller, so no new quorum is founded; stop all other nodes and then start them, or "
             "if their quorum works, delete %s/" NEW_QUORUM_DIR " and restart this node",
             founding->dir);
-    if (founding->results[i] == SURVEY_NODE && founding->states[i].quorum != founding->self.quorum)
+    if (founding->results[i] == QUERY_NODE && founding->states[i].quorum != founding->self.quorum)
         return wait_because(founding, i,
                             "has another cluster id or another list of controllers; make them equal");
     if (has_past(founding, i, NODE_RECOVERED))
@@ -186,7 +186,7 @@ static enum founding_step judge_recovery(struct founding *founding)
         if (step != FOUNDING_FOUND)
             return step;
         is_listed |= is_own_state(founding, i);
-        if (founding->results[i] == SURVEY_SILENT) {
+        if (founding->results[i] == QUERY_SILENT) {
             silent = i;
             silent_count++;
         }
@@ -203,7 +203,7 @@ static enum founding_step judge_recovery(struct founding *founding)
 
 /* ---- deciding ---- */
 
-static enum founding_step judge_survey(struct founding *founding)
+static enum founding_step judge_responses(struct founding *founding)
 {
     bool exists = false;
 
@@ -221,21 +221,22 @@ static enum founding_step judge_survey(struct founding *founding)
     return exists ? FOUNDING_JOIN : judge_founder(founding);
 }
 
-/* A survey takes time. If a second one finds the same directories, all were without a log at one moment. */
+/* The queries take time. If a second round finds the same directories, all were without a log at one moment.
+ */
 static enum founding_step decide_founding(struct founding *founding)
 {
     struct node_state first[CONTROLLERS_MAX];
     enum founding_step step;
 
-    survey_all_nodes(founding);
-    step = judge_survey(founding);
+    query_all_nodes(founding);
+    step = judge_responses(founding);
     if (step != FOUNDING_FOUND)
         return step;
     memcpy(first, founding->states, sizeof first);
-    survey_all_nodes(founding);
-    step = judge_survey(founding);
+    query_all_nodes(founding);
+    step = judge_responses(founding);
     for (unsigned i = 0; i < founding->controllers.count && step == FOUNDING_FOUND; i++) {
-        if (founding->results[i] == SURVEY_NODE &&
+        if (founding->results[i] == QUERY_NODE &&
             !uuid_equal(&first[i].directory, &founding->states[i].directory))
             step = wait_because(founding, i, "has just been emptied");
     }
@@ -312,7 +313,7 @@ static enum pst_status give_up_request(struct controller_storage *storage)
 static enum pst_status found_or_join(struct founding *founding, struct controller_storage *storage,
                                      int listen_fd, int stop_fd)
 {
-    struct survey_responder *responder = survey_responder_start(listen_fd, &founding->self);
+    struct query_responder *responder = query_responder_start(listen_fd, &founding->self);
     enum founding_step step;
     enum pst_status status;
 
@@ -328,10 +329,10 @@ static enum pst_status found_or_join(struct founding *founding, struct controlle
     if (step == FOUNDING_JOIN)
         LOG_INFO("controller.joins", "cluster=%s", storage->meta.cluster_id);
     if (step == FOUNDING_FOUND && status == PST_OK) {
-        survey_responder_set_past(responder, NODE_VOTER);
+        query_responder_set_past(responder, NODE_VOTER);
         (void)founding_is_stopped(stop_fd, LINGER_MS);
     }
-    survey_responder_stop(responder);
+    query_responder_stop(responder);
     return status;
 }
 
@@ -388,7 +389,7 @@ static bool is_new_quorum_due(struct founding *founding, int timeout_ms)
     for (unsigned i = 0; i < founding->controllers.count; i++) {
         if (founding->controllers.at[i].id == founding->self.id)
             continue;
-        founding->results[i] = survey_query(&founding->controllers.at[i], timeout_ms, &founding->states[i]);
+        founding->results[i] = query_node(&founding->controllers.at[i], timeout_ms, &founding->states[i]);
         if (has_quorum_at(founding, i))
             return false;
         is_due |= has_past(founding, i, NODE_RECOVERED);
@@ -402,7 +403,7 @@ enum pst_status founding_yield(struct controller_storage *storage, const struct 
     enum pst_status status = founding == NULL ? PST_NOMEM : begin_founding(founding, storage, options);
 
     if (status == PST_OK && is_new_quorum_due(founding, QUICK_TIMEOUT_MS) &&
-        is_new_quorum_due(founding, SURVEY_TIMEOUT_MS))
+        is_new_quorum_due(founding, QUERY_TIMEOUT_MS))
         status = controller_storage_renew(storage, LOGGER_WARN, "another node founds a new quorum");
     free(founding);
     return status;

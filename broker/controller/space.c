@@ -22,7 +22,7 @@
 struct disk_space {
     int64_t free_bytes;
     int64_t wanted_bytes; /* the whole reserve */
-    int64_t step_bytes;   /* what is kept free, and released at once */
+    int64_t step_bytes;   /* what stays free, and released at once */
 };
 
 static enum pst_status measure_disk_space(const char *dir, struct disk_space *ret)
@@ -154,7 +154,7 @@ static void allocate_ahead_of_log(const struct file_ops *files, const char *segm
     allocate_file_start(files, segment, info.st_size + ahead_bytes);
 }
 
-void controller_space_tend(const struct file_ops *files, const char *dir, const char *segment)
+void controller_space_maintain(const struct file_ops *files, const char *dir, const char *segment)
 {
     struct disk_space space;
 

@@ -11,6 +11,6 @@
 MUST_CHECK enum pst_status controller_space_make_room(const struct file_ops *files, const char *dir);
 /* Releases reserved space if the disk is full, and takes it back if there is plenty. Also allocates the
  * blocks that the next appends to `segment` need, unless that path is "". Call it several times a second. */
-void controller_space_tend(const struct file_ops *files, const char *dir, const char *segment);
+void controller_space_maintain(const struct file_ops *files, const char *dir, const char *segment);
 
 #endif

@@ -118,8 +118,8 @@ static enum pst_status retire_bootstrap_file(const struct controller_storage *st
 }
 
 /* Sets the cluster id, the node's past and `dir`, as far as this directory tells. */
-static enum pst_status survey_log_dir(struct controller_storage *storage, const char *dir,
-                                      struct buf *messages)
+static enum pst_status inspect_log_dir(struct controller_storage *storage, const char *dir,
+                                       struct buf *messages)
 {
     struct metadata_folder folder;
     struct meta_properties meta;
@@ -153,12 +153,12 @@ static enum pst_status survey_log_dir(struct controller_storage *storage, const 
     return PST_OK;
 }
 
-static enum pst_status survey_log_dirs(struct controller_storage *storage,
-                                       const struct broker_options *options, const char *log_dirs,
-                                       struct buf *messages)
+static enum pst_status inspect_log_dirs(struct controller_storage *storage,
+                                        const struct broker_options *options, const char *log_dirs,
+                                        struct buf *messages)
 {
     struct str home = str_of(options->metadata_log_dir);
-    enum pst_status status = home.length == 0 ? PST_OK : survey_log_dir(storage, home.at, messages);
+    enum pst_status status = home.length == 0 ? PST_OK : inspect_log_dir(storage, home.at, messages);
     bool is_at_home = storage->dir[0] != '\0' || home.length == 0;
     char path[PATH_MAX];
     struct str dir;
@@ -167,7 +167,7 @@ static enum pst_status survey_log_dirs(struct controller_storage *storage,
         snprintf(path, sizeof path, "%.*s", STR_FORMAT(dir));
         home = home.length == 0 ? dir : home;
         if (dir.length > 0)
-            status = survey_log_dir(storage, path, messages);
+            status = inspect_log_dir(storage, path, messages);
     }
     if (status == PST_OK && (home.length == 0 || home.length > CONTROLLER_PATH_BYTES - 16)) {
         buf_append_text(messages, "error: log.dirs: no directory for the controller\n");
@@ -314,7 +314,7 @@ enum pst_status controller_storage_open(struct controller_storage *storage, cons
 
     *storage = (struct controller_storage){
         .files = files, .lock_fd = -1, .meta = {.version = 1, .node_id = (int32_t)options->node_id}};
-    status = survey_log_dirs(storage, options, log_dirs, messages);
+    status = inspect_log_dirs(storage, options, log_dirs, messages);
     if (storage->meta.cluster_id[0] == '\0')
         snprintf(storage->meta.cluster_id, sizeof storage->meta.cluster_id, "%s", options->cluster_id);
     if (status == PST_OK && storage->meta.cluster_id[0] == '\0') {

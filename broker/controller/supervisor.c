@@ -6,10 +6,10 @@
 #include "broker/controller/founding.h"
 #include "broker/controller/java.h"
 #include "broker/controller/new_quorum.h"
+#include "broker/controller/node_query.h"
 #include "broker/controller/output.h"
 #include "broker/controller/settings.h"
 #include "broker/controller/space.h"
-#include "broker/controller/survey.h"
 #include "broker/metadata/export.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"
@@ -60,14 +60,14 @@ static bool supervisor_is_stopped(const struct supervisor *supervisor, int pause
 static int listen_when_free(const struct listener_address *address)
 {
     int64_t until_us = clock_monotonic_us(&real_clock) + PORT_WAIT_US;
-    int fd = survey_listen(address);
+    int fd = query_listen(address);
 
     if (fd >= 0 || errno != EADDRINUSE)
         return fd;
     LOG_INFO("controller.waits", "reason=\"another process has the controller's port %u\"", address->port);
     do {
         usleep(PORT_PAUSE_US);
-        fd = survey_listen(address);
+        fd = query_listen(address);
     } while (fd < 0 && errno == EADDRINUSE && clock_monotonic_us(&real_clock) < until_us);
     return fd;
 }
@@ -97,21 +97,21 @@ static void release_controller_port(struct supervisor *supervisor)
 
 /* ---- one run of the controller ---- */
 
-static void tend_controller_storage(struct controller_storage *storage)
+static void maintain_controller_storage(struct controller_storage *storage)
 {
     controller_storage_watch(storage);
-    controller_space_tend(storage->files, storage->dir, storage->cursor.segment);
+    controller_space_maintain(storage->files, storage->dir, storage->cursor.segment);
 }
 
 /* Passes on the controller's output until it has exited. Returns its wait status. */
-static int attend_controller(struct supervisor *supervisor, pid_t pid, int output_fd, const char *prefix)
+static int supervise_controller(struct supervisor *supervisor, pid_t pid, int output_fd, const char *prefix)
 {
     struct pollfd fds[] = {{.fd = output_fd, .events = POLLIN},
                            {.fd = supervisor->stop_fd, .events = POLLIN}};
     struct controller_output output = {.prefix = prefix};
     int64_t archive_at_us = clock_monotonic_us(&real_clock) + ARCHIVE_US;
     int64_t kill_at_us = INT64_MAX;
-    int64_t tend_at_us = 0;
+    int64_t maintain_at_us = 0;
     char bytes[4096];
     ssize_t length = 1;
 
@@ -128,11 +128,11 @@ static int attend_controller(struct supervisor *supervisor, pid_t pid, int outpu
         }
         if (supervisor->storage.is_log_pending)
             archive_at_us = now_us + ARCHIVE_US;
-        if (now_us >= tend_at_us) {
-            tend_controller_storage(&supervisor->storage);
+        if (now_us >= maintain_at_us) {
+            maintain_controller_storage(&supervisor->storage);
             if (now_us >= archive_at_us)
                 java_make_archive(supervisor->java);
-            tend_at_us = now_us + TICK_US;
+            maintain_at_us = now_us + TICK_US;
         }
         if (poll(fds, 2, TICK_MS) <= 0)
             continue;
@@ -166,7 +166,7 @@ static void run_controller_once(struct supervisor *supervisor)
         close(output[1]);
     if (pid > 0) {
         LOG_INFO("controller.started", "pid=%d dir=%s", (int)pid, supervisor->storage.dir);
-        status = attend_controller(supervisor, pid, output[0], prefix);
+        status = supervise_controller(supervisor, pid, output[0], prefix);
         if (supervisor_is_stopped(supervisor, 0))
             LOG_INFO("controller.stopped", "pid=%d", (int)pid);
         else if (WIFSIGNALED(status))

@@ -1,4 +1,4 @@
-#include "broker/controller/survey.h"
+#include "broker/controller/node_query.h"
 
 #include "common/os/thread.h"
 
@@ -31,7 +31,7 @@ static const char *const past_names[] = {[NODE_NEW] = "new",
                                          [NODE_RECOVERED] = "recovered",
                                          [NODE_VOTER] = "voter"};
 
-void survey_encode(const struct node_state *state, char ret[SURVEY_RESPONSE_BYTES])
+void node_state_encode(const struct node_state *state, char ret[QUERY_RESPONSE_BYTES])
 {
     char directory[UUID_TEXT_LENGTH + 1];
     char source[40] = "";
@@ -39,42 +39,42 @@ void survey_encode(const struct node_state *state, char ret[SURVEY_RESPONSE_BYTE
     if (state->past == NODE_RECOVERED)
         snprintf(source, sizeof source, " %" PRId64 " %" PRId32, state->source.offset, state->source.epoch);
     uuid_format(&state->directory, directory);
-    snprintf(ret, SURVEY_RESPONSE_BYTES, GREETING " %" PRIu32 " %" PRId32 " %s %s%s\n", state->quorum,
+    snprintf(ret, QUERY_RESPONSE_BYTES, GREETING " %" PRIu32 " %" PRId32 " %s %s%s\n", state->quorum,
              state->id, directory, past_names[state->past], source);
 }
 
-enum survey_result survey_decode(struct str response, struct node_state *ret)
+enum query_result node_state_decode(struct str response, struct node_state *ret)
 {
     struct str words[5];
     int64_t quorum, id;
 
     if (response.length >= 8 && response.at[0] == '\0' && memcmp(response.at + 4, CORRELATION_ID, 4) == 0)
-        return SURVEY_CONTROLLER;
+        return QUERY_CONTROLLER;
     if (response.length >= 2 && memcmp(response.at, "\x15\x03", 2) == 0)
-        return SURVEY_CONTROLLER;
+        return QUERY_CONTROLLER;
     if (response.length == 0 || response.at[--response.length] != '\n')
-        return SURVEY_SILENT;
+        return QUERY_SILENT;
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         if (!str_next_part(&response, ' ', &words[i]))
-            return SURVEY_SILENT;
+            return QUERY_SILENT;
     }
     if (!str_equal_text(words[0], GREETING) || !str_parse_i64(words[1], &quorum) || quorum < 0 ||
         quorum > UINT32_MAX || !str_parse_i64(words[2], &id) || id < 0 || id > INT32_MAX ||
         !uuid_parse(words[3], &ret->directory) || uuid_is_zero(&ret->directory))
-        return SURVEY_SILENT;
+        return QUERY_SILENT;
     ret->quorum = (uint32_t)quorum;
     ret->id = (int32_t)id;
     for (ret->past = NODE_NEW; ret->past <= NODE_VOTER; ret->past++) {
         if (str_equal_text(words[4], past_names[ret->past]))
-            return ret->past != NODE_RECOVERED || raft_log_parse_end(&response, &ret->source) ? SURVEY_NODE
-                                                                                              : SURVEY_SILENT;
+            return ret->past != NODE_RECOVERED || raft_log_parse_end(&response, &ret->source) ? QUERY_NODE
+                                                                                              : QUERY_SILENT;
     }
-    return SURVEY_SILENT;
+    return QUERY_SILENT;
 }
 
 /* ---- querying ---- */
 
-static struct addrinfo *resolve_survey_address(const char *host, uint16_t port)
+static struct addrinfo *resolve_node_address(const char *host, uint16_t port)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *found;
@@ -84,33 +84,32 @@ static struct addrinfo *resolve_survey_address(const char *host, uint16_t port)
     return getaddrinfo(host, service, &hints, &found) == 0 ? found : NULL;
 }
 
-static enum survey_result query_one_address(const struct addrinfo *address, int timeout_ms,
-                                            struct node_state *ret)
+static enum query_result query_one_address(const struct addrinfo *address, int timeout_ms,
+                                           struct node_state *ret)
 {
     /* the one for sending also limits connect */
     const struct timeval timeout = {.tv_sec = timeout_ms / 1000, .tv_usec = timeout_ms % 1000 * 1000};
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    char response[SURVEY_RESPONSE_BYTES];
+    char response[QUERY_RESPONSE_BYTES];
     ssize_t length = 0;
 
     if (fd < 0)
-        return SURVEY_SILENT;
+        return QUERY_SILENT;
     if (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) == 0 &&
         setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
         connect(fd, address->ai_addr, address->ai_addrlen) == 0 &&
         send(fd, query, QUERY_BYTES, MSG_NOSIGNAL) == (ssize_t)QUERY_BYTES)
         length = recv(fd, response, sizeof response, MSG_WAITALL);
     close(fd);
-    return length <= 0 ? SURVEY_SILENT : survey_decode(str_of_bytes(response, (size_t)length), ret);
+    return length <= 0 ? QUERY_SILENT : node_state_decode(str_of_bytes(response, (size_t)length), ret);
 }
 
-enum survey_result survey_query(const struct controller_address *address, int timeout_ms,
-                                struct node_state *ret)
+enum query_result query_node(const struct controller_address *address, int timeout_ms, struct node_state *ret)
 {
-    struct addrinfo *found = resolve_survey_address(address->host, address->port);
-    enum survey_result result = SURVEY_SILENT;
+    struct addrinfo *found = resolve_node_address(address->host, address->port);
+    enum query_result result = QUERY_SILENT;
 
-    for (const struct addrinfo *one = found; one != NULL && result == SURVEY_SILENT; one = one->ai_next)
+    for (const struct addrinfo *one = found; one != NULL && result == QUERY_SILENT; one = one->ai_next)
         result = query_one_address(one, timeout_ms, ret);
     if (found != NULL)
         freeaddrinfo(found);
@@ -122,7 +121,7 @@ enum survey_result survey_query(const struct controller_address *address, int ti
 /* Like Java, prefers an IPv4 address of the host. */
 static int listen_at_host(const char *host, uint16_t port)
 {
-    struct addrinfo *found = resolve_survey_address(host, port);
+    struct addrinfo *found = resolve_node_address(host, port);
     const struct addrinfo *chosen = found;
     const int on = 1, off = 0;
     int fd, error;
@@ -149,7 +148,7 @@ static int listen_at_host(const char *host, uint16_t port)
     return fd;
 }
 
-int survey_listen(const struct listener_address *address)
+int query_listen(const struct listener_address *address)
 {
     int fd;
 
@@ -162,7 +161,7 @@ int survey_listen(const struct listener_address *address)
 enum { POLL_STOP = CONNECTIONS_MAX, POLL_LISTENER, POLL_COUNT };
 
 /* Owned by its thread, except for `past` and `stop_fd`. */
-struct survey_responder {
+struct query_responder {
     pthread_t thread;
     struct node_state state;
     _Atomic int past;
@@ -173,9 +172,9 @@ struct survey_responder {
 };
 
 /* Brokers and controllers connect too. Their connections are closed, so that they try again. */
-static void read_survey_query(struct survey_responder *responder, unsigned i)
+static void read_node_query(struct query_responder *responder, unsigned i)
 {
-    char bytes[SURVEY_RESPONSE_BYTES];
+    char bytes[QUERY_RESPONSE_BYTES];
     int fd = responder->fds[i].fd;
     ssize_t length = recv(fd, bytes, QUERY_BYTES - responder->matched[i], 0);
 
@@ -184,14 +183,14 @@ static void read_survey_query(struct survey_responder *responder, unsigned i)
         if (responder->matched[i] < QUERY_BYTES)
             return;
         responder->state.past = (enum node_past)atomic_load(&responder->past);
-        survey_encode(&responder->state, bytes);
+        node_state_encode(&responder->state, bytes);
         (void)send(fd, bytes, strlen(bytes), MSG_NOSIGNAL);
     }
     close(fd);
     responder->fds[i].fd = -1;
 }
 
-static void accept_survey_query(struct survey_responder *responder)
+static void accept_node_query(struct query_responder *responder)
 {
     int fd = accept4(responder->fds[POLL_LISTENER].fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     unsigned i = responder->next;
@@ -207,9 +206,9 @@ static void accept_survey_query(struct survey_responder *responder)
     responder->next = (i + 1) % CONNECTIONS_MAX;
 }
 
-static void *run_survey_responder(void *arg)
+static void *run_query_responder(void *arg)
 {
-    struct survey_responder *responder = arg;
+    struct query_responder *responder = arg;
 
     pthread_setname_np(pthread_self(), "founding");
     while (responder->fds[POLL_STOP].revents == 0) {
@@ -217,17 +216,17 @@ static void *run_survey_responder(void *arg)
             continue;
         for (unsigned i = 0; i < CONNECTIONS_MAX; i++) {
             if (responder->fds[i].revents != 0)
-                read_survey_query(responder, i);
+                read_node_query(responder, i);
         }
         if (responder->fds[POLL_LISTENER].revents != 0)
-            accept_survey_query(responder);
+            accept_node_query(responder);
     }
     return NULL;
 }
 
-struct survey_responder *survey_responder_start(int fd, const struct node_state *state)
+struct query_responder *query_responder_start(int fd, const struct node_state *state)
 {
-    struct survey_responder *responder = calloc(1, sizeof *responder);
+    struct query_responder *responder = calloc(1, sizeof *responder);
 
     if (responder == NULL)
         return NULL;
@@ -238,7 +237,7 @@ struct survey_responder *survey_responder_start(int fd, const struct node_state 
     responder->fds[POLL_LISTENER].fd = fd;
     responder->stop_fd = responder->fds[POLL_STOP].fd = eventfd(0, EFD_CLOEXEC);
     if (responder->stop_fd >= 0 &&
-        thread_start_without_signals(&responder->thread, run_survey_responder, responder))
+        thread_start_without_signals(&responder->thread, run_query_responder, responder))
         return responder;
     if (responder->stop_fd >= 0)
         close(responder->stop_fd);
@@ -246,12 +245,12 @@ struct survey_responder *survey_responder_start(int fd, const struct node_state 
     return NULL;
 }
 
-void survey_responder_set_past(struct survey_responder *responder, enum node_past past)
+void query_responder_set_past(struct query_responder *responder, enum node_past past)
 {
     atomic_store(&responder->past, (int)past);
 }
 
-void survey_responder_stop(struct survey_responder *responder)
+void query_responder_stop(struct query_responder *responder)
 {
     eventfd_write(responder->stop_fd, 1);
     pthread_join(responder->thread, NULL);
