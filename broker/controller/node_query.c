@@ -17,7 +17,7 @@
 #define GREETING        "penstock-founding/1"
 #define CORRELATION_ID  "PENS"
 #define CONNECTIONS_MAX 32u /* another connection replaces the oldest */
-#define PAUSE_US        10000
+#define ACCEPT_PAUSE_MS 10
 
 /* ApiVersions v0, to which a controller responds before any authentication. A TLS listener sends an alert. */
 static const char query[] = "\0\0\0\x1d"
@@ -190,36 +190,40 @@ static void read_node_query(struct query_responder *responder, unsigned i)
     responder->fds[i].fd = -1;
 }
 
-static void accept_node_query(struct query_responder *responder)
+/* Returns false if no connection could be accepted. */
+static bool accept_node_query(struct query_responder *responder)
 {
     int fd = accept4(responder->fds[POLL_LISTENER].fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     unsigned i = responder->next;
 
-    if (fd < 0) {
-        usleep(PAUSE_US); /* descriptors may have run out */
-        return;
-    }
+    if (fd < 0)
+        return false;
     if (responder->fds[i].fd >= 0)
         close(responder->fds[i].fd);
     responder->fds[i].fd = fd;
     responder->matched[i] = 0;
     responder->next = (i + 1) % CONNECTIONS_MAX;
+    return true;
 }
 
 static void *run_query_responder(void *arg)
 {
     struct query_responder *responder = arg;
+    struct pollfd *listener = &responder->fds[POLL_LISTENER];
 
     pthread_setname_np(pthread_self(), "founding");
     while (responder->fds[POLL_STOP].revents == 0) {
-        if (poll(responder->fds, POLL_COUNT, -1) <= 0)
+        int count = poll(responder->fds, POLL_COUNT, listener->events == 0 ? ACCEPT_PAUSE_MS : -1);
+
+        listener->events = POLLIN;
+        if (count <= 0)
             continue;
         for (unsigned i = 0; i < CONNECTIONS_MAX; i++) {
             if (responder->fds[i].revents != 0)
                 read_node_query(responder, i);
         }
-        if (responder->fds[POLL_LISTENER].revents != 0)
-            accept_node_query(responder);
+        if (listener->revents != 0 && !accept_node_query(responder))
+            listener->events = 0; /* descriptors may have run out, and then the socket stays readable */
     }
     return NULL;
 }

@@ -13,9 +13,11 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/inotify.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,8 +26,9 @@
 #define END_FILE           "log-end"     /* "OFFSET EPOCH", in a line of fixed length */
 #define END_FILE_BYTES     32u
 #define EXPORTED_BYTES_MAX (1u << 30)
-#define BUSY_ATTEMPTS      600 /* the controller of a killed daemon needs a moment to die */
-#define BUSY_PAUSE_US      50000
+#define LOCK_FILE          ".lock"
+#define LOCK_WAIT_US       30000000 /* the controller of a killed daemon needs a moment to die */
+#define LOCK_RETRY_MS      1000     /* if inotify reports nothing, as for a process on another machine */
 
 /* What a directory has in __cluster_metadata-0. */
 struct metadata_folder {
@@ -188,18 +191,38 @@ static enum pst_status inspect_log_dirs(struct controller_storage *storage,
 
 /* ---- the controller's directory ---- */
 
+/* Returns when the holder of the lock has closed its file, or after LOCK_RETRY_MS. */
+static void await_lock_release(const char *dir)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    char path[PATH_MAX];
+    int fd = open(storage_path(dir, LOCK_FILE, path), O_RDONLY | O_CLOEXEC);
+    int events_fd = inotify_init1(IN_CLOEXEC);
+
+    if (events_fd >= 0)
+        (void)inotify_add_watch(events_fd, path, IN_CLOSE_WRITE);
+    if (fd < 0 || fcntl(fd, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK)
+        (void)poll(&(struct pollfd){.fd = events_fd, .events = POLLIN}, 1, LOCK_RETRY_MS);
+    if (events_fd >= 0)
+        close(events_fd);
+    if (fd >= 0)
+        close(fd);
+}
+
 /* Creates the directory, and waits until no controller has it. */
 static enum pst_status await_free_directory(const struct controller_storage *storage, struct buf *messages)
 {
-    enum pst_status status = PST_BUSY;
+    int64_t until_us = clock_monotonic_us(&real_clock) + LOCK_WAIT_US;
     struct log_dir *dir = NULL;
-    char *text = NULL;
+    char *text;
+    enum pst_status status = log_dir_open(storage->files, storage->dir, &dir, &text);
 
-    for (unsigned i = 0; i < BUSY_ATTEMPTS && status == PST_BUSY; i++) {
-        if (i > 0)
-            usleep(BUSY_PAUSE_US);
+    if (status == PST_BUSY)
+        LOG_INFO("controller.waits", "dir=%s reason=\"another process has locked the directory\"",
+                 storage->dir);
+    while (status == PST_BUSY && clock_monotonic_us(&real_clock) < until_us) {
+        await_lock_release(storage->dir);
         free(text);
-        text = NULL;
         status = log_dir_open(storage->files, storage->dir, &dir, &text);
     }
     if (status == PST_OK)

@@ -37,7 +37,7 @@
 #define ARCHIVE_US     20000000 /* the controller has loaded its classes this long after it has a log */
 #define STOP_US        20000000 /* after the broker's minute, this fits into a service manager's 90 s */
 #define PORT_WAIT_US   5000000
-#define PORT_PAUSE_US  20000
+#define PORT_PAUSE_MS  20
 
 /* Owned by the thread while that runs, except for stop_fd. */
 struct supervisor {
@@ -56,8 +56,9 @@ static bool supervisor_is_stopped(const struct supervisor *supervisor, int pause
 }
 
 /* The controller of a killed daemon may still have the port, although its directory is free: the kernel
- * releases a process's locks before its sockets. Returns the socket, or -1 with errno. */
-static int listen_when_free(const struct listener_address *address)
+ * releases a process's locks before its sockets, and reports no event when a port becomes free. Returns the
+ * socket, or -1 with errno. */
+static int listen_when_free(const struct supervisor *supervisor, const struct listener_address *address)
 {
     int64_t until_us = clock_monotonic_us(&real_clock) + PORT_WAIT_US;
     int fd = query_listen(address);
@@ -65,11 +66,13 @@ static int listen_when_free(const struct listener_address *address)
     if (fd >= 0 || errno != EADDRINUSE)
         return fd;
     LOG_INFO("controller.waits", "reason=\"another process has the controller's port %u\"", address->port);
-    do {
-        usleep(PORT_PAUSE_US);
+    while (clock_monotonic_us(&real_clock) < until_us && !supervisor_is_stopped(supervisor, PORT_PAUSE_MS)) {
         fd = query_listen(address);
-    } while (fd < 0 && errno == EADDRINUSE && clock_monotonic_us(&real_clock) < until_us);
-    return fd;
+        if (fd >= 0 || errno != EADDRINUSE)
+            return fd;
+    }
+    errno = EADDRINUSE;
+    return -1;
 }
 
 static enum pst_status reserve_controller_port(struct supervisor *supervisor, struct buf *messages)
@@ -80,7 +83,7 @@ static enum pst_status reserve_controller_port(struct supervisor *supervisor, st
 
     if (status != PST_OK)
         return status;
-    supervisor->listen_fd = listen_when_free(first);
+    supervisor->listen_fd = listen_when_free(supervisor, first);
     if (supervisor->listen_fd >= 0)
         return PST_OK;
     buf_printf(messages, "error: listeners: cannot listen on %s://%s:%u: %s\n", first->name, first->host,
@@ -254,7 +257,7 @@ static enum pst_status await_founding(struct supervisor *supervisor)
         return PST_OK;
     buf_init(&ignored, 0);
     if (supervisor->listen_fd < 0 && reserve_controller_port(supervisor, &ignored) != PST_OK)
-        status = PST_BUSY;
+        status = supervisor_is_stopped(supervisor, 0) ? PST_CLOSED : PST_BUSY;
     buf_free(&ignored);
     if (status == PST_OK)
         status = founding_await(&supervisor->storage, &supervisor->options, supervisor->listen_fd,

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """How penstockd configures, founds and supervises its controller. A script stands in for Java; tests/cluster has the real one."""
 import contextlib
+import fcntl
 import itertools
 import os
 import re
@@ -272,6 +273,17 @@ def a_start_waits_for_the_port_of_a_dying_controller() -> None:
     node.kill()
 
 
+def a_start_waits_for_the_lock_of_a_dying_controller() -> None:
+    node = Node(1, reserve_ports(1))
+    os.makedirs(node.home)
+    with open(os.path.join(node.home, ".lock"), "w") as lock:
+        fcntl.lockf(lock, fcntl.LOCK_EX)
+        node.launch().logs(r" controller\.waits .*locked")
+        assert os.listdir(node.home) == [".lock"]
+    node.pid()
+    node.kill()
+
+
 def settings_reach_the_controller_in_a_private_file() -> None:
     ports = reserve_ports(1)
     jaas = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="sécret😀" user_node="a\\\\b";'
@@ -374,7 +386,8 @@ try:
         the_folder_moves_to_metadata_log_dir_as_the_warning_says, a_controller_that_erases_its_log_is_killed,
         a_new_quorum_waits_for_running_controllers_and_old_voters,
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
-        a_start_waits_for_the_port_of_a_dying_controller, settings_reach_the_controller_in_a_private_file,
+        a_start_waits_for_the_port_of_a_dying_controller, a_start_waits_for_the_lock_of_a_dying_controller,
+        settings_reach_the_controller_in_a_private_file,
         the_controller_gets_only_stores_that_it_can_read, mistakes_get_a_message_that_says_what_to_do, the_variables_of_the_images_work_too)
 finally:
     kill_all()
