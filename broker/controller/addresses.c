@@ -1,11 +1,8 @@
 #include "broker/controller/addresses.h"
 
 #include "broker/controller/node_query.h"
-#include "broker/metadata/image/batch.h"
-#include "broker/metadata/metadata.h"
 #include "broker/options/controller_options.h"
 #include "common/arena.h"
-#include "common/bytes.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"
 
@@ -20,16 +17,10 @@
 /* The last voters of the log, and the batch that has them. */
 struct stored_voters {
     struct arena *arena;
-    char path[PATH_MAX];
-    int64_t position;
+    const struct raft_batch_place *place;
     struct record_batch_info info;
     struct voters_record record; /* in the arena; no voters if the log names none */
 };
-
-static bool is_voters_record(const struct record *record)
-{
-    return record->key.length >= CONTROL_KEY_BYTES && load_be16(record->key.at + 2) == CONTROL_KRAFT_VOTERS;
-}
 
 static enum pst_status keep_stored_voters(struct stored_voters *stored, const struct raft_batch *batch,
                                           struct str value)
@@ -44,8 +35,6 @@ static enum pst_status keep_stored_voters(struct stored_voters *stored, const st
         return PST_NOMEM;
     if (value.length > 0)
         memcpy(copy, value.at, value.length);
-    snprintf(stored->path, sizeof stored->path, "%s", batch->path);
-    stored->position = batch->position;
     stored->info = batch->info;
     reader = wire_reader_of(copy, value.length);
     return message_decode(&voters_record_schema, 0, &reader, stored->arena, &stored->record);
@@ -55,15 +44,13 @@ static enum pst_status find_voters_in_batch(void *arg, const struct raft_batch *
 {
     struct record_walker *walker;
     struct record record;
-    enum pst_status status;
+    enum pst_status status =
+        record_walker_open(batch->bytes.at, batch->bytes.length, VOTERS_BYTES_MAX, &walker);
 
-    if ((batch->info.attributes & RECORD_BATCH_CONTROL) == 0)
-        return PST_OK;
-    status = record_walker_open(batch->bytes.at, batch->bytes.length, VOTERS_BYTES_MAX, &walker);
     if (status != PST_OK)
         return status;
     while (status == PST_OK && (status = record_walker_next(walker, &record)) == PST_OK) {
-        if (is_voters_record(&record))
+        if (raft_log_is_voters_record(&record))
             status = keep_stored_voters(arg, batch, record.value);
     }
     record_walker_close(walker);
@@ -161,8 +148,9 @@ static enum pst_status rebuild_voters_batch(const struct stored_voters *stored, 
                                                                .size_max = VOTERS_BYTES_MAX});
     status = record_walker_open(batch, stored->info.size_bytes, VOTERS_BYTES_MAX, &walker);
     while (status == PST_OK && (status = record_walker_next(walker, &record)) == PST_OK)
-        status = record_batch_builder_add_at(builder, record.offset, record.timestamp_ms, record.key,
-                                             is_voters_record(&record) ? voters : record.value, NULL, 0);
+        status =
+            record_batch_builder_add_at(builder, record.offset, record.timestamp_ms, record.key,
+                                        raft_log_is_voters_record(&record) ? voters : record.value, NULL, 0);
     if (status == PST_EOF)
         status = record_batch_builder_finish(builder, &rebuilt);
     if (status == PST_OK)
@@ -176,25 +164,26 @@ static enum pst_status rebuild_voters_batch(const struct stored_voters *stored, 
 /* Kafka rebuilds a segment's indexes at every start, so the later batches may move. */
 static enum pst_status rewrite_stored_voters(const struct file_ops *files, const struct stored_voters *stored)
 {
-    size_t after = (size_t)stored->position + stored->info.size_bytes;
+    size_t before = (size_t)stored->place->position;
+    size_t after = before + stored->info.size_bytes;
     struct buf voters, content;
     char *old = NULL;
     size_t length;
-    enum pst_status status = file_read_all(stored->path, INT32_MAX, &old, &length);
+    enum pst_status status = file_read_all(stored->place->path, INT32_MAX, &old, &length);
 
     buf_init(&voters, VOTERS_BYTES_MAX);
     buf_init(&content, INT32_MAX);
     if (status == PST_OK)
         status = length < after ? PST_IO : message_encode(&voters_record_schema, 0, &stored->record, &voters);
     if (status == PST_OK) {
-        buf_append(&content, old, (size_t)stored->position);
-        status = rebuild_voters_batch(stored, old + stored->position, buf_view(&voters), &content);
+        buf_append(&content, old, before);
+        status = rebuild_voters_batch(stored, old + before, buf_view(&voters), &content);
         buf_append(&content, old + after, length - after);
     }
     if (status == PST_OK)
         status = content.status;
     if (status == PST_OK)
-        status = file_replace(files, stored->path, buf_view(&content));
+        status = file_replace(files, stored->place->path, buf_view(&content));
     buf_free(&content);
     buf_free(&voters);
     free(old);
@@ -217,21 +206,18 @@ static bool move_other_voters(struct voters_record *record, int32_t node_id,
 enum pst_status voter_addresses_update(const struct controller_storage *storage,
                                        const struct broker_options *options)
 {
-    struct stored_voters stored = {0};
+    struct stored_voters stored = {.place = &storage->voters};
     struct controller_addresses listed;
     struct controller_listeners listeners;
-    struct raft_log_summary summary;
-    char folder[PATH_MAX];
     struct buf ignored;
     enum pst_status status;
 
     buf_init(&ignored, 0); /* options_check has reported any error */
-    snprintf(folder, sizeof folder, "%s/" METADATA_DIR_NAME, storage->dir);
     status = options_controllers(options, &listed, &ignored);
     if (status == PST_OK)
         status = options_controller_listeners(options, &listeners, &ignored);
-    if (status == PST_OK)
-        status = raft_log_read(folder, find_voters_in_batch, &stored, &summary);
+    if (status == PST_OK && stored.place->path[0] != '\0')
+        status = raft_log_read_batch(stored.place, find_voters_in_batch, &stored);
     if (status == PST_OK &&
         has_own_voter_moved(&stored.record, storage->meta.node_id, &listeners.advertised.at[0]) &&
         move_other_voters(&stored.record, storage->meta.node_id, &listed, listeners.advertised.at[0].name))

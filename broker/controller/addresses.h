@@ -6,8 +6,8 @@
 #include "broker/controller/storage.h"
 
 /* If the log has another address for this node than the options, writes the options' addresses of the other
- * voters into the log. No controller may be running. After a failure or a crash the log is the old or the new
- * one. Blocks for the disk and the network. Any thread. */
+ * voters into the log. Call it after controller_storage_check, before a controller starts. After a failure or
+ * a crash the log is the old or the new one. Blocks for the disk and the network. Any thread. */
 MUST_CHECK enum pst_status voter_addresses_update(const struct controller_storage *storage,
                                                   const struct broker_options *options);
 

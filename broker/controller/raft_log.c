@@ -1,5 +1,8 @@
 #include "broker/controller/raft_log.h"
 
+#include "broker/metadata/image/batch.h"
+#include "common/bytes.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -35,17 +38,25 @@ struct batch_file {
     struct raft_batch batch; /* the last one read */
 };
 
-static enum pst_status open_batch_file(struct batch_file *file, const char *folder, const char *name)
+static enum pst_status open_batch_path(struct batch_file *file, const char *path)
 {
     struct stat info;
 
     *file = (struct batch_file){.batch.path = file->path};
-    snprintf(file->path, sizeof file->path, "%s/%s", folder, name);
+    snprintf(file->path, sizeof file->path, "%s", path);
     file->fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (file->fd < 0 || fstat(file->fd, &info) != 0)
         return pst_status_of_errno(errno);
     file->size_bytes = info.st_size;
     return PST_OK;
+}
+
+static enum pst_status open_batch_file(struct batch_file *file, const char *folder, const char *name)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, "%s/%s", folder, name);
+    return open_batch_path(file, path);
 }
 
 static void close_batch_file(struct batch_file *file)
@@ -99,6 +110,58 @@ static enum pst_status read_next_batch(struct batch_file *file)
 static struct snapshot_id end_of_raft_batch(const struct raft_batch *batch)
 {
     return (struct snapshot_id){batch->info.last_offset + 1, batch->info.leader_epoch};
+}
+
+enum pst_status raft_log_read_batch(const struct raft_batch_place *place, raft_batch_reader reader, void *arg)
+{
+    struct batch_file file;
+    enum pst_status status = open_batch_path(&file, place->path);
+
+    file.position = place->position;
+    if (status == PST_OK)
+        status = read_next_batch(&file);
+    if (status == PST_OK)
+        status = reader(arg, &file.batch);
+    close_batch_file(&file);
+    return status;
+}
+
+/* ---- the voters ---- */
+
+bool raft_log_is_voters_record(const struct record *record)
+{
+    return record->key.length >= CONTROL_KEY_BYTES && load_be16(record->key.at + 2) == CONTROL_KRAFT_VOTERS;
+}
+
+/* Also true for a control batch whose records cannot be read, so that earlier voters do not pass for the
+ * last. */
+static bool may_have_voters(const struct raft_batch *batch)
+{
+    struct record_walker *walker;
+    struct record record;
+    enum pst_status status;
+
+    if ((batch->info.attributes & RECORD_BATCH_CONTROL) == 0)
+        return false;
+    if (record_walker_open(batch->bytes.at, batch->bytes.length, BATCH_BYTES_MAX, &walker) != PST_OK)
+        return true;
+    do
+        status = record_walker_next(walker, &record);
+    while (status == PST_OK && !raft_log_is_voters_record(&record));
+    record_walker_close(walker);
+    return status != PST_EOF;
+}
+
+/* A raft_batch_reader for a struct raft_batch_place. */
+static enum pst_status note_voters_place(void *arg, const struct raft_batch *batch)
+{
+    struct raft_batch_place *place = arg;
+
+    if (may_have_voters(batch)) {
+        snprintf(place->path, sizeof place->path, "%s", batch->path);
+        place->position = batch->position;
+    }
+    return PST_OK;
 }
 
 /* ---- the folder ---- */
@@ -155,7 +218,7 @@ static enum pst_status read_raft_snapshot(const char *folder, const char *name, 
 
     file.batch.is_from_snapshot = true;
     while (status == PST_OK && (status = read_next_batch(&file)) == PST_OK)
-        status = reader == NULL ? PST_OK : reader(arg, &file.batch);
+        status = reader(arg, &file.batch);
     if (status == PST_EOF && file.batch.position > 0 &&
         (file.batch.info.attributes & RECORD_BATCH_CONTROL) != 0)
         status = PST_OK;
@@ -171,8 +234,9 @@ static enum pst_status read_newest_snapshot(struct raft_reading *reading)
     for (int i = names.count - 1; i >= 0; i--) {
         const char *name = names.at[i]->d_name;
 
-        status = read_raft_snapshot(reading->folder, name, NULL, NULL);
+        status = read_raft_snapshot(reading->folder, name, note_voters_place, &reading->summary.voters);
         if (status == PST_CORRUPT) {
+            reading->summary.voters.path[0] = '\0';
             reading->summary.is_damaged = true;
             status = PST_OK;
             continue;
@@ -199,6 +263,7 @@ static enum pst_status take_raft_batch(struct raft_reading *reading, const struc
         return PST_OK;
     }
     summary->end = end_of_raft_batch(batch);
+    (void)note_voters_place(&summary->voters, batch);
     return reading->reader == NULL ? PST_OK : reading->reader(reading->arg, batch);
 }
 

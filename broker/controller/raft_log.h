@@ -20,15 +20,27 @@ struct raft_batch {
 /* Any status other than PST_OK ends the reading with that status. */
 typedef enum pst_status (*raft_batch_reader)(void *arg, const struct raft_batch *batch);
 
+struct raft_batch_place {
+    char path[PATH_MAX]; /* "": there is no such batch */
+    int64_t position;    /* in that file */
+};
+
 struct raft_log_summary {
-    struct snapshot_id end; /* of what was read; {0, 0} if that is nothing */
-    bool is_damaged;        /* more than the last append is unreadable */
+    struct snapshot_id end;         /* of what was read; {0, 0} if that is nothing */
+    bool is_damaged;                /* more than the last append is unreadable */
+    struct raft_batch_place voters; /* the last batch with a voters record */
 };
 
 /* Passes the newest intact snapshot to `reader`, and then the batches that continue it, up to any damage.
  * `reader` may be NULL. Damage is no error. Fails with the status of a system call or of the reader. */
 MUST_CHECK enum pst_status raft_log_read(const char *folder, raft_batch_reader reader, void *arg,
                                          struct raft_log_summary *ret);
+
+/* Passes one batch to `reader`. Also fails if no intact batch is at that place. */
+MUST_CHECK enum pst_status raft_log_read_batch(const struct raft_batch_place *place, raft_batch_reader reader,
+                                               void *arg);
+/* The record must be from a control batch. */
+bool raft_log_is_voters_record(const struct record *record);
 
 /* Orders the ends of logs as an election does. */
 static inline bool raft_log_is_behind(struct snapshot_id a, struct snapshot_id b)

@@ -290,6 +290,7 @@ static enum pst_status take_new_identity(struct controller_storage *storage)
     storage->is_log_pending = true;
     storage->cursor = (struct raft_log_cursor){0};
     storage->reached = (struct snapshot_id){0, 0};
+    storage->voters.path[0] = '\0';
     return status;
 }
 
@@ -467,6 +468,7 @@ enum pst_status controller_storage_check(struct controller_storage *storage, con
     if (raft_log_is_behind(storage->reached, saved))
         storage->reached = saved;
     storage->cursor = (struct raft_log_cursor){0};
+    storage->voters = log.voters;
     if (log.is_damaged)
         *ret_reason = "the metadata log is damaged";
     else if (log.end.offset == 0 &&

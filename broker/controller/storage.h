@@ -33,7 +33,8 @@ struct controller_storage {
     enum node_past past;
     bool is_log_pending; /* the controller has not written to its log yet */
     struct raft_log_cursor cursor;
-    struct snapshot_id reached; /* the furthest that the log has ever been */
+    struct snapshot_id reached;     /* the furthest that the log has ever been */
+    struct raft_batch_place voters; /* as controller_storage_check has last found them */
 };
 
 /* Finds or creates the directory, locks it, and gives it a new identity if it has lost its log. `log_dirs` is

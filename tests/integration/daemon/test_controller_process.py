@@ -4,6 +4,7 @@ import contextlib
 import fcntl
 import itertools
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -222,6 +223,34 @@ def a_new_quorum_waits_for_running_controllers_and_old_voters() -> None:
     kill_all()
 
 
+def moved_voters_are_written_into_the_last_voters_record() -> None:
+    """That record is first in the snapshot, and then in the middle of a segment."""
+    ports = reserve_ports(2)
+    Node(2, ports).launch()
+    node = Node(1, ports).launch()
+    node.logs("controller.founded")
+    kill_all()
+    snapshot, segment = (pathlib.Path(node.metadata, "0" * 20 + end) for end in ("-0000000000.checkpoint", ".log"))
+
+    def move(old: dict[int, int]) -> dict[int, int]:
+        new = reserve_ports(2)
+        node.settings = Node(1, new, "log.dirs=" + node.dir).settings
+        node.launch().pid()
+        assert "controller.addresses node=2 stored=127.0.0.1:%d now=127.0.0.1:%d" % (old[2], new[2]) in node.text(), node.text()
+        kill_all()
+        return new
+
+    def placed(records: bytes, offset: int) -> bytes:
+        return offset.to_bytes(8, "big") + records[8:12] + (1).to_bytes(4, "big") + records[16:]  # epoch 1
+    ports = move(ports)
+    content = snapshot.read_bytes()
+    voters = content[:12 + int.from_bytes(content[8:12], "big")]
+    first, last = placed(batch([b"first"]), 0), placed(batch([b"last"]), 1 + int.from_bytes(voters[57:61], "big"))
+    segment.write_bytes(first + placed(voters, 1) + last)
+    move(move(ports))
+    assert snapshot.read_bytes() == content and segment.read_bytes().startswith(first) and segment.read_bytes().endswith(last)
+
+
 def a_controller_that_erases_its_log_is_killed() -> None:
     line = "WARN LogLoader - [LogLoader] Found invalid offset during recovery. Deleting the corrupt segment and creating an empty one"
     home = install_fake_java(os.path.join(TMP, "erasing"), JAVA_START + 'echo "$prefix %s"\nexec sleep 600\n' % line)
@@ -384,7 +413,7 @@ install_fake_java(HOME, JAVA)
 try:
     run(a_quorum_is_founded_once_and_only_with_all_nodes, nodes_that_disagree_or_have_partitions_found_nothing, the_identity_ends_with_the_log,
         the_folder_moves_to_metadata_log_dir_as_the_warning_says, a_controller_that_erases_its_log_is_killed,
-        a_new_quorum_waits_for_running_controllers_and_old_voters,
+        a_new_quorum_waits_for_running_controllers_and_old_voters, moved_voters_are_written_into_the_last_voters_record,
         the_controller_is_restarted_and_its_lines_are_passed_on, the_controller_inherits_nothing_and_dies_with_the_daemon,
         a_start_waits_for_the_port_of_a_dying_controller, a_start_waits_for_the_lock_of_a_dying_controller,
         settings_reach_the_controller_in_a_private_file,
