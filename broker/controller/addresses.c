@@ -197,8 +197,8 @@ static bool move_other_voters(struct voters_record *record, int32_t node_id,
     bool has_moved = false;
 
     for (int32_t i = 0; i < record->voters_count; i++) {
-        if (record->voters[i].voter_id != node_id)
-            has_moved |= move_stored_voter(&record->voters[i], listed, listener);
+        if (record->voters[i].voter_id != node_id && move_stored_voter(&record->voters[i], listed, listener))
+            has_moved = true;
     }
     return has_moved;
 }

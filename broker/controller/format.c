@@ -76,9 +76,11 @@ static enum pst_status add_first_records(struct image_change *change, const void
         if (is_level_served(&first_levels[i]))
             status = change_set_feature(change, str_of(first_levels[i].name), first_levels[i].max);
     }
-    for (size_t i = 0; status == PST_OK && i < 2 * users.option_count; i++)
-        status =
-            add_first_credential(change, &users.options[i / 2], i % 2 == 0 ? SCRAM_SHA_256 : SCRAM_SHA_512);
+    for (size_t i = 0; status == PST_OK && i < users.option_count; i++) {
+        status = add_first_credential(change, &users.options[i], SCRAM_SHA_256);
+        if (status == PST_OK)
+            status = add_first_credential(change, &users.options[i], SCRAM_SHA_512);
+    }
     arena_free(arena);
     return status;
 }

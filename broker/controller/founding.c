@@ -185,7 +185,8 @@ static enum founding_step judge_recovery(struct founding *founding)
 
         if (step != FOUNDING_FOUND)
             return step;
-        is_listed |= is_own_state(founding, i);
+        if (is_own_state(founding, i))
+            is_listed = true;
         if (founding->results[i] == QUERY_SILENT) {
             silent = i;
             silent_count++;
@@ -214,7 +215,8 @@ static enum founding_step judge_responses(struct founding *founding)
                                 "is the address of node %" PRId32 ", but another process responds "
                                 "there; give each node its own node.id",
                                 founding->self.id);
-        exists |= has_quorum_at(founding, i);
+        if (has_quorum_at(founding, i))
+            exists = true;
     }
     if (founding->self.past == NODE_RECOVERED)
         return judge_recovery(founding);
@@ -392,7 +394,8 @@ static bool is_new_quorum_due(struct founding *founding, int timeout_ms)
         founding->results[i] = query_node(&founding->controllers.at[i], timeout_ms, &founding->states[i]);
         if (has_quorum_at(founding, i))
             return false;
-        is_due |= has_past(founding, i, NODE_RECOVERED);
+        if (has_past(founding, i, NODE_RECOVERED))
+            is_due = true;
     }
     return is_due;
 }

@@ -73,7 +73,8 @@ static bool read_class_path(struct java *java, const char *home)
         snprintf(path, sizeof path, "%s/libs/%s", home, jars[i]->d_name);
         buf_printf(&java->class_path, "%s%s", i == 0 ? "" : ":", path);
         note_build_file(java, path);
-        found |= fnmatch("kafka_*", jars[i]->d_name, 0) == 0;
+        if (fnmatch("kafka_*", jars[i]->d_name, 0) == 0)
+            found = true;
         free(jars[i]);
     }
     free(jars);
@@ -168,7 +169,8 @@ struct java_command {
 
 static void add_java_argument(struct java_command *command, const char *text)
 {
-    command->failed |= text == NULL || command->count == ARGUMENTS_MAX;
+    if (text == NULL || command->count == ARGUMENTS_MAX)
+        command->failed = true;
     if (!command->failed)
         command->at[command->count++] = (char *)(uintptr_t)text;
 }

@@ -52,8 +52,9 @@ enum query_result node_state_decode(struct str response, struct node_state *ret)
         return QUERY_CONTROLLER;
     if (response.length >= 2 && memcmp(response.at, "\x15\x03", 2) == 0)
         return QUERY_CONTROLLER;
-    if (response.length == 0 || response.at[--response.length] != '\n')
+    if (response.length == 0 || response.at[response.length - 1] != '\n')
         return QUERY_SILENT;
+    response.length--;
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         if (!str_next_part(&response, ' ', &words[i]))
             return QUERY_SILENT;
@@ -65,9 +66,11 @@ enum query_result node_state_decode(struct str response, struct node_state *ret)
     ret->quorum = (uint32_t)quorum;
     ret->id = (int32_t)id;
     for (ret->past = NODE_NEW; ret->past <= NODE_VOTER; ret->past++) {
-        if (str_equal_text(words[4], past_names[ret->past]))
-            return ret->past != NODE_RECOVERED || raft_log_parse_end(&response, &ret->source) ? QUERY_NODE
-                                                                                              : QUERY_SILENT;
+        if (!str_equal_text(words[4], past_names[ret->past]))
+            continue;
+        if (ret->past == NODE_RECOVERED && !raft_log_parse_end(&response, &ret->source))
+            return QUERY_SILENT;
+        return QUERY_NODE;
     }
     return QUERY_SILENT;
 }

@@ -277,13 +277,21 @@ static enum pst_status read_raft_segment(struct raft_reading *reading, const cha
         enum pst_status read = read_next_batch(&file);
 
         if (read == PST_EOF || read == PST_TRUNCATED) {
-            reading->summary.is_damaged |= !is_last && (has_passed_damage || read == PST_TRUNCATED);
+            bool ends_badly = has_passed_damage || read == PST_TRUNCATED;
+
+            if (ends_badly && !is_last) /* a crash may tear only the end of the last segment */
+                reading->summary.is_damaged = true;
             break;
         }
-        reading->summary.is_damaged |= has_passed_damage && read == PST_OK;
-        has_passed_damage |= read == PST_CORRUPT;
-        if (read != PST_CORRUPT)
-            status = read == PST_OK ? take_raft_batch(reading, &file.batch) : read;
+        if (read == PST_CORRUPT) {
+            has_passed_damage = true;
+        } else if (read == PST_OK) {
+            if (has_passed_damage)
+                reading->summary.is_damaged = true;
+            status = take_raft_batch(reading, &file.batch);
+        } else {
+            status = read;
+        }
     }
     close_batch_file(&file);
     return status;

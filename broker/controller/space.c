@@ -1,5 +1,6 @@
 #include "broker/controller/space.h"
 
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -33,11 +34,9 @@ static enum pst_status measure_disk_space(const char *dir, struct disk_space *re
     if (statvfs(dir, &info) != 0)
         return pst_status_of_errno(errno);
     ret->free_bytes = (int64_t)info.f_bavail * (int64_t)info.f_frsize;
-    ret->wanted_bytes = (int64_t)info.f_blocks / 100 * RESERVE_PERCENT * (int64_t)info.f_frsize;
-    if (ret->wanted_bytes > RESERVE_BYTES_MAX)
-        ret->wanted_bytes = RESERVE_BYTES_MAX;
-    if (ret->wanted_bytes / RESERVE_STEPS > STEP_BYTES_MIN)
-        ret->step_bytes = ret->wanted_bytes / RESERVE_STEPS;
+    ret->wanted_bytes =
+        min_i64((int64_t)info.f_blocks / 100 * RESERVE_PERCENT * (int64_t)info.f_frsize, RESERVE_BYTES_MAX);
+    ret->step_bytes = max_i64(ret->wanted_bytes / RESERVE_STEPS, STEP_BYTES_MIN);
     return PST_OK;
 }
 
@@ -57,7 +56,7 @@ static bool release_reserve_step(const struct file_ops *files, const char *dir,
 {
     char path[PATH_MAX];
     int64_t size_bytes = reserved_bytes(dir, path);
-    int64_t left_bytes = size_bytes > space->step_bytes ? size_bytes - space->step_bytes : 0;
+    int64_t left_bytes = max_i64(size_bytes - space->step_bytes, 0);
     int fd = size_bytes == 0 ? -1 : files->open(path, O_WRONLY, 0);
     bool is_released;
 
@@ -78,12 +77,9 @@ static void refill_reserve(const struct file_ops *files, const char *dir, const 
 {
     char path[PATH_MAX];
     int64_t size_bytes = reserved_bytes(dir, path);
-    int64_t more_bytes = space->wanted_bytes - size_bytes;
-    int fd;
+    int64_t more_bytes = min_i64(space->wanted_bytes - size_bytes, space->free_bytes - space->wanted_bytes);
+    int fd = more_bytes <= 0 ? -1 : files->open(path, O_WRONLY | O_CREAT, 0600);
 
-    if (more_bytes > space->free_bytes - space->wanted_bytes)
-        more_bytes = space->free_bytes - space->wanted_bytes;
-    fd = more_bytes <= 0 ? -1 : files->open(path, O_WRONLY | O_CREAT, 0600);
     if (fd < 0)
         return;
     (void)files->fallocate(fd, 0, size_bytes, more_bytes); /* some file systems cannot */

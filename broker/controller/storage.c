@@ -47,6 +47,24 @@ static const char *storage_path(const char *dir, const char *name, char ret[PATH
     return ret;
 }
 
+static void note_metadata_file(struct metadata_folder *folder, const char *name, bool is_empty)
+{
+    if (strcmp(name, FOUNDING_SNAPSHOT) == 0) {
+        folder->has_founding_snapshot = true;
+    } else if (fnmatch("*.checkpoint", name, 0) == 0) {
+        folder->has_snapshot = true;
+    } else if (fnmatch("*.log", name, 0) == 0 && !is_empty) {
+        folder->has_records = true;
+    } else if (strcmp(name, PENDING_FILE) == 0) {
+        folder->is_log_pending = true;
+    } else if (strcmp(name, END_FILE) == 0) {
+        folder->has_end_file = true;
+    } else if (strcmp(name, "incarnation") == 0) {
+        folder->has_incarnation = true;
+        folder->has_broker_epoch = !is_empty;
+    }
+}
+
 /* Returns false if the folder exists but cannot be read. */
 static bool read_metadata_folder(const char *dir, struct metadata_folder *ret)
 {
@@ -60,16 +78,9 @@ static bool read_metadata_folder(const char *dir, struct metadata_folder *ret)
     if (folder == NULL)
         return errno == ENOENT;
     while (errno = 0, (entry = readdir(folder)) != NULL) {
-        const char *name = entry->d_name;
-        bool is_empty = fstatat(dirfd(folder), name, &file, 0) == 0 && file.st_size == 0;
+        bool is_empty = fstatat(dirfd(folder), entry->d_name, &file, 0) == 0 && file.st_size == 0;
 
-        ret->has_records |= fnmatch("*.log", name, 0) == 0 && !is_empty;
-        ret->has_founding_snapshot |= strcmp(name, FOUNDING_SNAPSHOT) == 0;
-        ret->has_snapshot |= fnmatch("*.checkpoint", name, 0) == 0 && strcmp(name, FOUNDING_SNAPSHOT) != 0;
-        ret->is_log_pending |= strcmp(name, PENDING_FILE) == 0;
-        ret->has_end_file |= strcmp(name, END_FILE) == 0;
-        ret->has_incarnation |= strcmp(name, "incarnation") == 0;
-        ret->has_broker_epoch |= strcmp(name, "incarnation") == 0 && !is_empty;
+        note_metadata_file(ret, entry->d_name, is_empty);
     }
     is_whole = errno == 0;
     closedir(folder);
@@ -264,8 +275,8 @@ static enum pst_status clear_metadata_folder(const struct controller_storage *st
     if (folder == NULL)
         return storage->files->mkdir(path, 0700) == 0 ? file_sync_dir(storage->files, storage->dir) : PST_IO;
     while ((entry = readdir(folder)) != NULL) {
-        if (entry->d_name[0] != '.')
-            cleared &= unlinkat(dirfd(folder), entry->d_name, 0) == 0;
+        if (entry->d_name[0] != '.' && unlinkat(dirfd(folder), entry->d_name, 0) != 0)
+            cleared = false;
     }
     closedir(folder);
     return cleared ? file_sync_dir(storage->files, path) : PST_IO;

@@ -11,6 +11,7 @@
 #include "broker/controller/settings.h"
 #include "broker/controller/space.h"
 #include "broker/metadata/export.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"
 
@@ -188,11 +189,6 @@ static void run_controller_once(struct supervisor *supervisor)
 
 /* ---- the thread ---- */
 
-static int next_controller_backoff(int backoff_ms)
-{
-    return 2 * backoff_ms < BACKOFF_MAX_MS ? 2 * backoff_ms : BACKOFF_MAX_MS;
-}
-
 /* Kafka takes any failed write during its start for damage, and erases the log. Returns PST_CLOSED if the
  * daemon stops first. */
 static enum pst_status await_controller_room(struct supervisor *supervisor)
@@ -302,7 +298,7 @@ static void *run_supervisor(void *arg)
     struct supervisor *supervisor = arg;
 
     pthread_setname_np(pthread_self(), "controller");
-    for (int backoff_ms = BACKOFF_MIN_MS;; backoff_ms = next_controller_backoff(backoff_ms)) {
+    for (int backoff_ms = BACKOFF_MIN_MS;; backoff_ms = (int)min_i64(2 * backoff_ms, BACKOFF_MAX_MS)) {
         if (prepare_controller(supervisor)) {
             int64_t began_us = clock_monotonic_us(&real_clock);
 
