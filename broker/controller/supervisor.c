@@ -6,11 +6,12 @@
 #include "broker/controller/founding.h"
 #include "broker/controller/java.h"
 #include "broker/controller/new_quorum.h"
+#include "broker/controller/node_query.h"
 #include "broker/controller/output.h"
 #include "broker/controller/settings.h"
 #include "broker/controller/space.h"
-#include "broker/controller/survey.h"
 #include "broker/metadata/export.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 #include "common/os/thread.h"
 
@@ -37,7 +38,7 @@
 #define ARCHIVE_US     20000000 /* the controller has loaded its classes this long after it has a log */
 #define STOP_US        20000000 /* after the broker's minute, this fits into a service manager's 90 s */
 #define PORT_WAIT_US   5000000
-#define PORT_PAUSE_US  20000
+#define PORT_PAUSE_MS  20
 
 /* Owned by the thread while that runs, except for stop_fd. */
 struct supervisor {
@@ -56,20 +57,23 @@ static bool supervisor_is_stopped(const struct supervisor *supervisor, int pause
 }
 
 /* The controller of a killed daemon may still have the port, although its directory is free: the kernel
- * releases a process's locks before its sockets. Returns the socket, or -1 with errno. */
-static int listen_when_free(const struct listener_address *address)
+ * releases a process's locks before its sockets, and reports no event when a port becomes free. Returns the
+ * socket, or -1 with errno. */
+static int listen_when_free(const struct supervisor *supervisor, const struct listener_address *address)
 {
     int64_t until_us = clock_monotonic_us(&real_clock) + PORT_WAIT_US;
-    int fd = survey_listen(address);
+    int fd = query_listen(address);
 
     if (fd >= 0 || errno != EADDRINUSE)
         return fd;
     LOG_INFO("controller.waits", "reason=\"another process has the controller's port %u\"", address->port);
-    do {
-        usleep(PORT_PAUSE_US);
-        fd = survey_listen(address);
-    } while (fd < 0 && errno == EADDRINUSE && clock_monotonic_us(&real_clock) < until_us);
-    return fd;
+    while (clock_monotonic_us(&real_clock) < until_us && !supervisor_is_stopped(supervisor, PORT_PAUSE_MS)) {
+        fd = query_listen(address);
+        if (fd >= 0 || errno != EADDRINUSE)
+            return fd;
+    }
+    errno = EADDRINUSE;
+    return -1;
 }
 
 static enum pst_status reserve_controller_port(struct supervisor *supervisor, struct buf *messages)
@@ -80,7 +84,7 @@ static enum pst_status reserve_controller_port(struct supervisor *supervisor, st
 
     if (status != PST_OK)
         return status;
-    supervisor->listen_fd = listen_when_free(first);
+    supervisor->listen_fd = listen_when_free(supervisor, first);
     if (supervisor->listen_fd >= 0)
         return PST_OK;
     buf_printf(messages, "error: listeners: cannot listen on %s://%s:%u: %s\n", first->name, first->host,
@@ -97,21 +101,21 @@ static void release_controller_port(struct supervisor *supervisor)
 
 /* ---- one run of the controller ---- */
 
-static void tend_controller_storage(struct controller_storage *storage)
+static void maintain_controller_storage(struct controller_storage *storage)
 {
     controller_storage_watch(storage);
-    controller_space_tend(storage->files, storage->dir, storage->cursor.segment);
+    controller_space_maintain(storage->files, storage->dir, storage->cursor.segment);
 }
 
 /* Passes on the controller's output until it has exited. Returns its wait status. */
-static int attend_controller(struct supervisor *supervisor, pid_t pid, int output_fd, const char *prefix)
+static int supervise_controller(struct supervisor *supervisor, pid_t pid, int output_fd, const char *prefix)
 {
     struct pollfd fds[] = {{.fd = output_fd, .events = POLLIN},
                            {.fd = supervisor->stop_fd, .events = POLLIN}};
     struct controller_output output = {.prefix = prefix};
     int64_t archive_at_us = clock_monotonic_us(&real_clock) + ARCHIVE_US;
     int64_t kill_at_us = INT64_MAX;
-    int64_t tend_at_us = 0;
+    int64_t maintain_at_us = 0;
     char bytes[4096];
     ssize_t length = 1;
 
@@ -128,11 +132,11 @@ static int attend_controller(struct supervisor *supervisor, pid_t pid, int outpu
         }
         if (supervisor->storage.is_log_pending)
             archive_at_us = now_us + ARCHIVE_US;
-        if (now_us >= tend_at_us) {
-            tend_controller_storage(&supervisor->storage);
+        if (now_us >= maintain_at_us) {
+            maintain_controller_storage(&supervisor->storage);
             if (now_us >= archive_at_us)
                 java_make_archive(supervisor->java);
-            tend_at_us = now_us + TICK_US;
+            maintain_at_us = now_us + TICK_US;
         }
         if (poll(fds, 2, TICK_MS) <= 0)
             continue;
@@ -166,7 +170,7 @@ static void run_controller_once(struct supervisor *supervisor)
         close(output[1]);
     if (pid > 0) {
         LOG_INFO("controller.started", "pid=%d dir=%s", (int)pid, supervisor->storage.dir);
-        status = attend_controller(supervisor, pid, output[0], prefix);
+        status = supervise_controller(supervisor, pid, output[0], prefix);
         if (supervisor_is_stopped(supervisor, 0))
             LOG_INFO("controller.stopped", "pid=%d", (int)pid);
         else if (WIFSIGNALED(status))
@@ -184,11 +188,6 @@ static void run_controller_once(struct supervisor *supervisor)
 }
 
 /* ---- the thread ---- */
-
-static int next_controller_backoff(int backoff_ms)
-{
-    return 2 * backoff_ms < BACKOFF_MAX_MS ? 2 * backoff_ms : BACKOFF_MAX_MS;
-}
 
 /* Kafka takes any failed write during its start for damage, and erases the log. Returns PST_CLOSED if the
  * daemon stops first. */
@@ -254,7 +253,7 @@ static enum pst_status await_founding(struct supervisor *supervisor)
         return PST_OK;
     buf_init(&ignored, 0);
     if (supervisor->listen_fd < 0 && reserve_controller_port(supervisor, &ignored) != PST_OK)
-        status = PST_BUSY;
+        status = supervisor_is_stopped(supervisor, 0) ? PST_CLOSED : PST_BUSY;
     buf_free(&ignored);
     if (status == PST_OK)
         status = founding_await(&supervisor->storage, &supervisor->options, supervisor->listen_fd,
@@ -299,7 +298,7 @@ static void *run_supervisor(void *arg)
     struct supervisor *supervisor = arg;
 
     pthread_setname_np(pthread_self(), "controller");
-    for (int backoff_ms = BACKOFF_MIN_MS;; backoff_ms = next_controller_backoff(backoff_ms)) {
+    for (int backoff_ms = BACKOFF_MIN_MS;; backoff_ms = (int)min_i64(2 * backoff_ms, BACKOFF_MAX_MS)) {
         if (prepare_controller(supervisor)) {
             int64_t began_us = clock_monotonic_us(&real_clock);
 
