@@ -132,6 +132,7 @@ static bool check_batch_records(const struct log *log, const struct log_config *
     if (config->log_append_time) {
         record_batch_set_append_time(append->bytes, append->size_bytes, now_ms);
         info->max_timestamp_ms = now_ms;
+        info->attributes |= RECORD_BATCH_LOG_APPEND_TIME;
         append->append_time_ms = now_ms;
     } else if (summary.max_timestamp_ms != info->max_timestamp_ms ||
                (info->attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0) {

@@ -120,6 +120,15 @@ def a_batch_with_the_brokers_timestamp_type_is_refused_record_by_record():
         for i, key, value in ((0, 0, 3), (1, 1, 5))]
 
 
+def a_recompressed_batch_gets_the_brokers_timestamp():
+    assert client.create_topic("repacked", configs=[("message.timestamp.type", "LogAppendTime"), ("compression.type", "gzip")])[0] == 0
+    response = ask(client, "Produce", 12, {"acks": -1, "timeoutMs": 3000, "topicData": [
+        {"name": "repacked", "partitionData": [{"index": 0, "records": batch([b"one", b"two"], timestamp=5)}]}]})
+    appended_ms = response["responses"][0]["partitionResponses"][0]["logAppendTimeMs"]
+    attributes, max_timestamp_ms = struct.unpack_from(">21xh12xq", client.fetch("repacked", 0)[2])
+    assert (attributes, max_timestamp_ms) == (LOG_APPEND_TIME | 1, appended_ms), (attributes, max_timestamp_ms, appended_ms)
+
+
 def idempotent_retries_get_the_first_offset():
     producer_id, epoch = client.init_producer_id()
     assert client.create_topic("once")[0] == 0
@@ -200,7 +209,7 @@ run(api_versions_lists_what_is_served, an_unknown_api_versions_version_gets_a_ve
     a_fetch_waits_for_data, offsets_are_found_by_time,
     the_earliest_offset_has_the_epoch_of_the_first_record,
     an_uncommitted_timestamp_is_not_found, a_batch_with_the_brokers_timestamp_type_is_refused_record_by_record,
-    idempotent_retries_get_the_first_offset,
+    a_recompressed_batch_gets_the_brokers_timestamp, idempotent_retries_get_the_first_offset,
     a_large_backlog_is_read_back_whole, a_clean_restart_keeps_everything,
     a_killed_broker_keeps_what_it_acknowledged, a_deleted_topic_is_gone_and_its_name_free,
     a_port_in_use_is_refused_with_advice, a_data_directory_in_use_is_refused,
