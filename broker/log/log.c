@@ -636,7 +636,9 @@ bool log_is_only_compacted(struct log *log)
 enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_start)
 {
     struct log_offsets offsets = log_offsets(log);
+    enum pst_status status = PST_OK;
     struct segment **below = NULL;
+    bool must_save = false;
     unsigned count = 0;
 
     if (offset == -1)
@@ -657,12 +659,15 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
         while (count + 1 < log->segment_count && log->segments[count + 1]->base_offset <= offset)
             log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->segments[count++]->size_bytes);
         below = log_take_front(log, count);
+        must_save = log->config.schedules && below == NULL;
     }
     *ret_start = log->start_offset;
     pthread_mutex_unlock(&log->append_lock);
     log_discard_front(log, below, count);
+    if (must_save) /* otherwise a crash before the next checkpoint would deliver the deleted records */
+        status = log_save_manifest(log);
     pthread_mutex_unlock(&log->files_lock);
-    return PST_OK;
+    return status;
 }
 
 /* ---- closing and deleting ---- */

@@ -258,6 +258,19 @@ def deleted_records_stop_waiting() -> None:
     assert values(read(client, "purged")) == [b"kept"]
 
 
+def deleted_records_stay_deleted_after_a_kill() -> None:
+    crashing = RelayBroker("crashing").start()
+    writer = crashing.client(120)
+    create(writer, "now")
+    create(writer, "later", {"penstock.deliver.to": "now"})
+    send(writer, "later", [at(b"deleted", now_ms() + HOUR), at(b"kept", now_ms() + HOUR)])
+    ask(writer, "DeleteRecords", 2, {"timeoutMs": 60000, "topics": [{"name": "later", "partitions": [{"partitionIndex": 0, "offset": 1}]}]})
+    crashing.kill()
+    crashing.shift_clock(2 * HOUR)
+    assert values(read_until(crashing.start().client(120), "now", b"kept")) == [b"kept"]
+    crashing.stop()
+
+
 def the_command_line_schedules_records() -> None:
     def produce(topic: str, *flags: str) -> subprocess.CompletedProcess:
         return subprocess.run([os.path.join(BUILD, "penstock"), "produce", "-b", "127.0.0.1:%d" % broker.port, "-t", topic, *flags],
@@ -303,5 +316,5 @@ if __name__ == "__main__":
         a_client_cannot_stop_the_delivery_by_using_its_producer_id, chains_default_delays_and_fewer_partitions_work,
         a_chain_accepts_only_what_its_last_topic_accepts, waiting_records_follow_their_log_to_another_directory,
         retention_keeps_undelivered_records, deleted_records_stop_waiting, the_command_line_schedules_records,
-        a_change_of_settings_causes_no_false_warning)
+        deleted_records_stay_deleted_after_a_kill, a_change_of_settings_causes_no_false_warning)
     broker.stop()
