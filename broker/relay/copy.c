@@ -187,6 +187,8 @@ static enum pst_status fill_copied_batch(struct topic_copy *copy)
         partition_log_config(task->own.partition, &config))
         status = copied_batch_fill(&copy->batch, &config,
                                    extra_config_text(image, EXTRA_TOPIC_COPY_FILTER, target));
+    else
+        task->awaits_plan = true;
     metadata_release(image);
     return status;
 }

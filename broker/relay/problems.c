@@ -6,6 +6,10 @@ const char relay_cycle_problem[] =
     "the topics form a cycle; remove one penstock.deliver.to or penstock.copy.of";
 const char relay_setting_problem[] =
     "a setting of the topic is invalid; set it again (the log event configs.ignored names it)";
+const char relay_room_problem[] =
+    "the derived topics read too many source partitions for this broker's memory; remove some of their "
+    "links, "
+    "create this topic again with as many partitions as its source, or give the broker more memory";
 const char relay_offline_problem[] = "the partition's log is offline";
 const char relay_epoch_problem[] = "the copies are from a later leader epoch of the source than this broker "
                                    "knows; if that lasts, create the derived topic again";

@@ -8,6 +8,7 @@
 
 extern const char relay_cycle_problem[];
 extern const char relay_setting_problem[];
+extern const char relay_room_problem[];
 extern const char relay_epoch_problem[];
 extern const char relay_offline_problem[];
 

@@ -6,8 +6,10 @@
 #include "broker/relay/delivery.h"
 #include "broker/relay/links.h"
 #include "broker/relay/problems.h"
+#include "broker/relay/room.h"
 #include "common/hashmap.h"
 #include "common/os/logger.h"
+#include "common/os/memory.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
 
@@ -34,21 +36,52 @@ struct planned_task {
     char topic[];
 };
 
+/* A plan is made in steps, between which the tasks run. */
+enum plan_phase {
+    PLAN_DONE,
+    PLAN_READING,  /* the links */
+    PLAN_KEEPING,  /* the tasks that go on */
+    PLAN_DROPPING, /* the others, before new ones take memory */
+    PLAN_STARTING,
+};
+
+struct relay_plan {
+    unsigned number;
+    enum plan_phase phase;
+    const struct metadata_image *image;  /* a reference; NULL if the plan is done */
+    const struct metadata_image *before; /* a reference to that of the last complete plan, or NULL */
+    struct relay_links links;
+    unsigned next_link;
+    struct list *next_task; /* in relay->planned */
+    bool lacks_tasks;       /* the last phase has work to do */
+};
+
+/* What the tasks of one link have in common. */
+struct planned_link {
+    const struct metadata_topic *owner;
+    const struct extra_user *user; /* NULL: unknown */
+    struct relay_route route;
+    bool has_changed; /* since the last plan: one of its topics, their settings, or its filter */
+};
+
 struct relay {
     struct relay_context context;
     const struct authorizer *authorizer; /* NULL: none */
     struct mail replan;
     _Atomic bool is_replan_posted;
     _Atomic bool is_stopping;
-    pthread_mutex_t lock; /* guards the next three fields and each `task`; only the thread changes tasks */
+    pthread_mutex_t lock; /* guards the next four fields and each `task`; only the thread changes tasks */
     bool is_started;
+    const struct metadata_image
+        *newest; /* a reference; the partitions have their roles and settings from it */
     struct list planned;
     struct hashmap *by_key;
     pthread_t thread;
     struct mail stop;
 
     /* the thread's own */
-    unsigned plan;
+    struct relay_plan plan;
+    struct relay_room room;
     int64_t replan_at_us;
     int64_t clock_gap_ms; /* the wall clock minus the monotonic one */
 };
@@ -131,43 +164,53 @@ static bool assign_task_account(struct relay_task *task, const struct task_key *
     return relay_task_set_account(task, str_of_bytes(anonymous, sizeof anonymous), &user->principal);
 }
 
-static void plan_relay_task(struct relay *relay, const struct metadata_topic *owner, int32_t partition,
-                            int32_t source_partition, const struct relay_route *route,
-                            const struct extra_user *user)
+static bool keep_relay_task(struct relay_task *task, const struct task_key *key,
+                            const struct planned_link *link)
+{
+    const struct relay_route *route = &link->route;
+    bool has_same_topic = uuid_equal(&task->route.other_id, &route->other_id);
+
+    if (task->has_ended || task->route.default_delay_ms != route->default_delay_ms ||
+        (key->source_partition >= 0 && !has_same_topic))
+        return false;
+    if (link->has_changed || task->awaits_plan || !has_same_topic || task->route.problem != route->problem)
+        relay_task_hurry(task);
+    task->awaits_plan = false;
+    task->route = *route;
+    return assign_task_account(task, key, link->user);
+}
+
+static void plan_relay_task(struct relay *relay, const struct planned_link *link, int32_t partition,
+                            int32_t source_partition)
 {
     const struct internal_producer *env = &relay->context.env;
-    struct task_key key = {owner->id, partition, source_partition};
+    struct task_key key = {link->owner->id, partition, source_partition};
     struct planned_task *planned;
-    struct relay_task *task;
 
-    if (env->peers != NULL && owner->partitions[partition]->leader != env->node_id)
+    if (env->peers != NULL && link->owner->partitions[partition]->leader != env->node_id)
         return;
-    planned = find_planned_task(relay, &key, owner->name);
+    planned = find_planned_task(relay, &key, link->owner->name);
     if (planned == NULL) {
         replan_soon(relay);
         return;
     }
-    planned->plan = relay->plan;
-    task = planned->task;
-    if (task != NULL && !task->has_ended && task->route.default_delay_ms == route->default_delay_ms &&
-        (source_partition < 0 || uuid_equal(&task->route.other_id, &route->other_id))) {
-        task->route = *route;
-        relay_task_hurry(task); /* the other topic may have a new leader or new settings */
-        if (assign_task_account(task, &key, user))
-            return;
+    planned->plan = relay->plan.number;
+    if (relay->plan.phase == PLAN_KEEPING) {
+        if (planned->task != NULL && !keep_relay_task(planned->task, &key, link))
+            replace_planned_task(relay, planned, NULL);
+        relay->plan.lacks_tasks |= planned->task == NULL;
+    } else if (planned->task == NULL) {
+        replace_planned_task(relay, planned, start_relay_task(relay, &key, &link->route));
+        if (planned->task != NULL && !assign_task_account(planned->task, &key, link->user))
+            replace_planned_task(relay, planned, NULL);
+        if (planned->task == NULL)
+            replan_soon(relay);
     }
-    replace_planned_task(relay, planned, NULL);
-    replace_planned_task(relay, planned, start_relay_task(relay, &key, route));
-    if (planned->task != NULL && !assign_task_account(planned->task, &key, user))
-        replace_planned_task(relay, planned, NULL);
-    if (planned->task == NULL)
-        replan_soon(relay);
 }
 
 /* Requests refuse a cycle, but two brokers can each accept one half of it at the same time. A request to a
  * controller can store anything. The default of an invalid delay or filter would move the wrong records. */
-static const char *find_link_problem(const struct metadata_image *image, struct relay_links *links,
-                                     const struct relay_link *link)
+static const char *find_link_problem(const struct metadata_image *image, const struct relay_link *link)
 {
     bool delivers = link->setting == EXTRA_TOPIC_DELIVER_TO;
     struct str owner = relay_link_owner(link);
@@ -178,7 +221,9 @@ static const char *find_link_problem(const struct metadata_image *image, struct 
         extra_config_is_unusable(image, delivers ? EXTRA_TOPIC_DELIVER_DELAY_MS : EXTRA_TOPIC_COPY_FILTER,
                                  owner))
         return relay_setting_problem;
-    return relay_links_reach(links, link->to, link->from) ? relay_cycle_problem : NULL;
+    if (link->is_in_cycle)
+        return relay_cycle_problem;
+    return link->lacks_room ? relay_room_problem : NULL;
 }
 
 /* The tasks of a link that is not allowed learn nothing of the topic at its other end. */
@@ -190,72 +235,164 @@ static const struct metadata_topic *find_linked_topic(const struct metadata_imag
     return metadata_topic_find(image, name);
 }
 
-/* Partition n of the source goes to partition n of the target, modulo the target's count. */
-static void plan_relay_link(struct relay *relay, const struct metadata_image *image,
-                            const struct relay_link *link, const char *problem)
+/* Two images share the entries that have not changed. */
+static bool has_topic_changed(const struct relay_plan *plan, struct str name)
 {
-    const struct metadata_topic *from = find_linked_topic(image, link, link->from);
-    const struct metadata_topic *to = find_linked_topic(image, link, link->to);
+    return metadata_topic_find(plan->before, name) != metadata_topic_find(plan->image, name) ||
+           metadata_configs_find(plan->before, METADATA_RESOURCE_TOPIC, name) !=
+               metadata_configs_find(plan->image, METADATA_RESOURCE_TOPIC, name);
+}
+
+static bool has_link_changed(const struct relay_plan *plan, const struct relay_link *link)
+{
+    if (plan->before == NULL || has_topic_changed(plan, link->from) || has_topic_changed(plan, link->to))
+        return true;
+    return link->setting == EXTRA_TOPIC_COPY_OF &&
+           !str_equal(extra_config_stored(plan->before, EXTRA_TOPIC_COPY_FILTER, link->to),
+                      extra_config_stored(plan->image, EXTRA_TOPIC_COPY_FILTER, link->to));
+}
+
+static void plan_deliveries(struct relay *relay, struct planned_link *link, const struct metadata_topic *to)
+{
+    struct relay_route *route = &link->route;
     bool has_target = to != NULL && to->partition_count > 0;
-    struct relay_route route = {.problem = problem};
-    struct extra_user found;
-    const struct extra_user *user =
-        topic_link_user(image, link->setting, relay_link_owner(link), &found) ? &found : NULL;
 
-    if (link->setting == EXTRA_TOPIC_DELIVER_TO) {
-        route.default_delay_ms = extra_config_number(image, EXTRA_TOPIC_DELIVER_DELAY_MS, link->from);
-        if (has_target)
-            route.other_id = to->id;
-        else if (problem == NULL)
-            route.problem = relay_target_problem(KAFKA_UNKNOWN_TOPIC_ID);
-        for (int32_t i = 0; from != NULL && i < from->partition_count; i++) {
-            route.other_partition = has_target ? i % to->partition_count : 0;
-            plan_relay_task(relay, from, i, -1, &route, user);
-        }
-    } else if (has_target) {
-        if (from != NULL)
-            route.other_id = from->id;
-        else if (problem == NULL)
-            route.problem = relay_source_problem(KAFKA_UNKNOWN_TOPIC_ID);
-        /* Without a source, one task reports that. */
-        for (; route.other_partition < (from == NULL ? 1 : from->partition_count); route.other_partition++)
-            plan_relay_task(relay, to, route.other_partition % to->partition_count, route.other_partition,
-                            &route, user);
+    route->default_delay_ms = extra_config_number(relay->plan.image, EXTRA_TOPIC_DELIVER_DELAY_MS,
+                                                  metadata_topic_name(link->owner));
+    if (has_target)
+        route->other_id = to->id;
+    else if (route->problem == NULL)
+        route->problem = relay_target_problem(KAFKA_UNKNOWN_TOPIC_ID);
+    for (int32_t i = 0; i < link->owner->partition_count; i++) {
+        route->other_partition = has_target ? i % to->partition_count : 0;
+        plan_relay_task(relay, link, i, -1);
     }
 }
 
-static void drop_unplanned_tasks(struct relay *relay)
+/* Without a source, one task reports that. One task in each partition reports any other problem. */
+static void plan_copies(struct relay *relay, struct planned_link *link, const struct metadata_topic *from)
 {
-    LIST_FOR_EACH (link, &relay->planned) {
-        struct planned_task *planned = CONTAINER_OF(link, struct planned_task, link);
+    struct relay_route *route = &link->route;
+    int32_t count = from == NULL ? 1 : from->partition_count;
 
-        if (planned->plan == relay->plan)
-            continue;
-        replace_planned_task(relay, planned, NULL);
-        pthread_mutex_lock(&relay->lock);
-        hashmap_remove(relay->by_key, str_of_bytes(&planned->key, sizeof planned->key));
-        list_remove(link);
-        pthread_mutex_unlock(&relay->lock);
-        free(planned);
+    if (from != NULL)
+        route->other_id = from->id;
+    else if (route->problem == NULL)
+        route->problem = relay_source_problem(KAFKA_UNKNOWN_TOPIC_ID);
+    if (route->problem != NULL && count > link->owner->partition_count)
+        count = link->owner->partition_count;
+    for (int32_t i = 0; i < count; i++) {
+        route->other_partition = i;
+        plan_relay_task(relay, link, i % link->owner->partition_count, i);
     }
 }
 
-static void plan_relay_tasks(struct relay *relay)
+/* Partition n of the source goes to partition n of the target, modulo the target's count. */
+static void plan_relay_link(struct relay *relay, const struct relay_link *link)
 {
-    const struct metadata_image *image = metadata_acquire(relay->context.env.metadata);
-    struct relay_links links;
+    const struct metadata_image *image = relay->plan.image;
+    struct extra_user user;
+    struct planned_link planned = {.owner = metadata_topic_find(image, relay_link_owner(link)),
+                                   .route.problem = find_link_problem(image, link),
+                                   .has_changed = has_link_changed(&relay->plan, link)};
+
+    if (planned.owner == NULL || planned.owner->partition_count == 0)
+        return;
+    if (topic_link_user(image, link->setting, relay_link_owner(link), &user))
+        planned.user = &user;
+    if (link->setting == EXTRA_TOPIC_DELIVER_TO)
+        plan_deliveries(relay, &planned, find_linked_topic(image, link, link->to));
+    else
+        plan_copies(relay, &planned, find_linked_topic(image, link, link->from));
+}
+
+static void drop_planned_task(struct relay *relay, struct planned_task *planned)
+{
+    replace_planned_task(relay, planned, NULL);
+    pthread_mutex_lock(&relay->lock);
+    hashmap_remove(relay->by_key, str_of_bytes(&planned->key, sizeof planned->key));
+    list_remove(&planned->link);
+    pthread_mutex_unlock(&relay->lock);
+    free(planned);
+}
+
+static void begin_relay_plan(struct relay *relay)
+{
+    struct relay_plan *plan = &relay->plan;
 
     relay->replan_at_us = INT64_MAX;
-    if (relay_links_read(&links, image, relay->authorizer)) {
-        relay->plan++;
-        for (unsigned i = 0; i < links.count; i++)
-            plan_relay_link(relay, image, &links.at[i], find_link_problem(image, &links, &links.at[i]));
-        drop_unplanned_tasks(relay);
-    } else {
+    *plan = (struct relay_plan){.number = plan->number + 1, .phase = PLAN_READING, .before = plan->before};
+    pthread_mutex_lock(&relay->lock);
+    plan->image = relay->newest;
+    metadata_hold(plan->image);
+    pthread_mutex_unlock(&relay->lock);
+}
+
+static void end_relay_plan(struct relay *relay, bool is_complete)
+{
+    struct relay_plan *plan = &relay->plan;
+
+    relay_room_clear(&relay->room);
+    relay_links_free(&plan->links);
+    metadata_release(is_complete ? plan->before : plan->image);
+    if (is_complete)
+        plan->before = plan->image;
+    else
         replan_soon(relay);
+    plan->image = NULL;
+    plan->phase = PLAN_DONE;
+}
+
+static void read_planned_link(struct relay *relay)
+{
+    struct relay_plan *plan = &relay->plan;
+    enum pst_status status = relay_links_read_next(&plan->links, plan->image, relay->authorizer);
+
+    if (status == PST_OK && relay_room_ask(&relay->room, plan->image, &plan->links))
+        return;
+    if (status != PST_EOF || !relay_room_decide(&relay->room, &plan->links)) {
+        end_relay_plan(relay, false);
+        return;
     }
-    relay_links_free(&links);
-    metadata_release(image);
+    relay_links_find_cycles(&plan->links);
+    plan->phase = PLAN_KEEPING;
+}
+
+/* Handles one link or one task. */
+static void advance_relay_plan(struct relay *relay)
+{
+    struct relay_plan *plan = &relay->plan;
+
+    if (plan->phase == PLAN_READING) {
+        read_planned_link(relay);
+    } else if (plan->next_link < plan->links.count) {
+        plan_relay_link(relay, &plan->links.at[plan->next_link++]);
+    } else if (plan->phase == PLAN_KEEPING) {
+        plan->phase = PLAN_DROPPING;
+        plan->next_task = relay->planned.next;
+    } else if (plan->next_task != &relay->planned) {
+        struct planned_task *planned = CONTAINER_OF(plan->next_task, struct planned_task, link);
+
+        plan->next_task = plan->next_task->next;
+        if (planned->plan != plan->number)
+            drop_planned_task(relay, planned);
+    } else if (plan->phase == PLAN_DROPPING && plan->lacks_tasks) {
+        plan->phase = PLAN_STARTING;
+        plan->next_link = 0;
+    } else {
+        end_relay_plan(relay, true);
+    }
+}
+
+static void run_planning_step(struct relay *relay, int64_t now_us)
+{
+    if (relay->plan.phase == PLAN_DONE && relay->replan_at_us <= now_us)
+        begin_relay_plan(relay);
+    while (relay->plan.phase != PLAN_DONE) {
+        advance_relay_plan(relay);
+        if (clock_monotonic_us(relay->context.env.clock) - now_us >= WORK_STEP_US)
+            return;
+    }
 }
 
 /* ---- the thread ---- */
@@ -300,22 +437,24 @@ static void *run_relay(void *arg)
         int64_t wait_ms;
 
         follow_wall_clock(relay, now_us);
-        if (relay->replan_at_us <= now_us)
-            plan_relay_tasks(relay);
+        run_planning_step(relay, now_us);
         wait_ms = relay_tasks_run(context);
         if (context->has_ended_task)
             replan_soon(relay);
         context->has_ended_task = false;
         if (relay->replan_at_us != INT64_MAX && wait_ms > REPLAN_US / 1000)
             wait_ms = REPLAN_US / 1000;
+        if (relay->plan.phase != PLAN_DONE || relay->replan_at_us == 0)
+            wait_ms = TASK_NOW;
         if (wait_ms != TASK_NOW)
             mailbox_wait(context->mailbox, wait_ms == TASK_NEVER
                                                ? -1
                                                : (int)(wait_ms < CLOCK_CHECK_MS ? wait_ms : CLOCK_CHECK_MS));
         mailbox_deliver(context->mailbox);
     }
-    relay->plan++;
-    drop_unplanned_tasks(relay);
+    end_relay_plan(relay, false);
+    LIST_FOR_EACH (link, &relay->planned)
+        drop_planned_task(relay, CONTAINER_OF(link, struct planned_task, link));
     while (context->job_count > 0) {
         mailbox_wait(context->mailbox, -1);
         mailbox_deliver(context->mailbox);
@@ -355,6 +494,7 @@ static bool has_relay_links(const struct metadata_image *image)
 void relay_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
     struct relay *relay = arg;
+    const struct metadata_image *older = NULL;
 
     if (delta != NULL && delta->topic_count == 0 && delta->config_count == 0 && delta->record_count == 0)
         return;
@@ -366,9 +506,15 @@ void relay_follow(void *arg, const struct metadata_image *image, const struct me
                       "reason=\"its thread cannot be started\" effect=\"no record is delivered or "
                       "copied until a topic or a setting changes\"");
     }
-    if (relay->is_started && !atomic_exchange(&relay->is_replan_posted, true))
-        mailbox_post(relay->context.mailbox, &relay->replan);
+    if (relay->is_started) {
+        older = relay->newest;
+        relay->newest = image;
+        metadata_hold(image);
+        if (!atomic_exchange(&relay->is_replan_posted, true))
+            mailbox_post(relay->context.mailbox, &relay->replan);
+    }
     pthread_mutex_unlock(&relay->lock);
+    metadata_release(older);
 }
 
 /* ---- lifecycle ---- */
@@ -385,6 +531,7 @@ struct relay *relay_new(const struct internal_producer *env, const struct log_en
     relay->context.workers = logs->workers;
     relay->context.quotas = quotas;
     relay->authorizer = authorizer;
+    relay_room_init(&relay->room, memory_size_bytes());
     list_init(&relay->context.active);
     relay->replan.deliver = deliver_relay_replan;
     relay->stop.deliver = deliver_relay_stop;
@@ -417,6 +564,9 @@ void relay_free(struct relay *relay)
         mailbox_deliver(relay->context.mailbox); /* frees the tasks that had mail or an operation */
         mailbox_free(relay->context.mailbox, NULL);
     }
+    metadata_release(relay->newest);
+    metadata_release(relay->plan.before);
+    relay_room_free(&relay->room);
     heap_free(&relay->context.timers);
     hashmap_free(relay->context.accounts);
     record_batch_builder_free(relay->context.builder);

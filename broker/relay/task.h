@@ -74,6 +74,7 @@ struct relay_task {
     int32_t leader_epoch;
     int16_t error; /* the result of the last operation */
     bool has_ended;
+    bool awaits_plan; /* it has seen settings that are newer than its route, so the next plan hurries it */
     struct work_account *account; /* a reference */
     /* After a step, these are suspended if the task goes on at once or after an operation, and freed
      * otherwise. */

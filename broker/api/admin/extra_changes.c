@@ -149,20 +149,31 @@ static void free_request_links(void *links)
     relay_links_free(links);
 }
 
+static bool read_request_links(struct extra_changes *changes, struct extra_change *change)
+{
+    struct arena *arena = changes->call->arena;
+    struct relay_links *links;
+    enum pst_status status = PST_OK;
+
+    if (changes->links != NULL)
+        return true;
+    links = arena_alloc_zero(arena, sizeof *links);
+    if (links == NULL || arena_on_clear(arena, free_request_links, links) != PST_OK)
+        return lack_extra_memory(change->resource);
+    while (status == PST_OK)
+        status = relay_links_read_next(links, changes->image, changes->call->env->authorizer);
+    if (status != PST_EOF) {
+        relay_links_free(links);
+        return lack_extra_memory(change->resource);
+    }
+    changes->links = links;
+    return true;
+}
+
 /* The links include those that the request has set so far. */
 static bool note_request_link(struct extra_changes *changes, struct extra_change *change,
                               enum extra_config which)
 {
-    struct arena *arena = changes->call->arena;
-
-    if (changes->links == NULL) {
-        struct relay_links *links = arena_alloc_zero(arena, sizeof *links);
-
-        if (links == NULL || arena_on_clear(arena, free_request_links, links) != PST_OK ||
-            !relay_links_read(links, changes->image, changes->call->env->authorizer))
-            return lack_extra_memory(change->resource);
-        changes->links = links;
-    }
     return relay_links_set(changes->links, which, change->resource->name, change->values[which]) ||
            lack_extra_memory(change->resource);
 }
@@ -178,11 +189,11 @@ static bool check_topic_link(struct extra_changes *changes, struct extra_change 
     struct str to = which == EXTRA_TOPIC_DELIVER_TO ? other : change->resource->name;
 
     if (other.length == 0)
-        return note_request_link(changes, change, which);
+        return read_request_links(changes, change) && note_request_link(changes, change, which);
     if (!authorize_linked(changes, change, which, ACL_READ, from) ||
-        !authorize_linked(changes, change, which, ACL_WRITE, to) ||
-        !note_request_link(changes, change, which))
+        !authorize_linked(changes, change, which, ACL_WRITE, to) || !read_request_links(changes, change))
         return false;
+    /* The link that this one replaces is on no path from `to` to `from`. */
     if (relay_links_reach(changes->links, to, from))
         return refuse_extras(
             change->resource, KAFKA_INVALID_CONFIG,
@@ -197,7 +208,7 @@ static bool check_topic_link(struct extra_changes *changes, struct extra_change 
             arena_printf(arena,
                          "Invalid value %.*s for configuration %s: The topic does not exist; create it first",
                          STR_FORMAT(other), name));
-    return true;
+    return note_request_link(changes, change, which);
 }
 
 static bool would_be_compacted(const struct extra_changes *changes,
