@@ -13,7 +13,8 @@ struct extra_reservation {
     unsigned count;
     bool has_ended;
 
-    /* when the reservation began */
+    /* Other requests reserve and store between the steps of this one, so these are counted again. */
+    int64_t counted_offset; /* of the image; -1: none was counted */
     unsigned stored;
     unsigned own_stored;
     unsigned reserved;
@@ -31,11 +32,33 @@ static void count_stored_extras(struct extra_reservation *reservation)
     const struct metadata_image *image = reservation->md->image;
     struct extra_entry entry;
 
+    if (reservation->counted_offset == metadata_image_offset(image))
+        return;
+    reservation->counted_offset = metadata_image_offset(image);
+    reservation->stored = reservation->own_stored = 0;
     for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
         reservation->stored++;
         if (!str_is_null(reservation->user) && str_equal(user_of_entry(image, &entry), reservation->user))
             reservation->own_stored++;
     }
+}
+
+static void count_other_reservations(struct extra_reservation *reservation)
+{
+    struct metadata *md = reservation->md;
+
+    reservation->reserved = reservation->own_reserved = 0;
+    pthread_mutex_lock(&md->image_lock);
+    LIST_FOR_EACH (link, &md->extra_reservations) {
+        const struct extra_reservation *other = CONTAINER_OF(link, struct extra_reservation, link);
+
+        if (other == reservation)
+            continue;
+        reservation->reserved += other->count;
+        if (str_equal(other->user, reservation->user))
+            reservation->own_reserved += other->count;
+    }
+    pthread_mutex_unlock(&md->image_lock);
 }
 
 void extra_reservation_end(struct extra_reservation *reservation)
@@ -59,16 +82,8 @@ struct extra_reservation *extra_reservation_new(struct metadata *md, struct str 
 
     if (reservation == NULL || arena_on_clear(arena, clear_extra_reservation, reservation) != PST_OK)
         return NULL;
-    *reservation = (struct extra_reservation){.md = md, .arena = arena, .user = user};
-    count_stored_extras(reservation);
+    *reservation = (struct extra_reservation){.md = md, .arena = arena, .user = user, .counted_offset = -1};
     pthread_mutex_lock(&md->image_lock);
-    LIST_FOR_EACH (link, &md->extra_reservations) {
-        const struct extra_reservation *other = CONTAINER_OF(link, struct extra_reservation, link);
-
-        reservation->reserved += other->count;
-        if (str_equal(other->user, user))
-            reservation->own_reserved += other->count;
-    }
     list_push_back(&md->extra_reservations, &reservation->link);
     pthread_mutex_unlock(&md->image_lock);
     return reservation;
@@ -134,6 +149,8 @@ static bool has_extra_room(const struct extra_reservation *reservation, unsigned
 
 const char *extra_reserve(struct extra_reservation *reservation, unsigned count)
 {
+    count_stored_extras(reservation);
+    count_other_reservations(reservation);
     if (has_extra_room(reservation, count)) {
         reservation->count += count;
         return NULL;

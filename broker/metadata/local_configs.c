@@ -2,6 +2,7 @@
 #include "broker/metadata/local.h"
 
 #include "broker/metadata/configs/extra_configs.h"
+#include "common/hashmap.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 
@@ -23,6 +24,7 @@ struct draft {
     struct metadata_config *configs;
     unsigned count;
     unsigned room;
+    const struct metadata_configs *base; /* what it began with; NULL: nothing */
 };
 
 static struct metadata_config *draft_find(const struct draft *draft, struct str name)
@@ -34,9 +36,15 @@ static struct metadata_config *draft_find(const struct draft *draft, struct str 
     return NULL;
 }
 
+/* A resource changes each name only once, so a name that the base lacks needs no search. */
+static struct metadata_config *draft_find_old(const struct draft *draft, struct str name)
+{
+    return str_is_null(metadata_config_get(draft->base, name)) ? NULL : draft_find(draft, name);
+}
+
 static void draft_set(struct draft *draft, struct str name, struct str value)
 {
-    struct metadata_config *there = draft_find(draft, name);
+    struct metadata_config *there = draft_find_old(draft, name);
 
     if (there != NULL)
         there->value = value;
@@ -46,7 +54,7 @@ static void draft_set(struct draft *draft, struct str name, struct str value)
 
 static void draft_unset(struct draft *draft, struct str name)
 {
-    struct metadata_config *there = draft_find(draft, name);
+    struct metadata_config *there = draft_find_old(draft, name);
 
     if (there != NULL)
         *there = draft->configs[--draft->count];
@@ -61,6 +69,21 @@ static void append_item(struct buf *out, struct str item)
     buf_append_str(out, item);
 }
 
+/* Returns NULL if out of memory. */
+static struct hashmap *index_list_items(struct str list)
+{
+    struct hashmap *items = hashmap_new();
+    struct str one;
+
+    while (items != NULL && str_next_item(&list, &one)) {
+        if (hashmap_put(items, one, items) != PST_OK) {
+            hashmap_free(items);
+            return NULL;
+        }
+    }
+    return items;
+}
+
 /* Returns the list `old` with `items` added (without duplicates) or removed. Returns a null string if out
  * of memory. */
 static struct str edit_list(struct str old, struct str items, bool add, struct arena *arena)
@@ -69,20 +92,24 @@ static struct str edit_list(struct str old, struct str items, bool add, struct a
     struct str one;
     struct str rest = old;
     struct str result = str_null();
+    struct hashmap *skipped = index_list_items(add ? old : items);
 
+    if (skipped == NULL)
+        return result;
     buf_init(&out, old.length + items.length + 2);
     while (str_next_item(&rest, &one)) {
-        if (add || !str_list_has(items, one))
+        if (add || hashmap_get(skipped, one) == NULL)
             append_item(&out, one);
     }
     rest = items;
     while (add && str_next_item(&rest, &one)) {
-        if (!str_list_has(old, one))
+        if (hashmap_get(skipped, one) == NULL)
             append_item(&out, one);
     }
     if (out.status == PST_OK)
         result = str_of_bytes(arena_str_dup(arena, buf_view(&out)), out.length);
     buf_free(&out);
+    hashmap_free(skipped);
     return result;
 }
 
@@ -252,7 +279,7 @@ static void alter_resource(struct metadata *md, struct local_write *write,
                            struct arena *arena)
 {
     const struct metadata_configs *now = metadata_configs_find(md->image, resource->type, resource->name);
-    struct draft draft = {0};
+    struct draft draft = {.base = resource->replace ? NULL : now};
     const char *text = NULL;
     int16_t code = KAFKA_NONE;
 

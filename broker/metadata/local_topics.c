@@ -3,6 +3,7 @@
 #include "broker/metadata/local.h"
 
 #include "common/bug.h"
+#include "common/hashmap.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 
@@ -22,6 +23,8 @@ static void refuse_topic(int16_t *error, const char **error_text, int16_t code, 
     *error = code;
     *error_text = text;
 }
+
+static const char lack_of_memory[] = "The request needs too much memory.";
 
 /* ---- names ---- */
 
@@ -54,45 +57,72 @@ const char *metadata_topic_name_fault(struct str name, struct arena *arena)
     return NULL;
 }
 
-static bool names_collide(struct str a, struct str b)
+/* '.' and '_' are the same character in metric names. Returns the name with '_' for both, or a null string if
+ * it cannot collide. */
+static struct str collision_key(struct str name, char room[TOPIC_NAME_LENGTH_MAX])
 {
-    if (a.length != b.length || str_equal(a, b))
-        return false;
-    for (size_t i = 0; i < a.length; i++) {
-        char x = a.at[i] == '.' ? '_' : a.at[i];
-        char y = b.at[i] == '.' ? '_' : b.at[i];
+    bool may_collide = false;
 
-        if (x != y)
-            return false;
+    for (size_t i = 0; i < name.length && name.length <= TOPIC_NAME_LENGTH_MAX; i++) {
+        room[i] = name.at[i] == '.' ? '_' : name.at[i];
+        may_collide |= room[i] == '_';
     }
+    return may_collide ? str_of_bytes(room, name.length) : str_null();
+}
+
+/* `taken` has an entry for the key of each new topic: the name of the topic that has this key, or a null
+ * string. Returns that entry, or NULL. */
+static struct str *find_taken_name(const struct hashmap *taken, struct str name)
+{
+    char room[TOPIC_NAME_LENGTH_MAX];
+    struct str key = collision_key(name, room);
+
+    return str_is_null(key) ? NULL : hashmap_get(taken, key);
+}
+
+static bool note_taken_name(void *taken, const struct metadata_topic *topic)
+{
+    struct str *entry = find_taken_name(taken, metadata_topic_name(topic));
+
+    if (entry != NULL)
+        *entry = metadata_topic_name(topic);
     return true;
 }
 
-struct collision {
-    struct str name;
-    const struct metadata_topic *with;
-};
-
-static bool find_collision(void *arg, const struct metadata_topic *topic)
+/* Scans the image once for all new topics. Returns NULL if out of memory. */
+static struct hashmap *list_taken_names(const struct metadata_image *image,
+                                        const struct metadata_new_topic *topics, unsigned count,
+                                        struct arena *arena)
 {
-    struct collision *collision = arg;
+    struct str *entries = arena_array(arena, count, sizeof *entries);
+    struct hashmap *taken = entries == NULL ? NULL : hashmap_new();
+    char room[TOPIC_NAME_LENGTH_MAX];
 
-    if (!names_collide(collision->name, metadata_topic_name(topic)))
-        return true;
-    collision->with = topic;
-    return false;
+    for (unsigned i = 0; i < count && taken != NULL; i++) {
+        struct str key = topics[i].error == KAFKA_NONE ? collision_key(topics[i].name, room) : str_null();
+
+        if (!str_is_null(key) && hashmap_put(taken, key, &entries[i]) != PST_OK) {
+            hashmap_free(taken);
+            return NULL;
+        }
+    }
+    if (taken != NULL && hashmap_count(taken) > 0)
+        metadata_topic_each(image, note_taken_name, taken);
+    return taken;
 }
 
-/* '.' and '_' are the same character in metric names. Scans all topics, but only if the name contains one
- * of the two. */
-static const struct metadata_topic *colliding_topic(const struct metadata_image *image, struct str name)
+/* Returns true if it has refused the topic. */
+static bool refuse_collision(const struct hashmap *taken, struct metadata_new_topic *topic,
+                             struct arena *arena)
 {
-    struct collision collision = {name, NULL};
+    const struct str *other = find_taken_name(taken, topic->name);
 
-    if (memchr(name.at, '.', name.length) == NULL && memchr(name.at, '_', name.length) == NULL)
-        return NULL;
-    metadata_topic_each(image, find_collision, &collision);
-    return collision.with;
+    if (other == NULL || str_is_null(*other) || str_equal(*other, topic->name))
+        return false;
+    refuse_topic(&topic->error, &topic->error_text, KAFKA_INVALID_TOPIC_EXCEPTION,
+                 arena_printf(arena, "Topic '%.*s' collides with existing topic: %.*s",
+                              STR_FORMAT(topic->name), STR_FORMAT(*other)));
+    return true;
 }
 
 /* ---- assignments ---- */
@@ -179,10 +209,12 @@ static const char *factor_fault(const struct metadata *md, int32_t factor, struc
         factor, factor, metadata_broker_count(image));
 }
 
+/* Also sorts the assignments by partition. */
 static void check_manual(struct metadata *md, struct metadata_new_topic *topic, struct arena *arena)
 {
     const char *text;
     int32_t factor = 0;
+    struct metadata_assignment *sorted; /* an entry without replicas is not assigned yet */
 
     if (topic->replication_factor != -1) {
         refuse_topic(
@@ -195,26 +227,32 @@ static void check_manual(struct metadata *md, struct metadata_new_topic *topic, 
                      "A manual partition assignment was specified, but numPartitions was not set to -1.");
         return;
     }
+    sorted = arena_array(arena, (size_t)topic->assignment_count, sizeof *sorted);
+    if (sorted == NULL) {
+        refuse_topic(&topic->error, &topic->error_text, KAFKA_POLICY_VIOLATION, lack_of_memory);
+        return;
+    }
     for (int32_t i = 0; i < topic->assignment_count; i++) {
         const struct metadata_assignment *assignment = &topic->assignments[i];
+        bool is_in_range = assignment->partition >= 0 && assignment->partition < topic->assignment_count;
 
         text = NULL;
-        for (int32_t k = 0; k < i && text == NULL; k++) {
-            if (topic->assignments[k].partition == assignment->partition)
-                text = arena_printf(arena, "Found multiple manual partition assignments for partition %d",
-                                    assignment->partition);
-        }
+        if (is_in_range && sorted[assignment->partition].replica_count > 0)
+            text = arena_printf(arena, "Found multiple manual partition assignments for partition %d",
+                                assignment->partition);
         if (text == NULL)
             text = local_assignment_fault(md->image, assignment, &factor, arena);
         if (text == NULL)
             text = no_live_replica(md->image, assignment, assignment->partition, arena);
-        if (text == NULL && (assignment->partition < 0 || assignment->partition >= topic->assignment_count))
+        if (text == NULL && !is_in_range)
             text = "partitions should be a consecutive 0-based integer sequence";
         if (text != NULL) {
             refuse_topic(&topic->error, &topic->error_text, KAFKA_INVALID_REPLICA_ASSIGNMENT, text);
             return;
         }
+        sorted[assignment->partition] = *assignment;
     }
+    topic->assignments = sorted;
     topic->ret_partition_count = topic->assignment_count;
     topic->ret_replication_factor = (int16_t)factor;
 }
@@ -262,8 +300,7 @@ static void check_configs(struct metadata *md, struct metadata_new_topic *topic,
         names[all - 1 - i] = topic->configs[i].name;
     repeated = names == NULL ? NULL : repeated_find(arena, names, all);
     if (sorted == NULL || repeated == NULL) {
-        refuse_topic(&topic->error, &topic->error_text, KAFKA_POLICY_VIOLATION,
-                     "The request needs too much memory.");
+        refuse_topic(&topic->error, &topic->error_text, KAFKA_POLICY_VIOLATION, lack_of_memory);
         return;
     }
     for (uint32_t i = 0; i < all; i++) {
@@ -281,9 +318,9 @@ static void check_configs(struct metadata *md, struct metadata_new_topic *topic,
         refuse_topic(&topic->error, &topic->error_text, code, text);
 }
 
-static void check_new_topic(struct metadata *md, struct metadata_new_topic *topic, struct arena *arena)
+static void check_new_topic(struct metadata *md, const struct hashmap *taken,
+                            struct metadata_new_topic *topic, struct arena *arena)
 {
-    const struct metadata_topic *other;
     const char *text = metadata_topic_name_fault(topic->name, arena);
 
     if (text != NULL) {
@@ -300,13 +337,8 @@ static void check_new_topic(struct metadata *md, struct metadata_new_topic *topi
                      arena_printf(arena, "Topic '%.*s' already exists.", STR_FORMAT(topic->name)));
         return;
     }
-    other = colliding_topic(md->image, topic->name);
-    if (other != NULL) {
-        refuse_topic(&topic->error, &topic->error_text, KAFKA_INVALID_TOPIC_EXCEPTION,
-                     arena_printf(arena, "Topic '%.*s' collides with existing topic: %s",
-                                  STR_FORMAT(topic->name), other->name));
+    if (refuse_collision(taken, topic, arena))
         return;
-    }
     check_configs(md, topic, arena);
     if (topic->error != KAFKA_NONE)
         return;
@@ -400,14 +432,9 @@ static void add_topic_records(struct local_write *write, struct metadata_new_top
         return;
     }
     for (int32_t i = 0; i < topic->ret_partition_count; i++) {
-        const int32_t *replicas = placed;
-        int32_t count = topic->ret_replication_factor;
+        const int32_t *replicas = placed != NULL ? placed : topic->assignments[i].replicas;
 
-        for (int32_t k = 0; k < topic->assignment_count; k++) {
-            if (topic->assignments[k].partition == i)
-                replicas = topic->assignments[k].replicas;
-        }
-        add_partition_record(write, &topic->id, i, replicas, count, arena);
+        add_partition_record(write, &topic->id, i, replicas, topic->ret_replication_factor, arena);
     }
 }
 
@@ -416,12 +443,15 @@ static const char too_many_partitions[] = "Excessively large number of partition
 void local_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
                          bool validate_only, struct arena *arena, struct metadata_op *op)
 {
+    struct hashmap *taken = list_taken_names(md->image, topics, count, arena);
     int64_t partitions = 0;
     struct local_write write;
 
     for (unsigned i = 0; i < count; i++) {
+        if (topics[i].error == KAFKA_NONE && taken == NULL)
+            refuse_topic(&topics[i].error, &topics[i].error_text, KAFKA_POLICY_VIOLATION, lack_of_memory);
         if (topics[i].error == KAFKA_NONE)
-            check_new_topic(md, &topics[i], arena);
+            check_new_topic(md, taken, &topics[i], arena);
         if (topics[i].error == KAFKA_NONE)
             partitions += topics[i].ret_partition_count;
     }
@@ -432,19 +462,17 @@ void local_create_topics(struct metadata *md, struct metadata_new_topic *topics,
     }
     local_write_begin(md, &write);
     for (unsigned i = 0; i < count && !validate_only; i++) {
-        const struct metadata_topic *other;
+        struct str *entry;
 
-        if (topics[i].error != KAFKA_NONE)
-            continue;
         /* The name may also collide with an earlier topic of this request. */
-        other = colliding_topic(local_write_image(&write), topics[i].name);
-        if (other != NULL)
-            refuse_topic(&topics[i].error, &topics[i].error_text, KAFKA_INVALID_TOPIC_EXCEPTION,
-                         arena_printf(arena, "Topic '%.*s' collides with existing topic: %s",
-                                      STR_FORMAT(topics[i].name), other->name));
-        else
-            add_topic_records(&write, &topics[i], arena);
+        if (topics[i].error != KAFKA_NONE || refuse_collision(taken, &topics[i], arena))
+            continue;
+        add_topic_records(&write, &topics[i], arena);
+        entry = find_taken_name(taken, topics[i].name);
+        if (entry != NULL)
+            *entry = topics[i].name;
     }
+    hashmap_free(taken);
     local_write_end(&write, validate_only, op);
     for (unsigned i = 0; i < count && op->error != KAFKA_NONE; i++) {
         if (topics[i].error == KAFKA_NONE)

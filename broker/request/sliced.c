@@ -1,9 +1,12 @@
 #include "broker/request/sliced.h"
 
-#define FIRST_SIZE 16u
+#include "common/os/work_step.h"
+
+#define FIRST_SIZE   16u
+#define LARGEST_SIZE 1024u /* cheap items say nothing about those that follow */
 /* target time of a slice, which other requests wait for; a shorter slice would spend much of its time on
  * the commit */
-#define LONG_US    200000
+#define LONG_US      200000
 
 static void serve_next(struct call *call);
 
@@ -35,7 +38,7 @@ static void slice_done(struct metadata_op *op)
         end_when_created(call);
         return;
     }
-    if (taken_us < LONG_US)
+    if (taken_us < LONG_US && sliced->size < LARGEST_SIZE)
         sliced->size *= 2;
     else if (taken_us > 2 * LONG_US && sliced->size > 1)
         sliced->size /= 2;
@@ -74,4 +77,28 @@ void sliced_begin(struct call *call, struct sliced *sliced)
         sliced->check(call, sliced);
     else
         serve_next(call);
+}
+
+static void serve_step(struct call *call)
+{
+    struct stepped *stepped = call->state;
+    int64_t until_us = clock_monotonic_us(call->env->clock) + WORK_STEP_US;
+
+    while (stepped->next < stepped->count) {
+        if (!stepped->visit(call, stepped, stepped->next++)) {
+            call_fail(call, "out of memory");
+            return;
+        }
+        if (stepped->next < stepped->count && clock_monotonic_us(call->env->clock) >= until_us) {
+            call_on_control(call, serve_step);
+            return;
+        }
+    }
+    stepped->end(call, stepped);
+}
+
+void stepped_begin(struct call *call, struct stepped *stepped)
+{
+    call->state = stepped;
+    serve_step(call);
 }

@@ -35,4 +35,17 @@ struct sliced { /* embedded by its owner, in the call's arena */
 /* Thread: control. */
 void sliced_begin(struct call *call, struct sliced *sliced);
 
+/* A loop over the items of a request that changes nothing, or nothing yet. It lets the control thread serve
+ * other requests every few milliseconds, so the metadata may change between two items. */
+struct stepped { /* embedded by its owner, in the call's arena */
+    /* Returns false if memory runs out, which fails the call. */
+    bool (*visit)(struct call *call, struct stepped *stepped, uint32_t index);
+    void (*end)(struct call *call, struct stepped *stepped);
+    uint32_t count;
+    uint32_t next; /* private; begins as 0 */
+};
+
+/* Both functions use call->state. Thread: control. */
+void stepped_begin(struct call *call, struct stepped *stepped);
+
 #endif

@@ -8,12 +8,15 @@
 #include "broker/request/forward.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
+#include "broker/request/sliced.h"
 #include "common/repeated.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
 #include "msg/alter_configs.h"
 #include "msg/incremental_alter_configs.h"
+
+#include <stdlib.h>
 
 #define REASON_BYTES_MAX 4096
 
@@ -63,41 +66,40 @@ static int16_t check_broker_values(const struct call *call, const struct metadat
     return error;
 }
 
-/* Runs the checks that do not need the metadata, for both APIs. Returns false if memory runs out. */
-static bool check_resources(struct call *call, struct metadata_altered_resource *resources, size_t count)
+/* Returns NULL if memory runs out. */
+static const struct repeated *
+find_repeated_resources(struct call *call, const struct metadata_altered_resource *resources, size_t count)
 {
     struct str *keys = arena_array(call->arena, count, sizeof *keys);
-    struct repeated *repeated;
 
     for (size_t i = 0; i < count && keys != NULL; i++)
         keys[i] = str_of(
             arena_printf(call->arena, "%d %.*s", (int)resources[i].type, STR_FORMAT(resources[i].name)));
-    repeated = keys == NULL ? NULL : repeated_find(call->arena, keys, (uint32_t)count);
-    if (repeated == NULL)
-        return false;
-    for (size_t i = 0; i < count; i++) {
-        struct metadata_altered_resource *resource = &resources[i];
-        const char *fault = NULL;
+    return keys == NULL ? NULL : repeated_find(call->arena, keys, (uint32_t)count);
+}
 
-        if (repeated[repeated[i].first].count > 1)
-            fault = "Each resource must appear at most once.";
-        else if (resource->type == METADATA_RESOURCE_BROKER ||
-                 resource->type == METADATA_RESOURCE_BROKER_LOGGER)
-            fault = broker_name_fault(call, resource);
-        else if (resource->type != METADATA_RESOURCE_TOPIC && resource->type != METADATA_RESOURCE_GROUP &&
-                 resource->type != METADATA_RESOURCE_CLIENT_METRICS)
-            fault = arena_printf(call->arena, "Unknown resource type %d", (int)resource->type);
-        resource->error = fault != NULL ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
-        if (fault == NULL && resource->type == METADATA_RESOURCE_BROKER)
-            resource->error = check_broker_values(call, resource, &fault);
-        else if (fault == NULL && call->env->peers != NULL) /* the controller would accept such changes */
-            resource->error = metadata_changes_fault(resource, call->arena, &fault);
-        if (resource->error == KAFKA_NONE &&
-            (call->env->peers == NULL || resource->type == METADATA_RESOURCE_BROKER_LOGGER))
-            resource->error = config_resource_authorize(call, (int)resource->type, resource->name, &fault);
-        resource->error_text = fault;
-    }
-    return true;
+/* Runs the checks that do not need the metadata, for both APIs. */
+static void check_altered_resource(struct call *call, struct metadata_altered_resource *resource,
+                                   bool is_repeated)
+{
+    const char *fault = NULL;
+
+    if (is_repeated)
+        fault = "Each resource must appear at most once.";
+    else if (resource->type == METADATA_RESOURCE_BROKER || resource->type == METADATA_RESOURCE_BROKER_LOGGER)
+        fault = broker_name_fault(call, resource);
+    else if (resource->type != METADATA_RESOURCE_TOPIC && resource->type != METADATA_RESOURCE_GROUP &&
+             resource->type != METADATA_RESOURCE_CLIENT_METRICS)
+        fault = arena_printf(call->arena, "Unknown resource type %d", (int)resource->type);
+    resource->error = fault != NULL ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
+    if (fault == NULL && resource->type == METADATA_RESOURCE_BROKER)
+        resource->error = check_broker_values(call, resource, &fault);
+    else if (fault == NULL && call->env->peers != NULL) /* the controller would accept such changes */
+        resource->error = metadata_changes_fault(resource, call->arena, &fault);
+    if (resource->error == KAFKA_NONE &&
+        (call->env->peers == NULL || resource->type == METADATA_RESOURCE_BROKER_LOGGER))
+        resource->error = config_resource_authorize(call, (int)resource->type, resource->name, &fault);
+    resource->error_text = fault;
 }
 
 /* ---- the two APIs: only this section knows their structs ---- */
@@ -109,13 +111,17 @@ static bool is_incremental(const struct call *call)
 
 /* A request in progress, until the metadata or the controller has responded. */
 struct alteration {
-    struct metadata_op op;
+    struct stepped checks;
+    struct sliced changes; /* of a standalone broker */
     struct call *call;
     struct metadata_altered_resource *resources;
+    const struct repeated *repeated;
     size_t count;
     bool validate_only;
     void *results; /* the response's results, allocated before anything is changed */
     struct forwarding forwarding;
+    struct metadata_altered_resource **awaited; /* those that were forwarded, sorted by type and name */
+    size_t awaited_count;
     struct extra_changes extras;
 };
 
@@ -188,7 +194,8 @@ static struct alteration *read_alteration(struct call *call)
         if (!read_altered_resource(alteration, i))
             return NULL;
     }
-    return alteration;
+    alteration->repeated = find_repeated_resources(call, alteration->resources, alteration->count);
+    return alteration->repeated == NULL ? NULL : alteration;
 }
 
 static void respond_to_alteration(struct extra_changes *extras)
@@ -220,15 +227,17 @@ static void store_altered_extras(struct call *call)
     extra_changes_store(&((struct alteration *)call->state)->extras);
 }
 
-/* Runs on the control thread, or on the peers' thread. */
-static void end_alteration(struct metadata_op *op)
+static void log_altered_resources(const struct alteration *alteration, size_t from, size_t to)
 {
-    struct alteration *alteration = CONTAINER_OF(op, struct alteration, op);
-
-    for (size_t i = 0; i < alteration->count && !alteration->validate_only; i++) {
+    for (size_t i = from; i < to && !alteration->validate_only; i++) {
         if (alteration->resources[i].error == KAFKA_NONE)
             change_log_configs(alteration->call, &alteration->resources[i]);
     }
+}
+
+/* Runs on the control thread, or on the peers' thread. */
+static void end_alteration(struct alteration *alteration)
+{
     alteration->call->state = alteration;
     if (alteration->validate_only || alteration->extras.first == NULL)
         respond_to_alteration(&alteration->extras);
@@ -243,19 +252,28 @@ static bool is_resource_settled(const struct metadata_altered_resource *resource
     return resource->done || resource->error != KAFKA_NONE;
 }
 
+static int compare_awaited_resources(const void *a, const void *b)
+{
+    const struct metadata_altered_resource *first = *(struct metadata_altered_resource *const *)a;
+    const struct metadata_altered_resource *second = *(struct metadata_altered_resource *const *)b;
+
+    return first->type != second->type ? (int)first->type - (int)second->type
+                                       : str_compare(first->name, second->name);
+}
+
 static void settle_resource(struct alteration *alteration, int8_t type, struct str name, int16_t error,
                             struct str message)
 {
-    for (size_t i = 0; i < alteration->count; i++) {
-        struct metadata_altered_resource *resource = &alteration->resources[i];
+    const struct metadata_altered_resource named = {.type = (enum metadata_resource)type, .name = name};
+    const struct metadata_altered_resource *key = &named;
+    struct metadata_altered_resource **found = bsearch(&key, alteration->awaited, alteration->awaited_count,
+                                                       sizeof(void *), compare_awaited_resources);
 
-        if (is_resource_settled(resource) || (int8_t)resource->type != type ||
-            !str_equal(resource->name, name))
-            continue;
-        resource->error = error;
-        resource->error_text = arena_str_dup(alteration->call->arena, message);
-        resource->done = true;
-    }
+    if (found == NULL || is_resource_settled(*found))
+        return;
+    (*found)->error = error;
+    (*found)->error_text = arena_str_dup(alteration->call->arena, message);
+    (*found)->done = true;
 }
 
 static void read_controller_response(struct alteration *alteration, const void *response)
@@ -276,23 +294,21 @@ static void read_controller_response(struct alteration *alteration, const void *
 }
 
 /* Loggers are not part of the metadata. They are altered here, and the metadata operation skips them. */
-static void alter_loggers(struct alteration *alteration)
+static void alter_loggers(struct alteration *alteration, size_t index)
 {
     struct call *call = alteration->call;
     const struct incremental_alter_configs_request *request = call->request;
+    struct metadata_altered_resource *resource = &alteration->resources[index];
 
-    for (size_t i = 0; i < alteration->count && is_incremental(call); i++) {
-        struct metadata_altered_resource *resource = &alteration->resources[i];
-
-        if (resource->type != METADATA_RESOURCE_BROKER_LOGGER || resource->error != KAFKA_NONE)
-            continue;
-        resource->error = metadata_changes_fault(resource, call->arena, &resource->error_text);
-        if (resource->error == KAFKA_NONE)
-            resource->error = broker_loggers_alter(call, &request->resources[i], request->validate_only,
-                                                   &resource->error_text);
-        if (resource->error == KAFKA_NONE)
-            resource->done = true;
-    }
+    if (!is_incremental(call) || resource->type != METADATA_RESOURCE_BROKER_LOGGER ||
+        resource->error != KAFKA_NONE)
+        return;
+    resource->error = metadata_changes_fault(resource, call->arena, &resource->error_text);
+    if (resource->error == KAFKA_NONE)
+        resource->error = broker_loggers_alter(call, &request->resources[index], request->validate_only,
+                                               &resource->error_text);
+    if (resource->error == KAFKA_NONE)
+        resource->done = true;
 }
 
 /* ---- serving either API ---- */
@@ -316,43 +332,98 @@ static void alteration_forwarded(struct forwarding *forwarding, int16_t error, c
         resource->error = error == KAFKA_NONE ? KAFKA_UNKNOWN_SERVER_ERROR : error;
         resource->error_text = kafka_error_text(resource->error);
     }
-    end_alteration(&alteration->op);
+    log_altered_resources(alteration, 0, alteration->count);
+    end_alteration(alteration);
 }
 
-static void forward_alteration(struct alteration *alteration)
+/* Returns false if memory runs out. */
+static bool list_awaited_resources(struct alteration *alteration)
 {
-    struct forwarding *forwarding = &alteration->forwarding;
-    bool is_settled = true;
+    alteration->awaited = arena_array(alteration->call->arena, alteration->count, sizeof(void *));
+    if (alteration->awaited == NULL)
+        return false;
+    for (size_t i = 0; i < alteration->count; i++) {
+        if (!is_resource_settled(&alteration->resources[i]))
+            alteration->awaited[alteration->awaited_count++] = &alteration->resources[i];
+    }
+    qsort(alteration->awaited, alteration->awaited_count, sizeof(void *), compare_awaited_resources);
+    return true;
+}
 
-    for (size_t i = 0; i < alteration->count && is_settled; i++)
-        is_settled = is_resource_settled(&alteration->resources[i]);
+static void forward_alteration(struct call *call, struct stepped *checks)
+{
+    struct alteration *alteration = CONTAINER_OF(checks, struct alteration, checks);
+    struct forwarding *forwarding = &alteration->forwarding;
+    bool has_memory = list_awaited_resources(alteration);
+
     *forwarding = (struct forwarding){
-        .call = alteration->call, .timeout_ms = FORWARD_TIMEOUT_MS, .on_response = alteration_forwarded};
-    if (is_settled)
-        end_alteration(&alteration->op);
-    else if (alter_request_fill(forwarding, alteration->resources, alteration->count,
-                                alteration->validate_only))
+        .call = call, .timeout_ms = FORWARD_TIMEOUT_MS, .on_response = alteration_forwarded};
+    if (has_memory && alteration->awaited_count == 0) {
+        log_altered_resources(alteration, 0, alteration->count);
+        end_alteration(alteration);
+    } else if (has_memory && alter_request_fill(forwarding, alteration->resources, alteration->count,
+                                                alteration->validate_only)) {
         forward_request(forwarding);
-    else
-        call_fail(alteration->call, "out of memory");
+    } else {
+        call_fail(call, "out of memory");
+    }
+}
+
+static bool alter_some(struct call *call, struct sliced *changes, uint32_t from, uint32_t to)
+{
+    struct alteration *alteration = CONTAINER_OF(changes, struct alteration, changes);
+
+    metadata_alter_configs(call->env->metadata, &alteration->resources[from], to - from,
+                           alteration->validate_only, call->arena, &changes->op);
+    return true;
+}
+
+static bool log_some_altered(struct call *call, struct sliced *changes, uint32_t from, uint32_t to)
+{
+    (void)call;
+    log_altered_resources(CONTAINER_OF(changes, struct alteration, changes), from, to);
+    return true;
+}
+
+static void end_local_alteration(struct call *call, struct sliced *changes)
+{
+    (void)call;
+    end_alteration(CONTAINER_OF(changes, struct alteration, changes));
+}
+
+static void alter_here(struct call *call, struct stepped *checks)
+{
+    struct alteration *alteration = CONTAINER_OF(checks, struct alteration, checks);
+
+    alteration->changes = (struct sliced){.change = alter_some,
+                                          .changed = log_some_altered,
+                                          .end = end_local_alteration,
+                                          .count = checks->count};
+    sliced_begin(call, &alteration->changes);
+}
+
+static bool admit_altered_resource(struct call *call, struct stepped *checks, uint32_t index)
+{
+    struct alteration *alteration = CONTAINER_OF(checks, struct alteration, checks);
+    const struct repeated *repeated = alteration->repeated;
+
+    check_altered_resource(call, &alteration->resources[index], repeated[repeated[index].first].count > 1);
+    alter_loggers(alteration, index);
+    extra_changes_take(&alteration->extras, &alteration->resources[index], false);
+    return true;
 }
 
 void api_handle_alter_configs(struct call *call)
 {
     struct alteration *alteration = read_alteration(call);
 
-    if (alteration == NULL || !check_resources(call, alteration->resources, alteration->count)) {
+    if (alteration == NULL) {
         call_fail(call, "out of memory");
         return;
     }
-    alter_loggers(alteration);
     alteration->extras = (struct extra_changes){.call = call, .stored = respond_to_alteration};
-    for (size_t i = 0; i < alteration->count; i++)
-        extra_changes_take(&alteration->extras, &alteration->resources[i], false);
-    alteration->op.done = end_alteration;
-    if (call->env->peers == NULL)
-        metadata_alter_configs(call->env->metadata, alteration->resources, (unsigned)alteration->count,
-                               alteration->validate_only, call->arena, &alteration->op);
-    else
-        forward_alteration(alteration);
+    alteration->checks = (struct stepped){.visit = admit_altered_resource,
+                                          .end = call->env->peers == NULL ? alter_here : forward_alteration,
+                                          .count = (uint32_t)alteration->count};
+    stepped_begin(call, &alteration->checks);
 }

@@ -4,6 +4,7 @@
 #include "broker/api/admin/config_resource.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
+#include "broker/request/sliced.h"
 #include "protocol/error_codes.h"
 #include "protocol/link_entry.h"
 
@@ -260,29 +261,52 @@ static void mark_defaults(describe_result *result)
     }
 }
 
+struct config_description {
+    struct stepped stepped;
+    const struct metadata_image *image;
+    struct config_sources sources;
+    struct describe_configs_response response;
+};
+
+static bool describe_next_resource(struct call *call, struct stepped *stepped, uint32_t index)
+{
+    struct config_description *description = CONTAINER_OF(stepped, struct config_description, stepped);
+    const struct describe_configs_request *request = call->request;
+    describe_result *result = &description->response.results[index];
+
+    if (!describe_resource_configs(&description->sources, description->image, &request->resources[index],
+                                   result))
+        leave_out(&request->resources[index], result);
+    if (call->version == 0)
+        mark_defaults(result);
+    return true;
+}
+
+static void end_config_description(struct call *call, struct stepped *stepped)
+{
+    call_respond(call, &CONTAINER_OF(stepped, struct config_description, stepped)->response);
+}
+
 void api_handle_describe_configs(struct call *call)
 {
     const struct describe_configs_request *request = call->request;
     const struct metadata_image *image = call_image(call);
-    struct config_sources sources;
+    struct config_description *description = arena_alloc_zero(call->arena, sizeof *description);
+    describe_result *results = arena_array(call->arena, (size_t)request->resources_count, sizeof *results);
 
-    CALL_RESPONSE(describe_configs_response, response);
-    response.results = arena_array(call->arena, (size_t)request->resources_count, sizeof *response.results);
-    if (image == NULL || response.results == NULL)
-        goto fail;
-    config_sources_init(&sources, call, image);
-    sources.synonyms = request->include_synonyms;
-    sources.documentation = request->include_documentation;
-    response.results_count = request->resources_count;
-    for (int32_t i = 0; i < request->resources_count; i++) {
-        if (!describe_resource_configs(&sources, image, &request->resources[i], &response.results[i]))
-            leave_out(&request->resources[i], &response.results[i]);
-        if (call->version == 0)
-            mark_defaults(&response.results[i]);
+    if (image == NULL || description == NULL || results == NULL) {
+        call_fail(call, "out of memory");
+        return;
     }
-    call_respond(call, &response);
-    return;
-
-fail:
-    call_fail(call, "out of memory");
+    description->image = image;
+    config_sources_init(&description->sources, call, image);
+    description->sources.synonyms = request->include_synonyms;
+    description->sources.documentation = request->include_documentation;
+    message_init(&describe_configs_response_schema, &description->response);
+    description->response.results = results;
+    description->response.results_count = request->resources_count;
+    description->stepped = (struct stepped){.visit = describe_next_resource,
+                                            .end = end_config_description,
+                                            .count = (uint32_t)request->resources_count};
+    stepped_begin(call, &description->stepped);
 }

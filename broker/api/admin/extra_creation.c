@@ -4,6 +4,7 @@
 #include "broker/api/admin/extra_changes.h"
 #include "broker/request/forward.h"
 #include "broker/request/refusals.h"
+#include "broker/request/sliced.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -23,6 +24,8 @@ struct extra_topic {
 
 struct extra_creation {
     struct extra_changes changes;
+    struct stepped checks;
+    void (*taken)(struct call *call, struct extra_creation *creation);
     struct extra_topic *topics; /* by index in the request */
     uint32_t count;
     struct create_topics_response *response;
@@ -79,23 +82,40 @@ static bool take_topic_extras(struct extra_creation *creation,
     return true;
 }
 
-struct extra_creation *extra_creation_begin(struct call *call)
+static bool check_created_extras(struct call *call, struct stepped *checks, uint32_t index)
 {
+    struct extra_creation *creation = CONTAINER_OF(checks, struct extra_creation, checks);
     const struct create_topics_request *request = call->request;
-    struct extra_creation *creation = arena_alloc_zero(call->arena, sizeof *creation);
 
-    if (creation == NULL)
-        return NULL;
-    creation->changes.call = call;
-    creation->count = (uint32_t)request->topics_count;
-    creation->topics = arena_array(call->arena, creation->count, sizeof *creation->topics);
-    for (uint32_t i = 0; i < creation->count; i++) {
-        if (creation->topics == NULL ||
-            (has_extra_configs(&request->topics[i]) &&
-             !take_topic_extras(creation, &request->topics[i], &creation->topics[i])))
-            return NULL;
+    return !has_extra_configs(&request->topics[index]) ||
+           take_topic_extras(creation, &request->topics[index], &creation->topics[index]);
+}
+
+static void end_creation_checks(struct call *call, struct stepped *checks)
+{
+    struct extra_creation *creation = CONTAINER_OF(checks, struct extra_creation, checks);
+
+    creation->taken(call, creation);
+}
+
+void extra_creation_begin(struct call *call,
+                          void (*taken)(struct call *call, struct extra_creation *creation))
+{
+    uint32_t count = (uint32_t)((const struct create_topics_request *)call->request)->topics_count;
+    struct extra_creation *creation = arena_alloc(call->arena, sizeof *creation);
+    struct extra_topic *topics = arena_array(call->arena, count, sizeof *topics);
+
+    if (creation == NULL || topics == NULL) {
+        call_fail(call, "out of memory");
+        return;
     }
-    return creation;
+    *creation = (struct extra_creation){
+        .changes.call = call,
+        .checks = {.visit = check_created_extras, .end = end_creation_checks, .count = count},
+        .taken = taken,
+        .topics = topics,
+        .count = count};
+    stepped_begin(call, &creation->checks);
 }
 
 int16_t extra_creation_fault(const struct extra_creation *creation, uint32_t index, const char **ret_text)
@@ -221,9 +241,8 @@ static void topics_forwarded(struct forwarding *forwarding, int16_t error, const
         call_on_control(call, end_forwarded_creation);
 }
 
-void extra_creation_forward(struct extra_creation *creation)
+void extra_creation_forward(struct call *call, struct extra_creation *creation)
 {
-    struct call *call = creation->changes.call;
     const struct create_topics_request *request = call->request;
     struct create_topics_request *body = arena_alloc(call->arena, sizeof *body);
     struct create_topics_request_creatable_topic *topics =

@@ -214,15 +214,10 @@ fail:
 /* In a cluster, only a request with extra configs comes here. */
 void api_handle_create_topics(struct call *call)
 {
-    bool has_extras = extra_creation_is_needed(call);
-    struct extra_creation *extras = has_extras ? extra_creation_begin(call) : NULL;
-
-    if (has_extras && extras == NULL)
-        call_fail(call, "out of memory");
-    else if (has_extras && call->env->peers != NULL)
-        extra_creation_forward(extras);
+    if (extra_creation_is_needed(call))
+        extra_creation_begin(call, call->env->peers != NULL ? extra_creation_forward : create_topics_here);
     else
-        create_topics_here(call, extras);
+        create_topics_here(call, NULL);
 }
 
 static struct str override_of(const struct create_topics_request_creatable_topic *want, struct str name)
