@@ -1,11 +1,11 @@
 /* Keeps the key indexes of the topics with penstock.index up to date, on all their local replicas.
  *
- * The thread "indexer" starts when the first topic gets that setting. */
+ * The thread "indexer" starts when the first topic gets that setting. The topics take turns, and the time
+ * counts against the quota of the user who has set the index, if the setting names one. */
 #ifndef PENSTOCK_BROKER_SERVER_KEY_INDEXER_H
 #define PENSTOCK_BROKER_SERVER_KEY_INDEXER_H
 
 #include "broker/request/env.h"
-#include "common/buf.h"
 
 #include <stdatomic.h>
 
@@ -13,7 +13,10 @@ struct key_indexer { /* begins zeroed; private */
     const struct api_env *api;
     struct workers *thread;
     struct worker_job job;
-    struct buf topics; /* the struct uuid of the topics that the last pass has indexed; the thread's */
+    struct indexed_topic *topics; /* those of the last pass; this and the next three are the thread's */
+    size_t topic_count;
+    struct hashmap *accounts; /* struct work_account */
+    unsigned pass;
     _Atomic bool is_busy;
     _Atomic bool stopping;
 };

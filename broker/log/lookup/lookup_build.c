@@ -8,10 +8,11 @@
 #include <dirent.h>
 #include <stdlib.h>
 
-#define STEP_BYTES     (32u << 20) /* of the log; a step delays the partition's deletion and other logs */
-#define INDEX_RETRY_US INT64_C(10000000)
-#define PASS_PAUSE_US  INT64_C(500000)
-#define HEADERS_MAX    32u
+#define STEP_BYTES          (32u << 20) /* of the log; a step delays the partition's deletion and other logs */
+#define STEP_INFLATED_BYTES (128u << 20) /* after decompression; the last batch may go beyond it */
+#define INDEX_RETRY_US      INT64_C(10000000)
+#define PASS_PAUSE_US       INT64_C(500000)
+#define HEADERS_MAX         32u
 
 struct indexed_fields {
     bool has_key;
@@ -50,7 +51,7 @@ static void add_key_entry(struct buf *entries, struct str name, struct str value
 
 static enum pst_status add_batch_entries(const struct indexed_fields *fields, const uint8_t *bytes,
                                          const struct record_batch_info *info, uint32_t position,
-                                         struct buf *entries)
+                                         struct buf *entries, size_t *inflated_bytes)
 {
     struct record_stream records;
     struct record record;
@@ -70,6 +71,7 @@ static enum pst_status add_batch_entries(const struct indexed_fields *fields, co
             }
         }
     }
+    *inflated_bytes += records.inflated_bytes;
     record_stream_close(&records);
     return status == PST_EOF ? entries->status : status;
 }
@@ -82,11 +84,13 @@ static enum pst_status fill_run(const struct indexed_segment *indexed, struct st
     enum pst_status status = PST_OK;
     struct indexed_fields fields;
     struct segment_reader reader;
+    size_t inflated_bytes = 0;
 
     parse_indexed_fields(setting, &fields);
     segment_reader_init(&reader, LOOKUP_SCAN_BYTES);
     segment_reader_start(&reader, indexed->segment, run->from, indexed->size_bytes);
-    while (run->to - run->from < STEP_BYTES && entries->length < KEY_RUN_ENTRIES * sizeof(struct key_entry)) {
+    while (run->to - run->from < STEP_BYTES && inflated_bytes < STEP_INFLATED_BYTES &&
+           entries->length < KEY_RUN_ENTRIES * sizeof(struct key_entry)) {
         size_t length = entries->length;
         struct record_batch_info info;
         const uint8_t *bytes;
@@ -95,7 +99,7 @@ static enum pst_status fill_run(const struct indexed_segment *indexed, struct st
         if (status == PST_OK && info.last_offset >= end_offset)
             status = PST_AGAIN;
         if (status == PST_OK && (info.attributes & RECORD_BATCH_CONTROL) == 0)
-            status = add_batch_entries(&fields, bytes, &info, run->to, entries);
+            status = add_batch_entries(&fields, bytes, &info, run->to, entries, &inflated_bytes);
         if (status != PST_OK) {
             entries->length = length;
             break;
