@@ -21,7 +21,11 @@ static const char usage[] =
     "Users authenticate with SCRAM, so the password is never sent or stored.  add prompts for the password "
     "at\n"
     "a terminal.  Scripts pass it on standard input, in PENSTOCK_PASSWORD or in a file.\n"
-    "With -q, list prints only the names.\n";
+    "With -q, list prints only the names.\n"
+    "\n"
+    "delete removes only the password.  The user's ACLs stay, so the derived topics, waiting topics and "
+    "dead\n"
+    "letters that the user has set up go on.  To stop them, also run: penstock acls delete USER\n";
 
 static const char examples[] = "  echo 'correct horse' | penstock users add alice\n"
                                "  penstock users list\n"
@@ -318,6 +322,9 @@ static int delete_users(void *arg)
         else
             code = CLI_FAILED;
     }
+    if (code == CLI_OK)
+        cli_hint(&users->cli, "a user's ACLs stay, and links between topics still act on them; penstock acls "
+                              "delete USER removes them");
     return code;
 }
 
