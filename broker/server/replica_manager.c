@@ -13,6 +13,7 @@
 #include "broker/request/health.h"
 #include "broker/server/tiered_storage.h"
 #include "common/bug.h"
+#include "common/hashmap.h"
 #include "common/os/logger.h"
 #include "common/os/notify.h"
 #include "common/os/workers.h"
@@ -698,25 +699,32 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
     return left;
 }
 
-static bool changes_topic_settings(const struct metadata_delta *delta, struct str name)
+/* Returns the names of the topics that are new or have other settings, or NULL if out of memory. */
+static struct hashmap *list_reconfigured_topics(const struct metadata_delta *delta)
 {
-    for (unsigned i = 0; i < delta->config_count; i++) {
-        if (delta->configs[i].type == METADATA_RESOURCE_TOPIC && str_equal(delta->configs[i].name, name))
-            return true;
+    struct hashmap *names = hashmap_new();
+    enum pst_status status = names == NULL ? PST_NOMEM : PST_OK;
+
+    for (unsigned i = 0; i < delta->config_count && status == PST_OK; i++) {
+        if (delta->configs[i].type == METADATA_RESOURCE_TOPIC)
+            status = hashmap_put(names, delta->configs[i].name, names);
     }
-    for (unsigned i = 0; i < delta->topic_count; i++) {
-        if (delta->topics[i].before == NULL && str_equal(metadata_topic_name(delta->topics[i].after), name))
-            return true;
+    for (unsigned i = 0; i < delta->topic_count && status == PST_OK; i++) {
+        if (delta->topics[i].before == NULL)
+            status = hashmap_put(names, metadata_topic_name(delta->topics[i].after), names);
     }
-    return false;
+    if (status == PST_OK)
+        return names;
+    hashmap_free(names);
+    return NULL;
 }
 
-static bool changes_delivery_chain(const struct metadata_image *image, const struct metadata_delta *delta,
+static bool changes_delivery_chain(const struct metadata_image *image, const struct hashmap *changed,
                                    struct str topic)
 {
     for (int hop = 0; hop < DELIVERY_HOPS_MAX && topic.length > 0; hop++) {
         topic = extra_config_text(image, EXTRA_TOPIC_DELIVER_TO, topic);
-        if (changes_topic_settings(delta, topic))
+        if (changed == NULL || hashmap_get(changed, topic) != NULL)
             return true;
     }
     return false;
@@ -726,15 +734,18 @@ static bool changes_delivery_chain(const struct metadata_image *image, const str
 static void reconfigure_waiting_topics(struct replica_manager *replicas, const struct metadata_image *image,
                                        const struct metadata_delta *delta)
 {
+    struct hashmap *changed = list_reconfigured_topics(delta); /* NULL counts as all */
+    bool has_changes = changed == NULL || hashmap_count(changed) > 0;
     struct extra_entry entry;
 
-    for (unsigned cursor = 0; extra_config_next(image, &cursor, &entry);) {
+    for (unsigned cursor = 0; has_changes && extra_config_next(image, &cursor, &entry);) {
         const struct metadata_topic *topic =
             entry.which == EXTRA_TOPIC_DELIVER_TO ? metadata_topic_find_by_id(image, &entry.topic_id) : NULL;
 
-        if (topic != NULL && changes_delivery_chain(image, delta, metadata_topic_name(topic)))
+        if (topic != NULL && changes_delivery_chain(image, changed, metadata_topic_name(topic)))
             reconfigure_topic(replicas, image, metadata_topic_name(topic));
     }
+    hashmap_free(changed);
 }
 
 static void topic_metadata_changed(void *arg, const struct metadata_image *image,
