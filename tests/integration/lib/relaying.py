@@ -6,6 +6,7 @@ import os
 import struct
 import time
 from collections.abc import Iterable
+from pathlib import Path
 
 from faults import FaultyBroker
 from http_api import HttpBroker
@@ -142,6 +143,11 @@ class RelayBroker(FaultyBroker, HttpBroker):
 
     def shift_clock(self, ms: int) -> None:
         self.shift[0] = ms
+
+    def cpu_seconds(self, thread: str) -> float:
+        """Returns the CPU time of the threads whose names begin with `thread`."""
+        tasks = [task for task in Path("/proc/%d/task" % self.process.pid).iterdir() if (task / "comm").read_text().startswith(thread)]
+        return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks) / 1e9
 
     def await_status(self, topic: str, field: str = "delivery", **wanted: object) -> dict:
         """Waits until the topic's status has these values; a text stands for every text that contains it."""

@@ -15,17 +15,17 @@ SECURITY = ["listeners=PLAINTEXT://127.0.0.1:0,USERS://127.0.0.1:0", "listener.s
 PREFIXED = 4
 
 
-def grant(admin: Client, user: str, *rights: str) -> None:
+def grant(admin: Client, user: str, *rights: str, host: str = "127.0.0.1") -> None:
     """Replaces the user's ACLs. A right is "READ Topic t"; a name that ends in a dot is a prefix."""
     principal = "User:" + user
     ask(admin, "DeleteAcls", 3, {"filters": [acl_filter(None) | {"principalFilter": principal}]})
-    wanted = [creation(right, "127.0.0.1") | {"principal": principal} | ({"resourcePatternType": PREFIXED} if right.endswith(".") else {})
+    wanted = [creation(right, host) | {"principal": principal} | ({"resourcePatternType": PREFIXED} if right.endswith(".") else {})
               for right in rights]
     assert all(one["errorCode"] == 0 for one in ask(admin, "CreateAcls", 3, {"creations": wanted})["results"])
 
 
-def log_in(port: int, user: str) -> Client:
-    client = Client(port, 120)
+def log_in(port: int, user: str, source: str | None = None) -> Client:
+    client = Client(port, 120, source)
     ask(client, "SaslHandshake", 1, {"mechanism": "PLAIN"})
     assert ask(client, "SaslAuthenticate", 1, {"authBytes": b"\0%s\0secret" % user.encode()})["errorCode"] == 0
     return client

@@ -5,7 +5,7 @@ from http_api import AUTHORIZER
 from penstock import run, wait_for
 from relaying import GROUP, TOPIC, Sent, alter, at, create, read, read_until, send, values
 from share_client import REJECT, SETTINGS, Member, Queue, offsets
-from teams import TeamBroker, grant
+from teams import TeamBroker, grant, log_in
 
 COPY_OF, DELIVER_TO = "penstock.copy.of", "penstock.deliver.to"
 LETTERS_TO, COPIES, CONSENT = ("errors.deadletterqueue." + name for name in ("topic.name", "copy.record.enable", "group.enable"))
@@ -76,6 +76,19 @@ def a_link_goes_on_with_the_permission_or_with_another_user() -> None:
     assert values(read_until(admin, "a.copy", b"later")) == [b"old", b"secret", b"later"]
 
 
+def a_link_acts_from_the_address_of_its_request() -> None:
+    admin = broker.client(120)
+    grant(admin, "bob", "ALL Topic b.", host="127.0.0.2")
+    bob = log_in(broker.port_of("USERS"), "bob", "127.0.0.2")
+    create(bob, "b.here")
+    create(bob, "b.there", {COPY_OF: "b.here"})
+    assert links("b.there") == [("in", COPY_OF, "b.here", "User:bob", False)]
+    send(bob, "b.here", [Sent(b"allowed", [])])
+    read_until(bob, "b.there", b"allowed")
+    grant(admin, "bob", "ALL Topic b.", host="127.0.0.1")
+    broker.await_status("b.there", "copy", problem="may not read its source")
+
+
 def await_letter_error(group: str, error: str) -> None:
     wait_for(lambda: any(one["dead_letter_error"] == error for one in broker.get("/groups/%s/delivery" % group)["partitions"]), error, 60)
 
@@ -134,6 +147,6 @@ def a_link_without_a_user_keeps_to_its_topic() -> None:
 
 broker = TeamBroker("data", SETTINGS).start()
 run(a_link_does_not_reach_a_new_topic_that_its_user_may_not_use, a_topic_lists_its_links_as_far_as_the_user_may_describe_them,
-    a_stopped_link_closes_no_cycle, a_link_goes_on_with_the_permission_or_with_another_user,
+    a_stopped_link_closes_no_cycle, a_link_goes_on_with_the_permission_or_with_another_user, a_link_acts_from_the_address_of_its_request,
     dead_letters_wait_while_their_users_lack_the_permission, a_link_without_a_user_keeps_to_its_topic)
 broker.stop()

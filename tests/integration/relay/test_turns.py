@@ -1,6 +1,5 @@
 """Small batches that hold a lot: the relay and the share thread handle them in steps, and serve other users in between."""
 import gzip
-import os
 import struct
 
 from http_api import AUTHORIZER, plain_users
@@ -34,15 +33,6 @@ def stored_batches(topic: str) -> list[tuple[int, int]]:
     return found
 
 
-def cpu_seconds(thread: str) -> float:
-    def read_file(task: str, name: str) -> str:
-        with open("/proc/%d/task/%s/%s" % (broker.process.pid, task, name)) as file:
-            return file.read()
-
-    tasks = [task for task in os.listdir("/proc/%d/task" % broker.process.pid) if read_file(task, "comm").startswith(thread)]
-    return sum(int(read_file(task, "schedstat").split()[0]) for task in tasks) / 1e9
-
-
 def copies_keep_the_codec_and_the_size_limit() -> None:
     create(admin, "big")
     create(admin, "big.same", {"penstock.copy.of": "big"})
@@ -68,12 +58,12 @@ def a_large_batch_is_decompressed_once() -> None:
         create(admin, name)
         create(admin, name + ".due")
         assert admin.produce(name, packed(count, b"x" * 10000, timestamp=1))[0] == 0
-        before = cpu_seconds("relay")
+        before = broker.cpu_seconds("relay")
         assert alter(admin, TOPIC, name, {"penstock.deliver.to": name + ".due"})[0] == 0
         create(admin, name + ".copy", {"penstock.copy.of": name, "compression.type": "uncompressed"})
         for target in (name + ".due", name + ".copy"):
             wait_for(lambda target=target: admin.list_offset(target, -1)[2] == count, target, 120)
-        return cpu_seconds("relay") - before
+        return broker.cpu_seconds("relay") - before
 
     small, large = seconds_to_move("few", 400), seconds_to_move("many", 4000)
     assert large < 30 * small, (small, large)

@@ -5,9 +5,11 @@ import gzip
 import sys
 
 from file_systems import Unavailable, command, enter_mount_namespace
+from messages import ask
 from penstock import batch, is_sanitized, record, run, wait_for
-from relaying import GZIP, TOPIC, RelayBroker, alter, create, read_until, values
+from relaying import GZIP, TOPIC, RelayBroker, Sent, alter, create, read_until, send, values
 from share_client import SETTINGS, Queue
+from teams import TeamBroker, grant
 
 MB = 1 << 20
 MESSAGE_TOO_LARGE = 10
@@ -95,6 +97,49 @@ def producers_and_the_cleaner_keep_to_the_limit() -> None:
     check_peak_memory()
 
 
+def derived_topics_have_a_share_of_the_memory() -> None:
+    """A user may have 8,192 tasks beyond the partitions of the derived topics, and each copy here needs 499."""
+    def running(count: int) -> set[str]:
+        def settled() -> set[str] | None:
+            states = {name: broker.get("/topics/" + name)["copy"] or {"lag": None, "problem": None} for name in names}
+            found = {name for name, state in states.items() if state["lag"] == 0}
+            is_settled = all("too many source partitions" in (states[name]["problem"] or "") for name in names - found)
+            return found if is_settled and len(found) == count else None
+        return wait_for(settled, "%d copies to run, and the others to say why not" % count, 120)
+
+    def copy(user: str, name: str) -> None:
+        create(broker.client_of(user), name, {"penstock.copy.of": "wide"})
+
+    admin, names = broker.client(120), {"a.%d" % index for index in range(100)}
+    grant(admin, "alice", "ALL Topic a.", "READ Topic wide")
+    grant(admin, "bob", "ALL Topic b.", "READ Topic wide")
+    create(admin, "wide", partitions=500)
+    order = sorted(names, reverse=True)
+    for name in order[:16]:
+        copy("alice", name)
+    broker.await_status(order[15], "copy", lag=0)
+    for name in order[16:]:
+        copy("alice", name)
+    check_peak_memory()
+    assert running(16) == set(order[:16])
+    copy("bob", "b.copy")
+    create(broker.client_of("alice"), "a.wide", {"penstock.copy.of": "wide"}, partitions=500)
+    send(admin, "wide", [Sent(b"v", [])], 499)
+    read_until(admin, "b.copy", b"v")
+    read_until(admin, "a.wide", b"v", 499)
+    assert ask(admin, "CreatePartitions", 1, {"timeoutMs": 120000, "topics": [{"name": "wide", "count": 600, "assignments": None}]})["results"][0]["errorCode"] == 0
+    fewer = running(13)
+    assert fewer < set(order[:16])
+    check_peak_memory()
+    names.remove(min(fewer))
+    assert admin.delete_topic(min(fewer)) == 0
+    (started,) = running(13) - fewer
+    assert values(read_until(admin, started, b"v")) == [b"v"]
+    broker.restart()
+    running(13)
+    check_peak_memory()
+
+
 if __name__ == "__main__":
     try:
         limit_memory(256 * MB)
@@ -106,4 +151,7 @@ if __name__ == "__main__":
     client = broker.client(120)
     run(a_value_of_any_size_is_downloaded_and_indexed, pages_and_searches_share_the_memory, the_relay_reports_what_it_cannot_hold,
         a_share_group_delivers_what_it_cannot_filter, producers_and_the_cleaner_keep_to_the_limit)
+    broker.stop()
+    broker = TeamBroker("teams").start()
+    run(derived_topics_have_a_share_of_the_memory)
     broker.stop()

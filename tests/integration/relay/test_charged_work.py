@@ -1,0 +1,78 @@
+"""Work on the packer, the share thread and the indexer counts against the user's quota. In each test, the user's other work stays far
+below the quota."""
+import gzip
+import random
+from collections.abc import Callable
+from pathlib import Path
+
+from penstock import batch, record, run, wait_for
+from relaying import GZIP, TOPIC, Sent, alter, create, send
+from share_client import SETTINGS, Member, Queue
+from teams import TeamBroker, grant
+
+
+def start(name: str) -> TeamBroker:
+    broker = TeamBroker(name, SETTINGS).start()
+    grant(broker.client(120), "alice", "ALL Topic a.", "ALL Group a.")
+    broker.cli("quotas", "set", "-u", "alice", "request_percentage=1")
+    return broker
+
+
+def await_pause(broker: TeamBroker, meanwhile: Callable[[], object] = lambda: None) -> None:
+    def has_paused() -> bool:
+        meanwhile()
+        lines = broker.send("/metrics", login=broker.login).read().decode().splitlines()
+        return any(float(line.split()[-1]) > 0 for line in lines if line.startswith("penstock_quota_waits_total"))
+
+    wait_for(has_paused, "a pause for the quota", 60)
+
+
+def fill(broker: TeamBroker, topic: str) -> None:
+    """Appends 2 GB of records, compressed."""
+    heavy = batch([b""] * 1000, attributes=GZIP, records=gzip.compress(b"".join(record(index, b"k", bytes(100000)) for index in range(1000)), 1))
+    admin = broker.client(120)
+    for _ in range(20):
+        assert admin.produce(topic, heavy)[0] == 0
+
+
+def packing_counts() -> None:
+    """Level 9 of gzip is very slow on a text of two letters."""
+    broker = start("packing")
+    alice = broker.client_of("alice")
+    create(broker.client(120), "a.source")
+    send(broker.client(120), "a.source", [Sent(bytes(random.Random(1).choices(b"ab", k=500000)), [])])
+    create(alice, "a.copy", {"penstock.copy.of": "a.source", "compression.type": "gzip", "compression.gzip.level": "9"})
+    await_pause(broker)
+    broker.stop()
+
+
+def filtering_counts() -> None:
+    broker = start("filtering")
+    queue = Queue(broker, "a.jobs", {"penstock.share.filter": "tag:a"})
+    fill(broker, "a.jobs")
+    member = Member(broker.client_of("alice"), "a.jobs", queue.partitions)
+    await_pause(broker, lambda: member.fetch(wait_ms=1000))
+    broker.stop()
+
+
+def indexing_counts_and_takes_turns() -> None:
+    def index_bytes(topic: str) -> int:
+        return sum(path.stat().st_size for path in Path(broker.dir, topic + "-0").glob("*.keyindex"))
+
+    broker = start("indexing")
+    admin = broker.client(120)
+    create(admin, "a.large")
+    create(admin, "small")
+    fill(broker, "a.large")
+    send(admin, "small", [Sent(b"v", [])])
+    assert alter(broker.client_of("alice"), TOPIC, "a.large", {"penstock.index": "key"})[0] == 0
+    await_pause(broker)
+    assert alter(admin, TOPIC, "small", {"penstock.index": "key"})[0] == 0
+    wait_for(lambda: index_bytes("small") > 0, "the small index", 60)
+    size = index_bytes("a.large")
+    wait_for(lambda: index_bytes("a.large") > size, "the large index to go on", 60)
+    broker.stop()
+
+
+if __name__ == "__main__":
+    run(packing_counts, filtering_counts, indexing_counts_and_takes_turns)

@@ -1,0 +1,151 @@
+"""One user's thousands of topics, links and settings cost linear time, and other users are served in between. The tests compare the CPU
+time of two inputs of one size."""
+from collections.abc import Callable
+
+from messages import ask
+from penstock import array, run, string, wait_for
+from permissions import acl_filter
+from relaying import GROUP, GZIP, SET, TOPIC, Sent, alter, create, send
+from teams import TeamBroker, grant
+
+COPY_OF, DELIVER_TO = "penstock.copy.of", "penstock.deliver.to"
+SUBTRACT = 3
+DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS = 32, 44
+NAMES = ["a.%d" % index for index in range(2000)]
+NOISE_SECONDS = 0.03
+
+
+def seconds_of(thread: str, work: Callable[[], object]) -> float:
+    before = broker.cpu_seconds(thread)
+    work()
+    return broker.cpu_seconds(thread) - before
+
+
+def check_cost(hard: Callable[[], object], easy: Callable[[], object]) -> None:
+    seconds = [min(seconds_of("control", work) for _ in range(2)) for work in (hard, easy)]
+    assert seconds[0] < 5 * seconds[1] + NOISE_SECONDS, seconds
+
+
+def alter_all(setting: str, values: dict[str, str], validate: bool = True, operation: int = SET) -> None:
+    resources = [{"resourceType": TOPIC, "resourceName": name, "configs": [{"name": setting, "value": value, "configOperation": operation}]}
+                 for name, value in values.items()]
+    results = ask(alice, "IncrementalAlterConfigs", 1, {"validateOnly": validate, "resources": resources})["responses"]
+    assert [(one["resourceName"], one["errorCode"]) for one in results] == [(name, 0) for name in values], results[:3]
+
+
+def create_all(topics: list[dict], validate: bool = True) -> set[int]:
+    wanted = [{"numPartitions": 1, "replicationFactor": 1} | one for one in topics]
+    return {one["errorCode"] for one in ask(alice, "CreateTopics", 4, {"timeoutMs": 120000, "validateOnly": validate, "topics": wanted})["topics"]}
+
+
+def chain() -> dict[str, str]:
+    return dict(zip(NAMES[1:], NAMES, strict=False))
+
+
+def a_chain_of_links_is_checked_in_linear_time() -> None:
+    for links in (chain(), dict(reversed(chain().items()))):
+        check_cost(lambda links=links: alter_all(DELIVER_TO, links), lambda: alter_all("penstock.ttl.ms", dict.fromkeys(NAMES, "1000")))
+
+
+def new_names_are_checked_in_linear_time() -> None:
+    """Only a name with a dot or an underscore can collide with another."""
+    grant(admin, "alice", "ALL Topic a.", "ALL Group a.", "CREATE Topic *")
+    check_cost(lambda: create_all([{"name": "n.%d" % index} for index in range(10000)]),
+               lambda: create_all([{"name": "n-%d" % index} for index in range(10000)]))
+
+
+def manual_assignments_are_checked_in_linear_time() -> None:
+    node = ask(alice, "Metadata", 9, {"topics": []})["brokers"][0]["nodeId"]
+
+    def assign(topics: int, partitions: int) -> None:
+        one = {"numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": at, "brokerIds": [node]} for at in range(partitions)]}
+        assert create_all([one | {"name": "a.new%d" % index} for index in range(topics)]) == {44}  # too many for one request
+
+    check_cost(lambda: assign(1, 30000), lambda: assign(300, 100))
+
+
+def lists_are_edited_in_linear_time() -> None:
+    setting = "leader.replication.throttled.replicas"
+    stored, others = (dict.fromkeys(NAMES[:4], ",".join("%d:%d" % (index, node) for index in range(4000))) for node in (1, 2))
+    alter_all(setting, stored, validate=False)
+    check_cost(lambda: alter_all(setting, others, operation=SUBTRACT), lambda: alter_all(setting, others))
+
+
+def group_changes(prefix: str, count: int, setting: str, value: str, validate: bool) -> bytes:
+    change = array([string(setting) + bytes([SET]) + string(value)])
+    return array([bytes([GROUP]) + string("%s%d" % (prefix, index)) + change for index in range(count)]) + bytes([validate])
+
+
+def the_administrator_is_served_during_a_large_request() -> None:
+    def overtakes(key: int, version: int, body: bytes) -> bool:
+        """May be false by chance, if this process gets no CPU for a while."""
+        before = broker.cpu_seconds("control")
+        alice.send(key, version, body)
+        wait_for(lambda: broker.cpu_seconds("control") > before + 0.01, "the request to begin", 120)
+        ask(admin, "DeleteAcls", 3, {"filters": [acl_filter(None) | {"principalFilter": "User:nobody"}]})
+        early = broker.cpu_seconds("control") - before
+        alice.receive()
+        return early < 0.7 * (broker.cpu_seconds("control") - before)
+
+    described = bytes([TOPIC]) + string("a.9") + array([string("penstock.nothing")] * 10)
+    for request in ((INCREMENTAL_ALTER_CONFIGS, 0, group_changes("a.", 60000, "consumer.session.timeout.ms", "50000", True)),
+                    (DESCRIBE_CONFIGS, 1, array([described] * 60000) + b"\0")):
+        wait_for(lambda request=request: overtakes(*request), "a response during request %d" % request[0], 60)
+
+
+def await_plan() -> None:
+    """A new link gets its task at the end of a plan."""
+    name = "b.mark%d" % next(marks)
+    create(bob, name, {COPY_OF: "b.source"})
+    broker.await_status(name, "copy", lag=0)
+
+
+def a_change_hurries_only_the_tasks_of_its_topics() -> None:
+    """Each attempt of a copy that is too large compresses the record again. Without a change there is one every ten seconds."""
+    create(bob, "b.large")
+    create(bob, "b.small", {COPY_OF: "b.large", "max.message.bytes": "2000"})
+    send(bob, "b.large", [Sent(bytes(20 << 20), [])], attributes=GZIP)
+    broker.await_status("b.small", "copy", problem="too large for the target")
+    once = broker.cpu_seconds("packer")
+    for index in range(20):
+        assert alter(alice, TOPIC, "a.0", {"retention.ms": str(10**9 + index)})[0] == 0
+        await_plan()
+    assert broker.cpu_seconds("packer") < 8 * once
+    assert bob.delete_topic("b.small") == 0
+
+
+def a_chain_of_links_is_planned_in_linear_time() -> None:
+    def seconds_to_plan(links: dict[str, str]) -> float:
+        alter_all(DELIVER_TO, links, validate=False)
+        return min(seconds_of("relay", await_plan) for _ in range(4))
+
+    star, row = seconds_to_plan(dict.fromkeys(NAMES[1:], NAMES[0])), seconds_to_plan(chain())
+    assert row < 3 * star + NOISE_SECONDS, (row, star)
+    assert "cycle" in alter(alice, TOPIC, NAMES[0], {DELIVER_TO: NAMES[-1]})[1]
+
+
+def requests_that_take_turns_keep_to_the_users_room() -> None:
+    """Of 20,000 settings a user may have half."""
+    clients, stored = [broker.client_of("alice") for _ in range(3)], len(NAMES) - 1
+    bodies = [group_changes("a.%d." % index, 7000, "penstock.share.filter", "tag:a", False) for index in range(3)]
+    for client, body in zip(clients, bodies, strict=True):
+        client.send(INCREMENTAL_ALTER_CONFIGS, 0, body)
+    for client in clients:
+        reader = client.receive()[1]
+        for _ in range(reader.take("ii")[1]):
+            stored += reader.take("h") == 0
+            reader.string(), reader.take("b"), reader.string()
+    assert 9900 < stored <= 10000, stored
+
+
+if __name__ == "__main__":
+    broker = TeamBroker("data").start()
+    admin, alice, bob, marks = broker.client(120), broker.client_of("alice"), broker.client_of("bob"), iter(range(1000))
+    grant(admin, "alice", "ALL Topic a.", "ALL Group a.")
+    grant(admin, "bob", "ALL Topic b.")
+    create(bob, "b.source")
+    assert create_all([{"name": name} for name in NAMES], validate=False) == {0}
+    run(a_chain_of_links_is_checked_in_linear_time, new_names_are_checked_in_linear_time, manual_assignments_are_checked_in_linear_time,
+        lists_are_edited_in_linear_time, the_administrator_is_served_during_a_large_request, a_change_hurries_only_the_tasks_of_its_topics,
+        a_chain_of_links_is_planned_in_linear_time, requests_that_take_turns_keep_to_the_users_room)
+    broker.stop()
