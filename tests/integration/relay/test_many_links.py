@@ -1,5 +1,6 @@
 """One user's thousands of topics, links and settings cost linear time, and other users are served in between. The tests compare the CPU
 time of two inputs of one size."""
+import time
 from collections.abc import Callable
 
 from messages import ask
@@ -104,13 +105,13 @@ def a_change_hurries_only_the_tasks_of_its_topics() -> None:
     """Each attempt of a copy that is too large compresses the record again. Without a change there is one every ten seconds."""
     create(bob, "b.large")
     create(bob, "b.small", {COPY_OF: "b.large", "max.message.bytes": "2000"})
-    send(bob, "b.large", [Sent(bytes(20 << 20), [])], attributes=GZIP)
+    send(bob, "b.large", [Sent(bytes(2 << 20), [])], attributes=GZIP)
     broker.await_status("b.small", "copy", problem="too large for the target")
-    once = broker.cpu_seconds("packer")
-    for index in range(20):
+    once, began = broker.cpu_seconds("packer"), time.monotonic()
+    for index in range(40):
         assert alter(alice, TOPIC, "a.0", {"retention.ms": str(10**9 + index)})[0] == 0
         await_plan()
-    assert broker.cpu_seconds("packer") < 8 * once
+    assert broker.cpu_seconds("packer") < (8 + (time.monotonic() - began) / 5) * once
     assert bob.delete_topic("b.small") == 0
 
 
