@@ -9,8 +9,8 @@
 
 #include "broker/relay/links.h"
 
-#define ROOM_BYTES_PER_TASK                                                                                  \
-    (32u << 10) /* of memory, for each task that a user may have; it takes about 3 KB */
+/* A user may have one task for so much memory. The task takes about 3 KB of it. */
+#define ROOM_BYTES_PER_TASK (32u << 10)
 #define ROOM_USER_TASKS_MAX 100000u
 #define ROOM_USERS          3u /* all users together may have as many tasks as so many users */
 
