@@ -3,7 +3,7 @@
 #include "common/bug.h"
 #include "common/crc32c.h"
 #include "common/os/memory_budget.h"
-#include "common/varint.h"
+#include "protocol/record_fields.h"
 
 #include <stdlib.h>
 
@@ -131,6 +131,7 @@ struct record_source {
     size_t inflated_left; /* bytes that the size limit still allows */
     struct memory_claim claim;
     size_t codec_bytes; /* in the claim */
+    bool has_too_many_headers;
     enum pst_status status;
 };
 
@@ -312,6 +313,8 @@ static void skip_part(struct record_source *source, int32_t min, int64_t record_
 
 static void skip_headers(struct record_source *source, int32_t count, int64_t record_end)
 {
+    if (count > PRODUCE_HEADERS_MAX)
+        source->has_too_many_headers = true;
     while (count-- > 0 && source->status == PST_OK) {
         skip_part(source, 0, record_end);
         skip_part(source, -1, record_end);
@@ -373,7 +376,7 @@ static bool pass_record(struct record_source *source, struct record_outline *ret
     if (!pass_part(&at, end, &key_size) || !pass_part(&at, end, &size))
         return false;
     at = take_varint(at, VARINT32_BYTES_MAX, &header_count);
-    if ((header_count & 1) != 0)
+    if ((header_count & 1) != 0 || header_count > 2 * PRODUCE_HEADERS_MAX)
         return false;
     for (; header_count > 0; header_count -= 2) {
         if (!pass_part(&at, end, &size) || size == VARINT_NULL || !pass_part(&at, end, &size))
@@ -476,6 +479,7 @@ enum pst_status record_batch_summarize(const void *bytes, size_t size_bytes, siz
     if (source.status == PST_OK && !source_at_end(&source))
         source_fail(&source, PST_CORRUPT);
     status = source.status;
+    summary.has_too_many_headers = source.has_too_many_headers;
     source_close(&source);
     if (status == PST_OK)
         *ret = summary;
@@ -519,7 +523,7 @@ enum pst_status record_batch_find_time(const void *bytes, size_t size_bytes, siz
 struct record_walker {
     struct record_batch_info info;
     struct buf inflated;
-    struct record_source source; /* always in memory */
+    struct record_fields rest; /* the records that have not been read */
     int32_t index;
 };
 
@@ -550,9 +554,7 @@ enum pst_status record_walker_open(const void *bytes, size_t size_bytes, size_t 
         }
         body = buf_view(&walker->inflated);
     }
-    walker->source.at = (const uint8_t *)body.at;
-    walker->source.end = walker->source.at + body.length;
-    walker->source.end_position = (int64_t)body.length;
+    walker->rest = record_fields_of(body);
     *ret = walker;
     return PST_OK;
 
@@ -561,56 +563,31 @@ fail:
     return status;
 }
 
-static struct str take_part(struct record_source *source, int32_t min, int64_t record_end)
+enum pst_status record_decode(const struct record_batch_info *batch, struct str encoded, struct record *ret)
 {
-    int32_t size = read_size(source, min, record_end);
-    const uint8_t *at = source->at;
+    struct record_fields fields = record_fields_of(encoded);
 
-    if (size < 0 || source->status != PST_OK)
-        return str_null();
-    if ((size_t)(source->end - source->at) < (size_t)size) {
-        source_fail(source, PST_CORRUPT);
-        return str_null();
-    }
-    source->at += size;
-    return str_of_bytes(at, (size_t)size);
-}
-
-static void read_record(struct record_walker *walker, struct record *ret)
-{
-    struct record_source *source = &walker->source;
-    const struct record_batch_info *info = &walker->info;
-    int64_t record_end = source_varint(source, VARINT32_BYTES_MAX);
-    const uint8_t *headers_from;
-    int64_t delta;
-
-    record_end += source_position(source);
-    source_byte(source);
-    ret->timestamp_ms = timestamp_of(info, source_varint(source, VARINT_BYTES_MAX));
-    delta = (int32_t)source_varint(source, VARINT32_BYTES_MAX);
-    ret->offset = offset_of(info, delta);
-    ret->sequence = info->producer_id == NO_PRODUCER_ID || info->base_sequence < 0
-                        ? NO_SEQUENCE
-                        : (int32_t)((uint32_t)(info->base_sequence + delta) & INT32_MAX);
-    ret->key = take_part(source, -1, record_end);
-    ret->value = take_part(source, -1, record_end);
-    ret->header_count = read_size(source, 0, record_end);
-    headers_from = source->at;
-    skip_headers(source, ret->header_count, record_end);
-    ret->raw_headers = str_of_bytes(headers_from, (size_t)(source->at - headers_from));
-    if (source_position(source) != record_end)
-        source_fail(source, PST_CORRUPT);
+    if (take_record_start(&fields, batch, ret) != encoded.length)
+        return PST_CORRUPT;
+    return take_record_rest(&fields, false, ret);
 }
 
 enum pst_status record_walker_next(struct record_walker *walker, struct record *ret)
 {
-    if (walker->source.status != PST_OK)
-        return walker->source.status;
+    struct record_fields fields = walker->rest;
+    size_t size;
+
     if (walker->index >= walker->info.record_count)
-        return walker->source.at == walker->source.end ? PST_EOF : PST_CORRUPT;
+        return fields.at == fields.end ? PST_EOF : PST_CORRUPT;
+    size = take_record_start(&fields, &walker->info, ret);
+    if (fields.is_malformed || size > (size_t)(fields.end - walker->rest.at))
+        return PST_CORRUPT;
+    fields.end = walker->rest.at + size;
+    if (take_record_rest(&fields, false, ret) != PST_OK)
+        return PST_CORRUPT;
+    walker->rest.at = fields.end;
     walker->index++;
-    read_record(walker, ret);
-    return walker->source.status;
+    return PST_OK;
 }
 
 void record_walker_close(struct record_walker *walker)
@@ -623,15 +600,13 @@ void record_walker_close(struct record_walker *walker)
 
 bool record_header_next(struct str *raw_headers, struct record_header *ret)
 {
-    struct record_source source = {.at = (const uint8_t *)raw_headers->at,
-                                   .end = (const uint8_t *)raw_headers->at + raw_headers->length,
-                                   .end_position = (int64_t)raw_headers->length,
-                                   .status = PST_OK};
+    struct record_fields fields;
 
     if (raw_headers->length == 0)
         return false;
-    ret->key = take_part(&source, 0, source.end_position);
-    ret->value = take_part(&source, -1, source.end_position);
-    *raw_headers = str_of_bytes(source.at, (size_t)(source.end - source.at));
-    return source.status == PST_OK;
+    fields = record_fields_of(*raw_headers);
+    ret->key = take_record_field(&fields);
+    ret->value = take_record_field(&fields);
+    *raw_headers = str_of_bytes(fields.at, (size_t)(fields.end - fields.at));
+    return !fields.is_malformed && !str_is_null(ret->key);
 }

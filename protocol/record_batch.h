@@ -107,6 +107,10 @@ struct record {
     struct str raw_headers; /* iterate with record_header_next */
 };
 
+/* Decodes one uncompressed record of this batch, which begins with its length. Fails with PST_CORRUPT. */
+MUST_CHECK enum pst_status record_decode(const struct record_batch_info *batch, struct str encoded,
+                                         struct record *ret);
+
 struct record_walker;
 
 /* Starts iterating over a complete batch, without checking the CRC. A compressed batch is decompressed
@@ -126,6 +130,10 @@ void record_walker_close(struct record_walker *walker);
 /* Iterates over a copy of record->raw_headers, which the walker has validated. Returns false at the end. */
 bool record_header_next(struct str *raw_headers, struct record_header *ret);
 
+/* The broker accepts no more in one record, because its shared threads cannot pause between two headers. It
+ * is more than fit in Kafka's default batch size uncompressed. Readers have no such limit. */
+#define PRODUCE_HEADERS_MAX 1000000
+
 /* What the broker needs to know about the records before it accepts a batch. The scan uses bounded memory:
  * it decompresses incrementally and skips keys and values. */
 struct record_batch_summary {
@@ -134,6 +142,7 @@ struct record_batch_summary {
     int64_t offset_of_max_timestamp_delta; /* offset delta of the first record with the largest timestamp */
     int32_t first_null_key;                /* index of the first record with a null key, or -1 */
     int32_t first_bad_timestamp;           /* index of the first record outside the time range, or -1 */
+    bool has_too_many_headers;             /* a record exceeds PRODUCE_HEADERS_MAX */
 };
 
 /* Validates the records and summarizes them. Errors:

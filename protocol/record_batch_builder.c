@@ -65,15 +65,32 @@ static size_t part_size(struct str part)
     return part.at == NULL ? 1 : uvarint_size(zigzag_encode((int64_t)part.length)) + part.length;
 }
 
-static size_t record_body_size(int64_t timestamp_delta, int64_t offset_delta, struct str key,
-                               struct str value, const struct record_header *headers, int32_t header_count)
+static size_t header_size(const struct record_header *header)
 {
-    size_t size = 1 + uvarint_size(zigzag_encode(timestamp_delta)) +
-                  uvarint_size(zigzag_encode(offset_delta)) + part_size(key) + part_size(value) +
-                  uvarint_size(zigzag_encode(header_count));
+    return part_size(header->key) + part_size(header->value);
+}
 
-    for (int32_t i = 0; i < header_count; i++)
-        size += part_size(headers[i].key) + part_size(headers[i].value);
+/* Returns the size of the headers after the changes, without their count. */
+static size_t measure_headers(const struct record *record, const struct header_changes *changes,
+                              int64_t *ret_count)
+{
+    struct str rest = record->raw_headers;
+    struct record_header header;
+    size_t size = 0;
+
+    *ret_count = changes->added_count;
+    for (int32_t i = 0; i < changes->added_count; i++)
+        size += header_size(&changes->added[i]);
+    if (changes->is_dropped == NULL) {
+        *ret_count += record->header_count;
+        return size + rest.length;
+    }
+    while (record_header_next(&rest, &header)) {
+        if (changes->is_dropped(header.key))
+            continue;
+        size += header_size(&header);
+        ++*ret_count;
+    }
     return size;
 }
 
@@ -92,10 +109,31 @@ static uint8_t *store_part(uint8_t *at, struct str part)
     return at + part.length;
 }
 
-enum pst_status record_batch_builder_add_at(struct record_batch_builder *builder, int64_t offset,
-                                            int64_t timestamp_ms, struct str key, struct str value,
-                                            const struct record_header *headers, int32_t header_count)
+static uint8_t *store_header(uint8_t *at, const struct record_header *header)
 {
+    return store_part(store_part(at, header->key), header->value);
+}
+
+static uint8_t *store_headers(uint8_t *at, struct str raw, const struct header_changes *changes)
+{
+    struct record_header header;
+
+    if (changes->is_dropped != NULL) {
+        while (record_header_next(&raw, &header))
+            at = changes->is_dropped(header.key) ? at : store_header(at, &header);
+    } else if (raw.length > 0) {
+        memcpy(at, raw.at, raw.length);
+        at += raw.length;
+    }
+    for (int32_t i = 0; i < changes->added_count; i++)
+        at = store_header(at, &changes->added[i]);
+    return at;
+}
+
+static enum pst_status append_built_record(struct record_batch_builder *builder, int64_t offset,
+                                           const struct record *record, const struct header_changes *changes)
+{
+    int64_t timestamp_ms = record->timestamp_ms;
     struct buf *batch = &builder->batch;
     int64_t base_ms = (builder->settings.attributes & RECORD_BATCH_DELETE_HORIZON) != 0
                           ? builder->settings.delete_horizon_ms
@@ -104,7 +142,11 @@ enum pst_status record_batch_builder_add_at(struct record_batch_builder *builder
     int64_t timestamp_delta = timestamp_ms - base_ms;
     int64_t offset_delta = offset - builder->settings.base_offset;
     size_t header_room = batch->length == 0 ? RECORD_BATCH_HEADER_BYTES : 0;
-    size_t body = record_body_size(timestamp_delta, offset_delta, key, value, headers, header_count);
+    int64_t header_count;
+    size_t headers_size = measure_headers(record, changes, &header_count);
+    size_t body = 1 + uvarint_size(zigzag_encode(timestamp_delta)) +
+                  uvarint_size(zigzag_encode(offset_delta)) + part_size(record->key) +
+                  part_size(record->value) + uvarint_size(zigzag_encode(header_count)) + headers_size;
     size_t size = uvarint_size(zigzag_encode((int64_t)body)) + body;
     uint8_t *at;
 
@@ -122,13 +164,10 @@ enum pst_status record_batch_builder_add_at(struct record_batch_builder *builder
     *at++ = 0;
     at = store_varint(at, timestamp_delta);
     at = store_varint(at, offset_delta);
-    at = store_part(at, key);
-    at = store_part(at, value);
+    at = store_part(at, record->key);
+    at = store_part(at, record->value);
     at = store_varint(at, header_count);
-    for (int32_t i = 0; i < header_count; i++) {
-        at = store_part(at, headers[i].key);
-        at = store_part(at, headers[i].value);
-    }
+    at = store_headers(at, record->raw_headers, changes);
     batch->length = (size_t)(at - batch->at);
     builder->base_timestamp_ms = base_ms;
     if (builder->count == 0 || timestamp_ms > builder->max_timestamp_ms)
@@ -136,6 +175,27 @@ enum pst_status record_batch_builder_add_at(struct record_batch_builder *builder
     builder->last_offset = offset;
     builder->count++;
     return PST_OK;
+}
+
+enum pst_status record_batch_builder_add_at(struct record_batch_builder *builder, int64_t offset,
+                                            int64_t timestamp_ms, struct str key, struct str value,
+                                            const struct record_header *headers, int32_t header_count)
+{
+    const struct record record = {.timestamp_ms = timestamp_ms, .key = key, .value = value};
+    const struct header_changes changes = {.added = headers, .added_count = header_count};
+
+    return append_built_record(builder, offset, &record, &changes);
+}
+
+enum pst_status record_batch_builder_keep(struct record_batch_builder *builder, const struct record *record)
+{
+    return append_built_record(builder, record->offset, record, &(struct header_changes){0});
+}
+
+enum pst_status record_batch_builder_copy(struct record_batch_builder *builder, const struct record *record,
+                                          const struct header_changes *changes)
+{
+    return append_built_record(builder, builder->last_offset + 1, record, changes);
 }
 
 enum pst_status record_batch_builder_add(struct record_batch_builder *builder, int64_t timestamp_ms,

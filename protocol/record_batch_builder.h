@@ -31,11 +31,26 @@ MUST_CHECK enum pst_status record_batch_builder_add(struct record_batch_builder 
                                                     int64_t timestamp_ms, struct str key, struct str value,
                                                     const struct record_header *headers,
                                                     int32_t header_count);
-/* The same with an explicit offset, for compaction and recompression. Offsets must increase. */
+/* The same with an explicit offset. Offsets must increase. */
 MUST_CHECK enum pst_status record_batch_builder_add_at(struct record_batch_builder *builder, int64_t offset,
                                                        int64_t timestamp_ms, struct str key, struct str value,
                                                        const struct record_header *headers,
                                                        int32_t header_count);
+/* The same for a record that was read from a batch. It keeps its offset, and needs no array of headers. */
+MUST_CHECK enum pst_status record_batch_builder_keep(struct record_batch_builder *builder,
+                                                     const struct record *record);
+
+/* How the headers of a copy differ from those of the original. */
+struct header_changes {
+    bool (*is_dropped)(struct str key); /* NULL: none is */
+    const struct record_header *added;  /* they follow the others */
+    int32_t added_count;
+};
+
+/* Like record_batch_builder_keep, but with the next offset and changed headers. */
+MUST_CHECK enum pst_status record_batch_builder_copy(struct record_batch_builder *builder,
+                                                     const struct record *record,
+                                                     const struct header_changes *changes);
 int32_t record_batch_builder_count(const struct record_batch_builder *builder);
 /* Returns the uncompressed size of the batch so far, including the header. */
 size_t record_batch_builder_size(const struct record_batch_builder *builder);

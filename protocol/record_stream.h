@@ -9,8 +9,7 @@
 #include "protocol/record_batch.h"
 
 #define STREAM_INFLATED_BYTES_MAX (256u << 20)
-#define STREAM_HEADERS_MAX        1000000 /* of one record: more than fit in Kafka's default batch size */
-#define STREAM_SMALL_VALUE_BYTES  65536u  /* the value_max of a caller that needs no values */
+#define STREAM_SMALL_VALUE_BYTES  65536u /* the value_max of a caller that needs no values */
 
 /* The struct must not move while it is open. */
 struct record_stream {
@@ -55,7 +54,7 @@ void record_stream_open_keys(struct record_stream *stream, const void *bytes, si
 /* Reads the next record, which is valid until the next call. Returns PST_EOF after the last one. Errors:
  * - PST_TIMEOUT: the step is over. The next call continues.
  * - PST_BUSY: others hold the memory. Close the stream, and try again later.
- * - PST_FULL: the record, or the codec's window, exceeds the budget or one of the limits above.
+ * - PST_FULL: the record, or the codec's window, exceeds the budget, or the batch the limit above.
  * - PST_CORRUPT, PST_NOMEM, and PST_CLOSED if on_omitted has returned false.
  * After any error but PST_TIMEOUT the stream can only be closed. */
 MUST_CHECK enum pst_status record_stream_next(struct record_stream *stream, struct record *ret);
@@ -70,10 +69,5 @@ static inline size_t record_stream_content_bytes(const struct record_stream *str
 {
     return record->key.length + record->value.length + stream->omitted_bytes + record->raw_headers.length;
 }
-
-/* Decodes one uncompressed record of this batch, which begins with its length. Fails with PST_CORRUPT, or
- * with PST_FULL for too many headers. */
-MUST_CHECK enum pst_status record_decode(const struct record_batch_info *batch, struct str encoded,
-                                         struct record *ret);
 
 #endif

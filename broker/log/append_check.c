@@ -114,6 +114,8 @@ static bool check_batch_records(const struct log *log, const struct log_config *
         append_refuse(append, APPEND_TOO_LARGE, "the decompressed batch is larger than the broker accepts");
     else if (status != PST_OK)
         append_refuse(append, APPEND_INVALID_RECORD, "the records of the batch are malformed");
+    else if (summary.has_too_many_headers)
+        append_refuse(append, APPEND_TOO_LARGE, "a record has more than a million headers");
     else if (config->compact && summary.first_null_key >= 0)
         refuse_records(append, APPEND_INVALID_RECORD, earliest, latest,
                        "a compacted topic does not accept records without a key");
@@ -157,6 +159,8 @@ static const char *scheduled_record_fault(const struct log_config *config, const
     if (config->scheduled_keys && str_is_null(record->key))
         return "the topic of penstock.deliver.to is compacted and does not accept records without a key";
     *ret_outcome = APPEND_TOO_LARGE;
+    if (record->header_count >= PRODUCE_HEADERS_MAX)
+        return "the record has so many headers that " HEADER_ORIGIN " cannot be added";
     return (int64_t)bytes + SCHEDULE_OVERHEAD_BYTES > config->scheduled_bytes_max
                ? "the uncompressed record and 512 more bytes exceed max.message.bytes of the topic of "
                  "penstock.deliver.to"
@@ -167,9 +171,8 @@ static const char *scheduled_record_fault(const struct log_config *config, const
 static void refuse_for_memory(struct log_append *append, enum pst_status status)
 {
     if (status == PST_FULL)
-        append_refuse(
-            append, APPEND_TOO_LARGE,
-            "the decompressed records are too large for this broker's memory, or have too many headers");
+        append_refuse(append, APPEND_TOO_LARGE,
+                      "the decompressed records are too large for this broker's memory");
     else
         append_refuse(append, APPEND_NOMEM, NULL);
 }
@@ -204,23 +207,6 @@ static bool check_scheduled_records(const struct log_config *config, struct log_
     return false;
 }
 
-static int copy_headers(const struct record *record, struct record_header **headers)
-{
-    struct str raw = record->raw_headers;
-    struct record_header *grown;
-    int count = 0;
-
-    if (record->header_count == 0)
-        return 0;
-    grown = realloc(*headers, (size_t)record->header_count * sizeof *grown);
-    if (grown == NULL)
-        return -1;
-    *headers = grown;
-    while (count < record->header_count && record_header_next(&raw, &grown[count]))
-        count++;
-    return count;
-}
-
 /* Rebuilds the batch with the topic's codec. *ret is malloc'ed. */
 static enum pst_status recompress(const struct log_config *config, const struct log_append *append,
                                   const struct record_batch_info *info, uint8_t **ret, uint32_t *ret_size)
@@ -236,7 +222,6 @@ static enum pst_status recompress(const struct log_config *config, const struct 
         .size_max = BATCH_INFLATED_BYTES_MAX,
     };
     struct record_batch_builder *builder = record_batch_builder_new();
-    struct record_header *headers = NULL;
     struct record_stream records;
     size_t built_bytes = 0;
     enum pst_status status = PST_OK;
@@ -249,18 +234,12 @@ static enum pst_status recompress(const struct log_config *config, const struct 
     record_stream_open(&records, info, append->bytes);
     records.own_claim.granted_bytes = USUAL_APPEND_BYTES;
     while (status == PST_OK) {
-        int count;
-
         status = record_stream_next(&records, &record);
         if (status == PST_OK &&
             built_bytes < 2 * records.inflated_bytes) /* the records, and their new form */
             status = memory_claim_set(records.claim, &built_bytes, 2 * records.inflated_bytes);
-        if (status != PST_OK)
-            break;
-        count = copy_headers(&record, &headers);
-        status = count < 0 ? PST_NOMEM
-                           : record_batch_builder_add(builder, record.timestamp_ms, record.key, record.value,
-                                                      headers, count);
+        if (status == PST_OK)
+            status = record_batch_builder_keep(builder, &record);
     }
     if (status == PST_EOF)
         status = record_batch_builder_finish(builder, &batch);
@@ -272,7 +251,6 @@ static enum pst_status recompress(const struct log_config *config, const struct 
         memcpy(*ret, batch.at, batch.length);
         *ret_size = (uint32_t)batch.length;
     }
-    free(headers);
     record_batch_builder_free(builder);
     memory_claim_drop(records.claim, &built_bytes);
     record_stream_close(&records);

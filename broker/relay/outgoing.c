@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FEW_HEADERS       16
 #define SMALL_BATCH_BYTES 4096 /* reading all of it costs no more than reading one record */
 #define GATHERED_COPIES   3    /* the parts, the builder, and the batch that is sent */
 #define NEARBY_OFFSETS    8    /* a batch is read whole if the next wanted record is this close */
@@ -16,34 +15,28 @@ size_t relay_added_bytes(const struct relay_origin *origin)
     return sizeof HEADER_ORIGIN + origin->topic.length + 48; /* two numbers, and longer varints */
 }
 
+static bool is_dropped_from_copy(struct str key)
+{
+    return schedule_kind_of(key) == SCHEDULE_CANCEL || str_equal(key, STR_LITERAL(HEADER_ORIGIN));
+}
+
+static bool is_dropped_from_delivery(struct str key)
+{
+    return schedule_kind_of(key) != SCHEDULE_NONE || str_equal(key, STR_LITERAL(HEADER_ORIGIN));
+}
+
 enum pst_status relay_add_record(struct record_batch_builder *builder, const struct relay_origin *origin,
                                  const struct record *record, bool is_delivery)
 {
-    struct record_header few[FEW_HEADERS];
-    struct record_header *headers =
-        record->header_count < FEW_HEADERS ? few : calloc((size_t)record->header_count + 1, sizeof *headers);
-    struct str raw = record->raw_headers;
-    enum pst_status status;
-    int32_t count = 0;
+    struct record_header header = {.key = STR_LITERAL(HEADER_ORIGIN)};
+    const struct header_changes changes = {is_delivery ? is_dropped_from_delivery : is_dropped_from_copy,
+                                           &header, 1};
     char place[320];
 
-    if (headers == NULL)
-        return PST_NOMEM;
-    while (count < record->header_count && record_header_next(&raw, &headers[count])) {
-        enum schedule_kind kind = schedule_kind_of(headers[count].key);
-        bool is_dropped = kind == SCHEDULE_CANCEL || (is_delivery && kind != SCHEDULE_NONE);
-
-        if (!is_dropped && !str_equal(headers[count].key, STR_LITERAL(HEADER_ORIGIN)))
-            count++;
-    }
     snprintf(place, sizeof place, "%.*s/%" PRId32 "/%" PRId64, STR_FORMAT(origin->topic), origin->partition,
              record->offset);
-    headers[count++] = (struct record_header){STR_LITERAL(HEADER_ORIGIN), str_of(place)};
-    status =
-        record_batch_builder_add(builder, record->timestamp_ms, record->key, record->value, headers, count);
-    if (headers != few)
-        free(headers);
-    return status;
+    header.value = str_of(place);
+    return record_batch_builder_copy(builder, record, &changes);
 }
 
 /* ---- reading due records ---- */

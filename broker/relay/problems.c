@@ -65,9 +65,8 @@ const char *relay_read_problem(enum pst_status status)
     case PST_UNSUPPORTED:
         return "a later version of Penstock has written the progress; upgrade this broker";
     case PST_FULL:
-        return "a record is too large for this broker's memory, or has too many headers; give the broker "
-               "more "
-               "memory, or delete the records up to it";
+        return "a record is too large for this broker's memory; give the broker more memory, or delete the "
+               "records up to it";
     case PST_NOMEM:
     case PST_AGAIN:
     case PST_BUSY:

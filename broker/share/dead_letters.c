@@ -63,18 +63,17 @@ static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t off
 {
     const struct share_partition *share = letters->share;
     const struct letter_range *range = &letters->ranges[letters->next];
-    const struct record *copied = letters->copies_records ? record : NULL;
-    struct record_header *headers =
-        malloc((OWN_HEADERS + (size_t)(copied != NULL ? copied->header_count : 0)) * sizeof *headers);
-    struct str original = copied != NULL ? copied->raw_headers : STR_LITERAL("");
+    struct record_header headers[OWN_HEADERS];
+    const struct header_changes changes = {is_letter_header, headers, OWN_HEADERS};
+    struct record letter = {0};
     char partition[16], offset_text[24], count[8], message[160];
     int32_t used = 0;
     enum pst_status status;
 
-    if (headers == NULL)
-        return PST_NOMEM;
-    while (record_header_next(&original, &headers[used]))
-        used += !is_letter_header(headers[used].key);
+    if (letters->copies_records && record != NULL &&
+        record->header_count <= PRODUCE_HEADERS_MAX - OWN_HEADERS)
+        letter = *record;
+    letter.timestamp_ms = letters->now_ms;
     snprintf(partition, sizeof partition, "%d", share->key.index);
     snprintf(offset_text, sizeof offset_text, "%" PRId64, offset);
     snprintf(count, sizeof count, "%d", range->delivery_count);
@@ -86,10 +85,7 @@ static enum pst_status add_dead_letter(struct letter_batch *letters, int64_t off
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "group"), share->group->id};
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "delivery.count"), str_of(count)};
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "message"), str_of(message)};
-    status =
-        record_batch_builder_add(letters->builder, letters->now_ms, copied != NULL ? copied->key : str_null(),
-                                 copied != NULL ? copied->value : str_null(), headers, used);
-    free(headers);
+    status = record_batch_builder_copy(letters->builder, &letter, &changes);
     if (status == PST_OK)
         letters->end = offset + 1;
     return status;

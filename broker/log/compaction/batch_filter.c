@@ -10,9 +10,7 @@ struct batch_filter {
     struct buf kept; /* a bit for each record of the current batch */
     unsigned kept_count;
     struct record_stream records;
-    size_t built_bytes;            /* in the claim of `records` */
-    struct record_header *headers; /* of the current record */
-    int32_t header_capacity;
+    size_t built_bytes; /* in the claim of `records` */
 };
 
 /* The decision for the batch as a whole. */
@@ -55,7 +53,6 @@ void batch_filter_free(struct batch_filter *filter)
         return;
     record_batch_builder_free(filter->builder);
     buf_free(&filter->kept);
-    free(filter->headers);
     free(filter);
 }
 
@@ -131,26 +128,6 @@ static bool stays(const struct batch_filter *filter, const struct record_batch_i
     return !str_is_null(record->value) || !horizon_passed(filter, info);
 }
 
-static enum pst_status add_kept_record(struct batch_filter *filter, const struct record *record)
-{
-    struct str raw = record->raw_headers;
-    int32_t count = 0;
-
-    if (record->header_count > filter->header_capacity) {
-        struct record_header *headers =
-            realloc(filter->headers, (size_t)record->header_count * sizeof *headers);
-
-        if (headers == NULL)
-            return PST_NOMEM;
-        filter->headers = headers;
-        filter->header_capacity = record->header_count;
-    }
-    while (count < record->header_count && record_header_next(&raw, &filter->headers[count]))
-        count++;
-    return record_batch_builder_add_at(filter->builder, record->offset, record->timestamp_ms, record->key,
-                                       record->value, filter->headers, count);
-}
-
 /* Reads the batch a second time, with the values. */
 static enum pst_status add_kept_records(struct batch_filter *filter)
 {
@@ -171,7 +148,7 @@ static enum pst_status add_kept_records(struct batch_filter *filter)
         if (bytes > filter->built_bytes && records->inflated_bytes > 0)
             status = memory_claim_set(records->claim, &filter->built_bytes, bytes + STREAM_SMALL_VALUE_BYTES);
         if (status == PST_OK)
-            status = add_kept_record(filter, &record);
+            status = record_batch_builder_keep(filter->builder, &record);
         added++;
     }
     return status;
