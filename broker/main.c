@@ -7,7 +7,9 @@
 #include "broker/options/kafka_keys.h"
 #include "broker/options/restart_needed.h"
 #include "broker/reconfig/option_rules.h"
+#include "common/os/clock.h"
 #include "common/os/logger.h"
+#include "common/os/memory_budget.h"
 #include "common/os/notify.h"
 #include "common/os/output.h"
 
@@ -238,6 +240,12 @@ static int run_daemon(struct broker_options *options, const struct broker_option
     return status == PST_OK && served ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
+static void log_memory_shortage(size_t wanted_bytes)
+{
+    LOG_WARN("daemon.memory.short", "wanted=%zu used=%zu reason=\"%s\"", wanted_bytes, memory_budget_used(),
+             "readers of records have been waiting for the memory budget; give the broker more memory");
+}
+
 /* The logger names, derived from the names of all log events. */
 static const char *const loggers[] = {
 #include "loggers.h"
@@ -252,6 +260,7 @@ int main(int argc, char **argv)
 
     buf_init(&messages, MESSAGES_BYTES_MAX);
     logger_define(loggers, sizeof loggers / sizeof loggers[0]);
+    memory_budget_watch(&real_clock, log_memory_shortage);
     if (options_init(&options) != PST_OK)
         return EXIT_FAILURE;
     action = cmdline_read(argc, argv, &options, &messages);

@@ -6,7 +6,9 @@
 #include "broker/reconfig/option_rules.h"
 #include "broker/security/certificates.h"
 #include "common/auth/tls.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
+#include "common/os/memory.h"
 #include "common/os/monotonic_cond.h"
 
 #include <event2/bufferevent.h>
@@ -234,6 +236,7 @@ enum pst_status http_server_start(const struct http_settings *settings, struct h
     monotonic_cond_init(&server->moved);
     buf_init(&reason, REASON_BYTES_MAX);
     server->settings = *settings;
+    server->held_bytes_max = (size_t)min_i64((int64_t)(memory_size_bytes() / 4), HTTP_HELD_BYTES_MAX);
     status = prepare_http(server);
     if (status == PST_OK)
         status = listen_http(server, &reason);

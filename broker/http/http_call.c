@@ -21,9 +21,7 @@
 #define UNSENT_BYTES_MAX  (1u << 20) /* a stream's handler blocks above this */
 #define RESPONSE_DELAY_US 250000
 #define DETAIL_BYTES_MAX  4096u
-/* Limits the total size of responses that wait for slow clients. Above it, only small responses are sent. */
-#define HELD_BYTES_MAX    (256u << 20)
-#define SMALL_BYTES       (64u << 10)
+#define SMALL_BYTES       (64u << 10) /* a larger response needs a slot */
 
 static struct http_exchange *exchange_of(struct http_call *call)
 {
@@ -32,22 +30,30 @@ static struct http_exchange *exchange_of(struct http_call *call)
 
 /* ---- on the server's thread ---- */
 
-static void free_sent(const void *data, size_t length, void *arg)
+void http_response_slot_free(struct http_slot *slot)
 {
-    struct http_server *server = arg;
-
-    server->held_bytes -= length;
-    free((void *)(uintptr_t)data);
+    if (slot == NULL)
+        return;
+    http_slot_release(slot);
+    free(slot);
 }
 
-/* Hands the bytes to libevent, which frees them once they are sent or the client has disconnected. */
-static void give_away(struct http_server *server, struct buf *bytes, struct evbuffer *to)
+static void free_sent(const void *data, size_t length, void *slot)
 {
-    if (bytes->length == 0 || evbuffer_add_reference(to, bytes->at, bytes->length, free_sent, server) != 0) {
+    (void)length;
+    free((void *)(uintptr_t)data);
+    http_response_slot_free(slot);
+}
+
+/* Hands the bytes and their slot, which may be NULL, to libevent. It frees them once they are sent or the
+ * client has disconnected. */
+static void give_away(struct buf *bytes, struct http_slot *slot, struct evbuffer *to)
+{
+    if (bytes->length == 0 || evbuffer_add_reference(to, bytes->at, bytes->length, free_sent, slot) != 0) {
         buf_free(bytes);
+        http_response_slot_free(slot);
         return;
     }
-    server->held_bytes += bytes->length;
     buf_init(bytes, bytes->length_max);
 }
 
@@ -117,8 +123,9 @@ static void put_body(struct http_exchange *exchange)
     char length[24];
 
     if (!exchange->head_only) {
-        give_away(exchange->server, &exchange->call.response_body,
+        give_away(&exchange->call.response_body, exchange->response_slot,
                   evhttp_request_get_output_buffer(exchange->request));
+        exchange->response_slot = NULL;
     } else if (exchange->status != 304) {
         snprintf(length, sizeof length, "%zu", exchange->call.response_body.length);
         evhttp_add_header(evhttp_request_get_output_headers(exchange->request), "Content-Length", length);
@@ -207,7 +214,7 @@ static void send_part_now(struct mail *mail)
     struct evbuffer *bytes = exchange->request == NULL ? NULL : evbuffer_new();
 
     if (bytes != NULL) {
-        give_away(exchange->server, &part->bytes, bytes);
+        give_away(&part->bytes, NULL, bytes);
         evhttp_send_reply_chunk_with_cb(exchange->request, bytes, on_part_sent, exchange);
         evbuffer_free(bytes);
     }
@@ -247,48 +254,58 @@ static void end_call(struct http_exchange *exchange)
     mailbox_post(exchange->server->box, &exchange->end_mail);
 }
 
-/* Gzips the response body, or leaves it unchanged if that fails. */
-static void gzip_response(struct http_call *call)
+/* Gzips the response body. Returns false, and leaves it unchanged, if that fails. */
+static bool gzip_response(struct http_call *call)
 {
     z_stream stream = {0};
     struct buf packed;
+    bool is_packed;
     uint8_t *to;
 
     if (deflateInit2(&stream, 1, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY) != Z_OK)
-        return;
+        return false;
     buf_init(&packed, call->response_body.length);
     to = buf_reserve(&packed, call->response_body.length);
     stream.next_in = call->response_body.at;
     stream.avail_in = (uInt)call->response_body.length;
     stream.next_out = to;
     stream.avail_out = (uInt)call->response_body.length;
-    if (to != NULL && deflate(&stream, Z_FINISH) == Z_STREAM_END) {
+    is_packed = to != NULL && deflate(&stream, Z_FINISH) == Z_STREAM_END;
+    if (is_packed) {
         packed.length = stream.total_out;
         buf_free(&call->response_body);
         call->response_body = packed;
-        http_header(call, "Content-Encoding", "gzip");
     } else {
         buf_free(&packed);
     }
     deflateEnd(&stream);
+    return is_packed;
 }
 
-/* A response of any size is allowed while no other is waiting. */
-static bool is_too_much(const struct http_server *server, size_t length)
+/* A large response may wait long for a slow client. Returns false if there is no room for it. */
+static bool take_response_slot(struct http_exchange *exchange)
 {
-    return length > SMALL_BYTES && server->held_bytes > 0 && server->held_bytes + length > HELD_BYTES_MAX;
+    size_t length = exchange->call.response_body.length;
+    struct http_slot *slot;
+
+    if (length <= SMALL_BYTES)
+        return true;
+    slot = malloc(sizeof *slot);
+    if (slot == NULL ||
+        !http_slot_take_bytes(&exchange->call, "responses", length, exchange->server->held_bytes_max, slot)) {
+        free(slot);
+        return false;
+    }
+    exchange->response_slot = slot;
+    return true;
 }
 
 void http_respond(struct http_call *call, int status, const char *content_type)
 {
     struct http_exchange *exchange = exchange_of(call);
+    size_t length = call->response_body.length;
+    bool is_gzipped;
 
-    if (is_too_much(exchange->server, call->response_body.length)) {
-        http_header(call, "Retry-After", "10");
-        http_problem(call, 503, NULL, NULL,
-                     "too many large responses are waiting for slow clients; try again later");
-        return;
-    }
     if (call->response_body.status != PST_OK) {
         enum pst_status reason = call->response_body.status;
 
@@ -296,12 +313,19 @@ void http_respond(struct http_call *call, int status, const char *content_type)
         http_problem(call, 500, NULL, NULL, "cannot build the response: %s", pst_status_text(reason));
         return;
     }
+    is_gzipped =
+        exchange->takes_gzip && length >= GZIP_FROM_BYTES && length <= UINT32_MAX && gzip_response(call);
+    if (!take_response_slot(exchange)) {
+        http_header(call, "Retry-After", "10");
+        http_problem(call, 503, NULL, NULL,
+                     "too many large responses are waiting for slow clients; try again later");
+        return;
+    }
     exchange->status = status;
-    exchange->body_bytes = call->response_body.length;
+    exchange->body_bytes = length;
     http_header(call, "Content-Type", content_type);
-    if (exchange->takes_gzip && call->response_body.length >= GZIP_FROM_BYTES &&
-        call->response_body.length <= UINT32_MAX)
-        gzip_response(call);
+    if (is_gzipped)
+        http_header(call, "Content-Encoding", "gzip");
     end_call(exchange);
 }
 
@@ -366,32 +390,45 @@ void http_stream_begin(struct http_call *call, const char *content_type)
     mailbox_post(exchange->server->box, &exchange->begin_mail);
 }
 
-bool http_stream_send(struct http_call *call)
+enum pst_status http_stream_send_within(struct http_call *call, int64_t wait_us)
 {
     struct http_exchange *exchange = exchange_of(call);
     struct http_server *server = exchange->server;
+    int64_t until_us = clock_monotonic_us(&real_clock) + wait_us;
     size_t length = call->response_body.length;
-    struct http_part *part;
-    bool goes_on;
+    enum pst_status status = PST_OK;
+    struct http_part *part = NULL;
 
     if (exchange->head_only)
-        return false;
-    part = length == 0 ? NULL : calloc(1, sizeof *part);
-    if (part != NULL) {
-        part->mail.deliver = send_part_now;
-        part->exchange = exchange;
-        part->bytes = call->response_body;
+        return PST_CLOSED;
+    if (length > 0) {
+        part = malloc(sizeof *part);
+        if (part == NULL)
+            return PST_CLOSED;
+        *part = (struct http_part){
+            .mail.deliver = send_part_now, .exchange = exchange, .bytes = call->response_body};
         buf_init(&call->response_body, call->response_body.length_max);
     }
     pthread_mutex_lock(&server->lock);
-    exchange->unsent_bytes += part == NULL ? 0 : length;
+    exchange->unsent_bytes += length;
     if (part != NULL)
         mailbox_post(server->box, &part->mail);
-    while (exchange->unsent_bytes > UNSENT_BYTES_MAX && !exchange->gone && !server->shut)
-        pthread_cond_wait(&server->moved, &server->lock);
-    goes_on = !exchange->gone && !server->shut && (part != NULL || length == 0);
+    while (status == PST_OK && exchange->unsent_bytes > UNSENT_BYTES_MAX && !exchange->gone &&
+           !server->shut) {
+        if (clock_monotonic_us(&real_clock) < until_us)
+            monotonic_cond_wait(&server->moved, &server->lock, until_us);
+        else
+            status = PST_TIMEOUT;
+    }
+    if (exchange->gone || server->shut)
+        status = PST_CLOSED;
     pthread_mutex_unlock(&server->lock);
-    return goes_on;
+    return status;
+}
+
+bool http_stream_send(struct http_call *call)
+{
+    return http_stream_send_within(call, HTTP_RESPONSE_SECONDS * INT64_C(1000000)) == PST_OK;
 }
 
 bool http_stream_wait(struct http_call *call, int64_t wait_us)

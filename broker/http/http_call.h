@@ -117,6 +117,9 @@ void http_stream_begin(struct http_call *call, const char *content_type);
 /* Sends the buffered part of the body and empties the buffer. Blocks while the client is slow. Returns
  * false if the client has disconnected or sent HEAD, if the broker is stopping, or if out of memory. */
 bool http_stream_send(struct http_call *call);
+/* The same, but waits at most `wait_us` for the client. Returns PST_TIMEOUT if the client is still behind;
+ * the bytes are on their way nevertheless. Returns PST_CLOSED where http_stream_send returns false. */
+enum pst_status http_stream_send_within(struct http_call *call, int64_t wait_us);
 /* Pauses a stream; `wait_us` may be 0. Returns false, at once, when the client disconnects or the broker
  * stops. */
 bool http_stream_wait(struct http_call *call, int64_t wait_us);
@@ -137,6 +140,7 @@ struct http_slot {
     struct list link;
     const char *kind;
     struct principal *principal;
+    size_t amount; /* 1, or a number of bytes */
 };
 
 /* A user gets half of the `count_max` slots, rounded up. Anonymous requests may take all, because their
@@ -144,6 +148,12 @@ struct http_slot {
  * ends the call with status 429, if no slot is free. */
 MUST_CHECK bool http_slot_take(struct http_call *call, const char *kind, unsigned count_max,
                                struct http_slot *ret);
+/* The same, but waits until a slot is free. */
+void http_slot_await(struct http_call *call, const char *kind, unsigned count_max, struct http_slot *ret);
+/* The same for a user's half of `bytes_max`. A user's first slot may exceed the half, and the first of all
+ * may have any size. Returns false, without ending the call, if there is no room. */
+MUST_CHECK bool http_slot_take_bytes(struct http_call *call, const char *kind, size_t bytes, size_t bytes_max,
+                                     struct http_slot *ret);
 void http_slot_release(struct http_slot *slot);
 
 #endif

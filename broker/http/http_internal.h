@@ -16,8 +16,9 @@
 #include <event2/http.h>
 #include <pthread.h>
 
-#define HTTP_HEADERS_MAX 8u
-#define HOST_BYTES       256u
+#define HTTP_HEADERS_MAX    8u
+#define HTTP_HELD_BYTES_MAX (256u << 20) /* see held_bytes_max */
+#define HOST_BYTES          256u
 
 struct http_pool {
     struct workers *workers;
@@ -46,8 +47,9 @@ struct http_exchange {
     bool head_only;   /* the method is HEAD */
     bool counted;     /* the request is charged to quotas */
     struct quota_client *quota_client;
-    int64_t charged_cpu_us; /* the handler thread's CPU time at the last charge */
-    size_t body_bytes;      /* size of the response before compression */
+    int64_t charged_cpu_us;          /* the handler thread's CPU time at the last charge */
+    size_t body_bytes;               /* size of the response before compression */
+    struct http_slot *response_slot; /* counts a large response until libevent takes it; may be NULL */
     bool delayed;
     struct event *delay_event;
     struct list delayed_link; /* in the server's list of delayed responses */
@@ -79,7 +81,7 @@ struct http_server {
     struct http_sessions sessions;
     struct http_pool pools[HTTP_POOLS];
     struct http_delays *delays;
-    _Atomic size_t held_bytes; /* total size of the responses that are being sent */
+    size_t held_bytes_max; /* of all large responses that are being sent */
     struct http_times times;
 
     /* used only by the server's thread once it runs */
@@ -98,6 +100,8 @@ struct http_server {
 
 /* Thread: the server's. */
 void http_exchange_free(struct http_exchange *exchange);
+/* Releases and frees an exchange's response_slot. Accepts NULL. */
+void http_response_slot_free(struct http_slot *slot);
 /* Serves a request that libevent has received; `arg` is the server.  Thread: the server's. */
 void http_on_request(struct evhttp_request *request, void *arg);
 /* Called when the handler has ended: frees the request body and the exchange's slot in its pool. Thread:

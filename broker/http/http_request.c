@@ -22,6 +22,8 @@
 #define ARENA_BYTES_MAX    (64u << 20)
 
 #define API_REQUESTS_MAX   48u
+#define API_HANDLERS_MAX   8u /* the other API requests wait */
+#define LOGINS_MAX         8u /* of API requests, which may hash a password */
 #define SCRAPES_MAX        16u
 #define SEARCHES_MAX       32u
 #define FOLLOWERS_MAX      64u
@@ -29,14 +31,14 @@
 _Static_assert(API_REQUESTS_MAX + SCRAPES_MAX + SEARCHES_MAX + FOLLOWERS_MAX < HTTP_CONNECTIONS_MAX,
                "a health probe must find a connection that can be closed for it");
 
-/* Threads start on demand. Searches mostly wait, so each gets its own thread; search_turns.h limits how
- * many of them read at once. */
+/* Threads start on demand. A request's user is known only on its thread, so each request that counts towards
+ * a user's share gets a thread, and waits there. search_turns.h limits how many searches read at once. */
 static const struct {
     unsigned threads_max;
     unsigned requests_max;
     const char *what;
 } pool_limits[HTTP_POOLS] = {
-    [HTTP_ON_WORKER] = {8, API_REQUESTS_MAX, "API requests"},
+    [HTTP_ON_WORKER] = {API_REQUESTS_MAX, API_REQUESTS_MAX, "API requests"},
     [HTTP_ON_SCRAPER] = {2, SCRAPES_MAX, "requests for metrics"},
     [HTTP_ON_SEARCHER] = {SEARCHES_MAX, SEARCHES_MAX, "searches"},
     [HTTP_ON_FOLLOWER] = {FOLLOWERS_MAX, FOLLOWERS_MAX, "searches that follow a topic"},
@@ -57,6 +59,7 @@ void http_exchange_free(struct http_exchange *exchange)
         event_free(exchange->delay_event);
         list_remove(&exchange->delayed_link);
     }
+    http_response_slot_free(exchange->response_slot);
     http_certificate_free(exchange->certificate);
     principal_unref(exchange->call.principal);
     buf_free(&exchange->call.response_body);
@@ -149,29 +152,61 @@ static bool trusts_acls(struct http_call *call)
     return false;
 }
 
-/* Searches run for long, so each user gets only a part of their threads. */
+static void run_in_turn(struct http_call *call, const char *kind, unsigned count_max)
+{
+    struct http_slot turn;
+
+    http_slot_await(call, kind, count_max, &turn);
+    call->route->handler(call);
+    http_slot_release(&turn);
+}
+
+/* A request may run for long, so each user gets only a part of a pool's threads. */
 static void run_in_slot(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;
     ptrdiff_t executor = exchange->pool - exchange->server->pools;
     struct http_slot slot;
 
-    if (call->route->executor != HTTP_ON_SEARCHER) {
+    if (executor == HTTP_ON_SCRAPER) {
         call->route->handler(call);
-    } else if (http_slot_take(call, pool_limits[executor].what, pool_limits[executor].requests_max, &slot)) {
-        call->route->handler(call);
-        http_slot_release(&slot);
+        return;
     }
+    if (!http_slot_take(call, pool_limits[executor].what, pool_limits[executor].requests_max, &slot))
+        return;
+    if (executor == HTTP_ON_WORKER)
+        run_in_turn(call, "API handlers", API_HANDLERS_MAX);
+    else
+        call->route->handler(call);
+    http_slot_release(&slot);
+}
+
+static bool log_in_in_turn(struct http_call *call)
+{
+    struct http_slot turn;
+    bool is_logged_in;
+
+    if (call->route->executor != HTTP_ON_WORKER)
+        return http_login(call);
+    http_slot_await(call, "logins", LOGINS_MAX, &turn);
+    is_logged_in = http_login(call);
+    http_slot_release(&turn);
+    return is_logged_in;
 }
 
 static void run_handler(struct worker_job *job)
 {
-    struct http_call *call = &CONTAINER_OF(job, struct http_exchange, job)->call;
+    struct http_exchange *exchange = CONTAINER_OF(job, struct http_exchange, job);
+    struct http_call *call = &exchange->call;
 
-    if (call->route->audience == HTTP_FOR_LOGINS ? check_parameters(call)
-                                                 : http_login(call) && trusts_acls(call) && may_run(call) &&
-                                                       check_parameters(call) && http_quota_begin(call))
-        run_in_slot(CONTAINER_OF(job, struct http_exchange, job));
+    if (call->route->audience == HTTP_FOR_LOGINS) {
+        if (check_parameters(call))
+            run_in_turn(call, "logins", LOGINS_MAX);
+        return;
+    }
+    if (log_in_in_turn(call) && trusts_acls(call) && may_run(call) && check_parameters(call) &&
+        http_quota_begin(call))
+        run_in_slot(exchange);
 }
 
 /* Submits under the lock, so that http_server_shut either waits for the job or prevents it. Returns false

@@ -3,43 +3,82 @@
 #include <pthread.h>
 
 static pthread_mutex_t slots_lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_cond_t slot_released = PTHREAD_COND_INITIALIZER;
 static struct list taken_slots = {&taken_slots, &taken_slots};
 
-bool http_slot_take(struct http_call *call, const char *kind, unsigned count_max, struct http_slot *ret)
+struct slot_use {
+    size_t all;
+    size_t own;
+};
+
+/* The caller holds the lock. *ret_use gets what was taken before. */
+static bool take_slot_if_free(const struct http_call *call, const char *kind, size_t amount,
+                              size_t amount_max, struct http_slot *ret, struct slot_use *ret_use)
 {
     struct str user = call->principal->name;
-    unsigned own_max = str_equal(user, principal_anonymous.name) ? count_max : (count_max + 1) / 2;
-    unsigned count = 0, own = 0;
-    bool is_free;
+    size_t own_max = str_equal(user, principal_anonymous.name) ? amount_max : (amount_max + 1) / 2;
+    struct slot_use use = {0};
 
-    pthread_mutex_lock(&slots_lock);
     LIST_FOR_EACH (link, &taken_slots) {
         const struct http_slot *slot = CONTAINER_OF(link, struct http_slot, link);
 
         if (strcmp(slot->kind, kind) != 0)
             continue;
-        count++;
+        use.all += slot->amount;
         if (str_equal(slot->principal->name, user))
-            own++;
+            use.own += slot->amount;
     }
-    is_free = count < count_max && own < own_max;
-    if (is_free) {
-        *ret = (struct http_slot){.kind = kind, .principal = principal_ref(call->principal)};
-        list_push_back(&taken_slots, &ret->link);
-    }
+    *ret_use = use;
+    if ((use.all > 0 && use.all + amount > amount_max) || (use.own > 0 && use.own + amount > own_max))
+        return false;
+    *ret = (struct http_slot){.kind = kind, .principal = principal_ref(call->principal), .amount = amount};
+    list_push_back(&taken_slots, &ret->link);
+    return true;
+}
+
+bool http_slot_take(struct http_call *call, const char *kind, unsigned count_max, struct http_slot *ret)
+{
+    struct slot_use use;
+    bool is_taken;
+
+    pthread_mutex_lock(&slots_lock);
+    is_taken = take_slot_if_free(call, kind, 1, count_max, ret, &use);
     pthread_mutex_unlock(&slots_lock);
-    if (is_free)
+    if (is_taken)
         return true;
     http_header(call, "Retry-After", "5");
-    http_problem(call, 429, NULL, NULL, "%u %s are running, %u of them yours; try again when one has ended",
-                 count, kind, own);
+    http_problem(call, 429, NULL, NULL, "%zu %s are running, %zu of them yours; try again when one has ended",
+                 use.all, kind, use.own);
     return false;
+}
+
+void http_slot_await(struct http_call *call, const char *kind, unsigned count_max, struct http_slot *ret)
+{
+    struct slot_use use;
+
+    pthread_mutex_lock(&slots_lock);
+    while (!take_slot_if_free(call, kind, 1, count_max, ret, &use))
+        pthread_cond_wait(&slot_released, &slots_lock);
+    pthread_mutex_unlock(&slots_lock);
+}
+
+bool http_slot_take_bytes(struct http_call *call, const char *kind, size_t bytes, size_t bytes_max,
+                          struct http_slot *ret)
+{
+    struct slot_use use;
+    bool is_taken;
+
+    pthread_mutex_lock(&slots_lock);
+    is_taken = take_slot_if_free(call, kind, bytes, bytes_max, ret, &use);
+    pthread_mutex_unlock(&slots_lock);
+    return is_taken;
 }
 
 void http_slot_release(struct http_slot *slot)
 {
     pthread_mutex_lock(&slots_lock);
     list_remove(&slot->link);
+    pthread_cond_broadcast(&slot_released);
     pthread_mutex_unlock(&slots_lock);
     principal_unref(slot->principal);
 }

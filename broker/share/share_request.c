@@ -357,6 +357,17 @@ static int16_t check_share_request(struct share_request *request)
     return KAFKA_NONE;
 }
 
+static struct share_session *open_share_session(const struct share_request *request)
+{
+    struct share_session *displaced = share_session_to_displace(request->shares, request->user);
+
+    if (displaced != NULL) {
+        share_request_unpark(displaced);
+        share_session_close(displaced);
+    }
+    return share_session_open(request->shares, request->user, request->group_id, request->member_id);
+}
+
 /* A member that opens its session again keeps its records. */
 static int16_t enter_share_session(struct share_request *request, struct share_session **ret)
 {
@@ -366,7 +377,7 @@ static int16_t enter_share_session(struct share_request *request, struct share_s
     int16_t error = KAFKA_NONE;
 
     if (epoch == SESSION_EPOCH_OPEN && session == NULL)
-        session = share_session_open(request->shares, request->group_id, request->member_id);
+        session = open_share_session(request);
     if (session == NULL)
         return epoch == SESSION_EPOCH_OPEN ? KAFKA_SHARE_SESSION_LIMIT_REACHED
                                            : KAFKA_SHARE_SESSION_NOT_FOUND;

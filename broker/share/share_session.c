@@ -1,6 +1,7 @@
 #include "broker/share/share_session.h"
 
 #include "broker/options/options.h"
+#include "broker/quota/work_accounts.h"
 #include "broker/share/share_partition.h"
 
 #include <stdlib.h>
@@ -27,20 +28,66 @@ static void check_stored_states(const struct served_group *group)
     }
 }
 
-struct share_session *share_session_open(struct shares *shares, struct str group_id, struct str member_id)
+static bool are_all_sessions_taken(const struct shares *shares)
 {
-    struct served_group *group =
-        shares->session_count >= shares->settings.options->group_share_max_share_sessions
-            ? NULL
-            : served_group_get(shares, group_id);
-    struct share_session *session = group == NULL ? NULL : calloc(1, sizeof *session + member_id.length);
+    return shares->session_count >= shares->settings.options->group_share_max_share_sessions;
+}
+
+static struct share_session *newest_session_of(const struct shares *shares,
+                                               const struct work_account *account)
+{
+    struct share_session *newest = NULL;
+    size_t group_cursor = 0;
+    void *group, *value;
+
+    while (hashmap_next(shares->groups, &group_cursor, NULL, &group)) {
+        size_t cursor = 0;
+
+        while (hashmap_next(((struct served_group *)group)->sessions, &cursor, NULL, &value)) {
+            struct share_session *session = value;
+
+            if (session->account == account && (newest == NULL || session->owner > newest->owner))
+                newest = session;
+        }
+    }
+    return newest;
+}
+
+struct share_session *share_session_to_displace(struct shares *shares, struct str user)
+{
+    const struct work_account *own = hashmap_get(shares->accounts, user);
+    const struct work_account *largest = NULL;
+    unsigned most = own == NULL ? 1 : own->share_sessions + 1;
+    size_t cursor = 0;
+    void *value;
+
+    while (are_all_sessions_taken(shares) && hashmap_next(shares->accounts, &cursor, NULL, &value)) {
+        const struct work_account *account = value;
+
+        if (account->share_sessions > most) {
+            most = account->share_sessions;
+            largest = account;
+        }
+    }
+    return largest == NULL ? NULL : newest_session_of(shares, largest);
+}
+
+struct share_session *share_session_open(struct shares *shares, struct str user, struct str group_id,
+                                         struct str member_id)
+{
+    struct served_group *group = are_all_sessions_taken(shares) ? NULL : served_group_get(shares, group_id);
+    struct work_account *account = group == NULL ? NULL : work_account_get(shares->accounts, user);
+    struct share_session *session = account == NULL ? NULL : calloc(1, sizeof *session + member_id.length);
 
     if (session == NULL || hashmap_put(group->sessions, member_id, session) != PST_OK) {
         free(session);
+        work_account_unref(account);
         if (group != NULL)
             served_group_unref(group);
         return NULL;
     }
+    account->share_sessions++;
+    session->account = account;
     session->group = group;
     session->owner = ++shares->sessions_opened;
     session->member_id =
@@ -101,6 +148,8 @@ void share_session_close(struct share_session *session)
     group->shares->session_count--;
     group->shares->session_partition_count -= session->partition_count;
     group->shares->session_unusable_count -= session->unusable_count;
+    session->account->share_sessions--;
+    work_account_unref(session->account);
     free(session->partitions);
     free(session);
     served_group_unref(group);

@@ -14,10 +14,11 @@
 struct share_request;
 
 struct share_session {
-    struct served_group *group; /* a reference */
-    uint64_t owner;             /* unique in this process, and never 0 */
-    int32_t epoch;              /* that of the next request */
-    struct list link;           /* in the list of its connection */
+    struct served_group *group;   /* a reference */
+    struct work_account *account; /* a reference; that of the user who has opened it */
+    uint64_t owner;               /* unique in this process, and never 0 */
+    int32_t epoch;                /* that of the next request */
+    struct list link;             /* in the list of its connection */
     struct share_request *parked;
     struct partition_key *partitions; /* sorted */
     uint32_t partition_count;
@@ -28,8 +29,12 @@ struct share_session {
 
 /* Returns NULL if there is no such session. */
 struct share_session *share_session_find(struct shares *shares, struct str group_id, struct str member_id);
+/* If all sessions are taken, returns the newest of the user with the most, provided that this user has at
+ * least two more than `user`. Otherwise returns NULL. The caller closes it to make room. */
+struct share_session *share_session_to_displace(struct shares *shares, struct str user);
 /* Opens a session without partitions. Returns NULL if there are too many sessions or memory runs out. */
-struct share_session *share_session_open(struct shares *shares, struct str group_id, struct str member_id);
+struct share_session *share_session_open(struct shares *shares, struct str user, struct str group_id,
+                                         struct str member_id);
 /* Sets the partitions to a sorted list, which it copies. Returns false, and changes nothing, if there would
  * be too many or memory runs out. */
 MUST_CHECK bool share_session_set(struct share_session *session, const struct partition_key *keys,

@@ -1,5 +1,6 @@
 #include "common/os/memory_budget.h"
 
+#include "common/os/clock.h"
 #include "common/os/memory.h"
 
 #include <malloc.h>
@@ -9,6 +10,20 @@
 #define TINY_CLAIM_BYTES   (256u << 10)
 #define SMALL_CLAIM_BYTES  (6u << 20)
 #define SMALL_MEMORY_BYTES (UINT64_C(2) << 30)
+
+#define SHORTAGE_GAP_US    2000000 /* longer than any reader waits before it tries again */
+#define SHORTAGE_CYCLE_US  3000000
+#define SHORTAGE_REPORT_US 5000000
+#define SHORTAGE_REPEAT_US 60000000
+
+static struct {
+    const struct clock *clock;
+    void (*report)(size_t wanted_bytes);
+    pthread_mutex_t lock; /* protects the monotonic times below */
+    int64_t began_us;
+    int64_t ends_us;
+    int64_t report_us;
+} shortage = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static pthread_once_t budget_once = PTHREAD_ONCE_INIT;
 static size_t budget_bytes;
@@ -54,6 +69,49 @@ size_t memory_claim_limit(void)
     return memory_budget_size() / 4 * 3;
 }
 
+void memory_budget_watch(const struct clock *clock, void (*report)(size_t wanted_bytes))
+{
+    shortage.clock = clock;
+    shortage.report = report;
+}
+
+static void note_refused_claim(size_t wanted_bytes)
+{
+    int64_t now_us;
+    bool is_due;
+
+    if (shortage.clock == NULL)
+        return;
+    pthread_mutex_lock(&shortage.lock);
+    now_us = clock_monotonic_us(shortage.clock);
+    if (now_us >= shortage.ends_us) {
+        shortage.began_us = now_us;
+        shortage.report_us = now_us + SHORTAGE_REPORT_US;
+    }
+    shortage.ends_us = now_us + SHORTAGE_GAP_US;
+    is_due = now_us >= shortage.report_us;
+    if (is_due)
+        shortage.report_us = now_us + SHORTAGE_REPEAT_US;
+    pthread_mutex_unlock(&shortage.lock);
+    if (is_due)
+        shortage.report(wanted_bytes);
+}
+
+bool memory_budget_is_wanted(void)
+{
+    int64_t now_us;
+    bool is_wanted;
+
+    if (shortage.clock == NULL)
+        return false;
+    pthread_mutex_lock(&shortage.lock);
+    now_us = clock_monotonic_us(shortage.clock);
+    is_wanted =
+        now_us < shortage.ends_us && (now_us - shortage.began_us) % SHORTAGE_CYCLE_US < SHORTAGE_GAP_US;
+    pthread_mutex_unlock(&shortage.lock);
+    return is_wanted;
+}
+
 /* Returns how much all claims together may hold when this one has grown to `bytes`. */
 static size_t limit_for_claim(const struct memory_claim *claim, size_t bytes)
 {
@@ -70,8 +128,10 @@ static enum pst_status grow_memory_claim(struct memory_claim *claim, size_t more
     if (claim->bytes + more_bytes > limit)
         return PST_FULL;
     do {
-        if (claimed + more_bytes > limit)
+        if (claimed + more_bytes > limit) {
+            note_refused_claim(claim->bytes + more_bytes);
             return PST_BUSY;
+        }
     } while (!atomic_compare_exchange_weak(&claimed_bytes, &claimed, claimed + more_bytes));
     claim->bytes += more_bytes;
     return PST_OK;

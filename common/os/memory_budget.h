@@ -14,6 +14,8 @@
 
 #define MEMORY_BUDGET_BYTES_MAX (1u << 30)
 
+struct clock;
+
 /* What one reader holds. A zeroed claim is empty. */
 struct memory_claim {
     size_t bytes;
@@ -32,9 +34,18 @@ bool memory_claim_may_stay(const struct memory_claim *claim);
 
 /* Returns the size in bytes that a claim can reach at most. */
 size_t memory_claim_limit(void);
+size_t memory_budget_used(void); /* in bytes */
+
+/* A shortage lasts for as long as claims keep getting PST_BUSY. After 5 seconds of it, and then once a
+ * minute, a thread that is refused calls `report` with the size that its claim asked for. Without this call,
+ * no shortage is noticed. Call it before other threads start. */
+void memory_budget_watch(const struct clock *clock, void (*report)(size_t wanted_bytes));
+/* Returns whether owners that wait for a client have to give their memory back, and may not take it again
+ * yet. They do so all at once, because a large claim may need the memory of all. That holds for two of every
+ * three seconds of a shortage, so they too make progress. */
+bool memory_budget_is_wanted(void);
 
 /* For tests: replaces the size of the budget. */
 void memory_budget_set(size_t bytes);
-size_t memory_budget_used(void); /* in bytes */
 
 #endif

@@ -1,21 +1,14 @@
 #!/usr/bin/env python3
 """One user's slow searches delay neither other users nor the deletion of a topic."""
-import gzip
-import json
-from urllib.parse import quote
-
 from http_api import AUTHORIZER, HttpBroker, next_line, plain_users
-from penstock import batch, record, run, wait_for
+from penstock import batch, run, wait_for
+from teams import SLOW_SEARCH, SLOW_VALUE, packed
 
-# Each string alone is too short to reach a time limit, and all together take minutes.
-SLOW_VALUE = json.dumps({"lines": ["a" * 250] * 3500}).encode()
-SLOW_SEARCH = "/topics/{}/records?from=oldest&where=" + quote("lines[*] matches '(.?){100}[0-9]'")
 OWN_SEARCHES_MAX = 16
 
 
 def create_slow_topic(name: str, count: int) -> None:
-    records = gzip.compress(b"".join(record(i, None, SLOW_VALUE) for i in range(count)))
-    assert client.create_topic(name)[0] == 0 and client.produce(name, batch([b""] * count, attributes=1, records=records)) == (0, 0)
+    assert client.create_topic(name)[0] == 0 and client.produce(name, packed(count, SLOW_VALUE)) == (0, 0)
 
 
 def status_of_search(login: str) -> int:
@@ -57,11 +50,9 @@ def the_work_counts_against_the_quota_at_once() -> None:
 
 
 def a_search_waits_for_memory_that_downloads_hold() -> None:
-    def packed(key: bytes, value: bytes) -> bytes:
-        return batch([b""], attributes=1, records=gzip.compress(record(0, key, value), 1))
-    assert client.create_topic("keys")[0] == 0 and client.produce("keys", packed(bytes(190 << 20), b""))[0] == 0
+    assert client.create_topic("keys")[0] == 0 and client.produce("keys", packed(1, b"", bytes(190 << 20)))[0] == 0
     assert client.create_topic("mixed")[0] == 0
-    for one in (batch([b"first"]), packed(b"", bytes(12 << 20)), batch([b"last"])):
+    for one in (batch([b"first"]), packed(1, bytes(12 << 20), b""), batch([b"last"])):
         assert client.produce("mixed", one)[0] == 0
     downloads = [broker.send("/api/v1/topics/keys/records/0/0/key", login="alice:secret") for _ in range(4)]
     search = broker.send("/api/v1/topics/mixed/records?from=oldest&max_bytes=10", login="bob:secret")

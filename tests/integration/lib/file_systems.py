@@ -23,6 +23,16 @@ def command(*words):
     return subprocess.run(words, check=True, capture_output=True, text=True, timeout=120).stdout.strip()
 
 
+def limit_memory(size: int) -> None:
+    """Brokers that start later take this for their container's limit, which nothing enforces."""
+    enter_mount_namespace()
+    command("mount", "-t", "tmpfs", "tmpfs", "/sys/fs/cgroup")
+    command("mkdir", "/sys/fs/cgroup/memory")
+    for name in ("memory.max", "memory/memory.limit_in_bytes"):
+        with open("/sys/fs/cgroup/" + name, "w") as file:
+            file.write("%d\n" % size)
+
+
 class Disk:
     """A file system mounted at TMP/name.  XFS needs at least 300 MB and btrfs 110; the image is sparse."""
 

@@ -119,6 +119,10 @@ class Broker:
         with open("/proc/%d/status" % self.process.pid) as f:
             return int(next(line for line in f if line.startswith("VmRSS")).split()[1])
 
+    def peak_rss_kb(self):
+        with open("/proc/%d/status" % self.process.pid) as f:
+            return int(next(line for line in f if line.startswith("VmHWM")).split()[1])
+
     def is_alive(self):
         return self.process.poll() is None
 

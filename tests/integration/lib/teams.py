@@ -1,18 +1,30 @@
 """A broker with ACLs on which alice and bob log in with SASL. Clients of the first listener are the administrator."""
+import gzip
+import json
 import os
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
+from urllib.parse import quote
 
 from http_api import AUTHORIZER, plain_users
 from messages import ask
-from penstock import BUILD, TMP, Client
+from penstock import BUILD, TMP, Client, batch, record
 from permissions import acl_filter, creation
-from relaying import RelayBroker
+from relaying import GZIP, RelayBroker
 
 SECURITY = ["listeners=PLAINTEXT://127.0.0.1:0,USERS://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",
             *plain_users("USERS", "admin", "alice", "bob"), "penstock.http.auth.listener=USERS", "super.users=User:ANONYMOUS;User:admin"]
 PREFIXED = 4
+# Each string alone is too short to reach a time limit, and all together take minutes.
+SLOW_VALUE = json.dumps({"lines": ["a" * 250] * 3500}).encode()
+SLOW_SEARCH = "/topics/{}/records?from=oldest&where=" + quote("lines[*] matches '(.?){100}[0-9]'")
+
+
+def packed(count: int, value: bytes, key: bytes | None = None, **more: object) -> bytes:
+    """Returns a gzip batch of equal records."""
+    plain = b"".join(record(index, key, value) for index in range(count))
+    return batch([b""] * count, attributes=GZIP, records=gzip.compress(plain, 1), **more)
 
 
 def grant(admin: Client, user: str, *rights: str) -> None:

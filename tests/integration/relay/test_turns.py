@@ -4,24 +4,16 @@ import os
 import struct
 
 from http_api import AUTHORIZER, plain_users
-from messages import ask
-from penstock import Client, batch, record, run, wait_for
+from penstock import Client, batch, run, wait_for
 from relaying import GZIP, TOPIC, RelayBroker, Sent, alter, at, create, read, read_until, send, values
 from share_client import SETTINGS, Member, Queue, offsets, records_batch
+from teams import log_in, packed
 
 LONG_MS = 120000
 
 
-def packed(count: int, value: bytes, timestamp: int | None = None) -> bytes:
-    plain = b"".join(record(index, None, value) for index in range(count))
-    return batch([b""] * count, attributes=GZIP, records=gzip.compress(plain, 1), timestamp=timestamp)
-
-
 def login(user: str) -> Client:
-    client = Client(broker.port_of("SASL_PLAINTEXT"), 120)
-    ask(client, "SaslHandshake", 1, {"mechanism": "PLAIN"})
-    assert ask(client, "SaslAuthenticate", 1, {"authBytes": b"\0%s\0secret" % user.encode()})["errorCode"] == 0
-    return client
+    return log_in(broker.port_of("SASL_PLAINTEXT"), user)
 
 
 def stored_batches(topic: str) -> list[tuple[int, int]]:

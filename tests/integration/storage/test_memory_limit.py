@@ -1,35 +1,21 @@
 """In a container of 256 MB, no feature that looks into records may decompress a batch of 200 MB into memory. The broker sees the
 limit through a cgroup directory in a mount namespace, and the test checks the broker's peak memory. Needs root."""
 import concurrent.futures
-import gzip
+import http.client
 import sys
 
-from file_systems import Unavailable, command, enter_mount_namespace
-from penstock import batch, is_sanitized, record, run, wait_for
-from relaying import GZIP, TOPIC, RelayBroker, alter, create, read_until, values
+from file_systems import Unavailable, limit_memory
+from penstock import batch, is_sanitized, run, wait_for
+from relaying import TOPIC, RelayBroker, alter, create, read_until, values
 from share_client import SETTINGS, Queue
+from teams import packed
 
 MB = 1 << 20
 MESSAGE_TOO_LARGE = 10
 
 
-def limit_memory(size: int) -> None:
-    enter_mount_namespace()
-    command("mount", "-t", "tmpfs", "tmpfs", "/sys/fs/cgroup")
-    command("mkdir", "/sys/fs/cgroup/memory")
-    for name in ("memory.max", "memory/memory.limit_in_bytes"):
-        with open("/sys/fs/cgroup/" + name, "w") as file:
-            file.write("%d\n" % size)
-
-
-def packed(key: bytes | None, value: bytes, **more: object) -> bytes:
-    return batch([b""], attributes=GZIP, records=gzip.compress(record(0, key, value), 1), **more)
-
-
 def check_peak_memory() -> None:
-    with open("/proc/%d/status" % broker.process.pid) as status:
-        peak_mb = int(next(line for line in status if line.startswith("VmHWM")).split()[1]) >> 10
-    assert peak_mb < 128 or is_sanitized(), peak_mb
+    assert broker.peak_rss_kb() < 128 << 10 or is_sanitized(), broker.peak_rss_kb()
 
 
 def at_once(paths: list[str]) -> list[tuple[int, int]]:
@@ -47,7 +33,7 @@ def at_once(paths: list[str]) -> list[tuple[int, int]]:
 
 def a_value_of_any_size_is_downloaded_and_indexed() -> None:
     create(client, "t", {"penstock.index": "key"})
-    for one in (HUGE, packed(b"medium", bytes(30 * MB)), batch([b"small"], keys=[b"small"])):
+    for one in (HUGE, packed(1, bytes(30 * MB), b"medium"), batch([b"small"], keys=[b"small"])):
         assert client.produce("t", one)[0] == 0
     assert at_once(["t/records/0/0/value"] * 2) == [(200, 200 * MB)] * 2
     assert [one["offset"] for one in broker.get("/topics/t/find?key=small")["records"]] == [2]
@@ -64,6 +50,31 @@ def pages_and_searches_share_the_memory() -> None:
     check_peak_memory()
 
 
+def slow_downloads_give_way_and_go_on() -> None:
+    """The key takes most of the budget. The value's download holds little, but has to find its place again too."""
+    def read_slowly_until_copied() -> bool:
+        for download, pieces in zip(downloads, received, strict=True):
+            pieces.append(download.read(32768))
+        return client.list_offset("wanted.copy", -1)[2] == 1
+
+    def start(part: str) -> http.client.HTTPResponse:
+        return wait_for(lambda: (one := broker.send("/api/v1/topics/slow/records/0/" + part)).status == 200 and one, "the download", 60)
+
+    content = b"".join(b"%08d" % index * 4096 for index in range(1280))  # 40 MB
+    create(client, "slow")
+    create(client, "wanted")
+    for topic, one in (("slow", packed(1, b"", content)), ("slow", packed(1, content)), ("wanted", packed(1, bytes(12 * MB)))):
+        assert client.produce(topic, one)[0] == 0
+    downloads, received = [start("0/key"), start("1/value")], [[], []]
+    create(client, "wanted.copy", {"penstock.copy.of": "wanted"})
+    wait_for(read_slowly_until_copied, "the copy", 120)
+    assert sum(map(len, received[0])) < 20 * MB, "the copy has waited for the end of the download"
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        rests = list(pool.map(http.client.HTTPResponse.read, downloads))
+    assert all(b"".join(pieces) + rest == content for pieces, rest in zip(received, rests, strict=True))
+    check_peak_memory()
+
+
 def the_relay_reports_what_it_cannot_hold() -> None:
     create(client, "all", {"penstock.copy.of": "t"})
     broker.await_status("all", "copy", problem="too large for this broker's memory")
@@ -74,7 +85,7 @@ def the_relay_reports_what_it_cannot_hold() -> None:
 
 def a_share_group_delivers_what_it_cannot_filter() -> None:
     queue = Queue(broker, "jobs", {"penstock.share.filter": "tag:a"})
-    for one in (HUGE, packed(bytes(60 * MB), b"v")):
+    for one in (HUGE, packed(1, b"v", bytes(60 * MB))):
         assert client.produce("jobs", one)[0] == 0
     parts = queue.member().send("ShareFetch", {}, maxWaitMs=100000, minBytes=1, maxBytes=MB, maxRecords=10, batchSize=10)
     assert [one["firstOffset"] for one in parts[queue.partition]["acquiredRecords"]] == [1], parts
@@ -101,9 +112,9 @@ if __name__ == "__main__":
     except Unavailable as why:
         print(why)
         sys.exit(77)
-    HUGE = packed(b"huge", bytes(200 * MB))
+    HUGE = packed(1, bytes(200 * MB), b"huge")
     broker = RelayBroker("data", [*SETTINGS, "log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=100"]).start()
     client = broker.client(120)
-    run(a_value_of_any_size_is_downloaded_and_indexed, pages_and_searches_share_the_memory, the_relay_reports_what_it_cannot_hold,
-        a_share_group_delivers_what_it_cannot_filter, producers_and_the_cleaner_keep_to_the_limit)
+    run(a_value_of_any_size_is_downloaded_and_indexed, pages_and_searches_share_the_memory, slow_downloads_give_way_and_go_on,
+        the_relay_reports_what_it_cannot_hold, a_share_group_delivers_what_it_cannot_filter, producers_and_the_cleaner_keep_to_the_limit)
     broker.stop()

@@ -1,6 +1,7 @@
 /* Tests the stream against the walker in every codec, with pauses, and against the memory budget. */
 #include "protocol/record_batch_builder.h"
 #include "protocol/record_stream.h"
+#include "tests/support/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -160,6 +161,37 @@ static void large_claims_leave_room_for_small_ones(void **state)
     assert_int_equal(memory_budget_used(), 0);
 }
 
+static unsigned shortage_reports;
+
+static void count_shortage_report(size_t wanted_bytes)
+{
+    assert_int_equal(wanted_bytes, MB(7));
+    shortage_reports++;
+}
+
+static void a_shortage_is_reported_and_leaves_time_for_downloads(void **state)
+{
+    struct memory_claim held = {0}, refused = {0};
+    size_t held_bytes = 0, refused_bytes = 0;
+    struct manual_clock clock;
+
+    (void)state;
+    manual_clock_init(&clock, 0);
+    memory_budget_watch(&clock.clock, count_shortage_report);
+    assert_int_equal(memory_claim_set(&held, &held_bytes, MB(9)), PST_OK);
+    assert_false(memory_budget_is_wanted());
+    for (unsigned second = 0; second <= 66; second++) {
+        assert_int_equal(memory_claim_set(&refused, &refused_bytes, MB(7)), PST_BUSY);
+        assert_int_equal(memory_budget_is_wanted(), second % 3 != 2);
+        assert_int_equal(shortage_reports, (second >= 5) + (second >= 65));
+        manual_clock_advance_ms(&clock, 1000);
+    }
+    manual_clock_advance_ms(&clock, 2000);
+    assert_false(memory_budget_is_wanted());
+    memory_claim_drop(&held, &held_bytes);
+    memory_budget_watch(NULL, NULL);
+}
+
 static enum pst_status read_to_end(struct str batch, size_t value_max)
 {
     struct record_stream stream;
@@ -204,6 +236,7 @@ int main(void)
         cmocka_unit_test(a_stream_that_always_pauses_agrees_with_the_walker),
         cmocka_unit_test(a_value_beyond_the_budget_is_refused_or_passed_in_pieces),
         cmocka_unit_test(large_claims_leave_room_for_small_ones),
+        cmocka_unit_test(a_shortage_is_reported_and_leaves_time_for_downloads),
         cmocka_unit_test(records_that_end_early_are_corrupt),
     };
 
