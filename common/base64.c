@@ -15,11 +15,13 @@ void base64_encode(const uint8_t *from, size_t count, char to[4])
 
 bool base64_decode(char *text, size_t length, size_t *ret_bytes)
 {
-    size_t padding = length > 0 && text[length - 1] == '=' ? 1 + (length > 1 && text[length - 2] == '=') : 0;
+    size_t padding = 0;
     size_t bytes = 0;
 
     if (length % 4 != 0)
         return false;
+    while (padding < 2 && padding < length && text[length - 1 - padding] == '=')
+        padding++;
     for (size_t at = 0; at < length; at += 4) {
         size_t count = at + 4 < length ? 3 : 3 - padding; /* bytes in this group */
         uint32_t bits = 0;

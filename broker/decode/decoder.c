@@ -213,7 +213,8 @@ static void look_up_in_registry(struct decoder *decoder, struct decoder_lookup *
         lookup->misses = 0;
         lookup->misses_until_us = now_us + DECODER_MISSES_US;
     }
-    lookup->misses += schema == NULL || !schema_is_usable(schema);
+    if (schema == NULL || !schema_is_usable(schema))
+        lookup->misses++;
     lookup->is_due = false;
     if (schema != NULL)
         fill_decoder_slot(decoder, &lookup->id, schema);

@@ -80,8 +80,10 @@ bool proto_take_item(struct str *rest, struct proto_item *ret)
         ret->bytes.length = (size_t)(rest->at - ret->bytes.at);
         if (!take_flat_item(rest, &inner))
             return false;
-        open += inner.wire == WIRE_GROUP;
-        open -= inner.wire == WIRE_GROUP_END;
+        if (inner.wire == WIRE_GROUP)
+            open++;
+        else if (inner.wire == WIRE_GROUP_END)
+            open--;
     }
     return ret->wire != WIRE_GROUP || inner.number == ret->number;
 }

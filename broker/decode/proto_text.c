@@ -50,9 +50,12 @@ static struct str next_proto_token(struct proto_lexer *lexer)
     const char *first = skip_proto_comments(taken.at + taken.length, end), *at = first;
 
     if (at < end && (*at == '"' || *at == '\'')) {
-        for (at++; at < end && *at != *first; at++)
-            at += *at == '\\' && at + 1 < end;
-        at += at < end;
+        for (at++; at < end && *at != *first; at++) {
+            if (*at == '\\' && at + 1 < end)
+                at++;
+        }
+        if (at < end) /* the closing quote */
+            at++;
     } else if (at < end && !is_proto_word_character(*at)) {
         at++;
     } else {

@@ -170,12 +170,13 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
     LOG_INFO("http.listening", "address=%s:%u", at->host, socket_port(sockets.fds[0]));
     LOG_INFO("http.authentication", "listener=%s anonymous=%s", server->login_rules.listener_name,
              server->login_rules.allows_anonymous ? "true" : "false");
-    for (unsigned i = 0; i < sockets.count && status == PST_OK; i++) {
+    for (unsigned i = 0; i < sockets.count; i++) {
         server->bound[i] = evhttp_accept_socket_with_handle(server->http, sockets.fds[i]);
-        status = server->bound[i] != NULL ? PST_OK : PST_NOMEM;
-        server->bound_count += server->bound[i] != NULL;
+        if (server->bound[i] == NULL)
+            return PST_NOMEM;
+        server->bound_count++;
     }
-    return status;
+    return PST_OK;
 }
 
 static enum pst_status prepare_http(struct http_server *server)

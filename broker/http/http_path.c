@@ -76,7 +76,7 @@ static struct str take_parameter(struct str *text, char end)
     const char *at = text->length == 0 ? NULL : memchr(text->at, end, text->length);
     size_t length = at == NULL ? text->length : (size_t)(at - text->at);
     struct str taken = str_of_bytes(text->at, length);
-    size_t used = length + (at != NULL);
+    size_t used = at == NULL ? length : length + 1;
 
     *text = str_of_bytes(text->at + used, text->length - used);
     return taken;

@@ -157,9 +157,11 @@ enum pst_status limits_set(struct limits *limits, const struct metadata_quota *q
             return PST_NOMEM;
         }
     }
-    limits->counts[kind] -= known->of[kind] > 0;
+    if (known->of[kind] > 0)
+        limits->counts[kind]--;
     known->of[kind] = is_set ? quota->value : 0;
-    limits->counts[kind] += known->of[kind] > 0;
+    if (known->of[kind] > 0)
+        limits->counts[kind]++;
     if (is_without_limits(known)) {
         hashmap_remove(limits->by_entity, entity_key(&entity));
         free(known);

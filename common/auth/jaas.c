@@ -198,7 +198,8 @@ static void set_option(struct jaas_module *module, struct str name, struct str v
     while (i < module->option_count && !str_equal(module->options[i].name, name))
         i++;
     module->options[i] = (struct jaas_option){name, value};
-    module->option_count += i == module->option_count;
+    if (i == module->option_count)
+        module->option_count++;
 }
 
 static enum pst_status read_options(struct jaas_reader *reader, struct jaas_module *module,

@@ -1,5 +1,7 @@
 #include "common/text/prometheus.h"
 
+#include "common/text/json_escape.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -33,24 +35,6 @@ static void append_number(struct buf *to, int64_t value)
 
 /* ---- labels ---- */
 
-/* Returns the length of the first character in bytes, or 0 if it is not valid UTF-8. */
-static size_t label_character_bytes(const uint8_t *at, size_t left)
-{
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    size_t length = at[0] < 0x80 ? 1 : at[0] >> 5 == 6 ? 2 : at[0] >> 4 == 14 ? 3 : at[0] >> 3 == 30 ? 4 : 0;
-    uint32_t code;
-
-    if (length < 2 || length > left)
-        return length == 1;
-    code = at[0] & (0x7fu >> length);
-    for (size_t i = 1; i < length; i++) {
-        if (at[i] >> 6 != 2)
-            return 0;
-        code = code << 6 | (at[i] & 0x3f);
-    }
-    return code < least[length] || code > 0x10ffff || code >> 11 == 0x1b /* a surrogate */ ? 0 : length;
-}
-
 static bool is_plain(uint8_t byte)
 {
     return byte >= ' ' && byte < 0x7f && byte != '"' && byte != '\\';
@@ -67,7 +51,7 @@ static void append_label_text(struct buf *to, struct str value)
         while (length < left && is_plain(at[length]))
             length++;
         if (length == 0)
-            length = label_character_bytes(at, left);
+            length = utf8_length(at, left);
         if (length == 0)
             buf_printf(to, "\\\\x%02x", *at);
         else if (*at == '\n')
@@ -76,7 +60,8 @@ static void append_label_text(struct buf *to, struct str value)
             buf_printf(to, "\\%c", *at);
         else
             buf_append(to, at, length);
-        length += length == 0;
+        if (length == 0)
+            length = 1;
         at += length;
         left -= length;
     }

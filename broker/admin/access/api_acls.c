@@ -285,7 +285,8 @@ void handle_delete_acls(struct http_call *call)
                             result->matching_acls[0].error_message);
         else
             note_acl_result(&outcome, i, result->error_code, result->error_message);
-        deleted += result != NULL && result->matching_acls_count > 0;
+        if (result != NULL && result->matching_acls_count > 0)
+            deleted++;
     }
     if (outcome.failed > 0) {
         respond_acl_failure(call, &outcome, batch.count, "deleted");

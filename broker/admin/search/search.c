@@ -160,7 +160,7 @@ static void put_end(const struct search *search)
     buf_free(&resume);
 }
 
-/* A file has no place for the figures of put_end, so it ends with a line only if it lacks something. */
+/* A file has no place for the counts of put_end, so it ends with a line only if it lacks something. */
 static void put_export_end(const struct search *search)
 {
     struct buf text, resume;
