@@ -6,6 +6,7 @@ import glob
 import os
 import pathlib
 
+import teams
 from http_api import AUTHORIZER, HttpRequests, plain_users
 from messages import ask
 from nodes import Broker, Cluster, eventually
@@ -37,10 +38,7 @@ def stopped_control_thread():
 
 
 def log_in(user: str) -> Client:
-    client = Client(node.port_of("USERS"))
-    ask(client, "SaslHandshake", 1, {"mechanism": "PLAIN"})
-    assert ask(client, "SaslAuthenticate", 1, {"authBytes": b"\0%s\0secret" % user.encode()})["errorCode"] == 0
-    return client
+    return teams.log_in(node.port_of("USERS"), user)
 
 
 def is_served(client: Client) -> bool:

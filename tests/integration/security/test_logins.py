@@ -1,10 +1,9 @@
 """SASL on the wire: SCRAM, PLAIN, framed and bare tokens, session expiry, and failed authentications."""
-import base64, hashlib, hmac
 from messages import MESSAGES, ask, encode
 from penstock import *
+from scram_client import HASHES, salted, scram
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required "
-HASHES = {"SCRAM-SHA-256": (1, "sha256"), "SCRAM-SHA-512": (2, "sha512")}
 DELAY_MS = 200
 broker = Broker(settings=[
     "listeners=ADMIN://127.0.0.1:0,CLIENTS://127.0.0.1:0,SHORT://127.0.0.1:0,LONG://127.0.0.1:0",
@@ -63,10 +62,6 @@ def closes_late(client, began):
 
 # ---- an independent SCRAM client ----
 
-def salted(mechanism, password, salt, iterations=4096):
-    return hashlib.pbkdf2_hmac(HASHES[mechanism][1], password.encode(), salt, iterations)
-
-
 def set_password(mechanism, user, password):
     wanted = {"name": user, "mechanism": HASHES[mechanism][0], "iterations": 4096, "salt": b"salt",
               "saltedPassword": salted(mechanism, password, b"salt")}
@@ -83,21 +78,6 @@ def remove_password(mechanism, user):
 def described():
     response = ask(connect("ADMIN"), "DescribeUserScramCredentials", 0, {"users": None})
     return {r["user"]: [(i["mechanism"], i["iterations"]) for i in r["credentialInfos"]] for r in response["results"]}
-
-
-def scram(send, mechanism, user, password):
-    """Runs the exchange; send(token) returns the server's response. Returns whether the server's signature is correct."""
-    sign = lambda key, text: hmac.new(key, text, HASHES[mechanism][1]).digest()
-    bare = b"n=" + user.encode() + b",r=nonce"
-    first = send(b"n,," + bare)
-    nonce, salt, iterations = (part[2:] for part in first.split(b","))
-    secret = salted(mechanism, password, base64.b64decode(salt), int(iterations))
-    final = b"c=biws,r=" + nonce
-    everything = b",".join((bare, first, final))
-    client_key = sign(secret, b"Client Key")
-    proof = bytes(a ^ b for a, b in zip(client_key, sign(hashlib.new(HASHES[mechanism][1], client_key).digest(), everything)))
-    response = send(final + b",p=" + base64.b64encode(proof))
-    return response == b"v=" + base64.b64encode(sign(sign(secret, b"Server Key"), everything))
 
 
 class Refused(Exception):
