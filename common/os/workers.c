@@ -1,6 +1,7 @@
 #include "common/os/workers.h"
 
 #include "common/bug.h"
+#include "common/os/completion.h"
 
 #include <pthread.h>
 #include <stdbool.h>
@@ -221,6 +222,31 @@ void workers_submit(struct workers *workers, struct worker_job *job)
     workers->backlog++;
     pthread_cond_signal(&workers->work);
     pthread_mutex_unlock(&workers->lock);
+}
+
+struct worker_call {
+    struct worker_job job;
+    void (*fn)(void *arg);
+    void *arg;
+    struct completion returned;
+};
+
+static void run_worker_call(struct worker_job *job)
+{
+    struct worker_call *call = CONTAINER_OF(job, struct worker_call, job);
+
+    call->fn(call->arg);
+    completion_signal(&call->returned);
+}
+
+void workers_call(struct workers *workers, uint64_t ordering_key, void (*fn)(void *arg), void *arg)
+{
+    struct worker_call call = {
+        .job = {.run = run_worker_call, .ordering_key = ordering_key}, .fn = fn, .arg = arg};
+
+    completion_init(&call.returned);
+    workers_submit(workers, &call.job);
+    completion_wait(&call.returned);
 }
 
 void workers_drain(struct workers *workers)

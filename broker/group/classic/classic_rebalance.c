@@ -3,6 +3,7 @@
 #include "broker/group/classic/classic.h"
 
 #include "broker/options/options.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -152,7 +153,7 @@ static void begin_generation(struct shard *shard, struct group *group)
 {
     struct classic_group *classic = group->classic;
 
-    if (classic_set_text(&classic->protocol, classic_group_choose(classic)) != PST_OK) {
+    if (group_set_text(&classic->protocol, classic_group_choose(classic)) != PST_OK) {
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
@@ -190,7 +191,7 @@ static void complete_join(struct shard *shard, struct group *group)
     if (classic->member_count > 0) {
         begin_generation(shard, group);
         start_timer(shard, classic, syncs_expired, classic_group_rebalance_timeout_ms(classic));
-    } else if (classic_set_text(&classic->protocol, str_null()) == PST_OK) {
+    } else if (group_set_text(&classic->protocol, str_null()) == PST_OK) {
         classic_set_state(shard, group, CLASSIC_EMPTY);
         if (shard_is_writable(shard)) /* otherwise a new coordinator has to expire the members again */
             classic_write(shard, group);
@@ -213,7 +214,7 @@ static void delay_expired(struct shard *shard, struct shard_timer *timer)
 {
     struct classic_group *classic = CONTAINER_OF(timer, struct classic_group, rebalance);
     int64_t initial_ms = OPTION_NOW(shard->env->options, group_initial_rebalance_delay_ms);
-    int64_t next_ms = classic->delay_left_ms < initial_ms ? classic->delay_left_ms : initial_ms;
+    int64_t next_ms = min_i64(classic->delay_left_ms, initial_ms);
 
     if (!classic->joined_in_delay || classic->delay_left_ms == 0) {
         complete_join(shard, classic->group);

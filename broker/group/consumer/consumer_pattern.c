@@ -57,7 +57,8 @@ static bool match_topic(void *arg, const struct metadata_topic *topic)
     if (status == PST_OK &&
         authorize(matching->authorizer, matching->principal, ACL_DESCRIBE, ACL_TOPIC, name))
         matching->names[matching->name_count++] = name;
-    matching->given_up += status == PST_FULL;
+    if (status == PST_FULL)
+        matching->given_up++;
     matching->late = clock_monotonic_us(matching->clock) > matching->end_us;
     return !matching->late;
 }
@@ -197,7 +198,8 @@ void consumer_resolve_if_due(struct shard *shard, struct consumer_group *consume
     if (hashmap_count(consumer->patterns) == 0 || consumer->resolving || shard->image == NULL)
         return;
     changed = consumer->patterns_changed || consumer->matched_offset != metadata_image_offset(shard->image);
-    if (age_ms <= (changed ? PAUSE_MS : INTERVAL_MS))
+    /* A negative age means that the clock was set back. */
+    if (age_ms >= 0 && age_ms <= (changed ? PAUSE_MS : INTERVAL_MS))
         return;
     matching = matching_new(shard, consumer, request);
     if (matching == NULL)
