@@ -15,10 +15,22 @@ void buf_init(struct buf *buf, size_t length_max)
     *buf = (struct buf){.length_max = length_max, .status = PST_OK};
 }
 
-void buf_free(struct buf *buf)
+static bool count_capacity(const struct buf *buf, size_t from_bytes, size_t to_bytes)
+{
+    return buf->account == NULL || buf->account->resize(buf->account, from_bytes, to_bytes);
+}
+
+void buf_set_account(struct buf *buf, struct buf_account *account)
 {
     free(buf->at);
+    count_capacity(buf, buf->capacity, 0);
     buf_init(buf, buf->length_max);
+    buf->account = account;
+}
+
+void buf_free(struct buf *buf)
+{
+    buf_set_account(buf, buf->account);
 }
 
 void buf_reset(struct buf *buf)
@@ -48,8 +60,13 @@ static SELDOM uint8_t *grow_buf(struct buf *buf, size_t size_bytes)
         capacity = buf->length + size_bytes;
     if (capacity > buf->length_max)
         capacity = buf->length_max;
+    if (!count_capacity(buf, buf->capacity, capacity)) {
+        buf->status = PST_FULL;
+        return NULL;
+    }
     at = realloc(buf->at, capacity);
     if (at == NULL) {
+        count_capacity(buf, capacity, buf->capacity);
         buf->status = PST_NOMEM;
         return NULL;
     }

@@ -11,17 +11,26 @@
 
 #include <stdint.h>
 
+/* Counts the memory of some buffers. `resize` is called before a buffer's capacity changes. It may refuse to
+ * let the buffer grow, which then gets PST_FULL. */
+struct buf_account {
+    bool (*resize)(struct buf_account *account, size_t from_bytes, size_t to_bytes);
+};
+
 struct buf {
     uint8_t *at;
     size_t length;   /* bytes written */
     size_t capacity; /* bytes allocated */
     size_t length_max;
-    enum pst_status status; /* PST_OK, PST_FULL or PST_NOMEM */
+    enum pst_status status;      /* PST_OK, PST_FULL or PST_NOMEM */
+    struct buf_account *account; /* borrowed; may be NULL */
 };
 
 /* Allocates nothing until the first append. */
 void buf_init(struct buf *buf, size_t length_max);
 void buf_free(struct buf *buf);
+/* Frees the buffer, and lets `account`, which may be NULL, count its memory from now on. */
+void buf_set_account(struct buf *buf, struct buf_account *account);
 /* Empties the buffer and clears its error. Keeps the memory. */
 void buf_reset(struct buf *buf);
 /* Like buf_reset, but frees the memory if it exceeds `capacity_max` bytes. For long-lived buffers that are

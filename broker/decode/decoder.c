@@ -77,13 +77,18 @@ void decoder_init(struct decoder *decoder, struct schema_cache *cache, const cha
     buf_init(&decoder->scratch, FIELDS_BYTES_MAX);
 }
 
+void decoder_set_account(struct decoder *decoder, struct buf_account *account)
+{
+    buf_set_account(&decoder->json[RECORD_KEY], account);
+    buf_set_account(&decoder->json[RECORD_VALUE], account);
+    buf_set_account(&decoder->scratch, account);
+}
+
 void decoder_free(struct decoder *decoder)
 {
     for (unsigned i = 0; i < DECODER_SLOTS; i++)
         schema_unref(decoder->slots[i].schema);
-    buf_free(&decoder->json[RECORD_KEY]);
-    buf_free(&decoder->json[RECORD_VALUE]);
-    buf_free(&decoder->scratch);
+    decoder_set_account(decoder, NULL);
 }
 
 /* ---- finding the schema ---- */

@@ -97,6 +97,8 @@ struct decoder {
 /* Starts with DECODE_AUTO for both parts. Allocates nothing. */
 void decoder_init(struct decoder *decoder, struct schema_cache *cache, const char *no_registry);
 void decoder_free(struct decoder *decoder);
+/* Calls buf_set_account for the decoder's buffers, which ends the views of its results. */
+void decoder_set_account(struct decoder *decoder, struct buf_account *account);
 
 /* Returns false if the registry has to be asked for a schema of this record. */
 bool decoder_is_ready(struct decoder *decoder, const struct record *record);

@@ -18,7 +18,7 @@
 #include <zlib.h>
 
 #define GZIP_FROM_BYTES   1024u
-#define UNSENT_BYTES_MAX  (1u << 20) /* a stream's handler blocks above this */
+#define UNSENT_BYTES_MAX  (256u << 10) /* a stream's handler blocks above this */
 #define RESPONSE_DELAY_US 250000
 #define DETAIL_BYTES_MAX  4096u
 #define SMALL_BYTES       (64u << 10) /* a larger response needs a slot */
@@ -282,17 +282,21 @@ static bool gzip_response(struct http_call *call)
     return is_packed;
 }
 
-/* A large response may wait long for a slow client. Returns false if there is no room for it. */
-static bool take_response_slot(struct http_exchange *exchange)
+bool http_hold_bytes(struct http_call *call, size_t bytes)
 {
-    size_t length = exchange->call.response_body.length;
-    struct http_slot *slot;
+    struct http_exchange *exchange = exchange_of(call);
+    size_t bytes_max = exchange->server->held_bytes_max;
+    struct http_slot *slot = exchange->response_slot;
 
-    if (length <= SMALL_BYTES)
+    if (bytes <= SMALL_BYTES) {
+        http_response_slot_free(slot);
+        exchange->response_slot = NULL;
         return true;
+    }
+    if (slot != NULL)
+        return http_slot_resize(slot, bytes, bytes_max);
     slot = malloc(sizeof *slot);
-    if (slot == NULL ||
-        !http_slot_take_bytes(&exchange->call, "responses", length, exchange->server->held_bytes_max, slot)) {
+    if (slot == NULL || !http_slot_take_bytes(call, "responses", bytes, bytes_max, slot)) {
         free(slot);
         return false;
     }
@@ -315,7 +319,7 @@ void http_respond(struct http_call *call, int status, const char *content_type)
     }
     is_gzipped =
         exchange->takes_gzip && length >= GZIP_FROM_BYTES && length <= UINT32_MAX && gzip_response(call);
-    if (!take_response_slot(exchange)) {
+    if (!http_hold_bytes(call, call->response_body.length)) {
         http_header(call, "Retry-After", "10");
         http_problem(call, 503, NULL, NULL,
                      "too many large responses are waiting for slow clients; try again later");

@@ -133,6 +133,11 @@ int64_t http_quota_work(struct http_call *call);
 /* Returns how many record bytes an idle user may read at once, or INT64_MAX if there is no limit. */
 int64_t http_quota_read_burst(struct http_call *call);
 
+/* Counts `bytes`, instead of what it counted before, against the user's share of the memory for responses
+ * that wait for slow clients. Returns false, and changes nothing, if there is no room. http_respond calls it;
+ * the handler of a stream calls it for what it has not sent yet. */
+MUST_CHECK bool http_hold_bytes(struct http_call *call, size_t bytes);
+
 /* ---- slots count the running requests of one kind, so that one user cannot take them all ---- */
 
 /* The owner keeps it alive until http_slot_release, which may follow the end of the call. */
@@ -154,6 +159,8 @@ void http_slot_await(struct http_call *call, const char *kind, unsigned count_ma
  * may have any size. Returns false, without ending the call, if there is no room. */
 MUST_CHECK bool http_slot_take_bytes(struct http_call *call, const char *kind, size_t bytes, size_t bytes_max,
                                      struct http_slot *ret);
+/* Changes the size of such a slot. Returns false, and changes nothing, if there is no room. */
+MUST_CHECK bool http_slot_resize(struct http_slot *slot, size_t bytes, size_t bytes_max);
 void http_slot_release(struct http_slot *slot);
 
 #endif

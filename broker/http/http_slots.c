@@ -11,11 +11,10 @@ struct slot_use {
     size_t own;
 };
 
-/* The caller holds the lock. *ret_use gets what was taken before. */
-static bool take_slot_if_free(const struct http_call *call, const char *kind, size_t amount,
-                              size_t amount_max, struct http_slot *ret, struct slot_use *ret_use)
+/* The caller holds the lock. *ret_use gets what is taken. */
+static bool has_room_for_slot(struct str user, const char *kind, size_t amount, size_t amount_max,
+                              struct slot_use *ret_use)
 {
-    struct str user = call->principal->name;
     size_t own_max = str_equal(user, principal_anonymous.name) ? amount_max : (amount_max + 1) / 2;
     struct slot_use use = {0};
 
@@ -29,7 +28,13 @@ static bool take_slot_if_free(const struct http_call *call, const char *kind, si
             use.own += slot->amount;
     }
     *ret_use = use;
-    if ((use.all > 0 && use.all + amount > amount_max) || (use.own > 0 && use.own + amount > own_max))
+    return (use.all == 0 || use.all + amount <= amount_max) && (use.own == 0 || use.own + amount <= own_max);
+}
+
+static bool take_slot_if_free(const struct http_call *call, const char *kind, size_t amount,
+                              size_t amount_max, struct http_slot *ret, struct slot_use *ret_use)
+{
+    if (!has_room_for_slot(call->principal->name, kind, amount, amount_max, ret_use))
         return false;
     *ret = (struct http_slot){.kind = kind, .principal = principal_ref(call->principal), .amount = amount};
     list_push_back(&taken_slots, &ret->link);
@@ -72,6 +77,20 @@ bool http_slot_take_bytes(struct http_call *call, const char *kind, size_t bytes
     is_taken = take_slot_if_free(call, kind, bytes, bytes_max, ret, &use);
     pthread_mutex_unlock(&slots_lock);
     return is_taken;
+}
+
+bool http_slot_resize(struct http_slot *slot, size_t bytes, size_t bytes_max)
+{
+    size_t before = slot->amount;
+    struct slot_use use;
+    bool fits;
+
+    pthread_mutex_lock(&slots_lock);
+    slot->amount = 0;
+    fits = bytes <= before || has_room_for_slot(slot->principal->name, slot->kind, bytes, bytes_max, &use);
+    slot->amount = fits ? bytes : before;
+    pthread_mutex_unlock(&slots_lock);
+    return fits;
 }
 
 void http_slot_release(struct http_slot *slot)

@@ -1,5 +1,6 @@
 #include "common/os/memory_budget.h"
 
+#include "common/list.h"
 #include "common/os/clock.h"
 #include "common/os/memory.h"
 
@@ -162,6 +163,21 @@ void memory_claim_drop(struct memory_claim *claim, size_t *part_bytes)
 {
     shrink_memory_claim(claim, *part_bytes);
     *part_bytes = 0;
+}
+
+static bool resize_claimed_buf(struct buf_account *account, size_t from_bytes, size_t to_bytes)
+{
+    struct claimed_bufs *bufs = CONTAINER_OF(account, struct claimed_bufs, account);
+    enum pst_status status = memory_claim_set(bufs->claim, &bufs->bytes, bufs->bytes - from_bytes + to_bytes);
+
+    if (bufs->refusal == PST_OK)
+        bufs->refusal = status;
+    return status == PST_OK;
+}
+
+void claimed_bufs_init(struct claimed_bufs *bufs, struct memory_claim *claim)
+{
+    *bufs = (struct claimed_bufs){.account.resize = resize_claimed_buf, .claim = claim};
 }
 
 bool memory_claim_may_stay(const struct memory_claim *claim)

@@ -7,6 +7,7 @@
 #ifndef PENSTOCK_COMMON_OS_MEMORY_BUDGET_H
 #define PENSTOCK_COMMON_OS_MEMORY_BUDGET_H
 
+#include "common/buf.h"
 #include "common/status.h"
 
 #include <stdbool.h>
@@ -31,6 +32,17 @@ MUST_CHECK enum pst_status memory_claim_set(struct memory_claim *claim, size_t *
 void memory_claim_drop(struct memory_claim *claim, size_t *part_bytes);
 /* Returns whether the other claims leave so much room that the owner may hold this one while it is idle. */
 bool memory_claim_may_stay(const struct memory_claim *claim);
+
+/* Makes buffers a part of a claim: give them `account` with buf_set_account, and free them before the claim.
+ */
+struct claimed_bufs {
+    struct buf_account account;
+    struct memory_claim *claim;
+    size_t bytes;
+    enum pst_status refusal; /* the first error of memory_claim_set; the owner may clear it */
+};
+
+void claimed_bufs_init(struct claimed_bufs *bufs, struct memory_claim *claim);
 
 /* Returns the size in bytes that a claim can reach at most. */
 size_t memory_claim_limit(void);

@@ -16,6 +16,7 @@
 #include "protocol/error_codes.h"
 #include "protocol/offset_times.h"
 
+#include "common/minmax.h"
 #include "msg/list_offsets.h"
 
 #include <inttypes.h>
@@ -129,9 +130,15 @@ static int16_t find_at_leader(const struct find *find, struct list_offsets_respo
     return ret->error_code == KAFKA_NONE && !ret->is_find ? KAFKA_UNSUPPORTED_VERSION : ret->error_code;
 }
 
+/* Eight pages may be built at once. */
+static size_t find_page_bytes(void)
+{
+    return min_size(PAGE_BYTES, memory_claim_limit() / 8);
+}
+
 static bool find_page_is_full(const struct find *find)
 {
-    return find->limit <= 0 || find->call->response_body.length >= PAGE_BYTES ||
+    return find->limit <= 0 || find->call->response_body.length >= find_page_bytes() ||
            clock_monotonic_us(find->call->admin->api->clock) >= find->deadline_us;
 }
 
@@ -144,7 +151,7 @@ static enum pst_status put_batch_finds(struct find *find, struct record_scan *sc
     struct record record;
     enum pst_status status = record_scan_open_records(scan, **next, &records);
 
-    while (status == PST_OK && *next < end && find->call->response_body.length < PAGE_BYTES &&
+    while (status == PST_OK && *next < end && find->call->response_body.length < find_page_bytes() &&
            (status = record_stream_next(&records, &record)) == PST_OK) {
         while (*next < end && **next < record.offset) /* compaction has removed it since */
             ++*next;
@@ -152,14 +159,15 @@ static enum pst_status put_batch_finds(struct find *find, struct record_scan *sc
             continue;
         if (!decoder_is_ready(&find->display.decoder, &record))
             break;
-        json_open(&find->call->response_body, NULL, '{');
-        record_json_put(&(struct record_view){.partition = scan->index,
-                                              .batch = batch,
-                                              .record = &record,
-                                              .state = scan->state,
-                                              .display = &find->display,
-                                              .bytes_max = (size_t)find->bytes_max},
-                        &find->call->response_body);
+        status = record_json_open(&(struct record_view){.partition = scan->index,
+                                                        .batch = batch,
+                                                        .record = &record,
+                                                        .state = scan->state,
+                                                        .display = &find->display,
+                                                        .bytes_max = (size_t)find->bytes_max},
+                                  &scan->reader.claim, &find->call->response_body);
+        if (status != PST_OK)
+            break;
         json_close(&find->call->response_body, '}');
         find->limit--;
         if (++*next < end)

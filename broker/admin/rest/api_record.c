@@ -89,6 +89,14 @@ static const char *reason_of_unreadable_record(enum pst_status status)
     }
 }
 
+static void refuse_unreadable_record(struct http_call *call, enum pst_status status)
+{
+    if (status == PST_BUSY)
+        http_header(call, "Retry-After", "1");
+    http_problem(call, 503, NULL, "offset", "the record cannot be read: %s",
+                 reason_of_unreadable_record(status));
+}
+
 static void explain_missing_record(struct http_call *call, const struct record_scan *scan, int64_t offset,
                                    enum pst_status status)
 {
@@ -98,10 +106,7 @@ static void explain_missing_record(struct http_call *call, const struct record_s
         "there is no record at this offset: it is a transaction marker, or compaction removed it";
 
     if (!offsets.is_known || (status != PST_EOF && status != PST_OUT_OF_RANGE && status != PST_NOT_FOUND)) {
-        if (status == PST_BUSY)
-            http_header(call, "Retry-After", "1");
-        http_problem(call, 503, NULL, "offset", "the record cannot be read: %s",
-                     reason_of_unreadable_record(status));
+        refuse_unreadable_record(call, status);
         return;
     }
     if (offset < offsets.start)
@@ -213,11 +218,15 @@ static void put_neighbours(struct http_call *call, const struct record_view *vie
 static void respond_with_record(struct http_call *call, const struct found_record *found)
 {
     const struct record_view *view = &found->view;
+    enum pst_status status;
 
     if (!decoder_is_ready(&view->display->decoder, view->record))
         return;
-    json_open(&call->response_body, NULL, '{');
-    record_json_put(view, &call->response_body);
+    status = record_json_open(view, found->records->claim, &call->response_body);
+    if (status != PST_OK) {
+        refuse_unreadable_record(call, status);
+        return;
+    }
     put_neighbours(call, view);
     json_close(&call->response_body, '}');
     api_respond(call);

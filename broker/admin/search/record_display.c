@@ -51,6 +51,7 @@ bool record_display_read(struct http_call *call, struct str topic, struct record
                  "the broker has no schema registry; set schema.registry.url");
     ret->decoder.topic = internal_topic_named(topic);
     buf_init(&ret->scratch, DECODE_BYTES_MAX);
+    buf_init(&ret->text, call->response_body.length_max / 2); /* the response may hold other records */
     return read_part_format(call, "key_format", &ret->decoder.formats[RECORD_KEY]) &&
            read_part_format(call, "value_format", &ret->decoder.formats[RECORD_VALUE]) &&
            read_chosen_fields(call, ret);
@@ -58,6 +59,35 @@ bool record_display_read(struct http_call *call, struct str topic, struct record
 
 void record_display_free(struct record_display *display)
 {
+    record_display_end(display);
     decoder_free(&display->decoder);
-    buf_free(&display->scratch);
+}
+
+static void set_display_account(struct record_display *display, struct buf_account *account)
+{
+    decoder_set_account(&display->decoder, account);
+    buf_set_account(&display->scratch, account);
+    buf_set_account(&display->text, account);
+}
+
+void record_display_begin(struct record_display *display, struct memory_claim *claim)
+{
+    claimed_bufs_init(&display->memory, claim);
+    set_display_account(display, &display->memory.account);
+}
+
+void record_display_end(struct record_display *display)
+{
+    set_display_account(display, NULL);
+}
+
+enum pst_status record_display_check(struct record_display *display)
+{
+    enum pst_status status =
+        display->memory.refusal != PST_OK ? display->memory.refusal : display->text.status;
+
+    if (status != PST_OK)
+        set_display_account(display, &display->memory.account);
+    display->memory.refusal = PST_OK;
+    return status;
 }

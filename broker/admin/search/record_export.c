@@ -149,6 +149,7 @@ static void put_csv_json(struct buf *to, struct str json)
     struct buf copy;
 
     buf_init(&copy, json.length);
+    buf_set_account(&copy, to->account);
     if (kind == '"')
         put_csv_text(to, json_unquote_into(json, &copy));
     else if (kind == '{' || kind == '[')
@@ -195,6 +196,7 @@ static void export_csv_line(const struct record_view *view, struct record_parts 
 
     buf_init(&note, 4 * SCHEMA_PROBLEM_BYTES);
     buf_init(&headers, to->length_max);
+    buf_set_account(&headers, to->account);
     buf_printf(to, "%" PRId32 ",%" PRId64 ",", view->partition, record->offset);
     if (record->timestamp_ms >= 0)
         emit_timestamp(to, record->timestamp_ms, 3, true);

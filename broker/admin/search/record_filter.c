@@ -77,6 +77,13 @@ void record_filter_free(struct record_filter *filter)
     buf_free(&filter->scratch);
 }
 
+void record_filter_set_account(struct record_filter *filter, struct buf_account *account)
+{
+    buf_set_account(&filter->scratch, account);
+    if (filter->where != NULL)
+        record_where_set_account(filter->where, account);
+}
+
 bool record_filter_is_empty(const struct record_filter *filter)
 {
     return str_is_null(filter->key) && str_is_null(filter->value) && str_is_null(filter->header_name) &&

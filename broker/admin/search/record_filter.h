@@ -31,6 +31,8 @@ struct record_filter {
 MUST_CHECK enum pst_status record_filter_read(const struct http_query *query, struct record_filter *ret,
                                               char reason[FILTER_REASON_BYTES]);
 void record_filter_free(struct record_filter *filter);
+/* See buf_set_account. */
+void record_filter_set_account(struct record_filter *filter, struct buf_account *account);
 bool record_filter_is_empty(const struct record_filter *filter);
 /* Returns whether the record matches. Key and value are searched as stored and, if that finds nothing,
  * with JSON escapes decoded and as the decoder's JSON. Also returns false, and increments `undecided`, if the

@@ -159,3 +159,19 @@ void record_json_put(const struct record_view *view, struct buf *to)
     if (!view->hidden)
         put_schema(record, to);
 }
+
+enum pst_status record_json_open(const struct record_view *view, struct memory_claim *claim, struct buf *to)
+{
+    struct record_display *display = view->display;
+    enum pst_status status;
+
+    record_display_begin(display, claim);
+    record_json_put(view, &display->text);
+    status = record_display_check(display);
+    if (status == PST_OK) {
+        json_open(to, NULL, '{');
+        buf_append_str(to, buf_view(&display->text));
+    }
+    record_display_end(display);
+    return status;
+}

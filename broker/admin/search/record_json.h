@@ -17,5 +17,9 @@ struct record_view {
 
 /* Writes the fields of the record's JSON object, without the braces. */
 void record_json_put(const struct record_view *view, struct buf *to);
+/* Opens the record's object in `to` and writes its fields. The work counts as a part of `claim`. Fails like
+ * record_display_check, and has then written nothing. */
+MUST_CHECK enum pst_status record_json_open(const struct record_view *view, struct memory_claim *claim,
+                                            struct buf *to);
 
 #endif

@@ -266,6 +266,11 @@ void record_where_free(struct record_where *where)
     free(where);
 }
 
+void record_where_set_account(struct record_where *where, struct buf_account *account)
+{
+    buf_set_account(&where->scratch, account);
+}
+
 /* ---- testing ---- */
 
 struct where_test {

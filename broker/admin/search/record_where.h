@@ -15,6 +15,8 @@ struct record_where;
 MUST_CHECK enum pst_status record_where_parse(struct str text, struct record_where **ret,
                                               char reason[FILTER_REASON_BYTES]);
 void record_where_free(struct record_where *where); /* accepts NULL */
+/* See buf_set_account. */
+void record_where_set_account(struct record_where *where, struct buf_account *account);
 
 /* Returns PST_OK for a match, PST_NOT_FOUND for none, and PST_INVALID if the result depends on a comparison
  * that cannot be made, or for which `check` (may be NULL) leaves no time. The decoder must be ready for the

@@ -19,12 +19,10 @@
 /* Decoding can make a piece slow, or its results large. It then ends early, and the limits are checked. */
 #define PIECE_US           500000
 #define PIECE_RESULT_BYTES (8u << 20)
+#define KEPT_BUFFER_BYTES  (256u << 10)
 #define RECORD_CPU_US      1000000 /* for all tests of the filter on one record */
 #define RECORD_COST_BYTES  256u    /* for time_check_add */
 #define LOGIN_CHECK_US     1000000
-/* A newest-first search holds up to `limit` records in memory, so only a few large ones may run at once. */
-#define LARGE_BYTES        (8u << 20)
-#define LARGE_SEARCHES_MAX 2u
 
 static _Atomic uint64_t all_read_bytes;
 
@@ -53,9 +51,10 @@ bool search_wants_partition(const struct search *search, int32_t partition)
 
 /* ---- results ---- */
 
-void search_put_record(struct search *search, const struct search_source *source,
-                       const struct record_batch_info *batch, const struct record *record, struct buf *to)
+enum pst_status search_write_line(struct search *search, const struct search_source *source,
+                                  const struct record_batch_info *batch, const struct record *record)
 {
+    struct buf *to = &search->display.text;
     const struct record_view view = {.partition = source->partition,
                                      .batch = batch,
                                      .record = record,
@@ -64,21 +63,35 @@ void search_put_record(struct search *search, const struct search_source *source
                                      .hidden = !OPTION_NOW(search->call->options, http_records),
                                      .display = &search->display};
 
+    buf_reset(to);
     if (search->export != EXPORT_NONE) {
         record_export_put(search->export, &view, to);
-        return;
+    } else {
+        json_open(to, NULL, '{');
+        json_open(to, "record", '{');
+        record_json_put(&view, to);
+        buf_append_text(to, "}}\n");
     }
-    json_open(to, NULL, '{');
-    json_open(to, "record", '{');
-    record_json_put(&view, to);
-    buf_append_text(to, "}}\n");
+    return record_display_check(&search->display);
 }
 
-static bool send_found(struct search *search, struct search_source *source,
-                       const struct record_batch_info *batch, const struct record *record)
+bool search_may_hold(struct search *search, size_t more_bytes)
 {
-    search_put_record(search, source, batch, record, &search->call->response_body);
-    return ++search->found < search->limit;
+    return http_hold_bytes(search->call,
+                           search->call->response_body.length + search->round_bytes + more_bytes);
+}
+
+static enum pst_status send_found(struct search *search, struct search_source *source,
+                                  const struct record_batch_info *batch, const struct record *record)
+{
+    enum pst_status status = search_write_line(search, source, batch, record);
+
+    if (status != PST_OK)
+        return status;
+    if (!search_may_hold(search, search->display.text.length))
+        return PST_BUSY;
+    buf_append_str(&search->call->response_body, buf_view(&search->display.text));
+    return ++search->found < search->limit ? PST_OK : PST_EOF;
 }
 
 /* ---- progress ---- */
@@ -265,6 +278,7 @@ bool search_continues(struct search *search)
     }
     if (!http_stream_send(search->call))
         search->reason = "stopped";
+    search_may_hold(search, 0); /* gives back what was sent */
     return search->reason == NULL;
 }
 
@@ -298,28 +312,16 @@ static bool end_step_if_due(struct time_check *check)
     return search->reason == NULL && thread_cpu_us() - search->record_cpu_us < RECORD_CPU_US;
 }
 
-/* Returns false if the piece has to end; *offset is then the first record that is not done. */
-static bool search_record(struct search *search, struct search_source *source,
-                          const struct record_batch_info *batch, const struct record *record, search_fn fn,
-                          int64_t *offset)
+static void claim_buffers(struct search *search, struct memory_claim *claim)
 {
-    int64_t undecided = search->filter.undecided;
-    bool matches = false;
+    record_display_begin(&search->display, claim);
+    record_filter_set_account(&search->filter, &search->display.memory.account);
+}
 
-    search->record_cpu_us = 0;
-    search->check.is_over = false;
-    if (time_check_add(&search->check, RECORD_COST_BYTES + record->key.length + record->value.length))
-        matches = record_filter_matches(&search->filter, record);
-    if (search->reason != NULL) { /* a resumed search tests the record again */
-        search->filter.undecided = undecided;
-        *offset = record->offset;
-        return false;
-    }
-    if ((!matches || fn(search, source, batch, record)) && !search->ends_piece &&
-        search->call->response_body.length < PIECE_RESULT_BYTES)
-        return true;
-    *offset = record->offset + 1;
-    return false;
+static void free_buffers(struct search *search)
+{
+    record_filter_set_account(&search->filter, NULL);
+    record_display_end(&search->display);
 }
 
 static void note_unread(struct search *search, struct search_source *source)
@@ -327,6 +329,40 @@ static void note_unread(struct search *search, struct search_source *source)
     if (!source->failed)
         search->left_out++;
     source->failed = true;
+}
+
+/* Returns false if the piece has to end; *offset is then the first record that is not done. */
+static bool search_record(struct search *search, struct search_source *source,
+                          const struct record_batch_info *batch, const struct record *record, search_fn fn,
+                          int64_t *offset)
+{
+    int64_t undecided = search->filter.undecided;
+    enum pst_status status;
+    bool matches = false;
+
+    search->record_cpu_us = 0;
+    search->check.is_over = false;
+    if (time_check_add(&search->check, RECORD_COST_BYTES + record->key.length + record->value.length))
+        matches = record_filter_matches(&search->filter, record);
+    status = record_display_check(&search->display);
+    if (status == PST_OK && matches && search->reason == NULL)
+        status = fn(search, source, batch, record);
+    if (search->display.memory.bytes > KEPT_BUFFER_BYTES) { /* the next record may need the memory */
+        free_buffers(search);
+        claim_buffers(search, search->display.memory.claim);
+    }
+    search->lacks_memory = status == PST_BUSY;
+    if (search->reason != NULL || search->lacks_memory) { /* the record will be tested again */
+        search->filter.undecided = undecided;
+        *offset = record->offset;
+        return false;
+    }
+    if (status != PST_OK && status != PST_EOF)
+        note_unread(search, source);
+    if (status != PST_EOF && !search->ends_piece && search->call->response_body.length < PIECE_RESULT_BYTES)
+        return true;
+    *offset = record->offset + 1;
+    return false;
 }
 
 /* Lets other users take their turns during a long decompression. The way to the place where the last piece
@@ -422,6 +458,7 @@ static bool read_piece(struct search *search, struct search_source *source, int6
         return false;
     scan.trail = source->trail;
     scan.reads_uncommitted = search->reads_uncommitted;
+    claim_buffers(search, &scan.reader.claim);
     do {
         status = record_scan_next(&scan, &info);
         source->state = scan.state;
@@ -438,6 +475,7 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     all_read_bytes += scan.read_bytes;
     search->throttled = searched_bytes > 0 && http_quota_read(search->call, searched_bytes) > 0;
     source->trail = scan.trail;
+    free_buffers(search);
     record_scan_end(&scan);
     if (status == PST_BUSY)
         search->lacks_memory = true;
@@ -533,17 +571,8 @@ static void stream_records(struct search *search)
 
 void search_run(struct search *search)
 {
-    bool is_large = search->newest && search->limit * search->bytes_max > LARGE_BYTES;
-    struct http_slot slot;
-    bool has_room = !is_large || http_slot_take(search->call, "searches with a large limit and max_bytes",
-                                                LARGE_SEARCHES_MAX, &slot);
-
-    if (has_room)
-        stream_records(search);
-    if (has_room && is_large)
-        http_slot_release(&slot);
+    stream_records(search);
     record_filter_free(&search->filter);
     record_display_free(&search->display);
-    if (has_room)
-        http_stream_end(search->call);
+    http_stream_end(search->call);
 }

@@ -69,6 +69,7 @@ struct search {
     uint64_t read_bytes;
     const char *reason;  /* why the search has ended; NULL while it runs */
     struct round *round; /* only for a newest-first search */
+    size_t round_bytes;  /* of the round's lines */
 };
 
 /* Returns whether the request includes this partition. */
@@ -77,12 +78,16 @@ bool search_wants_partition(const struct search *search, int32_t partition);
 /* Runs the search, streams its results, frees the filter and the display, and ends the call. */
 void search_run(struct search *search);
 
-/* Called for each matching record. Returns false to stop reading. */
-typedef bool (*search_fn)(struct search *search, struct search_source *source,
-                          const struct record_batch_info *batch, const struct record *record);
-/* Appends the line for a record. */
-void search_put_record(struct search *search, const struct search_source *source,
-                       const struct record_batch_info *batch, const struct record *record, struct buf *to);
+/* Called for each matching record. Returns PST_OK, PST_EOF to stop reading, or an error of
+ * record_display_check. After PST_BUSY it gets the record again. */
+typedef enum pst_status (*search_fn)(struct search *search, struct search_source *source,
+                                     const struct record_batch_info *batch, const struct record *record);
+/* Writes the line for a record into display.text. Fails like record_display_check. */
+MUST_CHECK enum pst_status search_write_line(struct search *search, const struct search_source *source,
+                                             const struct record_batch_info *batch,
+                                             const struct record *record);
+/* Returns whether the search may hold `more_bytes` of results beyond those that it has not sent yet. */
+bool search_may_hold(struct search *search, size_t more_bytes);
 /* Reads one piece of the range [*offset, end) of the partition, and moves *offset past it. Returns false
  * if the range has no more records or the partition is gone. */
 bool search_piece(struct search *search, struct search_source *source, int64_t *offset, int64_t end,

@@ -7,11 +7,11 @@
 
 #include <stdlib.h>
 
-#define SPAN_FILTERED 1000 /* offsets per partition in the first round of a filtered search */
-#define SPAN_GROWTH   4
-#define SPAN_MAX      (INT64_C(1) << 40)
-#define TAIL_US       500000 /* search_tail reads no further back after this time */
-#define LINE_BYTES    (64u << 20)
+#define SPAN_FILTERED    1000 /* offsets per partition in the first round of a filtered search */
+#define SPAN_GROWTH      4
+#define SPAN_MAX         (INT64_C(1) << 40)
+#define TAIL_US          500000 /* search_tail reads no further back after this time */
+#define ROUNDS_PER_CLAIM 6      /* a round holds this fraction of memory_claim_limit */
 
 struct found_record {
     int64_t time_ms;
@@ -23,7 +23,7 @@ struct found_record {
 /* The newest matches so far, newest first, and no more than are still wanted. */
 struct round {
     uint32_t count;
-    uint32_t limit;
+    uint32_t limit;    /* falls during a round if the lines need too much memory */
     int64_t latest_ms; /* the largest timestamp in the piece that is being read */
     struct found_record at[];
 };
@@ -33,28 +33,61 @@ static bool is_newer(const struct found_record *a, const struct found_record *b)
     return a->time_ms != b->time_ms ? a->time_ms > b->time_ms : a->offset > b->offset;
 }
 
-static bool keep_newest(struct search *search, struct search_source *source,
-                        const struct record_batch_info *batch, const struct record *record)
+static void free_found_line(struct search *search, struct found_record *one)
+{
+    search->round_bytes -= one->line.length;
+    buf_free(&one->line);
+}
+
+/* Gives up older matches until the line of `one` fits; a later round finds them again. Returns PST_FULL if
+ * that match has to wait too, and PST_BUSY if there is no room even for a single line. */
+static enum pst_status make_room_in_round(struct search *search, const struct found_record *one, size_t bytes)
 {
     struct round *round = search->round;
+
+    while (round->count > 0) {
+        struct found_record *oldest = &round->at[round->count - 1];
+
+        if (round->count < round->limit &&
+            search->round_bytes + bytes <= memory_claim_limit() / ROUNDS_PER_CLAIM &&
+            search_may_hold(search, bytes))
+            return PST_OK;
+        round->limit = round->count;
+        if (!is_newer(one, oldest))
+            return PST_FULL;
+        free_found_line(search, oldest);
+        round->count--;
+    }
+    return search_may_hold(search, bytes) ? PST_OK : PST_BUSY;
+}
+
+static enum pst_status keep_newest(struct search *search, struct search_source *source,
+                                   const struct record_batch_info *batch, const struct record *record)
+{
+    struct round *round = search->round;
+    const struct buf *text = &search->display.text;
     struct found_record one = {.offset = record->offset, .source = source};
-    uint32_t at = round->count;
+    enum pst_status status;
+    uint32_t at;
 
     if (record->timestamp_ms > round->latest_ms)
         round->latest_ms = record->timestamp_ms;
     one.time_ms = round->latest_ms;
     if (round->count == round->limit && !is_newer(&one, &round->at[round->count - 1]))
-        return true;
-    buf_init(&one.line, LINE_BYTES);
-    search_put_record(search, source, batch, record, &one.line);
-    if (round->count == round->limit)
-        buf_free(&round->at[--at].line);
-    else
-        round->count++;
-    for (; at > 0 && is_newer(&one, &round->at[at - 1]); at--)
+        return PST_OK;
+    status = search_write_line(search, source, batch, record);
+    if (status != PST_OK)
+        return status;
+    status = make_room_in_round(search, &one, text->length);
+    if (status != PST_OK)
+        return status == PST_FULL ? PST_OK : status;
+    buf_init(&one.line, text->length);
+    buf_append_str(&one.line, buf_view(text));
+    search->round_bytes += one.line.length;
+    for (at = round->count++; at > 0 && is_newer(&one, &round->at[at - 1]); at--)
         round->at[at] = round->at[at - 1];
     round->at[at] = one;
-    return true;
+    return one.line.status;
 }
 
 /* Also called when the search has ended. Drops the matches of a partition whose piece was not read to its
@@ -62,7 +95,6 @@ static bool keep_newest(struct search *search, struct search_source *source,
 static void send_round(struct search *search)
 {
     struct round *round = search->round;
-    uint32_t sent = 0;
 
     for (uint32_t i = 0; i < round->count; i++) {
         struct found_record *one = &round->at[i];
@@ -70,14 +102,14 @@ static void send_round(struct search *search)
 
         if (is_whole) {
             buf_append_str(&search->call->response_body, buf_view(&one->line));
-            sent++;
+            search->found++;
         }
-        buf_free(&one->line);
+        free_found_line(search, one);
         if (is_whole && (one->source->returned < 0 || one->offset < one->source->returned))
             one->source->returned = one->offset;
     }
-    search->found += sent;
-    round->limit -= sent;
+    round->count = 0;
+    round->limit = search->limit - search->found;
 }
 
 /* Lowers the end of each range. Matches that were not sent stay in the range, for a resumed search. */
@@ -133,6 +165,12 @@ static int64_t wider_span(int64_t span)
     return span < SPAN_MAX ? span * SPAN_GROWTH : span;
 }
 
+/* A round that had no memory for all its matches has written the other lines in vain. */
+static int64_t narrower_span(int64_t span)
+{
+    return (span + SPAN_GROWTH - 1) / SPAN_GROWTH;
+}
+
 /* Returns NULL, and ends the search, if out of memory. */
 static struct round *new_round(struct search *search)
 {
@@ -153,13 +191,12 @@ void search_newest(struct search *search)
     while (goes_on && is_more_left(search, 0)) {
         bool was_full;
 
-        round->count = 0;
         goes_on = read_round(search, span);
-        was_full = round->count == round->limit;
+        was_full = round->count == round->limit || round->limit < search->limit - search->found;
         send_round(search);
         move_ends(search, was_full);
         goes_on = goes_on && search_continues(search);
-        span = wider_span(span);
+        span = was_full ? narrower_span(span) : wider_span(span);
     }
     if (search->reason == NULL)
         search->reason = "end";
@@ -175,14 +212,14 @@ void search_tail(struct search *search)
         continues = read_round(search, span) && round->count < round->limit && is_more_left(search, span) &&
                     search_age_us(search) < TAIL_US;
         while (round->count > 0) {
-            struct buf *line = &round->at[--round->count].line;
+            struct found_record *one = &round->at[--round->count];
 
             if (!continues) { /* otherwise the next round finds it again */
-                buf_append_str(&search->call->response_body, buf_view(line));
+                buf_append_str(&search->call->response_body, buf_view(&one->line));
                 search->found++;
                 search->limit++;
             }
-            buf_free(line);
+            free_found_line(search, one);
         }
     }
     free(round);

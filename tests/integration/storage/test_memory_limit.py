@@ -50,6 +50,33 @@ def pages_and_searches_share_the_memory() -> None:
     check_peak_memory()
 
 
+def offsets_found(query: str, start: str | None) -> list[int]:
+    """Resumes a search that has run out of time on a busy machine."""
+    offsets = []
+    while start:
+        *lines, last = broker.get("/topics/%s&from=%s" % (query, start))
+        assert last["end"]["reason"] in ("end", "time") and last["end"]["partitions_left_out"] == 0, last
+        offsets += [line["record"]["offset"] for line in lines if "record" in line]
+        start = last["end"]["resume"]
+    return offsets
+
+
+def search_results_count_too() -> None:
+    """JSON needs two bytes for each of these tabs, and six for each boolean."""
+    create(client, "escaped")
+    for _ in range(10):
+        assert client.produce("escaped", packed(4, b"\t" * MB))[0] == 0
+    assert offsets_found("escaped/records?limit=500&max_bytes=1048576", "newest") == list(reversed(range(40)))
+    check_peak_memory()
+    create(client, "decoded")
+    booleans = b"\xdd" + MB.to_bytes(4, "big") + b"\xc2" * MB
+    assert client.produce("decoded", packed(2, booleans, booleans))[0] == 0
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        found = list(pool.map(offsets_found, ["decoded/records?key_format=msgpack&value_format=msgpack"] * 16, ["oldest"] * 16))
+    assert found == [[0, 1]] * 16, found
+    check_peak_memory()
+
+
 def slow_downloads_give_way_and_go_on() -> None:
     """The key takes most of the budget. The value's download holds little, but has to find its place again too."""
     def read_slowly_until_copied() -> bool:
@@ -115,6 +142,7 @@ if __name__ == "__main__":
     HUGE = packed(1, bytes(200 * MB), b"huge")
     broker = RelayBroker("data", [*SETTINGS, "log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=100"]).start()
     client = broker.client(120)
-    run(a_value_of_any_size_is_downloaded_and_indexed, pages_and_searches_share_the_memory, slow_downloads_give_way_and_go_on,
-        the_relay_reports_what_it_cannot_hold, a_share_group_delivers_what_it_cannot_filter, producers_and_the_cleaner_keep_to_the_limit)
+    run(a_value_of_any_size_is_downloaded_and_indexed, pages_and_searches_share_the_memory, search_results_count_too,
+        slow_downloads_give_way_and_go_on, the_relay_reports_what_it_cannot_hold, a_share_group_delivers_what_it_cannot_filter,
+        producers_and_the_cleaner_keep_to_the_limit)
     broker.stop()
