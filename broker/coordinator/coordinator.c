@@ -2,6 +2,7 @@
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -266,7 +267,7 @@ static uint32_t batch_bytes_max(const struct coordinator *coordinator, const str
     int64_t segment = setting_of_topic(coordinator, image, STR_LITERAL("segment.bytes"),
                                        OPTION_NOW(options, log_segment_bytes));
 
-    value = value < BATCH_BYTES_MIN ? BATCH_BYTES_MIN : value > BATCH_BYTES_MAX ? BATCH_BYTES_MAX : value;
+    value = clamp_i64(value, BATCH_BYTES_MIN, BATCH_BYTES_MAX);
     return (uint32_t)(segment > 0 && segment < value ? segment : value);
 }
 
@@ -321,12 +322,12 @@ static void *thread_main(void *arg)
         for (uint32_t i = 0; i < thread->slot_count; i++) {
             int64_t slot_due_ms = slot_serve(thread->slots[i], now_ms);
 
-            due_ms = slot_due_ms < due_ms ? slot_due_ms : due_ms;
+            due_ms = min_i64(slot_due_ms, due_ms);
         }
         if (hooks != NULL) {
             int64_t hooks_due_ms = hooks->serve(hooks->arg, now_ms);
 
-            due_ms = hooks_due_ms < due_ms ? hooks_due_ms : due_ms;
+            due_ms = min_i64(hooks_due_ms, due_ms);
         }
         mailbox_wait(thread->box, due_ms <= now_ms ? 0 : (int)(due_ms - now_ms));
         mailbox_deliver(thread->box);

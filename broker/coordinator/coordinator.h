@@ -83,7 +83,7 @@ int32_t coordinator_broker_of(struct metadata *metadata, const char *topic, stru
 MUST_CHECK int16_t coordinator_submit(struct coordinator *coordinator, int32_t partition,
                                       struct shard_request *request);
 
-/* Figures for the metrics. Any thread may read them. */
+/* Counts for the metrics. Any thread may read them. */
 struct coordinator_counts {
     const char *topic;
     struct duration_sums writes; /* from the append of a batch until it is committed */

@@ -1,10 +1,19 @@
 #include "broker/coordinator/coordinator.h"
 
+static size_t character_length(uint32_t first)
+{
+    if (first < 0xc0)
+        return 1;
+    if (first < 0xe0)
+        return 2;
+    return first < 0xf0 ? 3 : 4;
+}
+
 /* Decodes the next code point. A stray continuation byte stands for itself. */
 static uint32_t next_character(struct str *s)
 {
     uint32_t first = (uint8_t)s->at[0];
-    size_t length = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+    size_t length = character_length(first);
     uint32_t character = length == 1 ? first : first & (0x7fu >> length);
 
     if (length > s->length)

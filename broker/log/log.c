@@ -8,6 +8,7 @@
 #include "broker/log/log_manifest.h"
 #include "broker/log/window_budget.h"
 #include "common/array.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"
 #include "protocol/record_batch.h"
@@ -115,7 +116,7 @@ static void log_free(struct log *log)
 static int64_t roll_jitter_ms(const char *path, const struct log_config *config)
 {
     int64_t segment_ms = log_segment_ms(config);
-    int64_t most_ms = config->segment_jitter_ms < segment_ms ? config->segment_jitter_ms : segment_ms;
+    int64_t most_ms = min_i64(config->segment_jitter_ms, segment_ms);
 
     return most_ms > 0 ? (int64_t)(str_hash(str_of(path)) % (uint64_t)most_ms) : 0;
 }

@@ -2,6 +2,7 @@
 #include "broker/log/log_fetch.h"
 
 #include "broker/log/log_internal.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <stdlib.h>
@@ -151,8 +152,8 @@ enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
         if (status != PST_OK || !fetch->names_aborted || length == 0)
             return status;
         end = end_of_slice(log, &fetch->slice);
-        status = log_aborted_txns(log, fetch->offset, end < fetch->end_offset ? end : fetch->end_offset,
-                                  &fetch->aborted, &fetch->aborted_count);
+        status = log_aborted_txns(log, fetch->offset, min_i64(end, fetch->end_offset), &fetch->aborted,
+                                  &fetch->aborted_count);
         if (status == PST_OK && (fetch->aborted_count <= LOG_FETCH_ABORTED_MAX || length >= refused))
             return PST_OK;
         drop_slice(fetch);
@@ -183,7 +184,7 @@ static int64_t first_unexpired_offset(const struct log *log, int64_t offset, int
 
     if (offset < atomic_load(&log->start_offset) || offset >= unexpired || offset >= end_offset)
         return offset;
-    return unexpired < end_offset ? unexpired : end_offset;
+    return min_i64(unexpired, end_offset);
 }
 
 enum pst_status log_skip_expired(struct log *log, struct log_fetch *fetch)
@@ -217,7 +218,7 @@ static void find_unexpired(struct log *log, int64_t ttl_ms)
         valid_ms = timestamp_ms - oldest_ms;
     /* After an error nothing is skipped, and the read reports the error itself. */
     atomic_store(&log->unexpired_from, status == PST_OK ? offset : status == PST_NOT_FOUND ? end : 0);
-    valid_ms = valid_ms < VALID_MS_MIN ? VALID_MS_MIN : valid_ms > VALID_MS_MAX ? VALID_MS_MAX : valid_ms;
+    valid_ms = clamp_i64(valid_ms, VALID_MS_MIN, VALID_MS_MAX);
     if (atomic_load(&log->ttl_ms) == ttl_ms)
         atomic_store(&log->unexpired_until_us, clock_monotonic_us(log->env.clock) + valid_ms * 1000);
 }

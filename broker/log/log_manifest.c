@@ -4,6 +4,7 @@
 #include "broker/log/files/manifest.h"
 #include "broker/log/files/segment_gap.h"
 #include "broker/log/log_internal.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -350,7 +351,9 @@ static int64_t next_base_offset(const struct log *log, int64_t offset)
 {
     unsigned index = log_segment_index(log, offset);
 
-    return log->segments[index + (log->segments[index]->base_offset <= offset)]->base_offset;
+    if (log->segments[index]->base_offset <= offset)
+        index++;
+    return log->segments[index]->base_offset;
 }
 
 static enum pst_status expect_segments(struct log *log, const struct manifest *manifest, int64_t start_offset,
@@ -385,8 +388,7 @@ static enum pst_status settle_lost_end(struct log *log, const struct log_opening
     if (!log->env.replicated && (opening->clean || log->segment_count == 0)) {
         if (log->segment_count > 0)
             log_active(log)->sealed = true;
-        return log_begin_empty(log,
-                               opening->recovery_point > last_offset ? opening->recovery_point : last_offset);
+        return log_begin_empty(log, max_i64(opening->recovery_point, last_offset));
     }
     log->manifest.lost_end = true;
     LOG_ERROR("log.end.missing", "path=%s reason=\"the segment at offset %" PRId64 " is missing\"", log->path,

@@ -1,6 +1,7 @@
 #include "broker/log/producer_checkpoints.h"
 
 #include "broker/log/log_internal.h"
+#include "common/minmax.h"
 
 #define CHECKPOINT_INTERVAL_BYTES   (INT64_C(8) << 20) /* appended between two checkpoints */
 #define CHECKPOINTS_PER_SEGMENT_MIN 4
@@ -16,7 +17,7 @@ static bool producer_checkpoint_is_due(const struct log *log)
     const struct producer_checkpoints *checkpoints = &log->checkpoints;
     int64_t most = log->config.segment_bytes / CHECKPOINTS_PER_SEGMENT_MIN;
 
-    return checkpoints->bytes >= (most < CHECKPOINT_INTERVAL_BYTES ? most : CHECKPOINT_INTERVAL_BYTES) &&
+    return checkpoints->bytes >= (min_i64(most, CHECKPOINT_INTERVAL_BYTES)) &&
            checkpoints->newer.offset <= log_offsets(log).high_watermark;
 }
 

@@ -9,6 +9,7 @@
 #include "broker/log/swap.h"
 #include "broker/log/verify.h"
 #include "common/array.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -613,7 +614,7 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
         log_find_emptied(log, opening);
     is_new = log->segment_count == 0;
     if (status == PST_OK && is_new)
-        status = log_begin_empty(log, opening->log_start_checkpoint > 0 ? opening->log_start_checkpoint : 0);
+        status = log_begin_empty(log, max_i64(opening->log_start_checkpoint, 0));
     if (status != PST_OK)
         return status;
     atomic_store(&log->cleaned_offset, opening->cleaner_checkpoint);
@@ -649,16 +650,12 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
         atomic_store(&log->cleaned_offset, -1);
     atomic_store(&log->end_offset, scan.next_offset);
     log_settle_txns(log);
-    log->last_high_watermark = opening->high_watermark_checkpoint < start ? start
-                               : opening->high_watermark_checkpoint < scan.next_offset
-                                   ? opening->high_watermark_checkpoint
-                                   : scan.next_offset;
+    log->last_high_watermark = clamp_i64(opening->high_watermark_checkpoint, start, scan.next_offset);
     if (log->env.replicated)
         atomic_store(&log->high_watermark, log->last_high_watermark);
     /* The next flush syncs what was verified but may not be durable. */
-    atomic_store(&log->recovery_point, opening->clean                               ? scan.next_offset
-                                       : opening->recovery_point < scan.next_offset ? opening->recovery_point
-                                                                                    : scan.next_offset);
+    atomic_store(&log->recovery_point,
+                 opening->clean ? scan.next_offset : min_i64(opening->recovery_point, scan.next_offset));
     if (log->recovery_point < scan.next_offset)
         atomic_store(&log->unflushed_since_ms, clock_monotonic_us(log->env.clock) / 1000);
     status = log_find_gaps(log, opening, scan.sealed_end);

@@ -7,6 +7,7 @@
 
 #include "broker/log/truncation_plan.h"
 #include "broker/log/truncation_save.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -52,7 +53,7 @@ static void replace_tail(struct log *log, const struct truncation_plan *plan, bo
     atomic_fetch_add(&log->size_bytes, plan->kept->size_bytes);
     memset(log->tail, 0, sizeof log->tail);
     if (log->plain_until > base_offset)
-        log->plain_until = log->plain_from < base_offset ? base_offset : log->plain_from;
+        log->plain_until = max_i64(log->plain_from, base_offset);
     log_cancel_seals(log, restart ? INT64_MIN : plan->end);
     if (log->unsealed_from >= base_offset)
         atomic_store(&log->unsealed_from, INT64_MAX);

@@ -2,6 +2,7 @@
 
 #include "broker/log/log_internal.h"
 #include "common/crc32c.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/page_cache.h"
 #include "protocol/record_batch.h"
@@ -59,7 +60,7 @@ static struct str next_piece(struct verifier *verifier, int64_t *position, int64
 
     if (!is_buffered && !fill_verifier(verifier, from))
         return str_null();
-    *position = end < verifier->buffered_to ? end : verifier->buffered_to;
+    *position = min_i64(end, verifier->buffered_to);
     return str_of_bytes(verifier->buffer + (from - verifier->buffered_from), (size_t)(*position - from));
 }
 
@@ -182,7 +183,7 @@ enum pst_status log_verify_slice(struct log *log, struct log_fetch *fetch)
     pthread_mutex_unlock(&log->state_lock);
     load_slice_pages(slice);
     is_intact = verify_batches(&verifier);
-    fetch->verified_end = verifier.next_offset > fetch->offset ? verifier.next_offset : fetch->offset;
+    fetch->verified_end = max_i64(verifier.next_offset, fetch->offset);
     if (is_intact)
         return PST_OK;
     slice->length_bytes = (uint32_t)(verifier.position - slice->position_bytes);
@@ -268,7 +269,7 @@ static int open_uncached(const struct segment *segment)
  * missing or too short. The caller holds files_lock. */
 static enum pst_status begin_scrub_step(struct log *log, struct log_scrub *scrub, struct verifier *verifier)
 {
-    int64_t offset = scrub->offset > log->start_offset ? scrub->offset : log->start_offset;
+    int64_t offset = max_i64(scrub->offset, log->start_offset);
     struct segment *segment = hold_sealed(log, offset, &verifier->end_offset);
     bool continues = segment == scrub->segment && offset == scrub->offset;
 
@@ -335,7 +336,8 @@ enum pst_status log_scrub_step(struct log *log, struct log_scrub *scrub, int64_t
     }
     if (status != PST_OK && status != PST_CORRUPT)
         return status;
-    scrub->damaged_count += status == PST_CORRUPT;
+    if (status == PST_CORRUPT)
+        scrub->damaged_count++;
     /* The repair checks the rest of a damaged segment. */
     if (status == PST_CORRUPT || verifier.position >= verifier.size_bytes)
         scrub->offset = verifier.end_offset;

@@ -23,7 +23,7 @@
 /* The log serves slices without reading them, so it may not know yet. Returns whether a repair can follow. */
 static bool report_reader_damage(const struct batch_reader *reader, bool is_certain)
 {
-    int64_t offset = reader->offset > reader->read.fetch.offset ? reader->offset : reader->read.fetch.offset;
+    int64_t offset = max_i64(reader->offset, reader->read.fetch.offset);
 
     return reader->partition != NULL && partition_report_damage(reader->partition, offset, is_certain);
 }

@@ -1,6 +1,7 @@
 #include "broker/partition/isr.h"
 
 #include "broker/partition/leader_eligibility.h"
+#include "common/minmax.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -423,14 +424,14 @@ bool isr_follower_accepts(const struct replication *replication, const struct fo
 int64_t isr_truncation_offset(const struct epoch_end *leaders, const struct epoch_end *ours,
                               int64_t end_offset)
 {
-    int64_t offset = leaders->end_offset < end_offset ? leaders->end_offset : end_offset;
+    int64_t offset = min_i64(leaders->end_offset, end_offset);
 
     return ours->epoch >= 0 && ours->end_offset < offset ? ours->end_offset : offset;
 }
 
 bool isr_follow_high_watermark(struct replication *replication, int64_t high_watermark, int64_t end_offset)
 {
-    int64_t candidate = high_watermark < end_offset ? high_watermark : end_offset;
+    int64_t candidate = min_i64(high_watermark, end_offset);
 
     if (candidate <= replication->high_watermark)
         return false;

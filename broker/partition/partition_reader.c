@@ -130,7 +130,7 @@ static int64_t count_readable(const struct reader_part *part)
         return part->reader->bytes_min;
     if (readable > part->bytes_max)
         readable = part->bytes_max;
-    return readable > part->read.fetch.slice.length_bytes ? readable : part->read.fetch.slice.length_bytes;
+    return max_i64(readable, part->read.fetch.slice.length_bytes);
 }
 
 /* A reader that already has records warms once, so that busy partitions do not keep the others cold

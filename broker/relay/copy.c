@@ -11,6 +11,7 @@
 #include "broker/relay/copied_batch.h"
 #include "broker/relay/problems.h"
 #include "broker/relay/remote_read.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -113,7 +114,7 @@ static int64_t rewind_topic_copy(struct topic_copy *copy, int32_t epoch, int64_t
     copy->is_open = problem == NULL;
     if (problem != NULL)
         return relay_task_retry(&copy->task, problem);
-    copy->offset = end_offset < copy->offset ? end_offset : copy->offset;
+    copy->offset = min_i64(end_offset, copy->offset);
     LOG_WARN("relay.rewound",
              "topic=%s partition=%d source=%s source_partition=%d from=%" PRId64 " to=%" PRId64
              " reason=\"the source has lost records that were copied\" effect=\"their copies stay, and the "

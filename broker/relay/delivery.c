@@ -5,6 +5,7 @@
 #include "broker/relay/outgoing.h"
 #include "broker/relay/problems.h"
 #include "broker/relay/timetable.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -112,8 +113,10 @@ static void release_delivered(struct delivery *delivery)
 {
     const struct timetable *table = &delivery->table;
 
+    delivery->kept_from = table->last.floor;
     /* A progress record that says that everything before it is done is not needed itself. */
-    delivery->kept_from = table->last.floor + (table->last.floor == table->last_offset);
+    if (table->last.floor == table->last_offset)
+        delivery->kept_from++;
     partition_keep_from(delivery->task.own.partition, delivery->kept_from);
     delivery->state = table->last.count > 0 ? DELIVERY_ANNOUNCED : DELIVERY_IDLE;
 }
@@ -249,8 +252,8 @@ static int64_t lowest_undelivered(const struct delivery *delivery)
     int64_t lowest = offset_set_first(&table->waiting);
 
     for (uint32_t i = 0; i < table->last.count; i++)
-        lowest = table->last.offsets[i] < lowest ? table->last.offsets[i] : lowest;
-    return lowest < table->scanned ? lowest : table->scanned;
+        lowest = min_i64(lowest, table->last.offsets[i]);
+    return min_i64(lowest, table->scanned);
 }
 
 /* Returns the milliseconds until a progress record without a batch should be written. */
@@ -261,9 +264,9 @@ static int64_t time_to_save(struct delivery *delivery)
     if (delivery->save_at_us == 0 && (lowest_undelivered(delivery) > delivery->kept_from ||
                                       delivery->table.scanned_bytes >= SAVE_AFTER_BYTES))
         delivery->save_at_us = now_us + SAVE_AFTER_MS * 1000;
-    return delivery->save_at_us == 0        ? TASK_NEVER
-           : delivery->save_at_us <= now_us ? TASK_NOW
-                                            : (delivery->save_at_us - now_us + 999) / 1000;
+    if (delivery->save_at_us == 0)
+        return TASK_NEVER;
+    return delivery->save_at_us <= now_us ? TASK_NOW : (delivery->save_at_us - now_us + 999) / 1000;
 }
 
 static int64_t look_for_due_records(struct delivery *delivery)
@@ -280,7 +283,7 @@ static int64_t look_for_due_records(struct delivery *delivery)
         return TASK_NOW;
     atomic_store(&delivery->task.next_due_ms, due_ms);
     if (status == PST_OK && problem == NULL && due_ms <= now_ms)
-        status = choose_due_records(delivery, now_ms < delivery->cleared_ms ? now_ms : delivery->cleared_ms);
+        status = choose_due_records(delivery, min_i64(now_ms, delivery->cleared_ms));
     if (status != PST_OK)
         return restart_delivery(delivery, relay_read_problem(status));
     wait_ms = delivery->table.last.count > 0 ? TASK_NOW : time_to_save(delivery);

@@ -65,7 +65,8 @@ static void replace_first_due(struct due_heap *heap, struct due_entry entry)
     size_t at = 0;
 
     for (size_t child = 1; child < heap->count; at = child, child = 2 * child + 1) {
-        child += child + 1 < heap->count && is_due_before(&heap->at[child + 1], &heap->at[child]);
+        if (child + 1 < heap->count && is_due_before(&heap->at[child + 1], &heap->at[child]))
+            child++;
         if (!is_due_before(&heap->at[child], &entry))
             break;
         heap->at[at] = heap->at[child];

@@ -7,6 +7,7 @@
 #include "broker/relay/links.h"
 #include "broker/relay/problems.h"
 #include "common/hashmap.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "common/os/thread.h"
 #include "protocol/error_codes.h"
@@ -309,9 +310,8 @@ static void *run_relay(void *arg)
         if (relay->replan_at_us != INT64_MAX && wait_ms > REPLAN_US / 1000)
             wait_ms = REPLAN_US / 1000;
         if (wait_ms != TASK_NOW)
-            mailbox_wait(context->mailbox, wait_ms == TASK_NEVER
-                                               ? -1
-                                               : (int)(wait_ms < CLOCK_CHECK_MS ? wait_ms : CLOCK_CHECK_MS));
+            mailbox_wait(context->mailbox,
+                         wait_ms == TASK_NEVER ? -1 : (int)(min_i64(wait_ms, CLOCK_CHECK_MS)));
         mailbox_deliver(context->mailbox);
     }
     relay->plan++;
@@ -442,21 +442,26 @@ static void read_planned_status(const struct planned_task *planned, struct relay
 
     *ret = (struct relay_status){.is_copy = planned->key.source_partition >= 0,
                                  .partitions = 1,
-                                 .waiting = task == NULL ? -1 : atomic_load(&task->waiting),
-                                 .next_due_ms = task == NULL ? INT64_MAX : atomic_load(&task->next_due_ms),
-                                 .moved = task == NULL ? 0 : atomic_load(&task->moved),
-                                 .lateness_ms = task == NULL ? -1 : atomic_load(&task->lateness_ms),
-                                 .problem = task == NULL ? NULL : atomic_load(&task->problem)};
+                                 .waiting = -1,
+                                 .next_due_ms = INT64_MAX,
+                                 .lateness_ms = -1};
     snprintf(ret->topic, sizeof ret->topic, "%s", planned->topic);
+    if (task == NULL)
+        return;
+    ret->waiting = atomic_load(&task->waiting);
+    ret->next_due_ms = atomic_load(&task->next_due_ms);
+    ret->moved = atomic_load(&task->moved);
+    ret->lateness_ms = atomic_load(&task->lateness_ms);
+    ret->problem = atomic_load(&task->problem);
 }
 
 void relay_status_add(struct relay_status *sum, const struct relay_status *part)
 {
     sum->partitions++;
     sum->waiting = sum->waiting < 0 || part->waiting < 0 ? -1 : sum->waiting + part->waiting;
-    sum->next_due_ms = part->next_due_ms < sum->next_due_ms ? part->next_due_ms : sum->next_due_ms;
+    sum->next_due_ms = min_i64(part->next_due_ms, sum->next_due_ms);
     sum->moved += part->moved;
-    sum->lateness_ms = part->lateness_ms > sum->lateness_ms ? part->lateness_ms : sum->lateness_ms;
+    sum->lateness_ms = max_i64(part->lateness_ms, sum->lateness_ms);
     sum->problem = sum->problem != NULL ? sum->problem : part->problem;
 }
 

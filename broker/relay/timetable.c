@@ -50,7 +50,7 @@ static enum pst_status open_timetable_slice(int64_t log_start, struct batch_read
 static void skip_missing_batches(struct batch_reader *reader)
 {
     const struct log_fetch *fetch = &reader->read.fetch;
-    int64_t end = fetch->end_offset < reader->end_offset ? fetch->end_offset : reader->end_offset;
+    int64_t end = min_i64(fetch->end_offset, reader->end_offset);
 
     if (reader->offset == fetch->offset && reader->offset < end)
         reader->offset = end;
@@ -139,7 +139,7 @@ static enum pst_status enter_record(struct timetable *table, const struct batch_
     if (schedule.kind == SCHEDULE_AT)
         entry.due_ms = schedule.number;
     else if (__builtin_add_overflow(
-                 record->timestamp_ms < 0 ? 0 : record->timestamp_ms,
+                 max_i64(record->timestamp_ms, 0),
                  schedule.kind == SCHEDULE_DELAY ? schedule.number : table->default_delay_ms, &entry.due_ms))
         entry.due_ms = INT64_MAX;
     if (str_is_null(encoded)) {

@@ -320,7 +320,8 @@ static void end_repair(struct repairs *repairs, enum pst_status status)
         task->failures = 0;
         task->due_us = clock_monotonic_us(repairs->fetching->clock) + REPAIR_POLL_US / 2;
     } else {
-        task->failures += status != PST_AGAIN && task->failures < REPAIR_BACKOFF_MAX;
+        if (status != PST_AGAIN && task->failures < REPAIR_BACKOFF_MAX)
+            task->failures++;
         task->due_us =
             clock_monotonic_us(repairs->fetching->clock) + ((int64_t)REPAIR_POLL_US << task->failures) / 2;
     }

@@ -29,8 +29,10 @@ static size_t count_commas(const char *text)
 {
     size_t count = 0;
 
-    for (; *text != 0; text++)
-        count += *text == ',';
+    for (; *text != 0; text++) {
+        if (*text == ',')
+            count++;
+    }
     return count;
 }
 

@@ -400,7 +400,8 @@ struct stuck_loops socket_server_avoid_stuck_loops(struct socket_server *network
         bool is_replaced = unanswered[i] > 0 && running_count > 0;
 
         loop_divert(network->loops[i], is_replaced ? running[stuck.count % running_count] : NULL);
-        stuck.count += unanswered[i] > 0;
+        if (unanswered[i] > 0)
+            stuck.count++;
         if (is_replaced && resets && unanswered[i] >= PINGS_BEFORE_RESET)
             stuck.reset_connections += loop_reset_sockets(network->loops[i]);
     }

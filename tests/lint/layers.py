@@ -63,7 +63,7 @@ LAYERS = {
     "broker/api": "dispatch, SASL, Metadata",
     "broker/server": "the running parts: socket server, replica manager, health",
     "broker/http": "the HTTP server",
-    "broker/admin/stats": "figures about topics, groups and disks",
+    "broker/admin/stats": "statistics of topics, groups and disks",
     "broker/admin/search": "finds records",
     "broker/admin/metrics": "`/metrics`",
     "broker/admin/console": "the web console",

@@ -10,6 +10,7 @@
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
+#include "common/minmax.h"
 #include "common/text/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -73,7 +74,8 @@ static bool add_partitions(void *arg, const struct metadata_topic *topic)
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct metadata_partition *partition = topic->partitions[i];
 
-        sums->leaderless += partition->leader == METADATA_NO_LEADER;
+        if (partition->leader == METADATA_NO_LEADER)
+            sums->leaderless++;
         sums->under_replicated += partition_is_under_replicated(partition);
         sums->reassigned += partition_is_reassigned(partition);
         for (int32_t k = 0; k < partition->replica_count; k++) {
@@ -84,7 +86,8 @@ static bool add_partitions(void *arg, const struct metadata_topic *topic)
                 return false;
             }
             broker->replicas++;
-            broker->leader_count += partition->replicas[k] == partition->leader;
+            if (partition->replicas[k] == partition->leader)
+                broker->leader_count++;
         }
     }
     return true;
@@ -284,7 +287,7 @@ void handle_get_controllers(struct http_call *call)
                       str_of(voter->replica_id == quorum->leader_id ? "active"
                              : silent                               ? "missing"
                                                                     : "ready"));
-        json_put_number(to, "behind", behind > 0 ? behind : 0);
+        json_put_number(to, "behind", max_i64(behind, 0));
         json_close(to, '}');
     }
     json_close(to, ']');

@@ -13,6 +13,7 @@
 #include "broker/http/local_client.h"
 #include "broker/metadata/image/image.h"
 #include "broker/request/env.h"
+#include "common/minmax.h"
 #include "common/text/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -232,7 +233,7 @@ static void measure_reset(const struct http_call *call, struct reset *reset)
     const struct api_env *api = call->admin->api;
     struct group_lag lags = {.at = reset->lags, .count = reset->count};
     /* negative timestamps are special in ListOffsets */
-    int64_t time_ms = reset->value < 0 ? 0 : reset->value;
+    int64_t time_ms = max_i64(reset->value, 0);
     struct leader_offsets offsets;
 
     leader_offsets_begin(&offsets, api, call->principal);

@@ -9,6 +9,7 @@
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
 #include "broker/request/env.h"
+#include "common/minmax.h"
 
 #define VALUE_BYTES     4096
 #define VALUE_BYTES_MAX (1 << 20)
@@ -79,7 +80,7 @@ static bool read_resume_position(struct str text, struct resume_position *ret)
 
 static void end_source_before(struct search_source *source, int64_t offset)
 {
-    source->high = offset < source->low ? source->low : offset < source->high ? offset : source->high;
+    source->high = offset < source->low ? source->low : min_i64(offset, source->high);
 }
 
 static void resume_source(const struct search *search, struct search_source *source, int64_t offset)

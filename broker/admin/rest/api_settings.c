@@ -324,15 +324,16 @@ static bool send_config_changes(struct http_call *call, struct owner owner, stru
     }
     for (int32_t i = 0; i < wanted->count; i++) {
         const setting *known = find_setting(before, wanted->at[i].name);
-        int where = wanted->at[i].config_operation == OP_DELETE && known != NULL &&
-                    known->config_source == OF_ALL_BROKERS;
+        bool is_for_all = wanted->at[i].config_operation == OP_DELETE && known != NULL &&
+                          known->config_source == OF_ALL_BROKERS;
+        int where = is_for_all ? 1 : 0;
 
-        wanted->reset_for_all[i] = where == 1;
+        wanted->reset_for_all[i] = is_for_all;
         resources[where].configs[resources[where].configs_count++] = wanted->at[i];
     }
     message_init(&incremental_alter_configs_request_schema, &request);
     request.resources = resources[0].configs_count > 0 ? resources : resources + 1;
-    request.resources_count = 1 + (resources[0].configs_count > 0 && resources[1].configs_count > 0);
+    request.resources_count = resources[0].configs_count > 0 && resources[1].configs_count > 0 ? 2 : 1;
     request.validate_only = !wanted->execute;
     if (!local_client_send_or_fail(call, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
         return false;

@@ -8,6 +8,7 @@
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/request/env.h"
+#include "common/minmax.h"
 #include "common/text/json_writer.h"
 
 #include <math.h>
@@ -87,7 +88,7 @@ void handle_get_topic_rates(struct http_call *call)
     if (topic == NULL || !api_number(call, "minutes", 60, 1, RATE_MINUTES_MAX, &minutes))
         return;
     grid.steps = RATE_LOOKUPS_MAX / (topic->partition_count > 0 ? topic->partition_count : 1);
-    grid.steps = grid.steps > RATE_STEPS_MAX ? RATE_STEPS_MAX : grid.steps < 1 ? 1 : grid.steps;
+    grid.steps = clamp_i64(grid.steps, 1, RATE_STEPS_MAX);
     grid.step_ms = minutes * 60 / grid.steps * 1000;
     grid.from_ms = clock_wall_ms(call->admin->api->clock) - grid.steps * grid.step_ms;
     grid.ranges.count = topic->partition_count;

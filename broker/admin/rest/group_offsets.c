@@ -18,8 +18,8 @@
 #define GROUPS_AT_A_TIME 200       /* per request, because other requests wait for the coordinator */
 #define ASKED            INT32_MIN /* in place of a coordinator's id */
 
-static bool keep_group(struct http_call *call, const struct offset_fetch_response_group *group,
-                       struct group_lag *ret)
+static bool take_group_offsets(struct http_call *call, const struct offset_fetch_response_group *group,
+                               struct group_lag *ret)
 {
     size_t count = 0;
 
@@ -47,7 +47,7 @@ static bool fetch_coordinator_offsets(struct http_call *call, const struct group
     struct offset_fetch_request request;
     struct offset_fetch_response response;
     int32_t coordinator = coordinators[first];
-    bool kept = true;
+    bool fits = true;
 
     message_init(&offset_fetch_request_schema, &request);
     request.groups = arena_array(call->arena, (size_t)(count - first), sizeof *request.groups);
@@ -69,14 +69,14 @@ static bool fetch_coordinator_offsets(struct http_call *call, const struct group
     if (!local_client_send_or_fail(call, API_OFFSET_FETCH, 9, &request, &response))
         return false;
     for (int32_t i = 0; i < response.groups_count; i++) { /* Kafka's brokers may reorder the groups */
-        for (int32_t k = first; k < count && kept; k++) {
+        for (int32_t k = first; k < count && fits; k++) {
             if (str_equal(groups[k].id, response.groups[i].group_id))
-                kept = keep_group(call, &response.groups[i], &ret[k]);
+                fits = take_group_offsets(call, &response.groups[i], &ret[k]);
         }
     }
-    if (!kept)
+    if (!fits)
         api_no_memory(call);
-    return kept;
+    return fits;
 }
 
 /* Takes up to GROUPS_AT_A_TIME groups. */

@@ -18,14 +18,14 @@ static bool names_setting(struct str name, const char *setting)
 
 void retention_plan_note(struct retention_plan *plan, struct str name, struct str value)
 {
-    struct str *to = names_setting(name, "retention.ms")      ? &plan->retention_ms
-                     : names_setting(name, "retention.bytes") ? &plan->retention_bytes
-                     : names_setting(name, "cleanup.policy")  ? &plan->cleanup_policy
-                                                              : NULL;
-
-    if (to == NULL)
+    if (names_setting(name, "retention.ms"))
+        plan->retention_ms = value;
+    else if (names_setting(name, "retention.bytes"))
+        plan->retention_bytes = value;
+    else if (names_setting(name, "cleanup.policy"))
+        plan->cleanup_policy = value;
+    else
         return;
-    *to = value;
     plan->changes = true;
 }
 

@@ -29,28 +29,28 @@ static void fill_default(const struct http_call *call, config_entry *setting)
 {
     const struct api_env *env = call->admin->api;
     const struct config_row *row = config_row_find(METADATA_RESOURCE_TOPIC, setting->name);
-    bool own = setting->config_source == SOURCE_TOPIC;
+    int32_t own_count = setting->config_source == SOURCE_TOPIC ? 1 : 0; /* of synonyms */
     struct describe_configs_response_synonym *synonyms;
     struct buf text;
 
-    if (row == NULL || row->option == NULL || setting->synonyms_count > own)
+    if (row == NULL || row->option == NULL || setting->synonyms_count > own_count)
         return;
     synonyms = arena_array(call->arena, 2, sizeof *synonyms);
     if (synonyms == NULL)
         return;
-    if (own)
+    if (own_count > 0)
         synonyms[0] = setting->synonyms[0];
     buf_init(&text, TEXT_BYTES_MAX);
     config_format(row, str_null(), env->options, &text);
-    synonyms[own] = (struct describe_configs_response_synonym){
+    synonyms[own_count] = (struct describe_configs_response_synonym){
         .name = str_of(row->option),
         .value = str_of(arena_str_dup(call->arena, buf_view(&text))),
         .source = coarser_source(env->file_options, options_find(row->option))};
     buf_free(&text);
-    if (!own)
+    if (own_count == 0)
         setting->config_source = synonyms[0].source;
     setting->synonyms = synonyms;
-    setting->synonyms_count = 1 + own;
+    setting->synonyms_count = own_count + 1;
 }
 
 static void fill_defaults(void *arg)

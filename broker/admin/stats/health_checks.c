@@ -51,7 +51,8 @@ static void take_broker_health(struct health_scan *scan, const struct peer_call 
 {
     const struct describe_log_dirs_response *response = call->response;
 
-    scan->report.counts[CHECK_BROKER_SILENT] += call->status == PST_TIMEOUT || call->status == PST_OFFLINE;
+    if (call->status == PST_TIMEOUT || call->status == PST_OFFLINE)
+        scan->report.counts[CHECK_BROKER_SILENT]++;
     if (call->status != PST_OK || response->error_code != KAFKA_NONE || !response->reports_health)
         scan->report.is_incomplete = true;
     if (call->status != PST_OK)
@@ -174,8 +175,8 @@ static bool are_requests_failing(struct series *series)
     unsigned count = series_read(series, SERIES_BROKER_ERRORS, FAILING_STEPS, values, &from_ms);
     unsigned failing = 0;
 
-    for (unsigned i = 0; i < count; i++)
-        failing += values[i] > 0;
+    while (failing < count && values[failing] > 0)
+        failing++;
     return failing == FAILING_STEPS;
 }
 

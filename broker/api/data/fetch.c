@@ -566,10 +566,12 @@ static void prepare_reader(struct fetch *fetch, const struct fetch_request *requ
             min_i64(reader->bytes_max, quota_client_burst(call->throttle.client, QUOTA_FETCH));
     reader->bytes_min = min_i64(request->min_bytes, reader->bytes_max);
     reader->wait_ms = request->max_wait_ms;
-    reader->view = fetch->replica_id >= 0                       ? VIEW_END
-                   : request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE
-                   : fetch->replica_id == REPAIR_REPLICA_ID     ? VIEW_WITH_EXPIRED
-                                                                : VIEW_HIGH_WATERMARK;
+    if (fetch->replica_id >= 0)
+        reader->view = VIEW_END;
+    else if (request->isolation_level == READ_COMMITTED)
+        reader->view = VIEW_LAST_STABLE;
+    else
+        reader->view = fetch->replica_id == REPAIR_REPLICA_ID ? VIEW_WITH_EXPIRED : VIEW_HIGH_WATERMARK;
     reader->may_read = may_read;
     reader->changes = fetch->context.changes;
     reader->add_changed = add_changed;

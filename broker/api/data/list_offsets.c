@@ -93,7 +93,7 @@ static int16_t list_old_style(struct call *call, struct partition *partition,
     return KAFKA_NONE;
 }
 
-/* Describe is enough for these figures, as it is for the offsets. */
+/* Describe is enough for these values, as it is for the offsets. */
 static void fill_delivery_state(const struct call *call, const struct partition *partition,
                                 struct list_offsets_response_partition_response *ret)
 {

@@ -2,6 +2,7 @@
 
 #include "broker/log/lookup/lookup_internal.h"
 #include "common/crc32c.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_stream.h"
 
@@ -106,7 +107,7 @@ static bool lookup_has_ended(const struct finder *finder)
 static void pass_offsets_below(struct log_lookup *lookup, int64_t offset)
 {
     if (offset > lookup->offset)
-        lookup->offset = offset < lookup->end_offset ? offset : lookup->end_offset;
+        lookup->offset = min_i64(offset, lookup->end_offset);
 }
 
 static bool record_has_value(const struct finder *finder, const struct record *record)
@@ -201,7 +202,7 @@ static enum pst_status scan_unindexed(struct finder *finder, int64_t position)
     if (finder->indexed.size_bytes - position > LOOKUP_SCAN_BYTES) {
         int64_t first = position_of_lookup(finder);
 
-        position = first > position ? first : position;
+        position = max_i64(first, position);
         segment_reader_free(&finder->reader);
         segment_reader_init(&finder->reader, LOOKUP_SCAN_BYTES);
     }

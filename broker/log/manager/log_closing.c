@@ -63,7 +63,8 @@ static void begin_ending(const struct log_manager *manager, struct dir_shutdown 
 
         if (entry->dir != dir)
             continue;
-        unsettled += entry->log->closed_end != entry->log->end_offset;
+        if (entry->log->closed_end != entry->log->end_offset)
+            unsettled++;
         ending->status = offset_checkpoint_add(ending->ends, str_of_bytes(entry->topic, entry->topic_length),
                                                entry->partition, entry->log->end_offset);
     }

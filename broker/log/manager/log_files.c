@@ -119,8 +119,8 @@ static void make_durable(const struct files_pass *pass)
                 entry->synced = entry->syncing;
             else if (flushed < FLUSHED_AT_ONCE &&
                      log_offsets(entry->log).recovery_point < entry->syncing.end &&
-                     has_unused_file(entry->log, pass->used_until))
-                flushed += log_flush(entry->log) == PST_OK;
+                     has_unused_file(entry->log, pass->used_until) && log_flush(entry->log) == PST_OK)
+                flushed++;
         }
     }
 }

@@ -6,6 +6,7 @@
 #include "broker/log/log_manifest.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager_internal.h"
+#include "common/minmax.h"
 
 #include <stdlib.h>
 
@@ -269,7 +270,8 @@ static void add_removal_job(struct log_manager *manager)
     pthread_mutex_lock(&manager->mutex);
     if (manager->removal_jobs == 0 || manager->removal_jobs + 1 < thread_count)
         removal = malloc(sizeof *removal);
-    manager->removal_jobs += removal != NULL;
+    if (removal != NULL)
+        manager->removal_jobs++;
     pthread_mutex_unlock(&manager->mutex);
     if (removal == NULL)
         return;
@@ -351,7 +353,7 @@ int64_t log_manager_tick(struct log_manager *manager)
         if (work->next_ms - now < wait_ms)
             wait_ms = work->next_ms - now;
     }
-    return wait_ms < 1 ? 1 : wait_ms;
+    return max_i64(wait_ms, 1);
 }
 
 void log_manager_set_cleaner(struct log_manager *manager, const struct cleaner_settings *settings)

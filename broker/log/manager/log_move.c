@@ -6,6 +6,7 @@
 #include "broker/log/files/trash.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/manager/log_manager_internal.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <dirent.h>
@@ -260,7 +261,7 @@ static enum pst_status copy_named(struct log_move *move, const char *name, bool 
     if (size < 0 || (sealed && size == have))
         return PST_OK;
     if (text_ends_with(name, ".log") && have > 0)
-        keep = have < size ? have : size;
+        keep = min_i64(have, size);
     if (asprintf(&path, "%s/%s", move->old_path, name) < 0)
         return PST_NOMEM;
     fd = move->manager->env.files->open(path, O_RDONLY, 0);
@@ -330,7 +331,7 @@ static enum pst_status copy_part(struct log_move *move, const struct part *part)
     if (have < part->size_bytes)
         status = segment_ready(part->segment);
     if (status == PST_OK && have < part->size_bytes)
-        status = copy_file(move, part->segment->fd, name, have < 0 ? 0 : have, part->size_bytes);
+        status = copy_file(move, part->segment->fd, name, max_i64(have, 0), part->size_bytes);
     if (status == PST_OK && part->sealed)
         status = copy_indexes(move, part->segment);
     if (status == PST_OK)

@@ -5,6 +5,7 @@
  * its modification time is the end of the last pass. */
 #include "broker/log/files/segment.h"
 #include "broker/log/manager/log_manager_internal.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <stdio.h>
@@ -30,7 +31,7 @@ static int64_t checkpoint_time_ms(const char *dir_path, int64_t now_ms)
     if (stat(path, &info) == 0)
         time_ms = (int64_t)info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
     free(path);
-    return time_ms < now_ms ? time_ms : now_ms;
+    return min_i64(time_ms, now_ms);
 }
 
 static void move_scrub_to(struct dir_scrub *scrub, struct str topic, int32_t partition, int64_t offset)
@@ -127,16 +128,14 @@ static bool scrub_log(const struct log_manager *manager, struct dir_scrub *scrub
     if (compare_with_name(entry, scrub->topic, scrub->partition) != 0)
         move_scrub_to(scrub, str_of(entry->topic), entry->partition, 0);
     while (status == PST_OK && scrub->credit_bytes > 0 && !manager->stopping) {
-        int64_t bytes_max =
-            scrub->credit_bytes < SCRUB_STEP_BYTES_MAX ? scrub->credit_bytes : SCRUB_STEP_BYTES_MAX;
+        int64_t bytes_max = min_i64(scrub->credit_bytes, SCRUB_STEP_BYTES_MAX);
 
         place->read_bytes = 0;
         place->damaged_count = 0;
         status = log_scrub_step(entry->log, place, bytes_max);
         if (status != PST_OK)
             break;
-        scrub->credit_bytes -=
-            place->read_bytes > SCRUB_STEP_BYTES_MIN ? place->read_bytes : SCRUB_STEP_BYTES_MIN;
+        scrub->credit_bytes -= max_i64(place->read_bytes, SCRUB_STEP_BYTES_MIN);
         scrub->read_bytes += place->read_bytes;
         scrub->damaged_count += place->damaged_count;
     }
@@ -198,7 +197,7 @@ int64_t log_manager_scrub_delay_ms(const struct log_manager *manager)
 {
     int64_t interval_ms = manager->settings.scrub_interval_ms;
 
-    return interval_ms < SCRUB_START_MS ? interval_ms : SCRUB_START_MS;
+    return min_i64(interval_ms, SCRUB_START_MS);
 }
 
 bool log_manager_scrub_is_due(const struct log_manager *manager)

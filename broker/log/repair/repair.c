@@ -5,6 +5,7 @@
 #include "broker/log/log_internal.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/repair/txn_rebuild.h"
+#include "common/minmax.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -369,7 +370,7 @@ enum pst_status log_repair_find_gap(struct log_repair *repair, struct log_gap *r
 
 struct log_gap log_repair_missing(const struct log_repair *repair)
 {
-    int64_t first = repair->next_offset > repair->log_start ? repair->next_offset : repair->log_start;
+    int64_t first = max_i64(repair->next_offset, repair->log_start);
 
     return (struct log_gap){first < repair->gap.end ? first : repair->gap.end, repair->gap.end};
 }
@@ -441,7 +442,7 @@ static bool fills_gap_exactly(const struct log_repair *repair)
  * compacts on its own and may start at another offset. */
 static bool may_replace_damage(const struct log_repair *repair)
 {
-    int64_t first = repair->gap.first > repair->log_start ? repair->gap.first : repair->log_start;
+    int64_t first = max_i64(repair->gap.first, repair->log_start);
 
     if (fills_gap_exactly(repair) || repair->accepts_loss)
         return true;

@@ -2,6 +2,7 @@
 
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
+#include "common/minmax.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -68,7 +69,7 @@ static enum pst_status replay_up_to(struct log *log, struct txn_replay *replay, 
         producer_snapshot_load(replay->producers, log->env.files, log->path, first->base_offset, base_offset,
                                clock_wall_ms(log->env.clock), &replay->from_offset);
 
-    offset = replay->from_offset > first->base_offset ? replay->from_offset : first->base_offset;
+    offset = max_i64(replay->from_offset, first->base_offset);
     segment_unref(first);
     while (status == PST_OK && offset < base_offset) {
         struct segment *earlier = hold_segment_of(log, offset, &offset);
