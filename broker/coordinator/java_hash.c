@@ -1,6 +1,6 @@
 #include "broker/coordinator/coordinator.h"
 
-static size_t character_length(uint32_t first)
+static size_t utf8_length_from_first_byte(uint32_t first)
 {
     if (first < 0xc0)
         return 1;
@@ -13,7 +13,7 @@ static size_t character_length(uint32_t first)
 static uint32_t next_character(struct str *s)
 {
     uint32_t first = (uint8_t)s->at[0];
-    size_t length = character_length(first);
+    size_t length = utf8_length_from_first_byte(first);
     uint32_t character = length == 1 ? first : first & (0x7fu >> length);
 
     if (length > s->length)

@@ -17,7 +17,7 @@ static bool producer_checkpoint_is_due(const struct log *log)
     const struct producer_checkpoints *checkpoints = &log->checkpoints;
     int64_t most = log->config.segment_bytes / CHECKPOINTS_PER_SEGMENT_MIN;
 
-    return checkpoints->bytes >= (min_i64(most, CHECKPOINT_INTERVAL_BYTES)) &&
+    return checkpoints->bytes >= min_i64(most, CHECKPOINT_INTERVAL_BYTES) &&
            checkpoints->newer.offset <= log_offsets(log).high_watermark;
 }
 

@@ -221,7 +221,7 @@ static bool is_overdue(const struct log *log)
 
     return log->config.compact && lag_ms > 0 && active->size_bytes > 0 && active->first_timestamp_ms >= 0 &&
            now_ms - active->first_timestamp_ms > lag_ms &&
-           now_ms - active->created_ms >= (min_i64(lag_ms, OVERDUE_ROLLS_APART_MS));
+           now_ms - active->created_ms >= min_i64(lag_ms, OVERDUE_ROLLS_APART_MS);
 }
 
 void log_roll_overdue(struct log *log)

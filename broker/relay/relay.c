@@ -311,7 +311,7 @@ static void *run_relay(void *arg)
             wait_ms = REPLAN_US / 1000;
         if (wait_ms != TASK_NOW)
             mailbox_wait(context->mailbox,
-                         wait_ms == TASK_NEVER ? -1 : (int)(min_i64(wait_ms, CLOCK_CHECK_MS)));
+                         wait_ms == TASK_NEVER ? -1 : (int)min_i64(wait_ms, CLOCK_CHECK_MS));
         mailbox_deliver(context->mailbox);
     }
     relay->plan++;

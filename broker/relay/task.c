@@ -32,7 +32,7 @@ static void unschedule_relay_task(struct relay_task *task)
 
 static void schedule_relay_step(struct relay_task *task, int64_t wait_ms)
 {
-    int64_t at_us = task_clock_us(task) + (min_i64(wait_ms, WAIT_MS_MAX)) * 1000;
+    int64_t at_us = task_clock_us(task) + min_i64(wait_ms, WAIT_MS_MAX) * 1000;
 
     if (wait_ms == TASK_NOW && !list_is_empty(&task->ready)) /* it keeps its place */
         return;

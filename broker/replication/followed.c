@@ -144,7 +144,7 @@ void followed_pause(struct followed_set *set, struct followed *followed, int64_t
     int64_t own_us = (int64_t)PAUSE_MIN_US << (followed->failures < 20 ? followed->failures : 20);
 
     followed->failures++;
-    followed_hold(set, followed, now_us + (min_i64(own_us, pause_us)));
+    followed_hold(set, followed, now_us + min_i64(own_us, pause_us));
 }
 
 void followed_resume(struct followed_set *set, int64_t now_us, int64_t *resume_us)

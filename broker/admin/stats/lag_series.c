@@ -85,7 +85,7 @@ static void sample_group(struct lag_series *history, const struct seen_group *se
         const struct group_lag *lags = &seen->topics[i].lags;
 
         if (lags->total.records >= 0)
-            lag = (max_i64(lag, 0)) + lags->total.records;
+            lag = max_i64(lag, 0) + lags->total.records;
         for (int32_t k = 0; k < lags->count; k++)
             committed += (uint64_t)lags->at[k].offsets.committed;
     }

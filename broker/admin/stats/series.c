@@ -13,7 +13,6 @@
 #include "broker/server/ticker.h"
 #include "common/hashmap.h"
 #include "common/meter/histogram.h"
-#include "common/minmax.h"
 #include "protocol/api.h"
 
 #include <math.h>
@@ -160,7 +159,7 @@ static double sample_flushes(struct series *series)
         for (unsigned k = 0; k < HISTOGRAM_BUCKETS; k++)
             total.buckets[k] += one.buckets[k];
         total.count += one.count;
-        total.max_us = max_i64(one.max_us, total.max_us);
+        total.max_us = one.max_us > total.max_us ? one.max_us : total.max_us;
     }
     recent = total;
     for (unsigned k = 0; k < HISTOGRAM_BUCKETS; k++)
