@@ -129,7 +129,7 @@ static int16_t find_first_share_offset(struct share_partition *share, struct par
                                        const struct log_offsets *offsets)
 {
     enum pst_status status = PST_NOT_FOUND;
-    struct listed_offset found;
+    struct listed_offset found = {0};
 
     if (share->reset_ms != RESET_EARLIEST && share->reset_ms != RESET_LATEST)
         status = partition_find_time(source, share->reset_ms, offsets->high_watermark, &found);
