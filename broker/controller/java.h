@@ -1,8 +1,8 @@
 /* Finds Java and the controller's jars, and starts the JVM.
  *
- * A class archive halves the JVM's start time. It fits only one Java build and one set of jars, so it is made
- * on the spot: a controller that runs without one lists the classes that it loads, and a second JVM turns
- * that list into the archive.
+ * A class archive halves the CPU time of a start. It fits only one Java build and one set of jars, so it is
+ * made on the spot: a controller that runs without one lists the classes that it loads, and a second JVM
+ * turns that list into the archive.
  *
  * Thread: one at a time; see child.h for the thread that starts a JVM. */
 #ifndef PENSTOCK_BROKER_CONTROLLER_JAVA_H
