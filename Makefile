@@ -292,7 +292,7 @@ soak: all unit-bins ## run the randomized tests for an hour: KILLS=200 kills und
 	PENSTOCK_KILLS=$(KILLS) PENSTOCK_STOPS=$(KILLS) PENSTOCK_CRASHES=$(CRASHES) tests/run --jobs $(JOBS) --timeout 86400 --build $(BUILD) \
 	    test_kill test_stop test_share_state sim/
 
-bench: all ## benchmark Penstock and Apache Kafka, and update tests/bench/README.md (15 minutes; needs an idle machine)
+bench: all ## benchmark Penstock and Apache Kafka, and update tests/bench/README.md (20 minutes; needs an idle machine)
 	tests/bench/run --build $(BUILD) --record
 
 check-clients: all unit-bins ## test with other projects' Kafka clients; skips clients that cannot be installed

@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Measures the broker's CPU time for searches of Avro and of JSON, and the latency of producers during a search of Avro.
+"""Measures the broker's CPU time for searches of Avro and of JSON, and what a search leaves in the page cache.
 
-  tests/bench/decoding.py              4 minutes; the tables go to standard output
+  tests/bench/decoding.py              2 minutes; the tables go to standard output
   tests/bench/decoding.py --record     and into tests/bench/README.md
-  tests/bench/decoding.py --latency    1 minute; only the producers, in fewer passes
+  tests/bench/decoding.py --latency    1 minute; the latency of producers during a search instead, which needs an idle machine
   tests/bench/decoding.py --quick      a smoke test; the figures are meaningless"""
 import argparse, datetime, glob, json, os, random, struct, sys, time, urllib.request
 from urllib.parse import urlencode
 
 from brokers import HERE, ROOT, Clock, Conditions, Unavailable
-from console import Failed, Searches, WatchedPenstock, evict, penstock, produce_p99
+from console import Failed, Searches, WatchedPenstock, cached_mb, evict, penstock, produce_p99
 from mock_registry import MockRegistry, avro_text, batch_of, framed
 from penstock import Client, varint
 from tables import estimate, median, record, spread, table, verdict
@@ -65,7 +65,6 @@ def search(broker: WatchedPenstock, topic: str, query: dict[str, object]) -> lis
 
 
 def search_seconds(broker: WatchedPenstock, topic: str, query: dict[str, object]) -> float:
-    broker.cache(topic)
     clock = Clock(broker.process.pid)
     end = search(broker, topic, query)[-1]["end"]
     if (end["reason"], end["found"], end["records_not_searched"]) != ("end", 0, 0):
@@ -73,10 +72,27 @@ def search_seconds(broker: WatchedPenstock, topic: str, query: dict[str, object]
     return clock.seconds()
 
 
+def cold_table(options: argparse.Namespace, broker: WatchedPenstock) -> str:
+    """Searches a topic that is only on the disk."""
+    segments, costs, left = glob.glob(os.path.join(broker.folder, "json-0", "*.log")), [], []
+    size_bytes = sum(map(os.path.getsize, segments))
+    for _ in range(options.passes):
+        evict(segments)
+        costs.append(search_seconds(broker, "json", SEARCHES["a word"]) / size_bytes * 1e9)
+        left.append(cached_mb(segments))
+    return table([["search from the disk", "CPU s/GB", "MB left in the page cache"],
+                  ["a word in %d MB of JSON" % (size_bytes / 1e6), spread(costs), spread(left)]])
+
+
+def cached_search_seconds(broker: WatchedPenstock, topic: str, query: dict[str, object]) -> float:
+    broker.cache(topic)
+    return search_seconds(broker, topic, query)
+
+
 def latency_table(options: argparse.Namespace, conditions: Conditions, broker: WatchedPenstock) -> str:
     places = {"the page cache": lambda: broker.cache("avro"), "the disk": lambda: evict(glob.glob(os.path.join(broker.folder, "avro-0", "*.log")))}
     alone, beside, rates = [], {place: [] for place in places}, {place: [] for place in places}
-    for _ in range(options.latency_passes):
+    for _ in range(options.passes):
         alone.append(produce_p99(options, conditions, broker))
         for place, prepare in places.items():
             prepare()
@@ -103,14 +119,13 @@ def measure(options: argparse.Namespace, conditions: Conditions, broker: Watched
     os.sync()
     rows = [["search for", "Avro, CPU s/GB", "JSON, CPU s/GB", "ratio, same records", "target", "ratio, same bytes", "target"]]
     for name, query in SEARCHES.items():
-        passes = [[search_seconds(broker, topic, query) for topic in ("avro", "json")] for _ in range(options.passes)]
+        passes = [[cached_search_seconds(broker, topic, query) for topic in ("avro", "json")] for _ in range(options.passes)]
         rows.append([name, *[median([one[side] / sizes[side][1] * 1e9 for one in passes]) for side in (0, 1)]])
         for unit in (0, 1):
             ratios = [avro / sizes[0][unit] / (plain / sizes[1][unit]) for avro, plain in passes]
             rows[-1] += [spread(ratios), verdict(ratios, TARGET)]
-    return "%s\n\n%s\n\n%s. A record takes %d bytes in Avro and %d in JSON. %d passes of each search, and %d of the producers." % (
-        table(rows), latency_table(options, conditions, broker), conditions.describe(), *[size / records for records, size in sizes],
-        options.passes, options.latency_passes)
+    return "%s\n\n%s\n\n%s. A record takes %d bytes in Avro and %d in JSON. %d passes of each search." % (
+        table(rows), cold_table(options, broker), conditions.describe(), *[size / records for records, size in sizes], options.passes)
 
 
 def main() -> None:
@@ -121,8 +136,10 @@ def main() -> None:
     choice.add_argument("--record", action="store_true")
     choice.add_argument("--latency", action="store_true")
     options = parser.parse_args()
-    options.passes, options.records, options.gigabytes = (1, 300, 0.005) if options.quick else (3, 4000 if options.latency else 5000, 1)
-    options.latency_passes = options.passes * (1 if options.latency else 2)
+    options.passes, options.gigabytes = (3, 1) if options.latency else (5, 0.25)
+    options.records = 4000
+    if options.quick:
+        options.passes, options.gigabytes, options.records = 1, 0.005, 300
     registry = MockRegistry()
     registry.add(json.dumps(SCHEMA))
     with Conditions(tune=not options.quick) as conditions:

@@ -25,6 +25,7 @@ WORKLOADS = [
 STEADY = ("produce", "latency", "trickle", "sporadic")  # the client sets the rate
 QUICK_DIVISOR = 20
 WINDOW_CLOSED_SECONDS = 6.5  # a partition releases its mapped window within this time after its last append
+RECENT_SECONDS_MIN, VERIFIED_SECONDS = 4, 6.5  # between these ages, the broker begins to verify a record that it sends
 
 
 def row_names(w):
@@ -40,7 +41,7 @@ def rows(workloads):
     for w in workloads:
         yield w
         if w.consumed:
-            yield w._replace(name=w.consumed[0], target=w.consumed[1], what="the same records, cached")
+            yield w._replace(name=w.consumed[0], target=w.consumed[1], what="the same records, cached, older than 5 s")
 
 
 class Driver:
@@ -64,6 +65,8 @@ class Driver:
 
     def metered(self, broker, w, row, kind, topic):
         count = w.count // QUICK_DIVISOR if self.quick else w.count
+        if kind == "consume" and not self.quick:
+            time.sleep(VERIFIED_SECONDS)
         level_ground(count * w.size)
         if kind == "consume":
             broker.cache(topic)
