@@ -2,8 +2,10 @@
 
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/share/state_table.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -121,7 +123,7 @@ static int16_t write_state(struct shard *shard, struct stored_state *state,
         return KAFKA_FENCED_STATE_EPOCH;
     if (!state_batches_are_valid(item->start_offset, item->batches, item->batch_count))
         return KAFKA_INVALID_REQUEST;
-    start_offset = item->start_offset > state->start_offset ? item->start_offset : state->start_offset;
+    start_offset = max_i64(item->start_offset, state->start_offset);
     if (!shard_is_writable(shard) ||
         state_batches_merge(&state->batches, item->batches, item->batch_count, start_offset) != PST_OK)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
@@ -208,21 +210,13 @@ static void prune_state_log(struct shard_task *task)
 {
     const struct prune_task *prune = CONTAINER_OF(task, struct prune_task, task);
     struct partition *partition;
-    struct log *log;
     int64_t start;
-    unsigned pin;
 
     if (registry_find(prune->registry, STR_LITERAL(SHARE_STATE_TOPIC), prune->partition, &partition) !=
         PST_OK)
         return;
-    log = partition_pin_log(partition, &pin);
-    if (log != NULL) {
-        /* After a failure, the next round deletes these records too. */
-        if (partition_is_led(partition) && log_flush(log) == PST_OK &&
-            log_raise_start(log, prune->offset, &start) == PST_OK)
-            partition_notify(partition);
-        partition_unpin_log(partition, pin);
-    }
+    if (partition_is_led(partition)) /* after a failure, the next round deletes these records too */
+        (void)partition_raise_start(partition, prune->offset, &start);
     partition_unref(partition);
 }
 
