@@ -169,5 +169,8 @@ bool memory_claim_may_stay(const struct memory_claim *claim)
     /* Large claims cannot take the last quarter, so slow downloads cannot keep a small one from staying. */
     if (claim->bytes <= SMALL_CLAIM_BYTES && atomic_load(&claimed_bytes) <= memory_budget_size() / 8 * 7)
         return true;
-    return atomic_load(&claimed_bytes) - claim->bytes <= memory_budget_size() / 2;
+    if (atomic_load(&claimed_bytes) - claim->bytes <= memory_budget_size() / 2)
+        return true;
+    note_refused_claim(claim->bytes); /* its owner has to wait too */
+    return false;
 }

@@ -1,6 +1,8 @@
 """One user cannot take all API requests, all memory for responses, or all share sessions."""
 import concurrent.futures
+import contextlib
 
+from file_systems import Unavailable, limit_memory
 from mock_registry import PATIENT, MockRegistry, avro_text, framed
 from penstock import batch, run, wait_for
 from relaying import create
@@ -60,6 +62,8 @@ def the_user_with_the_most_share_sessions_gives_way() -> None:
 
 
 if __name__ == "__main__":
+    with contextlib.suppress(Unavailable):
+        limit_memory(256 << 20)  # two unread responses then reach the limit, long before they time out
     registry = MockRegistry()
     broker = TeamBroker("data", [*SETTINGS, "schema.registry.url=" + registry.url, PATIENT]).start()
     admin = broker.client(120)

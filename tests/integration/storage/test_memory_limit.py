@@ -3,6 +3,7 @@ limit through a cgroup directory in a mount namespace, and the test checks the b
 import concurrent.futures
 import http.client
 import sys
+import time
 
 from file_systems import Unavailable, limit_memory
 from penstock import batch, is_sanitized, run, wait_for
@@ -53,8 +54,9 @@ def pages_and_searches_share_the_memory() -> None:
 def slow_downloads_give_way_and_go_on() -> None:
     """The key takes most of the budget. The value's download holds little, but has to find its place again too."""
     def read_slowly_until_copied() -> bool:
-        for download, pieces in zip(downloads, received, strict=True):
-            pieces.append(download.read(32768))
+        due_bytes = int((time.monotonic() - began) * MB)  # fast enough to keep the connections open
+        for download, part in zip(downloads, received, strict=True):
+            part.extend(download.read(due_bytes - len(part)))
         return client.list_offset("wanted.copy", -1)[2] == 1
 
     def start(part: str) -> http.client.HTTPResponse:
@@ -65,13 +67,14 @@ def slow_downloads_give_way_and_go_on() -> None:
     create(client, "wanted")
     for topic, one in (("slow", packed(1, b"", content)), ("slow", packed(1, content)), ("wanted", packed(1, bytes(12 * MB)))):
         assert client.produce(topic, one)[0] == 0
-    downloads, received = [start("0/key"), start("1/value")], [[], []]
+    downloads = [start("1/value"), start("0/key")]
+    received, began = [bytearray(), bytearray()], time.monotonic()
     create(client, "wanted.copy", {"penstock.copy.of": "wanted"})
     wait_for(read_slowly_until_copied, "the copy", 120)
-    assert sum(map(len, received[0])) < 20 * MB, "the copy has waited for the end of the download"
+    assert len(received[1]) < 28 * MB, "the copy has waited for the end of the download"
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         rests = list(pool.map(http.client.HTTPResponse.read, downloads))
-    assert all(b"".join(pieces) + rest == content for pieces, rest in zip(received, rests, strict=True))
+    assert all(part + rest == content for part, rest in zip(received, rests, strict=True))
     check_peak_memory()
 
 

@@ -188,6 +188,10 @@ static void a_shortage_is_reported_and_leaves_time_for_downloads(void **state)
     }
     manual_clock_advance_ms(&clock, 2000);
     assert_false(memory_budget_is_wanted());
+    assert_int_equal(memory_claim_set(&held, &held_bytes, MB(12)), PST_OK);
+    assert_int_equal(memory_claim_set(&refused, &refused_bytes, MB(3)), PST_OK);
+    assert_true(!memory_claim_may_stay(&refused) && memory_budget_is_wanted());
+    memory_claim_drop(&refused, &refused_bytes);
     memory_claim_drop(&held, &held_bytes);
     memory_budget_watch(NULL, NULL);
 }
