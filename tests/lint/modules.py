@@ -18,6 +18,7 @@ INDEXES = {"broker/request/handlers.h", "client/cli/core/cli.h", "client/include
 
 # Modules that span several headers, as part: whole. The part works on the whole's struct, and the whole calls the part.
 PARTS = {
+    "protocol/record_fields.h": "protocol/record_batch.h",
     "broker/api/api_versions.c": "broker/api/dispatch.h",  # the ApiVersions response is built from the dispatch table
     "broker/api/data/produce_outcome.h": "broker/api/data/produce.h",
     "broker/api/data/produce_round.h": "broker/api/data/produce.h",

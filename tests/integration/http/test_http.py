@@ -124,7 +124,9 @@ def clients_that_never_read_use_bounded_memory():
         return one, one.recv(12, socket.MSG_WAITALL)[-3:]
 
     before_kb = broker.rss_kb()
-    answers = [ask() for _ in range(33)]  # the rest of these responses is never read
+    answers = [ask()]  # the rest of these responses is never read
+    while answers[-1][1] == b"200" and len(answers) < 33:  # the first refusal makes the downloads give their memory back
+        answers.append(ask())
     assert answers[0][1] == b"200" and answers[-1][1] == b"503", answers
     assert broker.rss_kb() - before_kb < 1 << 20, "the memory budget is at most 1 GB"
     assert get(port, "/health")[0] == 200
