@@ -109,24 +109,24 @@ static uint8_t *store_part(uint8_t *at, struct str part)
     return at + part.length;
 }
 
-static uint8_t *store_header(uint8_t *at, const struct record_header *header)
+static uint8_t *store_built_header(uint8_t *at, const struct record_header *header)
 {
     return store_part(store_part(at, header->key), header->value);
 }
 
-static uint8_t *store_headers(uint8_t *at, struct str raw, const struct header_changes *changes)
+static uint8_t *store_built_headers(uint8_t *at, struct str raw, const struct header_changes *changes)
 {
     struct record_header header;
 
     if (changes->is_dropped != NULL) {
         while (record_header_next(&raw, &header))
-            at = changes->is_dropped(header.key) ? at : store_header(at, &header);
+            at = changes->is_dropped(header.key) ? at : store_built_header(at, &header);
     } else if (raw.length > 0) {
         memcpy(at, raw.at, raw.length);
         at += raw.length;
     }
     for (int32_t i = 0; i < changes->added_count; i++)
-        at = store_header(at, &changes->added[i]);
+        at = store_built_header(at, &changes->added[i]);
     return at;
 }
 
@@ -167,7 +167,7 @@ static enum pst_status append_built_record(struct record_batch_builder *builder,
     at = store_part(at, record->key);
     at = store_part(at, record->value);
     at = store_varint(at, header_count);
-    at = store_headers(at, record->raw_headers, changes);
+    at = store_built_headers(at, record->raw_headers, changes);
     batch->length = (size_t)(at - batch->at);
     builder->base_timestamp_ms = base_ms;
     if (builder->count == 0 || timestamp_ms > builder->max_timestamp_ms)
