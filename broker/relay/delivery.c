@@ -34,9 +34,10 @@ struct delivery {
      * every cancellation from before that time is known. */
     int64_t goal_offset;
     int64_t goal_ms;
-    int64_t cleared_ms; /* -1: no goal was reached yet */
-    int64_t kept_from;  /* as given to partition_keep_from */
-    int64_t save_at_us; /* 0: the last progress record is up to date */
+    int64_t cleared_offset; /* a later record waits for the rest of its transaction to be read */
+    int64_t cleared_ms;     /* -1: no goal was reached yet */
+    int64_t kept_from;      /* as given to partition_keep_from */
+    int64_t save_at_us;     /* 0: the last progress record is up to date */
     int64_t postponed_until_us;
 
     /* The batch is table.last; `entries` and table.last.offsets have room for `room` records. */
@@ -186,6 +187,7 @@ static enum pst_status scan_waiting(struct delivery *delivery)
                                     delivery->goal_offset);
     }
     if (status == PST_OK && delivery->table.scanned >= delivery->goal_offset) {
+        delivery->cleared_offset = delivery->goal_offset;
         delivery->cleared_ms = delivery->goal_ms;
         delivery->goal_ms = -1;
     }
@@ -218,7 +220,8 @@ static enum pst_status choose_due_records(struct delivery *delivery, int64_t unt
         struct due_entry entry;
         int64_t bytes;
 
-        if (status != PST_OK || first == NULL || first->due_ms > until_ms)
+        if (status != PST_OK || first == NULL || first->due_ms > until_ms ||
+            first->offset >= delivery->cleared_offset)
             return status == PST_AGAIN ? PST_OK : status;
         entry = *first;
         bytes = entry.length + (int64_t)relay_added_bytes(&origin);

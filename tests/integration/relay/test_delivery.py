@@ -1,4 +1,5 @@
 """Delayed delivery: order, cancellation, transactions, bad input, clock jumps, retention and targets that refuse."""
+import functools
 import glob
 import os
 import random
@@ -10,7 +11,7 @@ from metrics import scrape
 from penstock import BUILD, run, wait_for
 from relaying import (GZIP, HOUR, TOPIC, RelayBroker, Sent, alter, at, batch_of, cancel, create, now_ms, read, read_until, send,
                       values)
-from transactions import TRANSACTIONAL, Producer
+from transactions import TRANSACTIONAL, Producer, patient
 
 
 def pair(name: str, target: dict | None = None, waiting: dict | None = None) -> str:
@@ -133,6 +134,16 @@ def only_committed_records_and_cancellations_count() -> None:
     read_until(client, "txn", b"committed")
     broker.shift_clock(2 * HOUR)
     assert values(read_until(client, "txn", b"kept")) == [b"committed", b"kept"]
+
+
+def a_transaction_counts_as_a_whole_across_segments() -> None:
+    later, producer, sent_ms = pair("spanning", waiting={"segment.ms": "1"}), Producer(client, "spanner"), now_ms()
+    broker.await_status(later, waiting=0)
+    for index, record in enumerate([at(b"cancelled", 0), at(b"second", 2), cancel(0), at(b"first", 1)]):
+        build = functools.partial(batch_of, timestamp=sent_ms + 10 * index)
+        assert patient(lambda build=build, record=record: producer.send(later, [record], build=build), "the batch") == (0, index)
+    assert producer.end(True) == 0
+    assert values(read_until(client, "spanning", b"second")) == [b"first", b"second"]
 
 
 def bad_records_are_refused_at_produce() -> None:
@@ -316,5 +327,6 @@ if __name__ == "__main__":
         a_client_cannot_stop_the_delivery_by_using_its_producer_id, chains_default_delays_and_fewer_partitions_work,
         a_chain_accepts_only_what_its_last_topic_accepts, waiting_records_follow_their_log_to_another_directory,
         retention_keeps_undelivered_records, deleted_records_stop_waiting, the_command_line_schedules_records,
-        deleted_records_stay_deleted_after_a_kill, a_change_of_settings_causes_no_false_warning)
+        a_transaction_counts_as_a_whole_across_segments, deleted_records_stay_deleted_after_a_kill,
+        a_change_of_settings_causes_no_false_warning)
     broker.stop()
