@@ -415,6 +415,7 @@ enum pst_status broker_stop(struct broker *broker)
     unused_settings_stop(&broker->unused_settings);
     http_server_shut(broker->http);
     series_stop(broker->admin.series);
+    shares_begin_stop(broker->api.shares);
     socket_server_stop(&broker->network);
 
     /* 3. Stop the parts that submit work to the control thread: directory moves, share groups, the

@@ -90,7 +90,8 @@ void share_session_close(struct share_session *session)
     size_t cursor = 0;
     void *value;
 
-    while (hashmap_next(group->partitions, &cursor, NULL, &value)) {
+    while (!atomic_load(&group->shares->is_stopping) &&
+           hashmap_next(group->partitions, &cursor, NULL, &value)) {
         struct share_partition *share = value;
 
         in_flight_release_all(&share->flight, session->owner);

@@ -32,8 +32,9 @@ struct shares {
     struct shares_settings settings;
     struct coordinator *coordinator; /* any thread */
     struct coordinator_hooks hooks;
-    _Atomic bool is_closed; /* any thread: shares_post accepts no more mail */
-    _Atomic bool is_used;   /* any thread: shares_post has accepted mail */
+    _Atomic bool is_stopping; /* any thread: the broker closes the connections, not their members */
+    _Atomic bool is_closed;   /* any thread: shares_post accepts no more mail */
+    _Atomic bool is_used;     /* any thread: shares_post has accepted mail */
     bool is_stopped;
     struct mail stop;
     const struct metadata_image *image; /* see shares_image */

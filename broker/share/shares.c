@@ -138,6 +138,12 @@ static void mark_shares_stopped(struct mail *mail)
     CONTAINER_OF(mail, struct shares, stop)->is_stopped = true;
 }
 
+void shares_begin_stop(struct shares *shares)
+{
+    if (shares != NULL)
+        atomic_store(&shares->is_stopping, true);
+}
+
 void shares_stop(struct shares *shares)
 {
     if (shares == NULL)

@@ -9,12 +9,15 @@
  * PST_NOMEM, PST_IO or PST_FULL; *ret may then be set, and must be stopped and freed as usual. */
 MUST_CHECK enum pst_status shares_start(const struct shares_settings *settings, struct shares **ret);
 
-/* The three steps of a stop. All accept NULL.
+/* The four steps of a stop. All accept NULL.
  *
+ * shares_begin_stop comes before the connections are closed, so that the deliveries that this interrupts are
+ * not counted.
  * shares_stop ends the thread, once the connections are closed and while the peers and control threads still
  * run. shares_drain delivers the last results, once the workers have finished and no ack is pending; they may
  * still go to the group coordinator and the loops. shares_free comes when nothing can submit a call any more.
  */
+void shares_begin_stop(struct shares *shares);
 void shares_stop(struct shares *shares);
 void shares_drain(struct shares *shares);
 void shares_free(struct shares *shares);

@@ -238,6 +238,23 @@ def a_torn_state_falls_back_to_the_write_before() -> None:
     broker.stop()
 
 
+def a_clean_stop_does_not_count_the_interrupted_delivery() -> None:
+    """The stop closes the member's connection. Whether a release would still be stored is a race, so there are several stops."""
+    broker = Broker("stopped", ONE_SHARD).start()
+    queue = Queue(broker, "stopped", {"share.delivery.count.limit": 2})
+    queue.add(1)
+    member = queue.member()
+    assert offsets(member.take()) == [0] and member.ack((0, 0, RELEASE)) == 0
+    for _ in range(8):
+        member = queue.member()
+        assert [one.count for one in member.take()] == [2]
+        broker.stop()
+        broker.start()
+        queue.reconnect()
+        assert queue.stored() == (0, [(0, 0, AVAILABLE, 1)]), queue.stored()
+    broker.stop()
+
+
 run(kafkas_records_load_and_ours_equal_them, epochs_fence_and_pruning_keeps_the_state, nothing_acknowledged_returns_after_kill_9,
     a_dead_letter_survives_a_kill_at_each_step, an_acknowledgement_fails_if_it_cannot_be_stored, an_old_copy_of_the_topic_hides_no_new_record,
-    a_torn_state_falls_back_to_the_write_before)
+    a_torn_state_falls_back_to_the_write_before, a_clean_stop_does_not_count_the_interrupted_delivery)
