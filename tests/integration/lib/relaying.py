@@ -7,6 +7,7 @@ import struct
 import time
 from collections.abc import Iterable
 
+from decompression import CODECS, decompress
 from faults import FaultyBroker
 from http_api import HttpBroker
 from messages import ask
@@ -14,10 +15,11 @@ from penstock import TMP, Client, batch, read_varint, varint, wait_for
 
 TOPIC, BROKER, GROUP = 2, 4, 32
 SET, DELETE, APPEND = 0, 1, 2
-CONTROL, GZIP = 0x20, 1
+CONTROL, APPEND_TIME, GZIP = 0x20, 8, 1
 HOUR = 3600000
 
 Record = collections.namedtuple("Record", "offset timestamp key value headers producer")
+Batch = collections.namedtuple("Batch", "base end attributes producer records")
 Sent = collections.namedtuple("Sent", "value headers key", defaults=[b"k"])
 
 
@@ -56,17 +58,16 @@ def read_sized(data: bytes, position: int) -> tuple[bytes | None, int]:
     return None if size < 0 else data[position:position + size], position + max(size, 0)
 
 
-def parse_records(data: bytes) -> tuple[list[Record], int]:
-    """Returns the records of uncompressed and gzip batches, without control records, and the offset after the last batch."""
-    records, start, end = [], 0, 0
+def split_batches(data: bytes) -> list[Batch]:
+    """Returns the complete batches, also those of control records."""
+    batches, start = [], 0
     while start + 61 <= len(data):
-        base, length, attributes, delta, timestamp, producer, count = struct.unpack_from(">qi9xhiq8xq6xi", data, start)
+        base, length, attributes, delta, first_ms, last_ms, producer, count = struct.unpack_from(">qi9xhiqqq6xi", data, start)
         if start + 12 + length > len(data):
             break
-        stored = data[start + 61:start + 12 + length]
-        plain = gzip.decompress(stored) if attributes & 7 == GZIP else stored
-        position, start, end = 0, start + 12 + length, base + delta + 1
-        for _ in range(0 if attributes & CONTROL else count):
+        plain = decompress(CODECS[attributes & 7], data[start + 61:start + 12 + length]) if count else b""
+        records, position, start = [], 0, start + 12 + length
+        for _ in range(count):
             body, position = read_sized(plain, position)
             later, here = read_varint(body, 1)
             index, here = read_varint(body, here)
@@ -78,8 +79,15 @@ def parse_records(data: bytes) -> tuple[list[Record], int]:
                 name, here = read_sized(body, here)
                 text, here = read_sized(body, here)
                 headers.append((name.decode(), text))
-            records.append(Record(base + index, timestamp + later, key, value, headers, producer))
-    return records, end
+            records.append(Record(base + index, last_ms if attributes & APPEND_TIME else first_ms + later, key, value, headers, producer))
+        batches.append(Batch(base, base + delta + 1, attributes, producer, records))
+    return batches
+
+
+def parse_records(data: bytes) -> tuple[list[Record], int]:
+    """Returns the records without control records, and the offset after the last batch."""
+    batches = split_batches(data)
+    return [record for one in batches if not one.attributes & CONTROL for record in one.records], batches[-1].end if batches else 0
 
 
 def read(client: Client, topic: str, partition: int = 0, offset: int = 0) -> list[Record]:

@@ -1,0 +1,371 @@
+"""Performs the steps of a history on a new broker and on the model. A step that makes no sense where it stands is skipped."""
+import functools
+import os
+import shutil
+import traceback
+from collections import Counter
+from pathlib import Path
+
+import share_client
+from messages import ask
+from relaying import CONTROL, GROUP, GZIP, HOUR, TOPIC, RelayBroker, Sent, alter, batch_of, now_ms, parse_records
+from share_client import ACCEPT, GAP, REJECT, RELEASE, Member
+from transactions import Producer, patient
+
+from .exclusions import EXCLUSIONS
+from .histories import Step, half_past
+from .logs import ABORT, COMMIT, Difference, Partition, Topic, require
+from .observing import Observer
+from .queries import is_indexed, require_hits
+from .queues import Queue
+from .reference import COPY_OF, DELIVER_TO, Model
+from .relays import CANCEL, DELAY, DELIVER_AT
+
+NEVER_MS = 2**31 - 1  # far beyond the hours by which a history moves the clock
+SETTINGS = [*share_client.SETTINGS, "share.coordinator.state.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
+            "log.retention.ms=-1", "log.cleaner.backoff.ms=20", "log.cleaner.min.cleanable.ratio=0", "log.flush.start.offset.checkpoint.interval.ms=200",
+            *("%s=%d" % (name, NEVER_MS) for name in ("transaction.max.timeout.ms", "transactional.id.expiration.ms", "producer.id.expiration.ms",
+                                                      "log.cleaner.delete.retention.ms", "log.cleaner.min.compaction.lag.ms"))]
+KINDS = {"accept": ACCEPT, "release": RELEASE, "reject": REJECT}
+
+
+def encoded(text: str | None) -> bytes | None:
+    return None if text is None else text.encode()
+
+
+class Comparison:
+    def __init__(self, name: str, patience_s: float, included: list[str]) -> None:
+        self.excluded = EXCLUSIONS.keys() - included
+        self.broker = RelayBroker(name, SETTINGS)
+        self.model = Model(now_ms())
+        self.observer = Observer(self.broker, self.model, patience_s, "expired-end" not in self.excluded)
+        self.producers: dict[str, Producer] = {}
+        self.in_transaction: set[str] = set()
+        self.group_topics: dict[str, str] = {}
+        self.members: dict[str, Member] = {}
+        self.keys: dict[Partition, share_client.Partition] = {}
+        self.places: dict[int, tuple[Partition, int]] = {}  # of the produced records, by their id
+        self.last_ms = 0
+        self.counts: Counter[str] = Counter()
+        self.position = 0
+
+    def run(self, steps: list[Step]) -> None:
+        self.start()
+        for self.position, step in enumerate(steps):
+            arguments = dict(step)
+            if "topic" in step and step["do"] not in ("create", "create_group"):
+                arguments["topic"] = self.model.topics.get(step["topic"])
+            if arguments.get("topic", "") is not None and getattr(self, arguments.pop("do"))(**arguments) is not False:
+                self.counts[step["do"]] += 1
+            self.model.update()
+            if step["do"] == "restart" or not any(following.get("at_once") for following in steps[self.position + 1:self.position + 2]):
+                self.observer.settle(step["do"] == "restart")
+        self.observer.settle(True)
+        self.broker.stop()
+        self.observer.client.close()
+
+    def close(self, keeps_files: bool) -> None:
+        if self.broker.process is not None:
+            self.broker.kill()
+        if not keeps_files:
+            shutil.rmtree(self.broker.dir, ignore_errors=True)
+            for suffix in (".log", ".clock", ".faults"):
+                os.remove(self.broker.dir + suffix)
+
+    # ---- the broker and its clock ----
+
+    def start(self) -> None:
+        self.client = self.observer.client = self.broker.start().client(120)
+        for producer in self.producers.values():
+            producer.client = self.client
+
+    def clock(self, hours: int) -> None:
+        self.model.clock.hour += hours
+        self.broker.shift_clock(self.model.clock.hour * HOUR)
+
+    def restart(self, kill: bool, hours: int = 0, at_once: bool = False) -> None:
+        """With `at_once` the broker has no time to finish what the step before has caused. `hours` pass while it is down."""
+        self.broker.kill() if kill else self.broker.stop()
+        self.members.clear()
+        self.model.restart(not at_once)
+        self.clock(hours)
+        self.broker.settings[0] = "penstock.log.append.mode=" + ("write", "mmap")[self.counts["restart"] % 2 == 0]
+        self.start()
+
+    # ---- topics ----
+
+    def create(self, topic: str, partitions: int, settings: dict[str, str]) -> bool:
+        if topic in self.model.topics:
+            return False
+        error, expected = self.client.create_topic(topic, partitions, list(settings.items())), self.model.error_of_settings(topic, settings, settings)
+        require(error[0] == expected, "CreateTopics has the wrong result", error, "instead of", expected)
+        if expected == 0:
+            self.model.topics[topic] = Topic(topic, dict(settings), self.model.clock)
+            self.add_partitions(self.model.topics[topic], partitions)
+        return True
+
+    def add_partitions(self, topic: Topic, count: int) -> None:
+        topic.grow(count)
+        self.model.update()
+        self.observer.until(lambda: self.observer.require_ready(topic))
+
+    def await_progress(self, topic: Topic) -> None:
+        """Waits until the last progress record of each partition has a count of 0, which confirms the batch before it."""
+        def check() -> None:
+            for log in topic.partitions:
+                progress = [one.value for batch in log.batches if batch.attributes & CONTROL and batch.producer < 0 for one in batch.records]
+                require(not progress or progress[-1][10:14] == bytes(4), "a delivery is not confirmed", log)
+
+        if "repeat-in-new-target" in self.excluded:
+            self.observer.until(check)
+
+    def delete(self, topic: Topic) -> None:
+        for other in self.model.topics.values():
+            if DELIVER_TO in other.settings and any(target.topic is topic for log in other.partitions for target in self.model.deliveries[log].targets):
+                self.await_progress(other)
+        require(self.client.delete_topic(topic.name) == 0, "a topic cannot be deleted")
+        self.model.delete_topic(topic.name)
+        for producer in self.producers.values():
+            producer.sequences = {key: sequence for key, sequence in producer.sequences.items() if key[0] != topic.name}
+            producer.added = {key for key in producer.added if key[0] != topic.name}
+        for group in [group for group in self.members if self.group_topics[group] == topic.name]:
+            self.members.pop(group).close()
+
+    def configure(self, topic: Topic, settings: dict[str, str | None]) -> None:
+        if DELIVER_TO in topic.settings and DELIVER_TO in settings:
+            self.await_progress(topic)
+        changed = {key: value for key, value in (topic.settings | settings).items() if value is not None}
+        error, expected = alter(self.client, TOPIC, topic.name, settings), self.model.error_of_settings(topic.name, settings, changed)
+        require(error[0] == expected, "IncrementalAlterConfigs has the wrong result", error, "instead of", expected)
+        if expected == 0:
+            topic.settings = changed
+
+    def grow(self, topic: Topic) -> None:
+        count, expected = len(topic.partitions) + 1, self.model.error_of_growth(topic)
+        result = ask(self.client, "CreatePartitions", 3, {"timeoutMs": 60000, "topics": [{"name": topic.name, "count": count, "assignments": None}]})
+        require(result["results"][0]["errorCode"] == expected, "CreatePartitions has the wrong result", result, "instead of", expected)
+        if expected == 0:
+            self.add_partitions(topic, count)
+
+    def delete_records(self, topic: Topic, partition: int, percent: int) -> bool:
+        log = topic.partitions[partition % len(topic.partitions)]
+        records = log.records(False)
+        if topic.is_compacted or not records:
+            return False
+        log.start = records[(len(records) - 1) * percent // 100].offset + 1
+        result = ask(self.client, "DeleteRecords", 2, {"timeoutMs": 60000, "topics": [
+            {"name": topic.name, "partitions": [{"partitionIndex": log.index, "offset": log.start}]}]})["topics"][0]["partitions"][0]
+        require((result["errorCode"], result["lowWatermark"]) == (0, log.start), "DeleteRecords fails", result)
+        if DELIVER_TO not in topic.settings:  # as in Kafka, a kill before the next checkpoint would bring the records back
+            self.observer.until(lambda: require(self.is_start_saved(log), "a log's start is not saved", log))
+        return True
+
+    def is_start_saved(self, log: Partition) -> bool:
+        checkpoint = Path(self.broker.dir, "log-start-offset-checkpoint")
+        return int(self.segments(log, ".log")[0].stem) == log.start or \
+            (checkpoint.exists() and "%s %d %d" % (log.topic.name, log.index, log.start) in checkpoint.read_text().splitlines())
+
+    def segments(self, log: Partition, suffix: str) -> list[Path]:
+        return sorted(Path(self.broker.dir, "%s-%d" % (log.topic.name, log.index)).glob("*" + suffix))
+
+    def compact(self, topic: Topic) -> bool:
+        """Lets compaction run until it has removed the superseded records of the closed segments."""
+        doomed = {log: log.superseded(int(self.segments(log, ".log")[-1].stem)) for log in topic.partitions if not log.open}
+        if not any(doomed.values()):
+            return False
+
+        def check() -> None:
+            for log, offsets in doomed.items():
+                require(all(record.offset not in offsets for record in log.records(False)), "compaction leaves superseded records", log, offsets)
+
+        for log in topic.partitions:
+            log.compacted_end = log.end
+        self.configure(topic, {"min.compaction.lag.ms": "0"})
+        self.observer.until(check, lambda: self.observer.compare_log(topic))
+        self.configure(topic, {"min.compaction.lag.ms": None})
+        return True
+
+    # ---- producers ----
+
+    def record(self, id: int, key: str | None, tags: list[str | None], tombstone: bool = False, delay: int | None = None, due: int | None = None,
+               ttl: int | None = None, bad: str | None = None) -> Sent:
+        """`delay`, `due` and `ttl` are in hours, to which half an hour is added. `due` counts from now."""
+        this_hour = self.model.clock.start_ms + self.model.clock.hour * HOUR
+        times = {DELAY: delay is not None and half_past(delay), DELIVER_AT: due is not None and str(this_hour + int(half_past(due))),
+                 "penstock-ttl-ms": ttl is not None and half_past(ttl)}
+        headers = [(name, text) for name, text in times.items() if text] + [("tag", tag) for tag in tags]
+        headers += {None: [], "text": [(DELAY, "soon")], "twice": [(DELAY, "1"), (DELIVER_AT, "1")]}[bad]
+        return Sent(None if tombstone else b'{"id":%d}' % id, [(name, encoded(text)) for name, text in headers], encoded(key))
+
+    def send(self, log: Partition, records: list[Sent], producer: str | None, attributes: int = 0, age: int = 0) -> int | None:
+        """Returns the first offset, or None if the broker rightly refuses the batch."""
+        self.last_ms = max(now_ms(), self.last_ms + 2)  # with segment.ms=1 the batch begins a segment
+        timestamp = self.last_ms + (self.model.clock.hour - age) * HOUR
+        build = functools.partial(batch_of, timestamp=timestamp)
+        if producer is None:
+            error, offset = self.client.produce(log.topic.name, build(records, attributes), log.index)
+        else:
+            if producer not in self.producers:
+                self.producers[producer] = Producer(self.client, producer, epochs=producer == "p", timeout_ms=NEVER_MS)
+            error, offset = patient(lambda: self.producers[producer].send(log.topic.name, records, log.index, build, attributes), "the batch")
+            self.in_transaction |= {producer} if error == 0 else set()
+        expected = self.model.error_of_produce(log.topic, records)
+        require(error == expected, "Produce has the wrong result", log, records, error, "instead of", expected)
+        if error == 0:
+            log.acknowledged[offset] = records, timestamp
+        return None if error else offset
+
+    def produce(self, topic: Topic, partition: int, records: list[dict], producer: str | None = None, gzip: bool = False, age: int = 0) -> bool:
+        if any("bad" in record for record in records) and DELIVER_TO not in topic.settings:
+            return False
+        log = topic.partitions[partition % len(topic.partitions)]
+        offset = self.send(log, [self.record(**record) for record in records], producer, GZIP * gzip, age)
+        if offset is not None:
+            self.places |= {record["id"]: (log, offset + index) for index, record in enumerate(records)}
+        return True
+
+    def cancel(self, id: int, producer: str | None = None, stalled_hours: int = 0) -> bool:
+        """With `stalled_hours` the broker gets no chance to read the cancellation before these hours have passed."""
+        log, offset = self.places.get(id, (None, 0))
+        if log is None or self.model.topics.get(log.topic.name) is not log.topic:
+            return False
+        if producer is None and log.open and "cancel-behind-transaction" in self.excluded:
+            return False
+        if stalled_hours:
+            self.stall_relay()
+        for number in [NEVER_MS] * 3 * bool(stalled_hours) + [offset]:  # the others cancel nothing, but have to be read first
+            self.send(log, [Sent(None, [(CANCEL, b"%d" % number)], None if id % 2 else b"k1")], producer)
+        if stalled_hours:
+            self.observer.read_new_batches()
+            self.clock(stalled_hours)
+            self.broker.work()
+        return True
+
+    def stall_relay(self) -> None:
+        """Holds the thread that delivers and copies in a write to a topic outside the model, until broker.work()."""
+        self.client.create_topic("stall")
+        self.client.create_topic("stalled", configs=[(COPY_OF, "stall")])
+        self.broker.fail("pwritev", "/stalled-0/*.log", "HOLD")
+        require(self.client.produce("stall", batch_of([Sent(b"", [])], timestamp=0))[0] == 0, "Produce fails")
+
+    def end(self, producer: str, commit: bool) -> bool:
+        if producer not in self.in_transaction:
+            return False
+        self.in_transaction.remove(producer)
+        identity = self.producers[producer].id
+        error, = patient(lambda: (self.producers[producer].end(commit),), "the end of the transaction")
+        require(error == 0, "a transaction cannot be ended", error)
+        for log in (log for topic in self.model.topics.values() for log in topic.partitions if identity in log.open):
+            log.outcomes[identity] = COMMIT if commit else ABORT
+        return True
+
+    # ---- share groups ----
+
+    def create_group(self, group: str, topic: str, settings: dict[str, str]) -> None:
+        self.group_topics[group], self.model.groups[group] = topic, {}
+        for key, value in settings.items():
+            self.configure_group(group, {key: value})
+
+    def configure_group(self, group: str, settings: dict[str, str | None]) -> bool:
+        if group not in self.model.groups or any(value == "dlq.all" and value not in self.model.topics for value in settings.values()):
+            return False
+        error = alter(self.client, GROUP, group, settings)
+        require(error[0] == 0, "a group's settings are refused", error)
+        self.model.groups[group].update(settings)
+        return True
+
+    def queues(self, group: str) -> dict[share_client.Partition, Queue]:
+        """Starts the group at offset 0 of the partitions that are new to it."""
+        topic = self.model.topics.get(self.group_topics.get(group))
+        for log in topic.partitions if topic else []:
+            if (group, log) not in self.model.queues:
+                self.keys[log] = share_client.topic_id(self.client, topic.name), log.index
+                share_client.initialize(self.client, group, self.keys[log])
+                self.model.queues[group, log] = Queue(group, self.model.groups[group], log)
+        return {self.keys[log]: queue for (name, log), queue in self.model.queues.items() if name == group}
+
+    def fetch_once(self, member: Member, queues: dict[share_client.Partition, Queue], errors: list[int]) -> bool:
+        """Returns whether the member has acquired anything, and puts the partitions' error codes into `errors`."""
+        wait_ms = 200 if any(queue.offered.keys() - queue.passed for queue in queues.values()) else 0
+        parts = member.send("ShareFetch", dict.fromkeys(queues, []), maxWaitMs=wait_ms, minBytes=1, maxBytes=50 << 20, maxRecords=500, batchSize=500)
+        require(member.error == 0, "ShareFetch fails", member.response)
+        errors[:] = [part["errorCode"] for part in parts.values() if part["errorCode"]]
+        for key, part in parts.items():
+            records = {record.offset: record for record in parse_records(part["records"] or b"")[0]}
+            acquired = {offset: one["deliveryCount"] for one in part["acquiredRecords"] for offset in range(one["firstOffset"], one["lastOffset"] + 1)}
+            for offset in sorted(acquired.keys() & records.keys()):
+                queues[key].receive(records[offset], acquired[offset])
+            if gaps := sorted(acquired.keys() - records.keys()):
+                require(member.ack(*((gap, gap, GAP) for gap in gaps), partition=key) == 0, "ShareAcknowledge fails", member.response)
+        return any(part["acquiredRecords"] for part in parts.values())
+
+    def take(self, group: str) -> bool:
+        """Fetches all that the group can get, and holds it."""
+        if not (queues := self.queues(group)):
+            return False
+        if group not in self.members:
+            self.members[group] = Member(self.broker.client(120), group, [], "member-%d" % self.position)
+        errors = []
+
+        def fetch() -> None:
+            while self.fetch_once(self.members[group], queues, errors):  # a response ends with its segment
+                pass
+
+        def check() -> None:
+            require(not errors, "ShareFetch fails", errors)
+            for queue in queues.values():
+                queue.require_received()
+            self.model.require_complete()
+
+        for queue in queues.values():
+            queue.begin_fetching()
+        self.observer.until(check, fetch)
+        self.observer.until(check, fetch)  # once more, for a record that the group must not get
+        return True
+
+    def acknowledge(self, group: str, kinds: list[str]) -> bool:
+        """Applies the kinds in turn to the records that the member holds."""
+        if group not in self.members:
+            return False
+        for key, queue in self.queues(group).items():
+            held = sorted(offset for offset in queue.held if offset >= queue.source.start)
+            acks = [(offset, offset, KINDS[kind]) for offset, kind in zip(held, kinds * len(held)) if kind in KINDS]
+            require(not acks or self.members[group].ack(*acks, partition=key) == 0, "ShareAcknowledge fails", acks, self.members[group].response)
+            for offset, _, kind in acks:
+                queue.acknowledge(offset, kind)
+        return True
+
+    # ---- lookup and search ----
+
+    def lookup(self, topic: Topic, query: dict, indexed: bool = False) -> None:
+        """With `indexed` it first waits for an index file. Without one the broker scans the records."""
+        def check() -> None:
+            for log in topic.partitions:
+                require(not log.records(True) or any(os.path.getsize(path) for path in self.segments(log, ".keyindex")), "a log gets no index", log)
+
+        if indexed and is_indexed(topic, query):
+            self.observer.until(check)
+        hits = self.observer.look_up(topic.name, query)
+        require((hits is not None) == is_indexed(topic, query), "a lookup does not follow penstock.index", query, topic.settings, hits)
+        if hits is not None:
+            require_hits(topic, query, hits, True)
+            self.counts["hits"] += len(hits)
+
+    def search(self, topic: Topic, query: dict) -> None:
+        hits = self.observer.search(topic.name, query)
+        require_hits(topic, query, hits, False)
+        self.counts["hits"] += len(hits)
+
+
+def compare(name: str, steps: list[Step], patience_s: float, included: list[str], keeps_files: bool = False) -> tuple[Difference | None, int, Counter]:
+    """Returns the first difference, the position of its step, and counts of what has happened."""
+    comparison = Comparison(name, patience_s, included)
+    try:
+        comparison.run(steps)
+        return None, len(steps), comparison.counts + comparison.model.counts
+    except Difference as difference:
+        return difference, comparison.position, comparison.counts
+    except Exception as error:  # the broker has crashed, or has sent something that the model cannot read
+        return Difference(type(error).__name__, traceback.format_exc() + comparison.broker.text()[-3000:]), comparison.position, comparison.counts
+    finally:
+        comparison.close(keeps_files)
