@@ -74,7 +74,7 @@ struct extra_reservation *extra_reservation_new(struct metadata *md, struct str 
     return reservation;
 }
 
-/* Returns how many the user with the most extra configs has. The caller passes in *ret_user the name
+/* Returns how many the user with the most extra settings has. The caller passes in *ret_user the name
  * that stands for those without a user. */
 static unsigned find_largest_user(const struct metadata_image *image, struct str *ret_user)
 {

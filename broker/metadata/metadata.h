@@ -263,7 +263,7 @@ int16_t metadata_changes_fault(const struct metadata_altered_resource *resource,
 void metadata_alter_configs(struct metadata *md, struct metadata_altered_resource *resources, unsigned count,
                             bool validate_only, struct arena *arena, struct metadata_op *op);
 
-/* Sets the cluster-wide broker settings that hold extra configs (extra_configs.h), all or none. A null value
+/* Sets the cluster-wide broker settings that hold extra settings (extra_configs.h), all or none. A null value
  * removes one. With controllers, this broker's own principal makes the change. The caller reserves the room
  * for a user's settings (extra_room.h). */
 void metadata_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,

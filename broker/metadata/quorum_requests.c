@@ -303,7 +303,7 @@ void quorum_create_topics(struct metadata *md, struct metadata_new_topic *topics
     send_call(call, API_CREATE_TOPICS, CREATE_TOPICS_SENT, body, topics_created);
 }
 
-/* ---- extra configs ---- */
+/* ---- extra settings ---- */
 
 static bool alter_is_misdirected(const void *message)
 {

@@ -1,7 +1,7 @@
-/* Maintains the stored extra configs. Thread: control.
+/* Maintains the stored extra settings. Thread: control.
  *
  * - Those of deleted topics are keyed by topic id, so they only take up room until they are removed, like
- *   notes without their extra config. In a cluster the unfenced broker with the lowest id removes them.
+ *   notes without their extra setting. In a cluster the unfenced broker with the lowest id removes them.
  * - With an authorizer, a link without a user is bound to the topic that it names
  * (metadata/configs/topic_links.h). Every unfenced broker does that, because the one with the lowest id may
  * run an earlier release.

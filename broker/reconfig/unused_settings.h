@@ -1,4 +1,4 @@
-/* Removes the extra configs of groups that are gone.
+/* Removes the extra settings of groups that are gone.
  *
  * A user may give a group its settings before the group exists. So the group's coordinator first notes that
  * the group is missing (EXTRA_NOTE_UNUSED), and removes the settings once every check for

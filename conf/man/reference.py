@@ -133,7 +133,7 @@ def options_page(build: str) -> str:
         lengths = {heading: found.end() for heading, pattern in SECTIONS.items() if (found := re.match(pattern, key))}
         sections[max(lengths, key=lengths.get)].append(text)
     sections["Topic settings"] = list(settings("KAFKA", "TOPIC"))
-    sections["Penstock's own topic and group settings"] = list(settings("EXTRA", "TOPIC", "GROUP"))
+    sections["Extra settings"] = list(settings("EXTRA", "TOPIC", "GROUP"))
     sections = {heading: entries for heading, entries in sections.items() if entries}
     contents = "".join(f"- [{heading}](#{anchor(heading)})\n" for heading in sections)
     return "\n".join([OPTIONS_HEAD, contents, *(f"## {heading}\n\n" + "\n".join(entries) for heading, entries in sections.items())])

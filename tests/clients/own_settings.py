@@ -1,4 +1,4 @@
-"""Topics with all of Penstock's own settings, beside those of a suite. Each client also reads one of them. See README.md."""
+"""Topics with all extra settings, beside those of a suite. Each client also reads one of them. See README.md."""
 import os
 import sys
 from typing import Any

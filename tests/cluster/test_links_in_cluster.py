@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Links, the room for Penstock's own settings and a new topic's defaults, with a controller and during a rolling upgrade.
+"""Links, the room for extra settings and a new topic's defaults, with a controller and during a rolling upgrade.
 
 Broker 1 checks no user at first. An argument names the penstockd of an earlier release, which it then runs instead."""
 import collections

@@ -1,5 +1,5 @@
 /* What the relay reads: batches from a log or from another broker, with their scheduling headers and progress
- * records, and the values of extra configs. The input is a value as one part, and then batches. The target
+ * records, and the values of extra settings. The input is a value as one part, and then batches. The target
  * corrects the CRCs. */
 #include "broker/metadata/configs/extra_configs.h"
 #include "broker/relay/outgoing.h"

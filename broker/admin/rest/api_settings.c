@@ -49,7 +49,7 @@ static struct owner topic_of_path(const struct http_call *call)
 
 /* ---- describing settings ---- */
 
-/* DescribeConfigs lists an extra config that is not set only if the request names it. */
+/* DescribeConfigs lists an extra setting that is not set only if the request names it. */
 static void name_topic_settings(struct arena *arena, struct describe_configs_request_resource *resource)
 {
     struct str *names = arena_array(arena, CONFIG_COUNT, sizeof *names);

@@ -8,7 +8,7 @@
 /* Sets the API, the version and the body of `forwarding`, for the resources that have no result yet. Returns
  * false if out of memory.
  *
- * An AlterConfigs request for the cluster-wide broker settings would erase all extra configs. If there are
+ * An AlterConfigs request for the cluster-wide broker settings would erase all extra settings. If there are
  * any, it becomes an incremental request that deletes the other omitted settings. */
 bool alter_request_fill(struct forwarding *forwarding, const struct metadata_altered_resource *resources,
                         size_t count, bool validate_only);

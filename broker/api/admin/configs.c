@@ -21,7 +21,7 @@ static bool is_config_wanted(const describe_resource *resource, struct str name)
     return resource->configuration_keys_count <= 0;
 }
 
-/* An extra config that is not set is listed only if the request names it, because tools copy the whole list
+/* An extra setting that is not set is listed only if the request names it, because tools copy the whole list
  * to other clusters. */
 static bool is_row_listed(const describe_resource *resource, const struct config_row *row, struct str stored)
 {

@@ -1,4 +1,4 @@
-/* The changes that one request makes to extra configs (broker/metadata/configs/extra_configs.h).
+/* The changes that one request makes to extra settings (broker/metadata/configs/extra_configs.h).
  *
  * A handler takes them out of the request, serves or forwards the rest as usual, and then stores the changes
  * of the resources that have succeeded. Everything lives in the call's arena. Thread: control. */
@@ -36,7 +36,7 @@ struct extra_changes { /* begins zeroed, except for `call` */
     struct metadata_op op;
 };
 
-/* Removes the extra configs from resource->changes, validates and authorizes them, and reserves their room.
+/* Removes the extra settings from resource->changes, validates and authorizes them, and reserves their room.
  * Sets resource->error if they are refused, or if a broker resource names a reserved setting. `is_new` means
  * that the request creates the topic. Returns the change, or NULL if there is none to store. */
 struct extra_change *extra_changes_take(struct extra_changes *changes,

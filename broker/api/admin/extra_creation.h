@@ -1,4 +1,4 @@
-/* CreateTopics with extra configs. Their keys contain the topic id, so they are stored after the topic was
+/* CreateTopics with extra settings. Their keys contain the topic id, so they are stored after the topic was
  * created and before the response. Thread: control, except for extra_creation_is_needed. */
 #ifndef PENSTOCK_BROKER_API_ADMIN_EXTRA_CREATION_H
 #define PENSTOCK_BROKER_API_ADMIN_EXTRA_CREATION_H
@@ -8,9 +8,9 @@
 struct create_topics_response;
 struct extra_creation;
 
-/* Returns true for a CreateTopics request that has an extra config. */
+/* Returns true for a CreateTopics request that has an extra setting. */
 bool extra_creation_is_needed(const struct call *call);
-/* Takes the extra configs out of call->request and checks them. Returns NULL if out of memory. */
+/* Takes the extra settings out of call->request and checks them. Returns NULL if out of memory. */
 struct extra_creation *extra_creation_begin(struct call *call);
 /* Returns KAFKA_NONE, or why the request's topic with this index must not be created. */
 int16_t extra_creation_fault(const struct extra_creation *creation, uint32_t index, const char **ret_text);

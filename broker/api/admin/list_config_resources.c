@@ -53,7 +53,7 @@ static bool add_configs(void *arg, const struct metadata_configs *configs)
     return configs->type != list->type || add_resource(list, configs->name);
 }
 
-/* Adds the groups that have only extra configs, each for the first one that it has. */
+/* Adds the groups that have only extra settings, each for the first one that it has. */
 static void add_extra_groups(struct resource_list *list, const struct metadata_image *image)
 {
     struct extra_entry entry;

@@ -105,7 +105,7 @@ struct topic_creation {
     const struct repeated *repeated;
     struct metadata_new_topic *topics;
     struct create_topics_response response;
-    struct extra_creation *extras; /* NULL: the request has no extra config */
+    struct extra_creation *extras; /* NULL: the request has no extra setting */
 };
 
 static bool add_result(struct call *call, struct topic_creation *creation, uint32_t index)
@@ -211,7 +211,7 @@ fail:
     call_fail(call, "out of memory");
 }
 
-/* In a cluster, only a request with extra configs comes here. */
+/* In a cluster, only a request with extra settings comes here. */
 void api_handle_create_topics(struct call *call)
 {
     bool has_extras = extra_creation_is_needed(call);

@@ -21,7 +21,7 @@ static bool refuse_config_value(const struct config_row *row, struct str value, 
     return false;
 }
 
-/* Kafka ignores spaces around a value. Earlier releases, which read the same extra configs, do not. */
+/* Kafka ignores spaces around a value. Earlier releases, which read the same extra settings, do not. */
 static struct str bare_value(const struct config_row *row, struct str value)
 {
     return row->storage == STORAGE_KAFKA ? option_trim(value) : value;

@@ -132,7 +132,7 @@ bool extra_config_next(const struct metadata_image *image, unsigned *cursor, str
     return false;
 }
 
-/* Returns a null string if the owner can have no extra configs. */
+/* Returns a null string if the owner can have no extra settings. */
 static struct str key_of_owner(const struct metadata_image *image, enum extra_config which, struct str owner,
                                char room[EXTRA_KEY_BYTES_MAX])
 {

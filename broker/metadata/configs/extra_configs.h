@@ -1,4 +1,4 @@
-/* Extra configs: the topic and group settings that Kafka's controllers do not know (STORAGE_EXTRA in
+/* Extra settings: the topic and group settings that Kafka's controllers do not know (STORAGE_EXTRA in
  * config_rows.def).
  *
  * The controllers refuse such names for a topic or a group, but accept any name for a cluster-wide broker
@@ -13,7 +13,7 @@
 #include "broker/metadata/configs/config_check.h"
 
 #define EXTRA_CONFIGS_MAX     20000 /* of all topics and groups together */
-#define EXTRA_GROUP_BYTES_MAX 255   /* a group with a longer id has no extra configs */
+#define EXTRA_GROUP_BYTES_MAX 255   /* a group with a longer id has no extra settings */
 #define EXTRA_KEY_BYTES_MAX   384
 
 #define EXTRA_IF_KAFKA(item)
@@ -52,7 +52,7 @@ bool extra_filter_matches(struct str filter, struct str raw_headers);
 
 /* ---- validating and storing ---- */
 
-/* Returns EXTRA_CONFIG_COUNT if the name is not that of an extra config of this resource type. */
+/* Returns EXTRA_CONFIG_COUNT if the name is not that of an extra setting of this resource type. */
 enum extra_config extra_config_find(enum metadata_resource resource, struct str name);
 bool extra_config_is_valid(enum extra_config which, struct str value);
 /* Kafka's nodes resolve "${provider:path:key}" in every cluster-wide broker setting, and apply none of these
@@ -63,7 +63,7 @@ bool extra_value_has_reference(struct str value);
  * `group` for a group setting. Returns a null string if the group id is too long. */
 struct str extra_config_key(enum extra_config which, const struct uuid *topic_id, struct str group,
                             char room[EXTRA_KEY_BYTES_MAX]);
-/* Returns true for the names of broker settings that are reserved for extra configs. */
+/* Returns true for the names of broker settings that are reserved for extra settings. */
 bool extra_key_is_reserved(struct str key);
 
 struct extra_entry {
@@ -74,13 +74,13 @@ struct extra_entry {
     struct str group;     /* of a group setting */
 };
 
-/* Iterates over all stored extra configs. Start with *cursor = 0; returns false at the end. */
+/* Iterates over all stored extra settings. Start with *cursor = 0; returns false at the end. */
 bool extra_config_next(const struct metadata_image *image, unsigned *cursor, struct extra_entry *ret);
 
-/* ---- notes: what the broker records about a stored extra config ----
+/* ---- notes: what the broker records about a stored extra setting ----
  *
- * A note is a broker setting whose name is that of the extra config and a suffix. Earlier releases ignore
- * notes, so they may change an extra config and leave them behind. */
+ * A note is a broker setting whose name is that of the extra setting and a suffix. Earlier releases ignore
+ * notes, so they may change an extra setting and leave them behind. */
 
 enum extra_note {
     EXTRA_NOTE_USER,   /* who has set it (extra_user.h) */
@@ -89,15 +89,15 @@ enum extra_note {
     EXTRA_NOTE_COUNT
 };
 
-/* `key` is that of the extra config, and may be in `room` already. */
+/* `key` is that of the extra setting, and may be in `room` already. */
 struct str extra_note_key(struct str key, enum extra_note note, char room[EXTRA_KEY_BYTES_MAX]);
 /* Returns a null string if there is no such note. */
 struct str extra_note_at(const struct metadata_image *image, struct str key, enum extra_note note);
 /* The same by the topic's name or the group id. */
 struct str extra_note_of(const struct metadata_image *image, enum extra_config which, struct str owner,
                          enum extra_note note);
-/* Iterates, like extra_config_next, over the keys that have no use: extra configs of deleted topics, and
- * notes without their extra config. */
+/* Iterates, like extra_config_next, over the keys that have no use: extra settings of deleted topics, and
+ * notes without their extra setting. */
 bool extra_stale_key_next(const struct metadata_image *image, unsigned *cursor, struct str *ret);
 /* Returns the group id or the topic's name, or a null string if the topic is deleted or internal. */
 struct str extra_entry_owner(const struct metadata_image *image, const struct extra_entry *entry);

@@ -1,4 +1,4 @@
-/* The note that says who has set an extra config (EXTRA_NOTE_USER). Thread: any.
+/* The note that says who has set an extra setting (EXTRA_NOTE_USER). Thread: any.
  *
  * Its form is "VALUE,checked,HOST,User:NAME". VALUE is what the user has set, so that the note does not pass
  * to a value that an earlier release has stored since. The second field is "unchecked" if the broker had no

@@ -1,4 +1,4 @@
-"""All users share the room for Penstock's own settings."""
+"""All users share the room for extra settings."""
 from messages import ask
 from penstock import Client, run, wait_for
 from relaying import GROUP, HOUR, TOPIC, alter, create, own_settings
