@@ -1,5 +1,6 @@
 #include "broker/controller/space.h"
 
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <errno.h>
@@ -22,7 +23,7 @@
 struct disk_space {
     int64_t free_bytes;
     int64_t wanted_bytes; /* the whole reserve */
-    int64_t step_bytes;   /* what is kept free, and released at once */
+    int64_t step_bytes;   /* what stays free, and released at once */
 };
 
 static enum pst_status measure_disk_space(const char *dir, struct disk_space *ret)
@@ -33,11 +34,9 @@ static enum pst_status measure_disk_space(const char *dir, struct disk_space *re
     if (statvfs(dir, &info) != 0)
         return pst_status_of_errno(errno);
     ret->free_bytes = (int64_t)info.f_bavail * (int64_t)info.f_frsize;
-    ret->wanted_bytes = (int64_t)info.f_blocks / 100 * RESERVE_PERCENT * (int64_t)info.f_frsize;
-    if (ret->wanted_bytes > RESERVE_BYTES_MAX)
-        ret->wanted_bytes = RESERVE_BYTES_MAX;
-    if (ret->wanted_bytes / RESERVE_STEPS > STEP_BYTES_MIN)
-        ret->step_bytes = ret->wanted_bytes / RESERVE_STEPS;
+    ret->wanted_bytes =
+        min_i64((int64_t)info.f_blocks / 100 * RESERVE_PERCENT * (int64_t)info.f_frsize, RESERVE_BYTES_MAX);
+    ret->step_bytes = max_i64(ret->wanted_bytes / RESERVE_STEPS, STEP_BYTES_MIN);
     return PST_OK;
 }
 
@@ -57,7 +56,7 @@ static bool release_reserve_step(const struct file_ops *files, const char *dir,
 {
     char path[PATH_MAX];
     int64_t size_bytes = reserved_bytes(dir, path);
-    int64_t left_bytes = size_bytes > space->step_bytes ? size_bytes - space->step_bytes : 0;
+    int64_t left_bytes = max_i64(size_bytes - space->step_bytes, 0);
     int fd = size_bytes == 0 ? -1 : files->open(path, O_WRONLY, 0);
     bool is_released;
 
@@ -78,12 +77,9 @@ static void refill_reserve(const struct file_ops *files, const char *dir, const 
 {
     char path[PATH_MAX];
     int64_t size_bytes = reserved_bytes(dir, path);
-    int64_t more_bytes = space->wanted_bytes - size_bytes;
-    int fd;
+    int64_t more_bytes = min_i64(space->wanted_bytes - size_bytes, space->free_bytes - space->wanted_bytes);
+    int fd = more_bytes <= 0 ? -1 : files->open(path, O_WRONLY | O_CREAT, 0600);
 
-    if (more_bytes > space->free_bytes - space->wanted_bytes)
-        more_bytes = space->free_bytes - space->wanted_bytes;
-    fd = more_bytes <= 0 ? -1 : files->open(path, O_WRONLY | O_CREAT, 0600);
     if (fd < 0)
         return;
     (void)files->fallocate(fd, 0, size_bytes, more_bytes); /* some file systems cannot */
@@ -154,7 +150,7 @@ static void allocate_ahead_of_log(const struct file_ops *files, const char *segm
     allocate_file_start(files, segment, info.st_size + ahead_bytes);
 }
 
-void controller_space_tend(const struct file_ops *files, const char *dir, const char *segment)
+void controller_space_maintain(const struct file_ops *files, const char *dir, const char *segment)
 {
     struct disk_space space;
 

@@ -13,9 +13,11 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/inotify.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,8 +26,9 @@
 #define END_FILE           "log-end"     /* "OFFSET EPOCH", in a line of fixed length */
 #define END_FILE_BYTES     32u
 #define EXPORTED_BYTES_MAX (1u << 30)
-#define BUSY_ATTEMPTS      600 /* the controller of a killed daemon needs a moment to die */
-#define BUSY_PAUSE_US      50000
+#define LOCK_FILE          ".lock"
+#define LOCK_WAIT_US       30000000 /* the controller of a killed daemon needs a moment to die */
+#define LOCK_RETRY_MS      1000     /* if inotify reports nothing, as for a process on another machine */
 
 /* What a directory has in __cluster_metadata-0. */
 struct metadata_folder {
@@ -44,6 +47,24 @@ static const char *storage_path(const char *dir, const char *name, char ret[PATH
     return ret;
 }
 
+static void note_metadata_file(struct metadata_folder *folder, const char *name, bool is_empty)
+{
+    if (strcmp(name, FOUNDING_SNAPSHOT) == 0) {
+        folder->has_founding_snapshot = true;
+    } else if (fnmatch("*.checkpoint", name, 0) == 0) {
+        folder->has_snapshot = true;
+    } else if (fnmatch("*.log", name, 0) == 0 && !is_empty) {
+        folder->has_records = true;
+    } else if (strcmp(name, PENDING_FILE) == 0) {
+        folder->is_log_pending = true;
+    } else if (strcmp(name, END_FILE) == 0) {
+        folder->has_end_file = true;
+    } else if (strcmp(name, "incarnation") == 0) {
+        folder->has_incarnation = true;
+        folder->has_broker_epoch = !is_empty;
+    }
+}
+
 /* Returns false if the folder exists but cannot be read. */
 static bool read_metadata_folder(const char *dir, struct metadata_folder *ret)
 {
@@ -57,16 +78,9 @@ static bool read_metadata_folder(const char *dir, struct metadata_folder *ret)
     if (folder == NULL)
         return errno == ENOENT;
     while (errno = 0, (entry = readdir(folder)) != NULL) {
-        const char *name = entry->d_name;
-        bool is_empty = fstatat(dirfd(folder), name, &file, 0) == 0 && file.st_size == 0;
+        bool is_empty = fstatat(dirfd(folder), entry->d_name, &file, 0) == 0 && file.st_size == 0;
 
-        ret->has_records |= fnmatch("*.log", name, 0) == 0 && !is_empty;
-        ret->has_founding_snapshot |= strcmp(name, FOUNDING_SNAPSHOT) == 0;
-        ret->has_snapshot |= fnmatch("*.checkpoint", name, 0) == 0 && strcmp(name, FOUNDING_SNAPSHOT) != 0;
-        ret->is_log_pending |= strcmp(name, PENDING_FILE) == 0;
-        ret->has_end_file |= strcmp(name, END_FILE) == 0;
-        ret->has_incarnation |= strcmp(name, "incarnation") == 0;
-        ret->has_broker_epoch |= strcmp(name, "incarnation") == 0 && !is_empty;
+        note_metadata_file(ret, entry->d_name, is_empty);
     }
     is_whole = errno == 0;
     closedir(folder);
@@ -118,8 +132,8 @@ static enum pst_status retire_bootstrap_file(const struct controller_storage *st
 }
 
 /* Sets the cluster id, the node's past and `dir`, as far as this directory tells. */
-static enum pst_status survey_log_dir(struct controller_storage *storage, const char *dir,
-                                      struct buf *messages)
+static enum pst_status inspect_log_dir(struct controller_storage *storage, const char *dir,
+                                       struct buf *messages)
 {
     struct metadata_folder folder;
     struct meta_properties meta;
@@ -153,12 +167,12 @@ static enum pst_status survey_log_dir(struct controller_storage *storage, const 
     return PST_OK;
 }
 
-static enum pst_status survey_log_dirs(struct controller_storage *storage,
-                                       const struct broker_options *options, const char *log_dirs,
-                                       struct buf *messages)
+static enum pst_status inspect_log_dirs(struct controller_storage *storage,
+                                        const struct broker_options *options, const char *log_dirs,
+                                        struct buf *messages)
 {
     struct str home = str_of(options->metadata_log_dir);
-    enum pst_status status = home.length == 0 ? PST_OK : survey_log_dir(storage, home.at, messages);
+    enum pst_status status = home.length == 0 ? PST_OK : inspect_log_dir(storage, home.at, messages);
     bool is_at_home = storage->dir[0] != '\0' || home.length == 0;
     char path[PATH_MAX];
     struct str dir;
@@ -167,7 +181,7 @@ static enum pst_status survey_log_dirs(struct controller_storage *storage,
         snprintf(path, sizeof path, "%.*s", STR_FORMAT(dir));
         home = home.length == 0 ? dir : home;
         if (dir.length > 0)
-            status = survey_log_dir(storage, path, messages);
+            status = inspect_log_dir(storage, path, messages);
     }
     if (status == PST_OK && (home.length == 0 || home.length > CONTROLLER_PATH_BYTES - 16)) {
         buf_append_text(messages, "error: log.dirs: no directory for the controller\n");
@@ -188,18 +202,38 @@ static enum pst_status survey_log_dirs(struct controller_storage *storage,
 
 /* ---- the controller's directory ---- */
 
+/* Returns when the holder of the lock has closed its file, or after LOCK_RETRY_MS. */
+static void await_lock_release(const char *dir)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    char path[PATH_MAX];
+    int fd = open(storage_path(dir, LOCK_FILE, path), O_RDONLY | O_CLOEXEC);
+    int events_fd = inotify_init1(IN_CLOEXEC);
+
+    if (events_fd >= 0)
+        (void)inotify_add_watch(events_fd, path, IN_CLOSE_WRITE);
+    if (fd < 0 || fcntl(fd, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK)
+        (void)poll(&(struct pollfd){.fd = events_fd, .events = POLLIN}, 1, LOCK_RETRY_MS);
+    if (events_fd >= 0)
+        close(events_fd);
+    if (fd >= 0)
+        close(fd);
+}
+
 /* Creates the directory, and waits until no controller has it. */
 static enum pst_status await_free_directory(const struct controller_storage *storage, struct buf *messages)
 {
-    enum pst_status status = PST_BUSY;
+    int64_t until_us = clock_monotonic_us(&real_clock) + LOCK_WAIT_US;
     struct log_dir *dir = NULL;
-    char *text = NULL;
+    char *text;
+    enum pst_status status = log_dir_open(storage->files, storage->dir, &dir, &text);
 
-    for (unsigned i = 0; i < BUSY_ATTEMPTS && status == PST_BUSY; i++) {
-        if (i > 0)
-            usleep(BUSY_PAUSE_US);
+    if (status == PST_BUSY)
+        LOG_INFO("controller.waits", "dir=%s reason=\"another process has locked the directory\"",
+                 storage->dir);
+    while (status == PST_BUSY && clock_monotonic_us(&real_clock) < until_us) {
+        await_lock_release(storage->dir);
         free(text);
-        text = NULL;
         status = log_dir_open(storage->files, storage->dir, &dir, &text);
     }
     if (status == PST_OK)
@@ -241,8 +275,8 @@ static enum pst_status clear_metadata_folder(const struct controller_storage *st
     if (folder == NULL)
         return storage->files->mkdir(path, 0700) == 0 ? file_sync_dir(storage->files, storage->dir) : PST_IO;
     while ((entry = readdir(folder)) != NULL) {
-        if (entry->d_name[0] != '.')
-            cleared &= unlinkat(dirfd(folder), entry->d_name, 0) == 0;
+        if (entry->d_name[0] != '.' && unlinkat(dirfd(folder), entry->d_name, 0) != 0)
+            cleared = false;
     }
     closedir(folder);
     return cleared ? file_sync_dir(storage->files, path) : PST_IO;
@@ -267,6 +301,7 @@ static enum pst_status take_new_identity(struct controller_storage *storage)
     storage->is_log_pending = true;
     storage->cursor = (struct raft_log_cursor){0};
     storage->reached = (struct snapshot_id){0, 0};
+    storage->voters.path[0] = '\0';
     return status;
 }
 
@@ -314,7 +349,7 @@ enum pst_status controller_storage_open(struct controller_storage *storage, cons
 
     *storage = (struct controller_storage){
         .files = files, .lock_fd = -1, .meta = {.version = 1, .node_id = (int32_t)options->node_id}};
-    status = survey_log_dirs(storage, options, log_dirs, messages);
+    status = inspect_log_dirs(storage, options, log_dirs, messages);
     if (storage->meta.cluster_id[0] == '\0')
         snprintf(storage->meta.cluster_id, sizeof storage->meta.cluster_id, "%s", options->cluster_id);
     if (status == PST_OK && storage->meta.cluster_id[0] == '\0') {
@@ -444,6 +479,7 @@ enum pst_status controller_storage_check(struct controller_storage *storage, con
     if (raft_log_is_behind(storage->reached, saved))
         storage->reached = saved;
     storage->cursor = (struct raft_log_cursor){0};
+    storage->voters = log.voters;
     if (log.is_damaged)
         *ret_reason = "the metadata log is damaged";
     else if (log.end.offset == 0 &&
