@@ -147,7 +147,7 @@ bool partition_set_to_field(const struct partition_set *set, struct arena *arena
     *ret_count = to == NULL ? 0 : count;
     for (int32_t i = 0; i < *ret_count; i++, to += layout.bytes) {
         memcpy(to + layout.id_at, &topics[i].topic_id, sizeof(struct uuid));
-        memcpy(to + layout.partitions_at, &topics[i].partitions, sizeof(int32_t *));
+        memcpy(to + layout.partitions_at, &topics[i].partitions, sizeof topics[i].partitions);
         memcpy(to + layout.count_at, &topics[i].count, sizeof(int32_t));
     }
     return to != NULL;
@@ -159,7 +159,7 @@ static struct topic_partitions topic_of_field(const char *array, int32_t index, 
     struct topic_partitions topic = {0};
 
     memcpy(&topic.topic_id, from + layout.id_at, sizeof(struct uuid));
-    memcpy(&topic.partitions, from + layout.partitions_at, sizeof(int32_t *));
+    memcpy(&topic.partitions, from + layout.partitions_at, sizeof topic.partitions);
     memcpy(&topic.count, from + layout.count_at, sizeof(int32_t));
     return topic;
 }
