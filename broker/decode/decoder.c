@@ -77,13 +77,18 @@ void decoder_init(struct decoder *decoder, struct schema_cache *cache, const cha
     buf_init(&decoder->scratch, FIELDS_BYTES_MAX);
 }
 
+void decoder_set_account(struct decoder *decoder, struct buf_account *account)
+{
+    buf_set_account(&decoder->json[RECORD_KEY], account);
+    buf_set_account(&decoder->json[RECORD_VALUE], account);
+    buf_set_account(&decoder->scratch, account);
+}
+
 void decoder_free(struct decoder *decoder)
 {
     for (unsigned i = 0; i < DECODER_SLOTS; i++)
         schema_unref(decoder->slots[i].schema);
-    buf_free(&decoder->json[RECORD_KEY]);
-    buf_free(&decoder->json[RECORD_VALUE]);
-    buf_free(&decoder->scratch);
+    decoder_set_account(decoder, NULL);
 }
 
 /* ---- finding the schema ---- */
@@ -213,7 +218,8 @@ static void look_up_in_registry(struct decoder *decoder, struct decoder_lookup *
         lookup->misses = 0;
         lookup->misses_until_us = now_us + DECODER_MISSES_US;
     }
-    lookup->misses += schema == NULL || !schema_is_usable(schema);
+    if (schema == NULL || !schema_is_usable(schema))
+        lookup->misses++;
     lookup->is_due = false;
     if (schema != NULL)
         fill_decoder_slot(decoder, &lookup->id, schema);

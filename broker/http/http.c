@@ -6,7 +6,9 @@
 #include "broker/reconfig/option_rules.h"
 #include "broker/security/certificates.h"
 #include "common/auth/tls.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
+#include "common/os/memory.h"
 #include "common/os/monotonic_cond.h"
 
 #include <event2/bufferevent.h>
@@ -168,12 +170,13 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
     LOG_INFO("http.listening", "address=%s:%u", at->host, socket_port(sockets.fds[0]));
     LOG_INFO("http.authentication", "listener=%s anonymous=%s", server->login_rules.listener_name,
              server->login_rules.allows_anonymous ? "true" : "false");
-    for (unsigned i = 0; i < sockets.count && status == PST_OK; i++) {
+    for (unsigned i = 0; i < sockets.count; i++) {
         server->bound[i] = evhttp_accept_socket_with_handle(server->http, sockets.fds[i]);
-        status = server->bound[i] != NULL ? PST_OK : PST_NOMEM;
-        server->bound_count += server->bound[i] != NULL;
+        if (server->bound[i] == NULL)
+            return PST_NOMEM;
+        server->bound_count++;
     }
-    return status;
+    return PST_OK;
 }
 
 static enum pst_status prepare_http(struct http_server *server)
@@ -234,6 +237,7 @@ enum pst_status http_server_start(const struct http_settings *settings, struct h
     monotonic_cond_init(&server->moved);
     buf_init(&reason, REASON_BYTES_MAX);
     server->settings = *settings;
+    server->held_bytes_max = (size_t)min_i64((int64_t)(memory_size_bytes() / 4), HTTP_HELD_BYTES_MAX);
     status = prepare_http(server);
     if (status == PST_OK)
         status = listen_http(server, &reason);

@@ -5,6 +5,7 @@
 #include "broker/relay/outgoing.h"
 #include "broker/relay/problems.h"
 #include "broker/relay/timetable.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
@@ -34,9 +35,10 @@ struct delivery {
      * every cancellation from before that time is known. */
     int64_t goal_offset;
     int64_t goal_ms;
-    int64_t cleared_ms; /* -1: no goal was reached yet */
-    int64_t kept_from;  /* as given to partition_keep_from */
-    int64_t save_at_us; /* 0: the last progress record is up to date */
+    int64_t cleared_offset; /* a later record waits for the rest of its transaction to be read */
+    int64_t cleared_ms;     /* -1: no goal was reached yet */
+    int64_t kept_from;      /* as given to partition_keep_from */
+    int64_t save_at_us;     /* 0: the last progress record is up to date */
     int64_t postponed_until_us;
 
     /* The batch is table.last; `entries` and table.last.offsets have room for `room` records. */
@@ -112,8 +114,10 @@ static void release_delivered(struct delivery *delivery)
 {
     const struct timetable *table = &delivery->table;
 
+    delivery->kept_from = table->last.floor;
     /* A progress record that says that everything before it is done is not needed itself. */
-    delivery->kept_from = table->last.floor + (table->last.floor == table->last_offset);
+    if (table->last.floor == table->last_offset)
+        delivery->kept_from++;
     partition_keep_from(delivery->task.own.partition, delivery->kept_from);
     delivery->state = table->last.count > 0 ? DELIVERY_ANNOUNCED : DELIVERY_IDLE;
 }
@@ -186,6 +190,7 @@ static enum pst_status scan_waiting(struct delivery *delivery)
                                     delivery->goal_offset);
     }
     if (status == PST_OK && delivery->table.scanned >= delivery->goal_offset) {
+        delivery->cleared_offset = delivery->goal_offset;
         delivery->cleared_ms = delivery->goal_ms;
         delivery->goal_ms = -1;
     }
@@ -218,7 +223,8 @@ static enum pst_status choose_due_records(struct delivery *delivery, int64_t unt
         struct due_entry entry;
         int64_t bytes;
 
-        if (status != PST_OK || first == NULL || first->due_ms > until_ms)
+        if (status != PST_OK || first == NULL || first->due_ms > until_ms ||
+            first->offset >= delivery->cleared_offset)
             return status == PST_AGAIN ? PST_OK : status;
         entry = *first;
         bytes = entry.length + (int64_t)relay_added_bytes(&origin);
@@ -249,8 +255,8 @@ static int64_t lowest_undelivered(const struct delivery *delivery)
     int64_t lowest = offset_set_first(&table->waiting);
 
     for (uint32_t i = 0; i < table->last.count; i++)
-        lowest = table->last.offsets[i] < lowest ? table->last.offsets[i] : lowest;
-    return lowest < table->scanned ? lowest : table->scanned;
+        lowest = min_i64(lowest, table->last.offsets[i]);
+    return min_i64(lowest, table->scanned);
 }
 
 /* Returns the milliseconds until a progress record without a batch should be written. */
@@ -261,9 +267,9 @@ static int64_t time_to_save(struct delivery *delivery)
     if (delivery->save_at_us == 0 && (lowest_undelivered(delivery) > delivery->kept_from ||
                                       delivery->table.scanned_bytes >= SAVE_AFTER_BYTES))
         delivery->save_at_us = now_us + SAVE_AFTER_MS * 1000;
-    return delivery->save_at_us == 0        ? TASK_NEVER
-           : delivery->save_at_us <= now_us ? TASK_NOW
-                                            : (delivery->save_at_us - now_us + 999) / 1000;
+    if (delivery->save_at_us == 0)
+        return TASK_NEVER;
+    return delivery->save_at_us <= now_us ? TASK_NOW : (delivery->save_at_us - now_us + 999) / 1000;
 }
 
 static int64_t look_for_due_records(struct delivery *delivery)
@@ -280,7 +286,7 @@ static int64_t look_for_due_records(struct delivery *delivery)
         return TASK_NOW;
     atomic_store(&delivery->task.next_due_ms, due_ms);
     if (status == PST_OK && problem == NULL && due_ms <= now_ms)
-        status = choose_due_records(delivery, now_ms < delivery->cleared_ms ? now_ms : delivery->cleared_ms);
+        status = choose_due_records(delivery, min_i64(now_ms, delivery->cleared_ms));
     if (status != PST_OK)
         return restart_delivery(delivery, relay_read_problem(status));
     wait_ms = delivery->table.last.count > 0 ? TASK_NOW : time_to_save(delivery);

@@ -64,19 +64,16 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
 {
     const struct share_partition *share = batch->share;
     const struct dead_letter_range *range = &batch->ranges[batch->next];
-    const struct record *copied = batch->copies_records ? record : NULL;
-    struct record_header *headers =
-        malloc((OWN_HEADERS + (size_t)(copied != NULL ? copied->header_count : 0)) * sizeof *headers);
-    struct str original = copied != NULL ? copied->raw_headers : STR_LITERAL("");
+    struct record_header headers[OWN_HEADERS];
+    const struct header_changes changes = {is_dead_letter_header, headers, OWN_HEADERS};
+    struct record dead_letter = {0};
     char partition[16], offset_text[24], count[8], message[160];
     int32_t used = 0;
     enum pst_status status;
 
-    if (headers == NULL)
-        return PST_NOMEM;
-    while (record_header_next(&original, &headers[used]))
-        if (!is_dead_letter_header(headers[used].key))
-            used++;
+    if (batch->copies_records && record != NULL && record->header_count <= PRODUCE_HEADERS_MAX - OWN_HEADERS)
+        dead_letter = *record;
+    dead_letter.timestamp_ms = batch->now_ms;
     snprintf(partition, sizeof partition, "%d", share->key.index);
     snprintf(offset_text, sizeof offset_text, "%" PRId64, offset);
     snprintf(count, sizeof count, "%d", range->delivery_count);
@@ -88,10 +85,7 @@ static enum pst_status add_dead_letter(struct dead_letter_batch *batch, int64_t 
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "group"), share->group->id};
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "delivery.count"), str_of(count)};
     headers[used++] = (struct record_header){STR_LITERAL(HEADER_PREFIX "message"), str_of(message)};
-    status =
-        record_batch_builder_add(batch->builder, batch->now_ms, copied != NULL ? copied->key : str_null(),
-                                 copied != NULL ? copied->value : str_null(), headers, used);
-    free(headers);
+    status = record_batch_builder_copy(batch->builder, &dead_letter, &changes);
     if (status == PST_OK)
         batch->end = offset + 1;
     return status;

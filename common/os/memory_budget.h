@@ -7,12 +7,15 @@
 #ifndef PENSTOCK_COMMON_OS_MEMORY_BUDGET_H
 #define PENSTOCK_COMMON_OS_MEMORY_BUDGET_H
 
+#include "common/buf.h"
 #include "common/status.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 
 #define MEMORY_BUDGET_BYTES_MAX (1u << 30)
+
+struct clock;
 
 /* What one reader holds. A zeroed claim is empty. */
 struct memory_claim {
@@ -30,11 +33,31 @@ void memory_claim_drop(struct memory_claim *claim, size_t *part_bytes);
 /* Returns whether the other claims leave so much room that the owner may hold this one while it is idle. */
 bool memory_claim_may_stay(const struct memory_claim *claim);
 
+/* Makes buffers a part of a claim: give them `account` with buf_set_account, and free them before the claim.
+ */
+struct claimed_bufs {
+    struct buf_account account;
+    struct memory_claim *claim;
+    size_t bytes;
+    enum pst_status refusal; /* the first error of memory_claim_set; the owner may clear it */
+};
+
+void claimed_bufs_init(struct claimed_bufs *bufs, struct memory_claim *claim);
+
 /* Returns the size in bytes that a claim can reach at most. */
 size_t memory_claim_limit(void);
+size_t memory_budget_used(void); /* in bytes */
+
+/* A shortage lasts for as long as claims keep getting PST_BUSY. After 5 seconds of it, and then once a
+ * minute, a thread that is refused calls `report` with the size that its claim asked for. Without this call,
+ * no shortage is noticed. Call it before other threads start. */
+void memory_budget_watch(const struct clock *clock, void (*report)(size_t wanted_bytes));
+/* Returns whether owners that wait for a client have to give their memory back, and may not take it again
+ * yet. They do so all at once, because a large claim may need the memory of all. That holds for two of every
+ * three seconds of a shortage, so they too make progress. */
+bool memory_budget_is_wanted(void);
 
 /* For tests: replaces the size of the budget. */
 void memory_budget_set(size_t bytes);
-size_t memory_budget_used(void); /* in bytes */
 
 #endif

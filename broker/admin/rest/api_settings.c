@@ -49,7 +49,7 @@ static struct owner topic_of_path(const struct http_call *call)
 
 /* ---- describing settings ---- */
 
-/* DescribeConfigs lists an extra config that is not set only if the request names it. */
+/* DescribeConfigs lists an extra setting that is not set only if the request names it. */
 static void name_topic_settings(struct arena *arena, struct describe_configs_request_resource *resource)
 {
     struct str *names = arena_array(arena, CONFIG_COUNT, sizeof *names);
@@ -324,15 +324,16 @@ static bool send_config_changes(struct http_call *call, struct owner owner, stru
     }
     for (int32_t i = 0; i < wanted->count; i++) {
         const setting *known = find_setting(before, wanted->at[i].name);
-        int where = wanted->at[i].config_operation == OP_DELETE && known != NULL &&
-                    known->config_source == OF_ALL_BROKERS;
+        bool is_for_all = wanted->at[i].config_operation == OP_DELETE && known != NULL &&
+                          known->config_source == OF_ALL_BROKERS;
+        int where = is_for_all ? 1 : 0;
 
-        wanted->reset_for_all[i] = where == 1;
+        wanted->reset_for_all[i] = is_for_all;
         resources[where].configs[resources[where].configs_count++] = wanted->at[i];
     }
     message_init(&incremental_alter_configs_request_schema, &request);
     request.resources = resources[0].configs_count > 0 ? resources : resources + 1;
-    request.resources_count = 1 + (resources[0].configs_count > 0 && resources[1].configs_count > 0);
+    request.resources_count = resources[0].configs_count > 0 && resources[1].configs_count > 0 ? 2 : 1;
     request.validate_only = !wanted->execute;
     if (!local_client_send_or_fail(call, API_INCREMENTAL_ALTER_CONFIGS, 1, &request, &response))
         return false;
