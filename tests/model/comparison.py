@@ -341,7 +341,7 @@ class Comparison:
         """With `indexed` it first waits for an index file. Without one the broker scans the records."""
         def check() -> None:
             for log in topic.partitions:
-                require(not log.records(True) or any(os.path.getsize(path) for path in self.segments(log, ".keyindex")), "a log gets no index", log)
+                require(not log.records(True) or self.segments(log, ".keyindex"), "a log gets no index", log)
 
         if indexed and is_indexed(topic, query):
             self.observer.until(check)

@@ -19,7 +19,8 @@ TAGS = ["a", "a", "b", "c", "ab", "", None]
 FILTERS = ["tag:a", "tag:a|b", "tag:c|ab", None]
 INDEXES = ["key", "key,header:tag", "key,header:tag", "header:tag,header:penstock-origin", None]
 WEIGHTS = {"produce": 10, "transaction": 4, "end": 3, "cancel": 3, "clock": 3, "configure": 4, "restart": 2, "recreate": 1, "grow": 1,
-           "delete_records": 1, "compact": 1, "work": 6, "configure_group": 2, "lookup": 3, "search": 2, "mistake": 0.5, "stalled_cancel": 1}
+           "delete_records": 1, "compact": 1, "work": 6, "configure_group": 2, "lookup": 3, "search": 2, "mistake": 0.5, "stalled_cancel": 1,
+           "pause": 2}
 
 Step = dict
 
@@ -134,6 +135,16 @@ class Generator:
         value = None if key in links and self.settings.get(name, {}).get(key) and self.chance(0.6) else features[key]
         self.settings.get(name, {})[key] = value
         self.add("configure", topic=name, settings={key: value})
+
+    def pause(self) -> None:
+        """Removes a link for some steps, so that the broker continues from what it has stored, and finds a backlog."""
+        if links := [(name, key, value) for name, settings in self.settings.items() for key, value in settings.items()
+                     if key in (DELIVER_TO, COPY_OF) and value]:
+            name, key, other = self.pick(links)
+            self.add("configure", topic=name, settings={key: None})
+            self.produce(name if key == DELIVER_TO else other, 0)
+            self.pick([self.transaction, self.transaction, self.clock, self.cancel, self.compact, self.delete_records])()
+            self.add("configure", topic=name, settings={key: other})
 
     def restart(self) -> None:
         if self.chance(0.5):

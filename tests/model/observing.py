@@ -115,7 +115,7 @@ class Observer:
                 found, expected = self.consume(partition, committed), partition.records(committed, start)
                 require(found == expected, "a consumer gets the wrong records", partition, "committed" * committed, "\nexpected", expected,
                         "\nfound   ", found)
-            partition.seen_expired = start
+            partition.seen_expired = partition.seen_start = start
 
     def settle(self, is_thorough: bool = False) -> None:
         """Waits until the broker has done all that it must do."""
@@ -126,7 +126,7 @@ class Observer:
                     self.model.require_status(topic, self.broker.get("/topics/" + topic.name), self.lag_must_end)
                 if is_thorough:
                     self.compare_log(topic)
-                if is_thorough or any(one.seen_expired != one.unexpired_start() for one in topic.partitions):
+                if is_thorough or any(one.seen_start != one.unexpired_start() for one in topic.partitions):
                     self.compare_consumers(topic)
 
         self.model.update()

@@ -25,7 +25,7 @@ class Model:
         return self.topics.get(topic.settings.get(setting))
 
     def needs_key(self, topic: Topic | None) -> bool:
-        """"Every topic of the chain must accept the record"."""
+        """Every topic of a chain of deliveries must accept the record."""
         return topic is not None and (topic.is_compacted or self.needs_key(self.linked(topic, DELIVER_TO)))
 
     # ---- the error codes of requests ----

@@ -4,6 +4,7 @@ import subprocess
 
 from penstock import ROOT
 
-SEEDS = [1, 2, 3]
+# Together they find a fault in each of: abort markers, unread cancellations, the TTL of a waiting topic, and the position of a copy.
+SEEDS = [2, 5, 7, 10]
 
-subprocess.run([os.path.join(ROOT, "tests/model/run"), "--jobs", "3", "--shrink", "60", "--seed", *map(str, SEEDS)], check=True)
+subprocess.run([os.path.join(ROOT, "tests/model/run"), "--jobs", "4", "--shrink", "60", "--seed", *map(str, SEEDS)], check=True)
