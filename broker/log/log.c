@@ -479,6 +479,7 @@ struct log_offsets log_offsets(const struct log *log)
     int64_t unstable, unsealed;
 
     offsets.start = atomic_load_explicit(&log->start_offset, memory_order_acquire);
+    offsets.local_start = offsets.start;
     offsets.high_watermark = atomic_load_explicit(&log->high_watermark, memory_order_acquire);
     offsets.end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
     unstable = atomic_load_explicit(&log->first_unstable, memory_order_acquire);

@@ -88,6 +88,13 @@ struct log_config {
     int64_t scheduled_delay_max_ms; /* penstock.deliver.max.delay.ms; -1: unlimited */
     struct uuid scheduled_topic_id; /* of the waiting topic itself */
     int64_t ttl_ms;                 /* penstock.ttl.ms; 0 or below: none */
+    /* Tiered storage. The first two are false on a broker without a store. */
+    bool uploads;                  /* sealed segments go to the store, for tiering or as a backup */
+    bool is_tiered;                /* remote.storage.enable: local retention applies to uploaded segments */
+    bool copy_disabled;            /* remote.log.copy.disable */
+    bool deletes_on_disable;       /* remote.log.delete.on.disable */
+    int64_t local_retention_ms;    /* -1: unlimited; Kafka's -2 is resolved */
+    int64_t local_retention_bytes; /* likewise */
 };
 
 /* ---- lifecycle ---- */
@@ -307,6 +314,7 @@ struct log_offsets {
     int64_t high_watermark;
     int64_t end;            /* offset of the next record */
     int64_t recovery_point; /* recovery begins here: everything below is synced and sealed */
+    int64_t local_start;    /* the records from `start` up to here are only in the object store */
 };
 
 /* Returns a consistent snapshot without taking a lock. */

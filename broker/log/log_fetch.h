@@ -15,6 +15,7 @@ struct log_fetch {
     /* The slice was appended within the last seconds, and so comes from memory. Any other slice may have been
      * read from the disk, even if it is in the page cache now; see log_verify_slice. */
     bool is_recent;
+    bool is_remote;       /* the offset is below the local start; a slice then comes from the chunk cache */
     int64_t verified_end; /* set by log_verify_slice: the offset after the last intact batch */
     /* The bytes between the two offsets, even if the slice is shorter. INT64_MAX if the range continues in
      * a later segment. */

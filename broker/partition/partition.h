@@ -63,10 +63,11 @@ struct partition {
     bool has_left_isr;                /* as in struct replica_condition; control thread only */
     bool needs_election;              /* it has just become electable again; control thread only */
     /* The election of a partition without a leader. Each of these is a leader epoch, or -1. */
-    _Atomic int32_t waiting_epoch; /* the replica is marked and waits; written by the control thread */
-    _Atomic int32_t forced_epoch;  /* an operator has asked not to wait for absent replicas */
-    int32_t verdict_epoch;         /* to which `verdict` applies; both control thread only */
-    uint8_t verdict;               /* enum replica_verdict */
+    _Atomic int32_t waiting_epoch;     /* the replica is marked and waits; written by the control thread */
+    _Atomic int32_t forced_epoch;      /* an operator has asked not to wait for absent replicas */
+    int32_t verdict_epoch;             /* to which `verdict` applies; both control thread only */
+    uint8_t verdict;                   /* enum replica_verdict */
+    struct remote_log *_Atomic remote; /* its objects in the store; NULL until they are needed */
 
     /* private */
     _Atomic int32_t leader; /* this and the next five are read without a lock, written under `lock` */

@@ -29,6 +29,8 @@ struct add_partitions_manager;
 struct shares;
 struct relay;
 struct schema_store;
+struct tier;
+struct backup;
 struct user_workers;
 
 /* Counts the creations of topics with many partitions, which run in steps and finish in order. Control
@@ -63,6 +65,8 @@ struct api_env {
     struct shares *shares;
     struct relay *relay;
     struct schema_store *schema_store;
+    struct tier *tier;     /* NULL without penstock.tier.url */
+    struct backup *backup; /* NULL without penstock.tier.backup */
     struct add_partitions_manager *add_partitions_manager;
     struct copy_limits *copy_limits;             /* replication throttles; NULL on a standalone broker */
     const struct listener_addresses *advertised; /* indexed by listener */
