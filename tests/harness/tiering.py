@@ -1,0 +1,63 @@
+"""A broker that tiers within milliseconds, and waits for what it does."""
+import glob
+import os
+
+from tests.harness.admin import create
+from tests.harness.batches import batch
+from tests.harness.messages import ask
+from tests.harness.penstock import TMP, Broker, wait_for
+
+LATEST, EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING = -1, -2, -4, -5, -6
+QUICK = ["remote.log.manager.task.interval.ms=20", "log.retention.check.interval.ms=20", "log.segment.delete.delay.ms=0",
+         "penstock.tier.delete.delay.ms=0", "penstock.tier.chunk.bytes=2048"]
+# A segment holds four values of value_at(), each in its own batch. The active segment stays local.
+SMALL_SEGMENTS = {"internal.segment.bytes": "4500"}
+TIERED = {**SMALL_SEGMENTS, "remote.storage.enable": "true", "local.retention.bytes": "1"}
+
+
+def value_at(offset: int, tag: bytes = b"v") -> bytes:
+    return (b"%s%d " % (tag, offset)).ljust(1000, b".")
+
+
+def listed_offset(client, topic: str, timestamp: int, partition: int = 0) -> int:
+    topics = [{"name": topic, "partitions": [{"partitionIndex": partition, "currentLeaderEpoch": -1, "timestamp": timestamp}]}]
+    result = ask(client, "ListOffsets", 11, {"replicaId": -1, "timeoutMs": 30000, "topics": topics})["topics"][0]["partitions"][0]
+    assert result["errorCode"] == 0, result
+    return result["offset"]
+
+
+class TieredBroker(Broker):
+    """Its store is the directory `bucket`, unless the settings name another."""
+
+    def __init__(self, name="data", settings=(), bucket=None, **more):
+        self.bucket = bucket or os.path.join(TMP, name + ".bucket")
+        os.makedirs(self.bucket, exist_ok=True)
+        super().__init__(name, ["penstock.tier.url=file://" + self.bucket, *QUICK, *settings], **more)
+        for variable in os.environ:
+            is_inherited = variable not in (more.get("environment") or {})
+            if is_inherited and (variable.startswith("AWS_") or variable.lower().endswith("_proxy")):
+                self.environment.pop(variable, None)
+
+    def create_tiered(self, topic: str, settings: dict[str, str] | None = None, partitions: int = 1) -> None:
+        create(self.client(), topic, {**TIERED, **(settings or {})}, partitions)
+
+    def fill(self, topic: str, count: int, partition: int = 0, tag: bytes = b"v", timestamp: int | None = None) -> list[bytes]:
+        """Appends the value_at() of the next offsets, and returns those values."""
+        client = self.client()
+        first = listed_offset(client, topic, LATEST, partition)
+        values = [value_at(offset, tag) for offset in range(first, first + count)]
+        for value in values:
+            assert client.produce(topic, batch([value], timestamp), partition)[0] == 0
+        return values
+
+    def offset(self, topic: str, timestamp: int, partition: int = 0) -> int:
+        return listed_offset(self.client(), topic, timestamp, partition)
+
+    def wait_for_offset(self, topic: str, timestamp: int, at_least: int, partition: int = 0) -> None:
+        """With EARLIEST_PENDING, this waits until all below `at_least` is uploaded; with EARLIEST_LOCAL, until it is only in the store."""
+        client = self.client()
+        wait_for(lambda: listed_offset(client, topic, timestamp, partition) >= at_least, "offset %d of %s reaches %d" % (timestamp, topic, at_least))
+
+    def objects(self, topic: str, partition: int = 0, pattern: str = "[0-9]*.seg") -> list[str]:
+        """Returns the paths in `bucket`, oldest first."""
+        return sorted(glob.glob(os.path.join(self.bucket, "*", "topics", topic, "*", str(partition), pattern)))
