@@ -264,6 +264,16 @@ static void put_converted_key(struct settings_writer *writer, const char *listen
         put_listener_property(writer, listener, "ssl.keystore.key");
 }
 
+/* The controller only validates the settings of tiered topics, for which it needs no plug-in. */
+static void put_tiering_properties(const struct broker_options *options, struct buf *out)
+{
+    if (options->tier_url[0] == '\0')
+        return;
+    buf_append_text(out, "remote.log.storage.system.enable=true\n");
+    buf_printf(out, "log.local.retention.ms=%" PRId64 "\n", options->log_local_retention_ms);
+    buf_printf(out, "log.local.retention.bytes=%" PRId64 "\n", options->log_local_retention_bytes);
+}
+
 enum pst_status controller_settings_write(const struct broker_options *options, const char *dir,
                                           struct buf *out)
 {
@@ -283,6 +293,7 @@ enum pst_status controller_settings_write(const struct broker_options *options, 
     put_property(&writer, "metadata.log.dir", dir);
     put_quorum_properties(&writer, &controllers, &listeners);
     put_shared_options(&writer, &listeners.bound);
+    put_tiering_properties(options, out);
     for (const struct listener_address *listener = listeners.bound.at;
          listener < listeners.bound.at + listeners.bound.count; listener++) {
         if (listener_has_sasl(listener))

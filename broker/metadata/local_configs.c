@@ -2,6 +2,7 @@
 #include "broker/metadata/local.h"
 
 #include "broker/metadata/configs/extra_configs.h"
+#include "broker/metadata/configs/tier_configs.h"
 #include "common/hashmap.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
@@ -274,6 +275,14 @@ static void add_changes(struct local_write *write, const struct metadata_altered
     }
 }
 
+static int16_t check_topic_change(const struct metadata_configs *now, const struct draft *draft, const char **ret_text)
+{
+    const struct metadata_configs after = {.type = METADATA_RESOURCE_TOPIC, .count = draft->count, .configs = draft->configs};
+
+    *ret_text = tier_configs_change_fault(now, &after);
+    return *ret_text == NULL ? KAFKA_NONE : KAFKA_INVALID_CONFIG;
+}
+
 static void alter_resource(struct metadata *md, struct local_write *write,
                            struct metadata_altered_resource *resource, bool validate_only,
                            struct arena *arena)
@@ -308,6 +317,8 @@ static void alter_resource(struct metadata *md, struct local_write *write,
     if (md->settings.rules.check != NULL)
         code = md->settings.rules.check(md->settings.rules.arg, resource->type, resource->name, draft.configs,
                                         draft.count, arena, &text);
+    if (code == KAFKA_NONE && resource->type == METADATA_RESOURCE_TOPIC)
+        code = check_topic_change(now, &draft, &text);
     if (code != KAFKA_NONE)
         refuse_resource(resource, code, text);
     else if (!validate_only)

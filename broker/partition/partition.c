@@ -2,6 +2,7 @@
 
 #include "broker/log/files/log_dir.h"
 #include "broker/metadata/image/image.h"
+#include "broker/tier/remote/catalog.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
 #include "common/os/monotonic_cond.h"
@@ -55,6 +56,7 @@ void partition_unref(struct partition *partition)
         return;
     BUG_ON(!list_is_empty(&partition->waiters) || !list_is_empty(&partition->pending_acks));
     free(partition->deferred);
+    remote_log_free(partition->remote);
     isr_free(&partition->replication);
     pthread_mutex_destroy(&partition->lock);
     pthread_mutex_destroy(&partition->following);

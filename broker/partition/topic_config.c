@@ -1,5 +1,7 @@
 #include "broker/partition/topic_config.h"
 
+#include "broker/metadata/configs/tier_configs.h"
+
 #define SCRATCH_BYTES_MAX 65536
 #define LZ4_LEVEL_FAST    9
 
@@ -40,6 +42,23 @@ static void resolve_compression(const struct metadata_configs *own, const struct
     }
 }
 
+static void resolve_tiering(const struct metadata_configs *own, const struct broker_options *options, struct log_config *ret)
+{
+    bool is_enabled = tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE, own);
+    bool can_upload = options->tier_url[0] != '\0' && !ret->compact;
+
+    ret->is_tiered = can_upload && is_enabled;
+    ret->uploads = can_upload && (is_enabled || options->tier_backup);
+    ret->copy_disabled = is_enabled && tier_config_is_on(TOPIC_REMOTE_LOG_COPY_DISABLE, own);
+    ret->deletes_on_disable = !is_enabled && tier_config_is_on(TOPIC_REMOTE_LOG_DELETE_ON_DISABLE, own);
+    ret->local_retention_ms = config_number(TOPIC_LOCAL_RETENTION_MS, own, options);
+    if (ret->local_retention_ms == LOCAL_RETENTION_AS_TOTAL)
+        ret->local_retention_ms = ret->retention_ms;
+    ret->local_retention_bytes = config_number(TOPIC_LOCAL_RETENTION_BYTES, own, options);
+    if (ret->local_retention_bytes == LOCAL_RETENTION_AS_TOTAL)
+        ret->local_retention_bytes = ret->retention_bytes < 0 ? -1 : ret->retention_bytes;
+}
+
 void topic_config_resolve(const struct metadata_configs *own, const struct broker_options *options,
                           struct log_config *ret, int32_t *ret_min_in_sync)
 {
@@ -76,6 +95,7 @@ void topic_config_resolve(const struct metadata_configs *own, const struct broke
     ret->delete_expired = str_list_has(policy, STR_LITERAL("delete"));
     ret->cleanup_paused = OPTION_NOW(options, log_cleanup_paused);
     resolve_compression(own, options, &scratch, ret);
+    resolve_tiering(own, options, ret);
     *ret_min_in_sync = (int32_t)config_number(TOPIC_MIN_INSYNC_REPLICAS, own, options);
     buf_free(&scratch);
 }

@@ -10,9 +10,11 @@
 #include "broker/partition/registry.h"
 #include "broker/partition/topic_config.h"
 #include "broker/registry/schema_gate.h"
+#include "broker/registry/schema_state.h"
 #include "broker/replication/fetchers.h"
 #include "broker/request/health.h"
 #include "broker/server/tiered_storage.h"
+#include "broker/tier/tier.h"
 #include "common/bug.h"
 #include "common/hashmap.h"
 #include "common/os/logger.h"
@@ -65,15 +67,25 @@ static void resolve_delivery(const struct replica_manager *replicas, const struc
     }
 }
 
+/* The broker itself reads these topics, and must not depend on the store for that. */
+static bool must_stay_local(struct str topic, const struct log_config *config)
+{
+    return metadata_name_is_internal(topic) || str_equal_text(topic, SCHEMAS_TOPIC) || config->schedules;
+}
+
 static void resolve_topic(struct replica_manager *replicas, const struct metadata_image *image,
                           struct str topic, struct log_config *ret, int32_t *ret_min_in_sync)
 {
     topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic), replicas->env->options,
                          ret, ret_min_in_sync);
-    if (metadata_name_is_internal(topic))
-        return;
+    if (!metadata_name_is_internal(topic)) {
     ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
     resolve_delivery(replicas, image, topic, ret);
+    }
+    if (ret->uploads && (must_stay_local(topic, ret) || tiered_storage_is_foreign(replicas->env, image, topic))) {
+        ret->uploads = false;
+        ret->is_tiered = false;
+    }
 }
 
 /* Returns true if the list is "*" or contains "PARTITION:BROKER". */
@@ -203,7 +215,7 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
     struct str name = metadata_topic_name(topic);
     struct partition *partition = partition_new(replicas->partitions, name, &topic->id, index, log);
 
-    if (partition == NULL)
+    if (partition == NULL || (replicas->env->tier != NULL && !tier_attach(replicas->env->tier, partition)))
         goto fail;
     if (replicas->partitions != NULL)
         atomic_store(&partition->faults,
@@ -220,9 +232,9 @@ static void add_replica(struct replica_manager *replicas, const struct metadata_
     note_eligibility(replicas, partition, topic->partitions[index]);
     if (registry_add(replicas->env->registry, partition) == PST_OK)
         return;
-    partition_unref(partition);
 
 fail:
+    partition_unref(partition);
     LOG_ERROR("partition.failed", "topic=%.*s partition=%d reason=\"out of memory\"", STR_FORMAT(name),
               index);
 }
@@ -345,7 +357,7 @@ static unsigned add_range(struct replica_manager *replicas, const struct metadat
             continue;
         if (added++ == 0) {
             resolve_topic(replicas, image, name, &config, &min_in_sync);
-            if (!tiered_storage_refuses(image, name))
+            if (!tiered_storage_refuses(replicas->env, image, name))
                 open_missing_logs(replicas, topic, range, before, &config, replicas->serving);
         }
         add_replica(replicas, image, topic, i, min_in_sync, log_manager_find(replicas->env->logs, name, i),
@@ -457,7 +469,7 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
     struct log_config config;
     int32_t min_in_sync;
 
-    if (tiered_storage_is_enabled(loading->image, name))
+    if (tiered_storage_is_foreign(replicas->env, loading->image, name))
         return true;
     resolve_topic(replicas, loading->image, name, &config, &min_in_sync);
     open_missing_logs(replicas, topic, (struct part_range){0, topic->partition_count}, NULL, &config, false);
@@ -659,14 +671,14 @@ static void reconfigure_topic(struct replica_manager *replicas, const struct met
     const struct metadata_topic *topic = metadata_topic_find(image, name);
     struct reconfiguring r = {replicas, image};
     struct partition *partition;
-    bool is_tiered = false;
+    bool is_refused = false;
 
     for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
         if (registry_find_by_id(replicas->env->registry, &topic->id, i, &partition) != PST_OK)
             continue;
         /* an open log has all its records and stays in use */
-        if (!is_tiered && partition_log(partition) != NULL)
-            is_tiered = tiered_storage_refuses(image, name);
+        if (!is_refused && partition_log(partition) != NULL)
+            is_refused = tiered_storage_refuses(replicas->env, image, name);
         reconfigure_partition(partition, &r);
         partition_unref(partition);
     }
@@ -755,6 +767,15 @@ static void reconfigure_waiting_topics(struct replica_manager *replicas, const s
     hashmap_free(changed);
 }
 
+static void delete_objects_of_topics(struct tier *tier, const struct metadata_delta *delta)
+{
+    for (unsigned i = 0; i < delta->topic_count; i++) {
+        if (delta->topics[i].after == NULL)
+            tier_delete_topic(tier, delta->topics[i].before);
+    }
+    tier_save_deleted_topics(tier);
+}
+
 static void topic_metadata_changed(void *arg, const struct metadata_image *image,
                                    const struct metadata_delta *delta)
 {
@@ -762,6 +783,8 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
     unsigned dropped = 0;
     unsigned added = 0;
 
+    if (replicas->env->tier != NULL)
+        delete_objects_of_topics(replicas->env->tier, delta);
     for (unsigned i = 0; i < delta->topic_count; i++) {
         const struct metadata_topic_change *change = &delta->topics[i];
 
@@ -800,7 +823,7 @@ static enum log_resolution resolve_log(void *arg, const struct log_identity *ide
         loading->stray_count++;
         return LOG_STRAY;
     }
-    if (tiered_storage_is_enabled(loading->image, identity->topic))
+    if (tiered_storage_is_foreign(loading->replicas->env, loading->image, identity->topic))
         return LOG_UNKNOWN;
     if (topic != loading->topic)
         resolve_topic(loading->replicas, loading->image, identity->topic, &loading->config, &min_in_sync);

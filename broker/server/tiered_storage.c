@@ -2,7 +2,8 @@
 
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/listing.h"
-#include "broker/metadata/configs/config_rows.h"
+#include "broker/metadata/configs/tier_configs.h"
+#include "broker/options/options.h"
 #include "common/os/logger.h"
 
 #include <inttypes.h>
@@ -13,6 +14,8 @@
 
 /* Kafka creates this folder in one log directory when remote.log.storage.system.enable is set. */
 #define REMOTE_INDEX_CACHE "remote-log-index-cache"
+/* Kafka lists its remote segments in this topic. */
+#define REMOTE_METADATA_TOPIC "__remote_log_metadata"
 
 static bool find_index_cache(const char *const *dirs, unsigned count, char ret[PATH_MAX])
 {
@@ -78,23 +81,33 @@ enum pst_status tiered_storage_check_dirs(const char *const *dirs, unsigned coun
     return PST_OK;
 }
 
-bool tiered_storage_is_enabled(const struct metadata_image *image, struct str topic)
+static bool has_kafka_tiering(const struct metadata_image *image)
 {
-    struct str value = config_own_value(TOPIC_REMOTE_STORAGE_ENABLE,
-                                        metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic));
-    bool is_enabled;
-
-    return config_parse_bool(value, &is_enabled) && is_enabled;
+    return metadata_topic_find(image, STR_LITERAL(REMOTE_METADATA_TOPIC)) != NULL;
 }
 
-bool tiered_storage_refuses(const struct metadata_image *image, struct str topic)
+/* A single node without a store still serves the local records: its logs know what they lack. */
+bool tiered_storage_is_foreign(const struct api_env *env, const struct metadata_image *image, struct str topic)
 {
-    if (!tiered_storage_is_enabled(image, topic))
+    if (!tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic)))
         return false;
+    return has_kafka_tiering(image) || (env->peers != NULL && env->options->tier_url[0] == '\0');
+}
+
+bool tiered_storage_refuses(const struct api_env *env, const struct metadata_image *image, struct str topic)
+{
+    const char *reason = "this broker has no store";
+    const char *help = "set penstock.tier.url as on the other brokers";
+
+    if (!tiered_storage_is_foreign(env, image, topic))
+        return false;
+    if (has_kafka_tiering(image)) {
+        reason = "this cluster uses Apache Kafka's tiered storage, which Penstock cannot read";
+        help = "reassign its replicas to Apache Kafka brokers; once Kafka tiers nothing any more, delete the topic " REMOTE_METADATA_TOPIC " and restart this broker";
+    }
     LOG_ERROR("topic.tiered",
-              "topic=%.*s reason=\"remote.storage.enable is set, and Penstock has no tiered storage\" "
-              "effect=\"this broker opens no replica of the topic from now on\" help=\"reassign its replicas "
-              "to Apache Kafka brokers, or turn tiering off and restart this broker\"",
-              STR_FORMAT(topic));
+              "topic=%.*s reason=\"remote.storage.enable is set, and %s\" "
+              "effect=\"this broker opens no replica of the topic from now on\" help=\"%s\"",
+              STR_FORMAT(topic), reason, help);
     return true;
 }

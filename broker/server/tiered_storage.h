@@ -6,6 +6,7 @@
 #define PENSTOCK_BROKER_SERVER_TIERED_STORAGE_H
 
 #include "broker/metadata/image/image.h"
+#include "broker/request/env.h"
 #include "common/buf.h"
 #include "common/status.h"
 
@@ -14,9 +15,9 @@
 MUST_CHECK enum pst_status tiered_storage_check_dirs(const char *const *dirs, unsigned count,
                                                      struct buf *messages);
 
-/* Returns true if the topic has remote.storage.enable=true. */
-bool tiered_storage_is_enabled(const struct metadata_image *image, struct str topic);
-/* Like tiered_storage_is_enabled, but also logs that this broker does not open the topic's replicas. */
-bool tiered_storage_refuses(const struct metadata_image *image, struct str topic);
+/* Returns true if the topic is tiered into a store that this broker cannot read. */
+bool tiered_storage_is_foreign(const struct api_env *env, const struct metadata_image *image, struct str topic);
+/* Like tiered_storage_is_foreign, but also logs that this broker does not open the topic's replicas. */
+bool tiered_storage_refuses(const struct api_env *env, const struct metadata_image *image, struct str topic);
 
 #endif

@@ -61,3 +61,11 @@ class TieredBroker(Broker):
     def objects(self, topic: str, partition: int = 0, pattern: str = "[0-9]*.seg") -> list[str]:
         """Returns the paths in `bucket`, oldest first."""
         return sorted(glob.glob(os.path.join(self.bucket, "*", "topics", topic, "*", str(partition), pattern)))
+
+    def let_rounds_pass(self) -> None:
+        """Waits until the topic "witness" has moved two segments to the store, so that the broker has had its chance with the others."""
+        self.client().create_topic("witness", 1, list(TIERED.items()))
+        for _ in range(2):
+            end = self.offset("witness", LATEST)
+            self.fill("witness", 5)
+            self.wait_for_offset("witness", EARLIEST_LOCAL, end + 1)

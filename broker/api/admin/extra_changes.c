@@ -1,5 +1,6 @@
 #include "broker/api/admin/extra_changes.h"
 
+#include "broker/metadata/configs/tier_configs.h"
 #include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
 #include "broker/request/change_log.h"
@@ -284,6 +285,28 @@ static bool would_be_compacted(const struct extra_changes *changes,
     return compacts;
 }
 
+/* `is_tiered` applies if the request does not name remote.storage.enable. */
+static bool requests_tiering(const struct metadata_altered_resource *resource, bool is_tiered)
+{
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        const struct metadata_config_change *change = &resource->changes[i];
+
+        if (!str_equal_text(change->name, config_rows[TOPIC_REMOTE_STORAGE_ENABLE].name))
+            continue;
+        if (change->op != METADATA_CONFIG_SET || !config_parse_bool(option_trim(change->value), &is_tiered))
+            is_tiered = false;
+    }
+    return is_tiered;
+}
+
+static bool would_be_tiered(const struct extra_changes *changes, const struct metadata_altered_resource *resource)
+{
+    const struct metadata_configs *own =
+        resource->replace ? NULL : metadata_configs_find(changes->image, resource->type, resource->name);
+
+    return requests_tiering(resource, tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE, own));
+}
+
 /* A wider filter shows more of the source, and this broker may not have seen the newest source. So the source
  * that was authorized is written together with the filter. */
 static bool pin_filtered_source(struct extra_changes *changes, struct extra_change *change)
@@ -312,6 +335,9 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
         return refuse_extras(resource, KAFKA_INVALID_CONFIG,
                              "A topic with penstock.deliver.to cannot be compacted, because waiting records "
                              "would be lost. Set cleanup.policy=delete.");
+    if (change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 && would_be_tiered(changes, resource))
+        return refuse_extras(resource, KAFKA_INVALID_CONFIG,
+                             "A topic with penstock.deliver.to cannot be tiered, because due records must not wait for the store. Set remote.storage.enable on its target instead.");
     if (is_changed[EXTRA_TOPIC_DELIVER_TO] && !check_topic_link(changes, change, EXTRA_TOPIC_DELIVER_TO))
         return false;
     if (is_changed[EXTRA_TOPIC_COPY_FILTER] && !is_changed[EXTRA_TOPIC_COPY_OF] &&
@@ -388,6 +414,14 @@ static void refuse_reserved_keys(struct arena *arena, struct metadata_altered_re
             return;
         }
     }
+}
+
+/* Kafka's controllers accept the setting for an internal topic that is not compacted. */
+static void refuse_internal_tiering(struct metadata_altered_resource *resource)
+{
+    if (metadata_name_is_internal(resource->name) && requests_tiering(resource, false))
+        refuse_extras(resource, KAFKA_INVALID_CONFIG,
+                      "An internal topic cannot be tiered, because its coordinator must load without the store. To back it up, set penstock.tier.backup.");
 }
 
 static bool concerns_extras(const struct extra_changes *changes,
@@ -509,6 +543,8 @@ struct extra_change *extra_changes_take(struct extra_changes *changes,
 
     if (resource->error == KAFKA_NONE && resource->type == METADATA_RESOURCE_BROKER)
         refuse_reserved_keys(changes->call->arena, resource);
+    if (resource->error == KAFKA_NONE && resource->type == METADATA_RESOURCE_TOPIC)
+        refuse_internal_tiering(resource);
     if (resource->error != KAFKA_NONE)
         return NULL;
     if (changes->image == NULL)

@@ -1,5 +1,6 @@
 #include "broker/metadata/configs/config_check.h"
 
+#include "broker/metadata/configs/tier_configs.h"
 #include "broker/options/options.h"
 #include "common/text/regex.h"
 #include "protocol/error_codes.h"
@@ -102,11 +103,6 @@ static bool flag_fits(const struct config_row *row, struct str value, struct buf
 
     if (!config_parse_bool(bare_value(row, value), &flag))
         return refuse_config_value(row, value, "Expected value to be either true or false", reason);
-    if (flag && row == &config_rows[TOPIC_REMOTE_STORAGE_ENABLE]) {
-        buf_append_text(reason, "Tiered Storage functionality is disabled in the broker. Topic cannot be "
-                                "configured with remote log storage.");
-        return false;
-    }
     return true;
 }
 
@@ -375,7 +371,7 @@ static bool configs_agree(const struct metadata_configs *own, const struct broke
                           struct buf *reason)
 {
     if (own->type == METADATA_RESOURCE_TOPIC)
-        return compaction_lags_fit(own, options, reason);
+        return compaction_lags_fit(own, options, reason) && tier_configs_agree(own, options, reason);
     return own->type != METADATA_RESOURCE_GROUP ||
            (heartbeat_fits(GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS, GROUP_CONSUMER_SESSION_TIMEOUT_MS, own,
                            options, reason) &&

@@ -81,6 +81,8 @@ struct str extra_config_key(enum extra_config which, const struct uuid *topic_id
 
 bool extra_key_is_reserved(struct str key)
 {
+    if (str_equal_text(key, "penstock.tier.generation")) /* only a restore sets it */
+        return true;
     return str_take_prefix(&key, TOPIC_PREFIX) || str_take_prefix(&key, GROUP_PREFIX);
 }
 

@@ -1,0 +1,191 @@
+"""Segments move to the store, expire there, and leave the disk only while the store has them."""
+import glob
+import os
+import shutil
+from pathlib import Path
+
+from tests.harness.admin import BROKER, TOPIC, alter, create
+from tests.harness.penstock import run, wait_for
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker
+
+HOUR_MS = 3600000
+
+
+def tiered(name, count=13, settings=None, **more):
+    """Returns a broker whose topic t has all but its last record only in the store."""
+    broker = TieredBroker(name, **more).start()
+    broker.create_tiered("t", settings)
+    broker.fill("t", count)
+    broker.wait_for_offset("t", EARLIEST_LOCAL, count - 1)
+    return broker
+
+
+def change(broker, settings):
+    assert alter(broker.client(), TOPIC, "t", settings)[0] == 0
+
+
+def wait_for_objects(broker, count):
+    wait_for(lambda: len(broker.objects("t")) == count, "%d objects" % count)
+
+
+def an_object_begins_with_its_segment():
+    broker = TieredBroker("bytes").start()
+    broker.create_tiered("t", {"local.retention.bytes": "-1"})
+    create(broker.client(), "local", SMALL_SEGMENTS)
+    broker.fill("local", 9)
+    broker.fill("t", 9)
+    broker.wait_for_offset("t", EARLIEST_PENDING, 8)
+    for segment, uploaded in zip(sorted(glob.glob(broker.dir + "/t-0/*.log"))[:-1], broker.objects("t"), strict=True):
+        assert Path(uploaded).read_bytes().startswith(Path(segment).read_bytes())
+    before = broker.objects("t")
+    broker.restart().let_rounds_pass()
+    assert broker.objects("t") == before and not broker.objects("local") and broker.offset("t", EARLIEST_LOCAL) == 0
+    broker.stop()
+
+
+def objects_expire_by_request_size_and_time():
+    broker = tiered("expiry", 21, faults=True)
+    assert broker.client().delete_records("t", 5) == (0, 5)
+    wait_for_objects(broker, 4)
+    change(broker, {"retention.bytes": 9000})  # two objects and the local record are just above this
+    wait_for_objects(broker, 2)
+    broker.let_rounds_pass()
+    assert broker.offset("t", EARLIEST) == 12
+    assert [int(path[-20:]) for path in broker.objects("t", pattern="start-*")] == [12]
+    assert broker.restart().offset("t", EARLIEST) == 12
+    assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": "true"})[0] == 0
+    change(broker, {"retention.ms": HOUR_MS})
+    broker.shift_clock(2 * HOUR_MS)
+    broker.let_rounds_pass()
+    assert broker.offset("t", EARLIEST) == 12
+    assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": None})[0] == 0
+    broker.wait_for_offset("t", EARLIEST, 21)
+    wait_for_objects(broker, 0)
+    broker.stop()
+
+
+def expired_objects_stay_for_the_delay():
+    broker = TieredBroker("delay", ["penstock.tier.delete.delay.ms=%d" % HOUR_MS]).start()
+    broker.create_tiered("t")
+    broker.fill("t", 9)
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 8)
+    assert broker.client().delete_records("t", 8) == (0, 8)
+    wait_for(lambda: broker.objects("t", pattern="start-*8"), "the start marker")
+    broker.let_rounds_pass()
+    assert len(broker.objects("t")) == 2
+    broker.stop()
+
+
+def tiering_is_paused_turned_off_and_turned_on():
+    broker = tiered("off")
+    change(broker, {"remote.log.copy.disable": "true", "local.retention.bytes": None})
+    broker.fill("t", 8)
+    broker.let_rounds_pass()
+    assert len(broker.objects("t")) == 3 and broker.offset("t", EARLIEST) == 0
+    change(broker, {"remote.log.copy.disable": None})
+    wait_for_objects(broker, 5)
+    change(broker, {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
+    wait_for_objects(broker.restart(), 0)
+    assert broker.offset("t", EARLIEST) == 12
+    change(broker, {"remote.storage.enable": "true", "local.retention.bytes": 1})
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 20)
+    assert len(broker.client().read_all("t", offset=12)) == 9
+    broker.stop()
+
+
+def a_deleted_topic_leaves_the_store_after_a_kill():
+    broker = tiered("deleted")
+    broker.settings.append("penstock.tier.delete.delay.ms=%d" % HOUR_MS)
+    assert broker.restart().client().delete_topic("t") == 0
+    broker.restart().create_tiered("t")
+    values = broker.fill("t", 5, tag=b"new")
+    wait_for_objects(broker, 4)
+    broker.settings.pop()
+    wait_for_objects(broker.restart(), 1)
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
+    assert broker.client().read_all("t") == values and len(glob.glob(broker.bucket + "/*/deleted/*")) == 1
+    broker.stop()
+
+
+def a_vanished_object_is_uploaded_again_before_its_segment_goes():
+    broker = TieredBroker("again").start()
+    broker.create_tiered("t", {"local.retention.bytes": "-1"})
+    values = broker.fill("t", 13)
+    broker.wait_for_offset("t", EARLIEST_PENDING, 12)
+    os.remove(broker.objects("t")[1])
+    change(broker, {"local.retention.bytes": 1})
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 12)
+    assert len(broker.objects("t")) == 3 and broker.client().read_all("t") == values
+    broker.stop()
+
+
+def another_url_stops_local_deletion():
+    broker = tiered("moved")
+    broker.stop()
+    wrong = TieredBroker("moved", bucket=broker.bucket + "2").start()
+    wrong.fill("t", 8)
+    wrong.wait_for_event(" tier.objects.missing ").let_rounds_pass()
+    assert (wrong.offset("t", EARLIEST), wrong.offset("t", EARLIEST_LOCAL)) == (0, 12)
+    wrong.stop()
+    broker.start().wait_for_offset("t", EARLIEST_LOCAL, 20)
+    assert len(broker.client().read_all("t")) == 21
+    broker.stop()
+
+
+def an_old_copy_of_the_data_deletes_and_serves_no_later_object():
+    broker = tiered("old", 9, faults=True)
+    broker.stop()
+    shutil.copytree(broker.dir, broker.dir + ".copy")
+    broker.start().create_tiered("unknown")
+    broker.fill("unknown", 5)
+    broker.fill("t", 8, tag=b"lost")
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 16)
+    broker.wait_for_offset("unknown", EARLIEST_LOCAL, 4)
+    assert broker.client().delete_records("t", 4) == (0, 4)
+    wait_for_objects(broker, 3)
+    broker.stop()
+    later = broker.objects("t")[1:]
+    shutil.rmtree(broker.dir)
+    os.rename(broker.dir + ".copy", broker.dir)
+    broker.shift_clock(60000)
+    values = broker.start().fill("t", 12, tag=b"new")
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 20)
+    assert broker.offset("t", EARLIEST) == 4 and broker.client().read_all("t", offset=9) == values
+    assert broker.has_logged("tier.objects.stray")
+    assert broker.client().delete_records("t", 20) == (0, 20)
+    wait_for_objects(broker, 2)
+    broker.restart().let_rounds_pass()
+    assert broker.objects("t") == later and len(broker.objects("unknown")) == 1
+    broker.shift_clock(200 * HOUR_MS)
+    wait_for(lambda: not broker.objects("t", pattern="*.seg"), "retention.ms applies to them")
+    broker.stop()
+
+
+def a_superseded_broker_changes_nothing():
+    broker = tiered("owner")
+    Path(glob.glob(broker.bucket + "/*/owner")[0], "0000000002").touch()
+    broker.restart().wait_for_event(" tier.superseded ")
+    before = sorted(Path(broker.bucket).rglob("*"))
+    assert broker.client().delete_records("t", 4) == (0, 4)
+    broker.fill("t", 200)
+    assert len(broker.client().read_all("t", offset=4)) == 209 and broker.offset("t", EARLIEST_LOCAL) == 12
+    assert broker.client().delete_topic("t") == 0
+    broker.restart().wait_for_event(" tier.superseded ").stop()
+    assert sorted(Path(broker.bucket).rglob("*")) == before
+
+
+def a_backup_rolls_and_keeps_the_local_segments():
+    broker = TieredBroker("backup", ["penstock.tier.backup=true", "penstock.tier.backup.interval.ms=50"]).start()
+    create(broker.client(), "t", {"local.retention.bytes": "1"})
+    for count in (1, 2):
+        broker.fill("t", 1)
+        wait_for_objects(broker, count)
+    broker.let_rounds_pass()
+    assert len(broker.objects("t")) == 2 and broker.offset("t", EARLIEST_LOCAL) == 0
+    broker.stop()
+
+
+run(an_object_begins_with_its_segment, objects_expire_by_request_size_and_time, expired_objects_stay_for_the_delay,
+    tiering_is_paused_turned_off_and_turned_on, a_deleted_topic_leaves_the_store_after_a_kill,
+    a_vanished_object_is_uploaded_again_before_its_segment_goes, another_url_stops_local_deletion,
+    an_old_copy_of_the_data_deletes_and_serves_no_later_object, a_superseded_broker_changes_nothing, a_backup_rolls_and_keeps_the_local_segments)
