@@ -27,6 +27,9 @@ static const struct {
                          "offline and cannot be read or written"},
     [CHECK_DAMAGED] = {"damaged", HEALTH_LEVEL_BAD, "partition has", "partitions have",
                        "damaged records that consumers cannot read: see log.damaged in the broker's log"},
+    [CHECK_REMOTE_MISSING] = {"remote_missing", HEALTH_LEVEL_BAD, "broker does", "brokers do",
+                              "not find tiered records, so consumers cannot read them: check "
+                              "penstock.tier.url, and run `penstock bucket verify`"},
     [CHECK_UNDER_MIN_ISR] = {"under_min_insync", HEALTH_LEVEL_BAD, "partition is", "partitions are",
                              "below min.insync.replicas, so producers with acks=all are refused"},
     [CHECK_BROKER_DOWN] = {"broker_down", HEALTH_LEVEL_DEGRADED, "broker is", "brokers are", "down"},
@@ -41,6 +44,21 @@ static const struct {
     [CHECK_REQUESTS_FAILING] = {"requests_failing", HEALTH_LEVEL_DEGRADED, NULL, NULL,
                                 "requests have been failing with broker errors for a minute: see the "
                                 "broker's log"},
+    [CHECK_BUCKET_TAKEN] = {"bucket_taken", HEALTH_LEVEL_DEGRADED, "broker has", "brokers have",
+                            "stopped uploading, because a restored broker owns the bucket: move the clients "
+                            "to the restored broker"},
+    [CHECK_STORE_FAILING] = {"store_failing", HEALTH_LEVEL_DEGRADED, "broker gets", "brokers get",
+                             "errors from the object store, so uploads or reads of old records wait: check "
+                             "the store, the network and the credentials"},
+    [CHECK_UPLOAD_BEHIND] = {"upload_behind", HEALTH_LEVEL_AT_RISK, "broker is", "brokers are",
+                             "behind with uploads, so segments stay on the disk: check the store's speed, "
+                             "remote.log.manager.copy.max.bytes.per.second and open transactions"},
+    [CHECK_BACKUP_BEHIND] = {"backup_behind", HEALTH_LEVEL_AT_RISK, "broker is", "brokers are",
+                             "behind with the backup, so a restore would lose more than "
+                             "penstock.tier.backup.interval.ms: check the store and open transactions"},
+    [CHECK_STRAY_OBJECTS] = {"stray_objects", HEALTH_LEVEL_AT_RISK, "broker finds", "brokers find",
+                             "objects with records that their partition no longer has: list them with "
+                             "`penstock bucket verify`, save what you need, then delete them"},
     [CHECK_CLEANUP_PAUSED] = {"cleanup_paused", HEALTH_LEVEL_AT_RISK, NULL, NULL, CLEANUP_PAUSED_TEXT},
     [CHECK_SET_ASIDE] =
         {"set_aside", HEALTH_LEVEL_AT_RISK, "log directory holds", "log directories hold",
@@ -56,6 +74,14 @@ void health_report_add(struct health_report *report, enum health_check check)
 {
     if (check != CHECK_PASSED)
         report->counts[check]++;
+}
+
+void health_report_add_named(struct health_report *report, struct str name)
+{
+    enum health_check check = health_check_named(name);
+
+    health_report_add(report, check);
+    report->is_incomplete |= check == CHECK_PASSED;
 }
 
 void health_report_await(struct health_report *report, int32_t broker_id)

@@ -18,6 +18,7 @@ enum health_check {
     CHECK_NO_CONTROLLER,
     CHECK_NO_LEADER,
     CHECK_DAMAGED,
+    CHECK_REMOTE_MISSING,
     CHECK_UNDER_MIN_ISR,
     CHECK_BROKER_DOWN,
     CHECK_BROKER_SILENT,
@@ -25,6 +26,11 @@ enum health_check {
     CHECK_NOT_VOTING,
     CHECK_UNDER_REPLICATED,
     CHECK_REQUESTS_FAILING,
+    CHECK_BUCKET_TAKEN,
+    CHECK_STORE_FAILING,
+    CHECK_UPLOAD_BEHIND,
+    CHECK_BACKUP_BEHIND,
+    CHECK_STRAY_OBJECTS,
     CHECK_CLEANUP_PAUSED,
     CHECK_SET_ASIDE,
     CHECK_DISK_LOW,
@@ -65,6 +71,8 @@ struct health_report {
 
 /* CHECK_PASSED is not counted. */
 void health_report_add(struct health_report *report, enum health_check check);
+/* Counts a check that a broker has named. An unknown name makes the report incomplete. */
+void health_report_add_named(struct health_report *report, struct str name);
 /* Notes that a partition without a leader has a replica on this fenced or unregistered broker. */
 void health_report_await(struct health_report *report, int32_t broker_id);
 enum health_level health_report_level(const struct health_report *report);

@@ -422,6 +422,31 @@ static bool copy_dir(struct arena *arena, struct pst_log_dir *to,
     return true;
 }
 
+/* `dir` is the copy of `from`.  Returns false if memory runs out. */
+static bool add_remote_sizes(struct arena *arena, struct pst_log_dirs *result, const struct pst_log_dir *dir,
+                             const struct describe_log_dirs_response_result *from)
+{
+    const struct pst_replica_size *replica = dir->replicas;
+    struct pst_remote_size *sizes =
+        arena_array(arena, result->remote_size_count + dir->replica_count, sizeof *sizes);
+
+    if (sizes == NULL)
+        return false;
+    if (result->remote_size_count > 0)
+        memcpy(sizes, result->remote_sizes, result->remote_size_count * sizeof *sizes);
+    result->remote_sizes = sizes;
+    for (int32_t i = 0; i < from->topics_count; i++) {
+        for (int32_t k = 0; k < from->topics[i].partitions_count; k++, replica++) {
+            const struct describe_log_dirs_response_partition *source = &from->topics[i].partitions[k];
+
+            if (source->remote_bytes != 0 || source->backlog_bytes != 0)
+                sizes[result->remote_size_count++] = (struct pst_remote_size){
+                    replica->topic, replica->partition, source->remote_bytes, source->backlog_bytes};
+        }
+    }
+    return true;
+}
+
 static pst_err_t request_log_dirs(struct pst_client *client, int32_t broker, bool lists_replicas,
                                   int64_t deadline_us, struct reply *ret, struct pst_error *error)
 {
@@ -479,7 +504,8 @@ static pst_err_t collect_dirs(struct pst_client *client, const int32_t *brokers,
 
             dir->broker = brokers[i];
             ((bool *)(uintptr_t)result->cordoned)[result->count++] = response->results[k].is_cordoned;
-            if (!copy_dir(arena, dir, &response->results[k]))
+            if (!copy_dir(arena, dir, &response->results[k]) ||
+                !add_remote_sizes(arena, result, dir, &response->results[k]))
                 code = error_set_code(error, PST_ERR_NO_MEMORY);
         }
         reply_free(&reply);
@@ -529,6 +555,26 @@ pst_err_t pst_describe_log_dirs(struct pst_client *client, int32_t broker, int64
 /* ---- a broker's health ---- */
 
 /* Returns false if memory runs out. */
+static bool copy_store_health(struct arena *arena, struct pst_broker_health *to,
+                              const struct describe_log_dirs_response *from)
+{
+    struct pst_store_problem *problems =
+        arena_array(arena, (size_t)from->store_problems_count, sizeof *problems);
+    bool fits = problems != NULL;
+
+    to->store_problems = problems;
+    to->store_problem_count = (size_t)from->store_problems_count;
+    to->has_backup = from->has_backup;
+    to->backup_age_ms = from->backup_age_ms;
+    for (size_t i = 0; fits && i < to->store_problem_count; i++) {
+        problems[i].check = arena_str_dup(arena, from->store_problems[i].check);
+        problems[i].detail = arena_str_dup(arena, from->store_problems[i].detail);
+        fits = problems[i].check != NULL && problems[i].detail != NULL;
+    }
+    return fits;
+}
+
+/* Returns false if memory runs out. */
 static bool copy_broker_health(struct arena *arena, struct pst_broker_health *to,
                                const struct describe_log_dirs_response *from)
 {
@@ -564,7 +610,7 @@ static bool copy_broker_health(struct arena *arena, struct pst_broker_health *to
                                                    .partition = problem->partition_index};
         fits = problems[i].check != NULL && problems[i].topic != NULL;
     }
-    return fits;
+    return fits && copy_store_health(arena, to, from);
 }
 
 pst_err_t pst_describe_broker_health(struct pst_client *client, int32_t broker, int64_t timeout_ms,

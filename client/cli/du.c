@@ -24,7 +24,10 @@ static const char usage[] =
     "the\n"
     "files of a Penstock or Apache Kafka data directory instead, including indexes, space that is allocated\n"
     "ahead, and files that await deletion.\n"
-    "\"mapped\" counts busy partitions that the broker writes through mapped memory.  -q omits the total.\n";
+    "\"mapped\" counts busy partitions that the broker writes through mapped memory.  -q omits the total.\n"
+    "The first column is the size on the brokers' disks.  A tiered or backed-up topic also shows its size in "
+    "the\n"
+    "bucket, and the size of the sealed segments that wait for their upload.\n";
 
 static const char examples[] = "  penstock du\n"
                                "  penstock du -p orders\n"
@@ -39,6 +42,9 @@ struct du_row {
     uint64_t bytes;
     uint64_t partitions;
     uint64_t mapped; /* partitions that are written through mapped memory */
+    uint64_t remote_bytes;
+    uint64_t backlog_bytes;
+    bool is_remote_unknown; /* a leader has not listed its objects yet */
 };
 
 struct du {
@@ -101,18 +107,39 @@ static struct du_row *find_row(struct du *du, const char *name)
     return row;
 }
 
-static void count_partition(struct du *du, struct str topic, int32_t partition, uint64_t bytes, bool mapped)
+/* Returns NULL if the topic is not wanted. */
+static struct du_row *row_of_partition(struct du *du, struct str topic, int32_t partition)
 {
     char name[NAME_MAX + 16];
-    struct du_row *row;
 
     if (!du_wants_topic(du, topic))
-        return;
+        return NULL;
     if (du->by_partition)
         snprintf(name, sizeof name, "%.*s-%d", STR_FORMAT(topic), partition);
     else
         snprintf(name, sizeof name, "%.*s", STR_FORMAT(topic));
-    row = find_row(du, name);
+    return find_row(du, name);
+}
+
+static void count_remote_size(struct du *du, const struct pst_remote_size *size)
+{
+    struct du_row *row = row_of_partition(du, str_of(size->topic), size->partition);
+
+    if (row == NULL)
+        return;
+    if (size->remote_bytes < 0)
+        row->is_remote_unknown = true;
+    else
+        row->remote_bytes += (uint64_t)size->remote_bytes;
+    row->backlog_bytes += (uint64_t)size->backlog_bytes;
+}
+
+static void count_partition(struct du *du, struct str topic, int32_t partition, uint64_t bytes, bool mapped)
+{
+    struct du_row *row = row_of_partition(du, topic, partition);
+
+    if (row == NULL)
+        return;
     row->bytes += bytes;
     row->partitions++;
     row->mapped += mapped;
@@ -141,6 +168,8 @@ static bool query_broker_usage(struct du *du)
             count_partition(du, str_of(dir->replicas[k].topic), dir->replicas[k].partition,
                             (uint64_t)dir->replicas[k].size_bytes, dir->replicas[k].mapped);
     }
+    for (size_t i = 0; i < found->remote_size_count; i++)
+        count_remote_size(du, &found->remote_sizes[i]);
     pst_result_free(found);
     return whole;
 }
@@ -245,6 +274,20 @@ void du_print_size(bool whole_bytes, uint64_t bytes)
     printf("%5.*f %s", unit == 0 || size >= 99.5 ? 0 : 1, size, units[unit]);
 }
 
+static void print_remote_sizes(const struct du *du, const struct du_row *row)
+{
+    if (row->is_remote_unknown) {
+        fputs("  in the bucket: unknown (see `penstock cluster status`)", stdout);
+    } else if (row->remote_bytes > 0) {
+        fputs("  in the bucket: ", stdout);
+        du_print_size(du->whole_bytes, row->remote_bytes);
+    }
+    if (row->backlog_bytes > 0) {
+        fputs("  to upload: ", stdout);
+        du_print_size(du->whole_bytes, row->backlog_bytes);
+    }
+}
+
 static void print_du_row(const struct du *du, const struct du_row *row)
 {
     if (du->cli.json) {
@@ -255,6 +298,10 @@ static void print_du_row(const struct du *du, const struct du_row *row)
         json_put_number(json, "partitions", (int64_t)row->partitions);
         if (du->directory_count == 0)
             json_put_number(json, "mapped", (int64_t)row->mapped);
+        if (row->is_remote_unknown || row->remote_bytes > 0 || row->backlog_bytes > 0) {
+            json_put_known(json, "remote_bytes", row->is_remote_unknown ? -1 : (int64_t)row->remote_bytes);
+            json_put_number(json, "backlog_bytes", (int64_t)row->backlog_bytes);
+        }
         json_line_end(stdout);
         return;
     }
@@ -264,6 +311,7 @@ static void print_du_row(const struct du *du, const struct du_row *row)
         printf("  (%llu partitions)", (unsigned long long)row->partitions);
     if (row->mapped > 0)
         printf("  %llu mapped", (unsigned long long)row->mapped);
+    print_remote_sizes(du, row);
     putchar('\n');
 }
 
@@ -303,6 +351,9 @@ static int run_du(struct du *du)
         total.bytes += du->rows[i]->bytes;
         total.partitions += du->rows[i]->partitions;
         total.mapped += du->rows[i]->mapped;
+        total.remote_bytes += du->rows[i]->remote_bytes;
+        total.backlog_bytes += du->rows[i]->backlog_bytes;
+        total.is_remote_unknown |= du->rows[i]->is_remote_unknown;
     }
     for (int i = 0; i < du->cli.argc && !du->by_partition; i++)
         if (hashmap_get(du->index, str_of(du->cli.argv[i])) == NULL) {

@@ -19,6 +19,8 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
                 OffsetLag int64 0+
                 IsFutureKey bool 0+
                 IsMapped bool 2+ tag 1000 ignorable # a Penstock extension; other clients ignore it
+                RemoteBytes int64 2+ tag 1001 ignorable # in the object store; only the leader reports it; -1: not known yet
+                BacklogBytes int64 2+ tag 1002 ignorable # of sealed segments that the leader has not uploaded yet
             }
         }
         TotalBytes int64 4+ default -1 ignorable
@@ -37,4 +39,10 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
     }
     IsCleanupPaused bool 2+ tag 1004 ignorable # penstock.log.cleanup.paused
     IsNotVoting bool 2+ tag 1005 ignorable # the node runs a controller that has not joined the quorum
+    StoreProblems []DescribeLogDirsStoreProblem 2+ tag 1006 ignorable { # at most one for each check
+        Check string 2+
+        Detail string 2+
+    }
+    HasBackup bool 2+ tag 1007 ignorable # penstock.tier.backup
+    BackupAgeMs int64 2+ tag 1008 ignorable # of the oldest record that is not in the bucket; -1: not known yet
 }

@@ -413,6 +413,38 @@ static void print_node_problem(const struct cli *cli, int32_t node, enum health_
         printf("broker %" PRId32 "  %s\n", node, text);
 }
 
+static void print_store_problem(const struct cli *cli, int32_t node, const struct pst_store_problem *problem)
+{
+    struct buf *json;
+
+    if (!cli->json) {
+        cli_printf(stdout, "broker %" PRId32 "  OBJECT STORE  %s\n", node, problem->detail);
+        return;
+    }
+    json = json_line_begin();
+    json_put_number(json, "node", node);
+    json_put_text(json, "state", str_of(problem->check));
+    json_put_text(json, "detail", str_of(problem->detail));
+    json_line_end(stdout);
+}
+
+static void print_backup_age(const struct cli *cli, int32_t node, int64_t age_ms)
+{
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_number(json, "node", node);
+        json_put_known(json, "backup_age_ms", age_ms);
+        json_line_end(stdout);
+        return;
+    }
+    printf("backup of broker %" PRId32 "  ", node);
+    if (age_ms > 0)
+        printf("the oldest record that is not in the bucket is %" PRId64 " s old\n", age_ms / 1000);
+    else
+        puts(age_ms == 0 ? "complete" : "not checked yet");
+}
+
 static void print_node_problems(const struct cluster_state *status)
 {
     for (size_t i = 0; i < status->health.count; i++) {
@@ -424,6 +456,10 @@ static void print_node_problems(const struct cluster_state *status)
             print_node_problem(status->cli, answer->broker, CHECK_NOT_VOTING, "ITS CONTROLLER DOES NOT VOTE");
         if (answer->health != NULL && answer->health->cleanup_paused)
             print_node_problem(status->cli, answer->broker, CHECK_CLEANUP_PAUSED, "CLEANUP PAUSED");
+        for (size_t k = 0; answer->health != NULL && k < answer->health->store_problem_count; k++)
+            print_store_problem(status->cli, answer->broker, &answer->health->store_problems[k]);
+        if (answer->health != NULL && answer->health->has_backup)
+            print_backup_age(status->cli, answer->broker, answer->health->backup_age_ms);
     }
 }
 

@@ -950,10 +950,20 @@ struct pst_log_dir {
     size_t replica_count;
 };
 
+/* A partition's part in the object store, as its leader reports it.  Only Penstock reports this. */
+struct pst_remote_size {
+    const char *topic;
+    int32_t partition;
+    int64_t remote_bytes;  /* -1 if the leader has not listed the objects yet */
+    int64_t backlog_bytes; /* of sealed segments that wait for their upload */
+};
+
 struct pst_log_dirs {
     const struct pst_log_dir *dirs;
     size_t count;
-    const bool *cordoned; /* one per directory: true if it accepts no new replicas */
+    const bool *cordoned;                       /* one per directory: true if it accepts no new replicas */
+    const struct pst_remote_size *remote_sizes; /* without the partitions whose sizes are both 0 */
+    size_t remote_size_count;
 };
 
 /* Describes the log directories of one broker, or of all brokers if `broker` is -1. */
@@ -977,6 +987,11 @@ struct pst_replica_problem {
     int32_t partition;
 };
 
+struct pst_store_problem {
+    const char *check;  /* the name of a health check, such as "store_failing" */
+    const char *detail; /* a message for people */
+};
+
 struct pst_broker_health {
     /* false for Apache Kafka and earlier releases, which report only the paths, codes and sizes */
     bool complete;
@@ -986,6 +1001,10 @@ struct pst_broker_health {
     size_t problem_count;
     bool cleanup_paused; /* retention and compaction are paused */
     bool not_voting;     /* the node runs a controller that has not joined the quorum */
+    const struct pst_store_problem *store_problems; /* with the object store */
+    size_t store_problem_count;
+    bool has_backup;       /* the broker backs up to an object store */
+    int64_t backup_age_ms; /* of its oldest record that is not in the store; -1 if not known yet */
 };
 
 /* Asks one broker for the state of its log directories and replicas. Needs DESCRIBE on the cluster. */
