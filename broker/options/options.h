@@ -16,7 +16,7 @@
 #define OPTION(field, key, type, initial, min, max, flags, unit, text) OPTION_FIELD_##type(field)
 struct broker_options {
 #include "broker/options/options.def"
-    uint8_t set[32]; /* bit i: row i was set explicitly */
+    uint8_t set[40]; /* bit i: row i was set explicitly */
     struct listener_setting *listener_settings;
     unsigned listener_setting_count;
     struct written_text *written;
