@@ -1,0 +1,51 @@
+/* With penstock.tier.backup, puts into the bucket what the uploads of segments leave out: the metadata,
+ * copies of the other logs, and reports on how complete each partition is. README.md has the design. */
+#ifndef PENSTOCK_BROKER_TIER_BACKUP_BACKUP_H
+#define PENSTOCK_BROKER_TIER_BACKUP_BACKUP_H
+
+#include "broker/tier/tier_status.h"
+#include "common/status.h"
+
+struct backup;
+struct broker_options;
+struct clock;
+struct metadata;
+struct registry;
+
+/* Everything is borrowed, and outlives backup_stop. */
+struct backup_settings {
+    const struct broker_options *options;
+    const struct clock *clock;
+    struct tier *tier;
+    struct registry *registry;
+    struct metadata *metadata;
+    const char *skipped_topic; /* is not backed up */
+    const char *urgent_topic;  /* is copied soon after each change, because other records depend on it */
+    int32_t node_id;
+    bool has_authorizer;
+};
+
+/* Control thread, once the leader epochs are settled. *ret may be set after a failure too. */
+MUST_CHECK enum pst_status backup_start(const struct backup_settings *settings, struct backup **ret);
+
+/* The next three accept NULL. The thread that stops the broker calls them in this order. */
+
+/* Completes the backup within penstock.tier.stop.timeout.ms, and logs the result. Call it when nothing writes
+ * to the logs any more, but before tier_stop. */
+void backup_finish(struct backup *backup);
+/* Cancels all calls of the store, and ends the threads. Call it while the logs are open. */
+void backup_stop(struct backup *backup);
+void backup_free(struct backup *backup);
+
+struct backup_status {
+    /* The age of this broker's oldest committed record or metadata change that is not in the bucket. 0: there
+     * is none. -1: unknown. */
+    int64_t age_ms;
+    int64_t copied_bytes;         /* the size of the copies of the logs that this broker leads */
+    char error[TIER_ERROR_BYTES]; /* a failure that still lasts, with advice; or empty */
+};
+
+/* Any thread; never waits for a store or disk. */
+void backup_status(struct backup *backup, struct backup_status *ret);
+
+#endif

@@ -1,0 +1,55 @@
+/* Reads a backup from a store. Any thread; needs no broker.
+ *
+ * All functions block. They fill `error` when they fail: with PST_NOT_FOUND if the bucket has no such backup,
+ * PST_CORRUPT if an object is damaged or a part is missing, or another status of the store or the disk. The
+ * caller frees a result after a failure too. */
+#ifndef PENSTOCK_BROKER_TIER_BACKUP_BACKUP_READER_H
+#define PENSTOCK_BROKER_TIER_BACKUP_BACKUP_READER_H
+
+#include "broker/tier/backup/backup_format.h"
+
+struct store;
+struct store_error;
+
+struct stored_snapshot {
+    struct backup_version version;
+    struct backup_snapshot snapshot;
+    struct buf bytes; /* the owner frees it */
+};
+
+/* Reads the newest metadata. */
+MUST_CHECK enum pst_status backup_read_snapshot(struct store *store, const char *cluster_id,
+                                                struct stored_snapshot *ret, struct store_error *error);
+
+/* Reads what all brokers have reported in the generation and timeline of that metadata, which may be nothing.
+ */
+MUST_CHECK enum pst_status backup_read_progress(struct store *store, const char *cluster_id,
+                                                const struct backup_version *metadata,
+                                                struct backup_report *ret, struct store_error *error);
+/* Returns the partition's furthest entry in that result, or NULL. */
+const struct backup_progress *backup_find_progress(const struct backup_report *report,
+                                                   const struct uuid *topic_id, int32_t partition);
+
+struct stored_copy {
+    struct tier_key prefix;
+    struct backup_version version;
+    struct copy_list list;
+    struct buf bytes; /* private */
+};
+
+/* Reads the list of the newest copy. `prefix` is the result of backup_copy_prefix. */
+MUST_CHECK enum pst_status backup_read_copy(struct store *store, const char *prefix, struct stored_copy *ret,
+                                            struct store_error *error);
+void stored_copy_free(struct stored_copy *copy);
+/* Any partition may have both a copy and objects. Returns whether a restore takes the copy, given the last
+ * epoch and the end of the objects. */
+bool backup_prefers_copy(const struct stored_copy *copy, int32_t last_epoch, int64_t next_offset);
+/* Checks that all parts exist with their sizes. With `reads_all`, it checks their CRCs too. */
+MUST_CHECK enum pst_status backup_verify_copy(struct store *store, const struct stored_copy *copy,
+                                              bool reads_all, struct store_error *error);
+/* Fills an empty directory with the log as a crash would have left it. The caller syncs the files, and gives
+ * the list's cleaned_offset to log_open. */
+MUST_CHECK enum pst_status backup_download_copy(struct store *store, const struct stored_copy *copy,
+                                                const char *dir_path, struct store_error *error);
+
+#endif
