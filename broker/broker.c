@@ -195,6 +195,7 @@ void broker_apply_options(struct broker *broker, const struct metadata_image *im
                   broker->options->background_threads);
     socket_server_adjust(&broker->network);
     certificates_reload(broker->api.certificates, broker->options);
+    tier_parts_apply_options(&broker->tier, broker->options);
     replica_manager_reconfigure(&broker->replicas, image);
 }
 
@@ -491,6 +492,10 @@ enum pst_status broker_stop(struct broker *broker)
     if (broker->api.registry != NULL)
         registry_each(broker->api.registry, fail_pending_acks, NULL);
 
+    /* Nothing writes to the logs any more. The reads that waited for the store may continue on workers. */
+    tier_parts_stop(&broker->tier);
+    finish_work(&broker->api);
+
     /* 5. Free the parts that still hold requests.  The group coordinator returns requests to the transaction
      * coordinator, so it goes first.  All of them post their last responses to the loops, which go last. */
     shares_drain(broker->api.shares);
@@ -530,6 +535,7 @@ enum pst_status broker_stop(struct broker *broker)
     bookmarks_free(broker->admin.bookmarks);
     schema_cache_free(broker->admin.schemas);
     proto_topics_free(broker->admin.proto_topics);
+    tier_parts_free(&broker->tier);
     options_free(&broker->file_options);
     free(broker);
     return status;

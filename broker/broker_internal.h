@@ -16,6 +16,7 @@
 #include "broker/server/metadata_home.h"
 #include "broker/server/replica_manager.h"
 #include "broker/server/socket_server.h"
+#include "broker/server/tier_parts.h"
 #include "broker/txn/marker_router.h"
 
 struct broker {
@@ -31,6 +32,7 @@ struct broker {
     struct logged_producers *logged_producers;
     struct marker_router marker_router;
     struct replica_manager replicas;
+    struct tier_parts tier;
     struct extra_sweep extra_sweep;
     struct unused_settings unused_settings;
     struct user_files user_files;

@@ -249,6 +249,8 @@ static void epochs_settled(void *arg)
     if (status == PST_OK)
         status = start_relay(broker);
     if (status == PST_OK)
+        status = tier_parts_start(&broker->tier);
+    if (status == PST_OK)
         status = socket_server_listen(&broker->network, start->messages);
     if (status != PST_OK) {
         end_metadata_start(start, status);
@@ -378,6 +380,8 @@ static void broker_registered(struct metadata_op *op)
         return;
     }
     status = check_stored_settings(broker, start->messages);
+    if (status == PST_OK)
+        status = tier_parts_open(&broker->tier, &broker->api, broker->log_env.files, log_dir_path(broker->metadata_home.dir), start->messages);
     if (status != PST_OK) {
         end_metadata_start(start, status);
         return;

@@ -187,7 +187,7 @@ static enum pst_status delete_next_keys(struct tier *tier, const char *prefix, s
     buf_init(&keys.names, (size_t)KEYS_PER_LISTING * TIER_KEY_BYTES);
     status = bucket_list(tier, prefix, last->text, collect_doomed_key, &keys, error);
     if (keys.names.status != PST_OK)
-        status = tier_fail(error, PST_NOMEM, "listing a deleted topic", "give the broker more memory");
+        status = tier_lack_memory(error);
     name = buf_view(&keys.names).at;
     for (unsigned i = 0; i < keys.count && status == PST_OK; i++) {
         status = bucket_delete(tier, tier_key_of("%s%s", prefix, name), error);

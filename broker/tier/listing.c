@@ -123,7 +123,7 @@ static enum pst_status adopt_listing(struct tier_round *round, struct object_lis
         entry->state = is_trusted && known != NULL ? known->state : (uint8_t)revised_state(round, entry);
     }
     if (listing->lacks_memory || !remote_log_replace(&task->remote, listing->above_offset, &listing->found))
-        return tier_fail(&round->error, PST_NOMEM, "listing the objects", "give the broker more memory");
+        return tier_lack_memory(&round->error);
     task->marker = listing->marker;
     task->old_marker = listing->old_marker;
     judge_remaining_objects(round);

@@ -105,6 +105,6 @@ void tier_run_round(struct worker_job *job)
         status = do_tier_round(&round);
     else if (remote_log_wants_listing(&task->remote))
         remote_log_end_listing(&task->remote, false);
-    tier_note_outcome(task->tier, task->partition, &task->round_failed_us, status, &round.error);
+    tier_note_outcome(task->tier, &task->round_failed_us, status, &round.error);
     partition_unref(task->partition);
 }

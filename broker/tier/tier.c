@@ -50,7 +50,7 @@ static void run_tier_upkeep(struct worker_job *job)
         status = tier_check_owner(tier, &error);
     if (status == PST_OK)
         status = deleted_topics_purge(tier, &error);
-    tier_note_outcome(tier, NULL, &tier->upkeep_failed_us, status, &error);
+    tier_note_outcome(tier, &tier->upkeep_failed_us, status, &error);
     tier->is_upkeep_queued = false;
 }
 

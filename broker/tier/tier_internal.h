@@ -122,11 +122,9 @@ enum pst_status bucket_list(struct tier *tier, const char *prefix, const char *a
                             bool (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg, struct store_error *error);
 enum pst_status bucket_put_marker(struct tier *tier, struct tier_key key, struct store_error *error);
 enum pst_status bucket_delete(struct tier *tier, struct tier_key key, struct store_error *error);
-/* Fills `error` for a failure of the broker's own, and returns `status`. */
-enum pst_status tier_fail(struct store_error *error, enum pst_status status, const char *what, const char *advice);
-/* Updates *failed_us, and reports a failure. `partition` may be NULL. */
-void tier_note_outcome(struct tier *tier, const struct partition *partition, _Atomic int64_t *failed_us,
-                       enum pst_status status, const struct store_error *error);
+enum pst_status tier_lack_memory(struct store_error *error);
+/* Updates *failed_us, and reports a failure. PST_CLOSED means that the work is no longer wanted. */
+void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status, const struct store_error *error);
 
 /* ---- listing.c ---- */
 
