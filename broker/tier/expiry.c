@@ -27,7 +27,7 @@ static bool is_past_retention(const struct tier_round *round, const struct tier_
 {
     const struct log_config *config = &round->config;
 
-    if (!retention_applies(config) || config->retention_ms < 0 || object->max_timestamp_ms < 0)
+    if (!retention_applies(config) || config->retention_ms < 0)
         return false;
     return clock_wall_ms(round->tier->env.clock) - object->max_timestamp_ms > config->retention_ms;
 }

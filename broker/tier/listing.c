@@ -24,10 +24,12 @@ struct object_listing {
 
 static enum entry_state judge_listed_object(const struct tier_round *round, const struct tier_object *object)
 {
-    if (object->next_offset <= round->offsets.start)
-        return ENTRY_UNDECIDED;
+    struct log_offsets now;
+
     if (partition_object_fits(round->partition, object, true))
         return ENTRY_COUNTS;
+    if (!partition_offsets(round->partition, &now) || object->next_offset <= now.start)
+        return ENTRY_UNDECIDED;
     /* A leader's log has all that earlier leaders have committed. */
     if (object->next_offset > round->offsets.end && object->uploader_epoch < round->leader_epoch)
         return ENTRY_STRAY;
@@ -90,7 +92,7 @@ static void note_stray_marker(const struct object_listing *listing, const struct
     entry->has_stray_marker = true;
 }
 
-/* The markers sort after the segments. An object without a tail was cut short by something else. */
+/* The markers sort after the segments. An object of the wrong size counts as missing. */
 static bool visit_partition_key(void *arg, struct str name, int64_t size_bytes)
 {
     struct object_listing *listing = arg;
@@ -98,7 +100,7 @@ static bool visit_partition_key(void *arg, struct str name, int64_t size_bytes)
     struct tier_object object;
 
     if (tier_object_parse(name, &object)) {
-        if (object.next_offset > listing->above_offset && size_bytes > object.log_bytes)
+        if (object.next_offset > listing->above_offset && size_bytes == object.size_bytes)
             add_listed_object(listing, &object);
     } else if (tier_parse_start(name, &marker) && marker.generation <= listing->generation) {
         listing->old_marker = listing->marker;

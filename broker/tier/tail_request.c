@@ -13,7 +13,7 @@ static bool visit_tail_candidate(void *arg, struct str name, int64_t size_bytes)
 
     if (!tier_object_parse(name, &object))
         return true;
-    if (object.next_offset == request->next_offset && object.last_epoch == request->last_epoch && size_bytes > object.log_bytes) {
+    if (object.next_offset == request->next_offset && object.last_epoch == request->last_epoch && size_bytes == object.size_bytes) {
         request->object = object;
         request->status = PST_OK;
     }

@@ -48,6 +48,7 @@ struct tier_task {
     struct worker_job round;
     _Atomic bool is_round_queued;
     _Atomic int64_t round_failed_us;
+    _Atomic int64_t published_start;
     int32_t listed_epoch;  /* in which this broker has listed as the leader, or -1 */
     int64_t listed_us;     /* of the last whole listing */
     int64_t deletable_end; /* local retention may delete below it */
@@ -62,6 +63,7 @@ struct tier_task {
     struct worker_job upload;
     _Atomic int upload_state;
     _Atomic int64_t upload_failed_us;
+    _Atomic int64_t held_offset; /* where an upload has last found no stable segment */
     int64_t upload_from;
     int64_t upload_retry_us;
     struct tier_object uploaded;
@@ -74,7 +76,7 @@ struct tier_task {
     /* Guarded by the catalog's lock. */
     struct tier_partition_status listed; /* the sums of the catalog; only the round writes them */
     int32_t summary_epoch; /* the round's leader_epoch at that time */
-    struct upload_backlog backlog;
+    struct log_backlog backlog;
     int64_t complete_ms;
     int64_t cut_offset;       /* the log's end at cut_ms, until that is uploaded; 0: none */
     int64_t cut_ms;

@@ -15,7 +15,8 @@
 
 struct watched_task {
     struct tier_task *task;
-    int64_t awaited_end; /* for tier_upload_all; 0: nothing */
+    int64_t awaited_start; /* both for tier_upload_all; 0: nothing */
+    int64_t awaited_end;
 };
 
 struct watched_tasks {
@@ -50,7 +51,7 @@ static void describe_uploads(struct tier_task *task, const struct log_offsets *o
     if (ret->uploaded_end >= offsets->end)
         task->complete_ms = now_ms;
     ret->complete_ms = task->complete_ms;
-    if (task->backlog.closed_bytes == 0 || ret->uploaded_end >= task->backlog.closed_end)
+    if (task->backlog.closed_bytes == 0 || ret->uploaded_end >= task->backlog.active_offset)
         return;
     ret->backlog_bytes = task->backlog.closed_bytes;
     ret->backlog_ms = max_i64(1, now_ms - task->backlog.closed_ms);
@@ -140,7 +141,8 @@ static int64_t roll_for_backup(struct tier_task *task)
         return INT64_MAX;
     if (status.uploaded_end >= offsets.end)
         return 0;
-    partition_roll_for_upload(task->partition);
+    partition_roll_below(task->partition, offsets.end);
+    task->held_offset = -1;
     pthread_mutex_lock(&task->remote.lock);
     if (task->cut_offset == 0) {
         task->cut_offset = offsets.end;
@@ -150,15 +152,16 @@ static int64_t roll_for_backup(struct tier_task *task)
     return offsets.end;
 }
 
-static struct upload_backlog measure_backlog(struct tier_task *task)
+static struct log_backlog measure_backlog(struct tier_task *task)
 {
-    struct upload_backlog backlog = {0};
+    struct log_backlog backlog = {0};
     struct tier_partition_status status;
 
     if (tier_partition_status(task->partition, &status))
         backlog = partition_upload_backlog(task->partition, status.uploaded_end);
     pthread_mutex_lock(&task->remote.lock);
-    task->backlog = status.uploaded_end < 0 ? (struct upload_backlog){0} : backlog;
+    /* Without a listing, all local segments count once the store fails. */
+    task->backlog = status.uploaded_end < 0 && task->round_failed_us == 0 ? (struct log_backlog){0} : backlog;
     pthread_mutex_unlock(&task->remote.lock);
     return backlog;
 }
@@ -181,7 +184,8 @@ static bool watch_partition(struct watched_task *watched, bool must_roll)
         return true;
     if (!task->tier->is_superseded && (must_roll || is_roll_overdue(task)))
         end = roll_for_backup(task);
-    watched->awaited_end = min_i64(end, measure_backlog(task).stable_end);
+    watched->awaited_start = offsets.start;
+    watched->awaited_end = min_i64(end, measure_backlog(task).active_offset);
     return watched->awaited_end == end;
 }
 
@@ -237,22 +241,37 @@ int64_t tier_watch_all(struct tier *tier)
     return failed_us;
 }
 
-/* No tick may follow, so this queues the rounds that retry. */
-static bool await_uploads_of(const struct watched_task *watched, int64_t deadline_us)
+/* Returns PST_AGAIN while waiting can help. */
+static enum pst_status progress_of_uploads(const struct watched_task *watched)
 {
     struct tier_task *task = watched->task;
     struct tier_partition_status status;
+    struct log_offsets offsets;
 
-    while (watched->awaited_end > 0 && !task->partition->deleted) {
-        if (!task->uploads || !partition_is_led(task->partition) || !tier_partition_status(task->partition, &status))
-            return false;
-        if (status.uploaded_end >= watched->awaited_end)
+    if ((watched->awaited_start == 0 && watched->awaited_end == 0) || task->partition->deleted)
+        return PST_OK;
+    if (!task->uploads || !partition_is_led(task->partition) || task->tier->is_superseded)
+        return PST_CLOSED;
+    if (!tier_partition_status(task->partition, &status) || !partition_offsets(task->partition, &offsets))
+        return PST_OFFLINE;
+    if (task->published_start < watched->awaited_start || status.uploaded_end < 0)
+        return PST_AGAIN;
+    if (status.uploaded_end >= watched->awaited_end)
+        return PST_OK;
+    return offsets.last_stable < watched->awaited_end && task->held_offset == status.uploaded_end ? PST_BUSY : PST_AGAIN;
+}
+
+/* No tick may follow, so this queues the rounds that retry. */
+static bool await_uploads_of(const struct watched_task *watched, int64_t deadline_us)
+{
+    enum pst_status status;
+
+    while ((status = progress_of_uploads(watched)) == PST_AGAIN) {
+        if (tier_now_us() >= deadline_us || !tier_queue_round(watched->task))
             break;
-        if (tier_now_us() >= deadline_us || task->tier->is_superseded || !tier_queue_round(task))
-            return false;
-        usleep(task->round_failed_us == 0 ? UPLOAD_POLL_US : 10 * UPLOAD_POLL_US);
+        usleep(watched->task->round_failed_us == 0 ? UPLOAD_POLL_US : 10 * UPLOAD_POLL_US);
     }
-    return true;
+    return status == PST_OK;
 }
 
 bool tier_upload_all(struct tier *tier, int64_t deadline_us)

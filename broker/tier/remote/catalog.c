@@ -129,9 +129,9 @@ bool remote_log_replace(struct remote_log *remote, int64_t above_offset, const s
     return splice_entries(remote, index, remote->objects.count - index, listed->at, listed->count);
 }
 
-bool remote_log_add(struct remote_log *remote, const struct tier_object *uploaded)
+bool remote_log_add(struct remote_log *remote, const struct tier_object *uploaded, enum entry_state state)
 {
-    const struct catalog_entry entry = {.object = *uploaded, .state = ENTRY_UNDECIDED};
+    const struct catalog_entry entry = {.object = *uploaded, .state = (uint8_t)state};
 
     if (catalog_find_object(&remote->objects, uploaded) != NULL)
         return true;
