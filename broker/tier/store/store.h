@@ -1,7 +1,7 @@
 /* An object store: a bucket of S3 or a directory.
  *
- * Keys are relative to the store's URL. Slashes separate their parts, and no part may be empty or begin with
- * STORE_TEMPORARY_PREFIX, nor be "." or "..". Any number of threads may use a store at once. The calls that
+ * Keys are relative to the store's URL. Slashes separate their parts, and no part may be empty, "." or
+ * "..". Any number of threads may use a store at once. The calls that
  * take a store_error block, and repeat a request a few times after a temporary failure. They fill the error
  * whenever they fail, and return:
  *
@@ -17,9 +17,8 @@
 
 #include "common/buf.h"
 
-#define STORE_KEY_MAX          1024 /* bytes, including the URL's prefix */
-#define STORE_TO_END           (-1)
-#define STORE_TEMPORARY_PREFIX "~"
+#define STORE_KEY_MAX 1024 /* bytes, including the URL's prefix */
+#define STORE_TO_END  (-1)
 
 struct broker_options;
 struct file_ops;
@@ -106,7 +105,7 @@ struct store_entry {
 struct store_listing {
     const char *prefix; /* of the keys; may be empty, and need not end with a slash */
     const char *after;  /* only keys greater than this whole key; may be NULL */
-    bool is_shallow;    /* keys with a slash after the prefix appear as one folder each */
+    bool is_shallow;    /* keys with a slash after the prefix appear as one folder each, which may be empty */
     /* May call the store. PST_EOF ends the listing with PST_OK; any other failure ends it with itself. */
     enum pst_status (*visit)(void *context, const struct store_entry *entry);
     void *context;
