@@ -381,7 +381,8 @@ static void broker_registered(struct metadata_op *op)
     }
     status = check_stored_settings(broker, start->messages);
     if (status == PST_OK)
-        status = tier_parts_open(&broker->tier, &broker->api, broker->log_env.files, log_dir_path(broker->metadata_home.dir), start->messages);
+        status = tier_parts_open(&broker->tier, &broker->api, broker->log_env.files,
+                                 log_dir_path(broker->metadata_home.dir), start->messages);
     if (status != PST_OK) {
         end_metadata_start(start, status);
         return;

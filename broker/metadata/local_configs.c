@@ -275,9 +275,11 @@ static void add_changes(struct local_write *write, const struct metadata_altered
     }
 }
 
-static int16_t check_topic_change(const struct metadata_configs *now, const struct draft *draft, const char **ret_text)
+static int16_t check_topic_change(const struct metadata_configs *now, const struct draft *draft,
+                                  const char **ret_text)
 {
-    const struct metadata_configs after = {.type = METADATA_RESOURCE_TOPIC, .count = draft->count, .configs = draft->configs};
+    const struct metadata_configs after = {
+        .type = METADATA_RESOURCE_TOPIC, .count = draft->count, .configs = draft->configs};
 
     *ret_text = tier_configs_change_fault(now, &after);
     return *ret_text == NULL ? KAFKA_NONE : KAFKA_INVALID_CONFIG;

@@ -21,7 +21,7 @@
 #define FIXED                            "Penstock chooses this itself"
 #define INTERNAL                         "the setting tunes a part of Kafka that Penstock does not have"
 #define METRICS                          "Penstock serves its metrics to Prometheus, at /metrics"
-#define NO_TIER_PLUGINS "Penstock loads no plug-ins for tiered storage; set penstock.tier.url instead"
+#define NO_TIER_PLUGINS                  "Penstock loads no plug-ins for tiered storage; set penstock.tier.url instead"
 #define REMOVED                          "Kafka 4 has removed the setting"
 
 #define NOTE(pattern, reason)            {pattern, KAFKA_KEY_NOTE, "", reason, KAFKA_KEY_ALWAYS},

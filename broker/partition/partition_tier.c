@@ -3,7 +3,8 @@
 #include "common/minmax.h"
 
 /* A segment that has just been rolled may still wait for its sync. */
-static enum pst_status take_synced_segment(struct log *log, int64_t offset, int32_t epoch, struct log_upload *ret)
+static enum pst_status take_synced_segment(struct log *log, int64_t offset, int32_t epoch,
+                                           struct log_upload *ret)
 {
     bool is_synced = log_offsets(log).recovery_point >= log_backlog(log, offset).active_offset;
     enum pst_status status = log_next_upload(log, offset, epoch, ret);
@@ -25,7 +26,8 @@ static void report_upload_damage(struct partition *partition, const struct log_u
     partition_unpin_log(partition, pin);
 }
 
-enum pst_status partition_prepare_upload(struct partition *partition, int64_t offset, int64_t chunk_bytes, struct log_upload *ret)
+enum pst_status partition_prepare_upload(struct partition *partition, int64_t offset, int64_t chunk_bytes,
+                                         struct log_upload *ret)
 {
     int32_t epoch = partition_leader_epoch(partition);
     bool can_upload = partition_is_led(partition) && !partition_is_stalled(partition);
@@ -87,7 +89,8 @@ bool partition_object_fits(struct partition *partition, const struct tier_object
     return fits;
 }
 
-void partition_set_tiered_end(struct partition *partition, const struct tier_object *last, int64_t deletable_end)
+void partition_set_tiered_end(struct partition *partition, const struct tier_object *last,
+                              int64_t deletable_end)
 {
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);

@@ -6,16 +6,20 @@
 #include "broker/log/log_tier.h"
 #include "broker/partition/partition.h"
 
-/* Takes and verifies the segment with this offset, and reports damage to the log. Returns PST_NOT_FOUND if the
- * segment is not ready, or this broker cannot upload it as the leader. Always call log_upload_free. */
-MUST_CHECK enum pst_status partition_prepare_upload(struct partition *partition, int64_t offset, int64_t chunk_bytes, struct log_upload *ret);
-struct log_backlog partition_upload_backlog(struct partition *partition, int64_t offset); /* zeroed without a log */
+/* Takes and verifies the segment with this offset, and reports damage to the log. Returns PST_NOT_FOUND if
+ * the segment is not ready, or this broker cannot upload it as the leader. Always call log_upload_free. */
+MUST_CHECK enum pst_status partition_prepare_upload(struct partition *partition, int64_t offset,
+                                                    int64_t chunk_bytes, struct log_upload *ret);
+struct log_backlog partition_upload_backlog(struct partition *partition,
+                                            int64_t offset); /* zeroed without a log */
 /* The backlog shows whether it has succeeded. */
 void partition_roll_below(struct partition *partition, int64_t offset);
 
-bool partition_object_fits(struct partition *partition, const struct tier_object *object, bool compares_batch);
+bool partition_object_fits(struct partition *partition, const struct tier_object *object,
+                           bool compares_batch);
 /* Objects cover the log from its start to the end of `last`, which may be NULL. */
-void partition_set_tiered_end(struct partition *partition, const struct tier_object *last, int64_t deletable_end);
+void partition_set_tiered_end(struct partition *partition, const struct tier_object *last,
+                              int64_t deletable_end);
 /* Returns how far local retention wants to delete, but at most `limit`; or -1. */
 int64_t partition_local_retention_end(struct partition *partition, int64_t limit);
 

@@ -42,7 +42,8 @@ static void resolve_compression(const struct metadata_configs *own, const struct
     }
 }
 
-static void resolve_tiering(const struct metadata_configs *own, const struct broker_options *options, struct log_config *ret)
+static void resolve_tiering(const struct metadata_configs *own, const struct broker_options *options,
+                            struct log_config *ret)
 {
     bool is_enabled = tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE, own);
     bool can_upload = options->tier_url[0] != '\0' && !ret->compact;

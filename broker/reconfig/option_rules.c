@@ -264,7 +264,8 @@ static enum pst_status check_tier_options(const struct broker_options *options, 
     struct store_error error;
 
     if (options->tier_url[0] == '\0' && options->tier_backup)
-        return options_refuse(options, "penstock.tier.backup", reason, "a backup needs a store; set penstock.tier.url");
+        return options_refuse(options, "penstock.tier.backup", reason,
+                              "a backup needs a store; set penstock.tier.url");
     if (options->tier_url[0] == '\0' || store_check_settings(&settings, &error) == PST_OK)
         return PST_OK;
     buf_printf(reason, "penstock.tier.url: %s; %s", error.text, error.advice);
@@ -275,10 +276,10 @@ static enum pst_status check_tier_options(const struct broker_options *options, 
 
 /* Each check appends its message to `reason`, beginning with the option's key. */
 static enum pst_status (*const checks[])(const struct broker_options *options, struct buf *reason) = {
-    check_listeners,          check_authorizer, check_super_users,        check_http_listener,
-    check_log_dirs,           check_cordoned,   check_congestion_control, cluster_options_check,
-    controller_options_check, check_cluster_id, initial_users_check,      user_files_check,
-    registry_options_check, check_tier_options,
+    check_listeners,          check_authorizer,   check_super_users,        check_http_listener,
+    check_log_dirs,           check_cordoned,     check_congestion_control, cluster_options_check,
+    controller_options_check, check_cluster_id,   initial_users_check,      user_files_check,
+    registry_options_check,   check_tier_options,
 };
 
 /* Checks the SASL settings by building the mechanisms and freeing them again. */

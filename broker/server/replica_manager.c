@@ -79,10 +79,11 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
     topic_config_resolve(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic), replicas->env->options,
                          ret, ret_min_in_sync);
     if (!metadata_name_is_internal(topic)) {
-    ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
-    resolve_delivery(replicas, image, topic, ret);
+        ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
+        resolve_delivery(replicas, image, topic, ret);
     }
-    if (ret->uploads && (must_stay_local(topic, ret) || tiered_storage_is_foreign(replicas->env, image, topic))) {
+    if (ret->uploads &&
+        (must_stay_local(topic, ret) || tiered_storage_is_foreign(replicas->env, image, topic))) {
         ret->uploads = false;
         ret->is_tiered = false;
     }

@@ -5,7 +5,8 @@
 #include "broker/tier/store/store.h"
 #include "broker/tier/tier.h"
 
-static enum pst_status open_tier_store(struct tier_parts *parts, const struct broker_options *options, const struct file_ops *files, struct buf *messages)
+static enum pst_status open_tier_store(struct tier_parts *parts, const struct broker_options *options,
+                                       const struct file_ops *files, struct buf *messages)
 {
     struct store_settings settings = store_settings_of(options);
     struct store_error error;
@@ -19,10 +20,16 @@ static enum pst_status open_tier_store(struct tier_parts *parts, const struct br
     return status;
 }
 
-enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api, const struct file_ops *files, const char *metadata_dir, struct buf *messages)
+enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api, const struct file_ops *files,
+                                const char *metadata_dir, struct buf *messages)
 {
-    struct tier_settings settings = {.options = api->options, .clock = api->clock, .files = files, .registry = api->registry,
-        .metadata = api->metadata, .cluster_id = log_manager_cluster_id(api->logs), .dir = metadata_dir};
+    struct tier_settings settings = {.options = api->options,
+                                     .clock = api->clock,
+                                     .files = files,
+                                     .registry = api->registry,
+                                     .metadata = api->metadata,
+                                     .cluster_id = log_manager_cluster_id(api->logs),
+                                     .dir = metadata_dir};
     enum pst_status status;
 
     if (api->options->tier_url[0] == '\0')
@@ -55,7 +62,8 @@ enum pst_status tier_parts_start(struct tier_parts *parts)
 void tier_parts_apply_options(const struct tier_parts *parts, const struct broker_options *options)
 {
     if (parts->store != NULL)
-        store_set_rates(parts->store, options->remote_log_manager_copy_max_bytes_per_second, options->remote_log_manager_fetch_max_bytes_per_second);
+        store_set_rates(parts->store, options->remote_log_manager_copy_max_bytes_per_second,
+                        options->remote_log_manager_fetch_max_bytes_per_second);
 }
 
 void tier_parts_stop(struct tier_parts *parts)

@@ -17,9 +17,11 @@ struct tier_parts {
     struct ticker ticker;
 };
 
-/* Sets api->tier. Sends no request to the store. `messages` explains a failure. Call it on the control thread,
- * when the metadata is current and before the logs are loaded. */
-MUST_CHECK enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api, const struct file_ops *files, const char *metadata_dir, struct buf *messages);
+/* Sets api->tier. Sends no request to the store. `messages` explains a failure. Call it on the control
+ * thread, when the metadata is current and before the logs are loaded. */
+MUST_CHECK enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api,
+                                           const struct file_ops *files, const char *metadata_dir,
+                                           struct buf *messages);
 /* Begins the uploads. Call it once the leader epochs are settled. */
 MUST_CHECK enum pst_status tier_parts_start(struct tier_parts *parts);
 void tier_parts_apply_options(const struct tier_parts *parts, const struct broker_options *options);

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 /* Kafka creates this folder in one log directory when remote.log.storage.system.enable is set. */
-#define REMOTE_INDEX_CACHE "remote-log-index-cache"
+#define REMOTE_INDEX_CACHE    "remote-log-index-cache"
 /* Kafka lists its remote segments in this topic. */
 #define REMOTE_METADATA_TOPIC "__remote_log_metadata"
 
@@ -87,9 +87,11 @@ static bool has_kafka_tiering(const struct metadata_image *image)
 }
 
 /* A single node without a store still serves the local records: its logs know what they lack. */
-bool tiered_storage_is_foreign(const struct api_env *env, const struct metadata_image *image, struct str topic)
+bool tiered_storage_is_foreign(const struct api_env *env, const struct metadata_image *image,
+                               struct str topic)
 {
-    if (!tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic)))
+    if (!tier_config_is_on(TOPIC_REMOTE_STORAGE_ENABLE,
+                           metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic)))
         return false;
     return has_kafka_tiering(image) || (env->peers != NULL && env->options->tier_url[0] == '\0');
 }
@@ -103,7 +105,8 @@ bool tiered_storage_refuses(const struct api_env *env, const struct metadata_ima
         return false;
     if (has_kafka_tiering(image)) {
         reason = "this cluster uses Apache Kafka's tiered storage, which Penstock cannot read";
-        help = "reassign its replicas to Apache Kafka brokers; once Kafka tiers nothing any more, delete the topic " REMOTE_METADATA_TOPIC " and restart this broker";
+        help = "reassign its replicas to Apache Kafka brokers; once Kafka tiers nothing any more, delete the "
+               "topic " REMOTE_METADATA_TOPIC " and restart this broker";
     }
     LOG_ERROR("topic.tiered",
               "topic=%.*s reason=\"remote.storage.enable is set, and %s\" "

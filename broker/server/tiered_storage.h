@@ -16,7 +16,8 @@ MUST_CHECK enum pst_status tiered_storage_check_dirs(const char *const *dirs, un
                                                      struct buf *messages);
 
 /* Returns true if the topic is tiered into a store that this broker cannot read. */
-bool tiered_storage_is_foreign(const struct api_env *env, const struct metadata_image *image, struct str topic);
+bool tiered_storage_is_foreign(const struct api_env *env, const struct metadata_image *image,
+                               struct str topic);
 /* Like tiered_storage_is_foreign, but also logs that this broker does not open the topic's replicas. */
 bool tiered_storage_refuses(const struct api_env *env, const struct metadata_image *image, struct str topic);
 

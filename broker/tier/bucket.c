@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define OWNER_TRUSTED_US 1000000
+#define OWNER_TRUSTED_US  1000000
 #define SUPERSEDED_ADVICE "move the clients to the restored broker, and stop this one"
 
 struct name_listing {
@@ -26,11 +26,15 @@ static enum pst_status visit_bucket_entry(void *context, const struct store_entr
 }
 
 enum pst_status bucket_list(struct tier *tier, const char *prefix, const char *after,
-                            bool (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg, struct store_error *error)
+                            bool (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
+                            struct store_error *error)
 {
     struct name_listing names = {strlen(prefix), visit, arg};
     struct tier_key first = tier_key_of("%s%s", prefix, after);
-    const struct store_listing listing = {.prefix = prefix, .after = after[0] == '\0' ? NULL : first.text, .visit = visit_bucket_entry, .context = &names};
+    const struct store_listing listing = {.prefix = prefix,
+                                          .after = after[0] == '\0' ? NULL : first.text,
+                                          .visit = visit_bucket_entry,
+                                          .context = &names};
 
     return store_list(tier->env.store, &listing, error);
 }
@@ -56,7 +60,9 @@ static enum pst_status read_bucket_owner(struct tier *tier, struct store_error *
 
     if (highest > tier->generation && !atomic_exchange(&tier->is_superseded, true))
         LOG_ERROR("tier.superseded",
-                  "generation=%" PRId64 " owner=%" PRId64 " reason=\"another broker was restored from this bucket\" effect=\"this broker no longer changes the bucket, and keeps new records on its disk\" help=\"" SUPERSEDED_ADVICE "\"",
+                  "generation=%" PRId64 " owner=%" PRId64
+                  " reason=\"another broker was restored from this bucket\" effect=\"this broker no longer "
+                  "changes the bucket, and keeps new records on its disk\" help=\"" SUPERSEDED_ADVICE "\"",
                   tier->generation, highest);
     if (status == PST_OK && highest < tier->generation)
         status = store_put_bytes(tier->env.store, own.text, STR_LITERAL(""), error);
@@ -69,7 +75,8 @@ enum pst_status tier_check_owner(struct tier *tier, struct store_error *error)
 {
     enum pst_status status = PST_OK;
 
-    if (!tier->is_superseded && tier_now_us() - tier->owner_checked_us >= min_i64(OWNER_TRUSTED_US, tier->interval_us))
+    if (!tier->is_superseded &&
+        tier_now_us() - tier->owner_checked_us >= min_i64(OWNER_TRUSTED_US, tier->interval_us))
         status = read_bucket_owner(tier, error);
     if (tier->is_superseded)
         return store_fail(error, PST_BUSY, SUPERSEDED_ADVICE, "another broker was restored from this bucket");
@@ -92,10 +99,12 @@ enum pst_status bucket_delete(struct tier *tier, struct tier_key key, struct sto
 
 enum pst_status tier_lack_memory(struct store_error *error)
 {
-    return store_fail(error, PST_NOMEM, "give the broker more memory", "the list of objects does not fit into memory");
+    return store_fail(error, PST_NOMEM, "give the broker more memory",
+                      "the list of objects does not fit into memory");
 }
 
-void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status, const struct store_error *error)
+void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status,
+                       const struct store_error *error)
 {
     if (status == PST_OK || status == PST_CLOSED || (status == PST_BUSY && tier->is_superseded)) {
         *failed_us = 0;

@@ -32,7 +32,8 @@ struct deleted_topics {
 
 /* ---- the list ---- */
 
-static enum pst_status add_deleted_topic(struct deleted_topics *deleted, struct str name, const struct uuid *id, int64_t deleted_ms)
+static enum pst_status add_deleted_topic(struct deleted_topics *deleted, struct str name,
+                                         const struct uuid *id, int64_t deleted_ms)
 {
     struct deleted_topic *topic = calloc(1, sizeof *topic + name.length + 1);
 
@@ -46,13 +47,15 @@ static enum pst_status add_deleted_topic(struct deleted_topics *deleted, struct 
     return PST_OK;
 }
 
-static enum pst_status read_deleted_topic(struct deleted_topics *deleted, struct offset_checkpoint_entry entry)
+static enum pst_status read_deleted_topic(struct deleted_topics *deleted,
+                                          struct offset_checkpoint_entry entry)
 {
     struct str name = entry.topic;
     struct str text;
     struct uuid id;
 
-    if (!str_next_part(&name, ':', &text) || !uuid_parse(text, &id) || name.length == 0 || name.length > TOPIC_NAME_MAX)
+    if (!str_next_part(&name, ':', &text) || !uuid_parse(text, &id) || name.length == 0 ||
+        name.length > TOPIC_NAME_MAX)
         return PST_CORRUPT;
     return add_deleted_topic(deleted, name, &id, entry.offset);
 }
@@ -73,7 +76,10 @@ enum pst_status deleted_topics_load(struct tier *tier)
         status = read_deleted_topic(tier->deleted, offset_checkpoint_entry(file, i));
     offset_checkpoint_free(file);
     if (status != PST_OK && status != PST_NOT_FOUND)
-        LOG_ERROR("tier.deleted.unreadable", "file=%s/" DELETED_TOPICS_FILE " reason=\"%s\" effect=\"the objects of recently deleted topics may stay in the store\"", tier->env.dir, pst_status_text(status));
+        LOG_ERROR("tier.deleted.unreadable",
+                  "file=%s/" DELETED_TOPICS_FILE
+                  " reason=\"%s\" effect=\"the objects of recently deleted topics may stay in the store\"",
+                  tier->env.dir, pst_status_text(status));
     return PST_OK;
 }
 
@@ -107,7 +113,10 @@ void tier_save_deleted_topics(struct tier *tier)
     pthread_mutex_unlock(&deleted->lock);
     offset_checkpoint_free(file);
     if (status != PST_OK)
-        LOG_WARN("tier.deleted.unsaved", "file=%s/" DELETED_TOPICS_FILE " reason=\"%s\" effect=\"the broker tries again; if it stops first, the objects of deleted topics stay in the store\"", tier->env.dir, pst_status_text(status));
+        LOG_WARN("tier.deleted.unsaved",
+                 "file=%s/" DELETED_TOPICS_FILE " reason=\"%s\" effect=\"the broker tries again; if it stops "
+                                                "first, the objects of deleted topics stay in the store\"",
+                 tier->env.dir, pst_status_text(status));
 }
 
 void tier_delete_topic(struct tier *tier, const struct metadata_topic *topic)
@@ -115,11 +124,13 @@ void tier_delete_topic(struct tier *tier, const struct metadata_topic *topic)
     enum pst_status status;
 
     pthread_mutex_lock(&tier->deleted->lock);
-    status = add_deleted_topic(tier->deleted, metadata_topic_name(topic), &topic->id, clock_wall_ms(tier->env.clock));
+    status = add_deleted_topic(tier->deleted, metadata_topic_name(topic), &topic->id,
+                               clock_wall_ms(tier->env.clock));
     tier->deleted->is_unsaved = true;
     pthread_mutex_unlock(&tier->deleted->lock);
     if (status != PST_OK)
-        LOG_ERROR("tier.deleted.unsaved", "topic=%s reason=\"out of memory\" effect=\"its objects stay in the store\"", topic->name);
+        LOG_ERROR("tier.deleted.unsaved",
+                  "topic=%s reason=\"out of memory\" effect=\"its objects stay in the store\"", topic->name);
 }
 
 unsigned deleted_topics_count(const struct deleted_topics *deleted)
@@ -178,7 +189,8 @@ static bool collect_doomed_key(void *arg, struct str name, int64_t size_bytes)
 }
 
 /* Deletes the next keys after *last, and advances it. Returns PST_EOF if there are none. */
-static enum pst_status delete_next_keys(struct tier *tier, const char *prefix, struct tier_key *last, struct store_error *error)
+static enum pst_status delete_next_keys(struct tier *tier, const char *prefix, struct tier_key *last,
+                                        struct store_error *error)
 {
     struct doomed_keys keys = {.length_max = TIER_KEY_BYTES - 1 - strlen(prefix)};
     enum pst_status status;
@@ -209,7 +221,8 @@ static bool is_topic_back(const struct tier *tier, const struct deleted_topic *t
 
 /* The marker keeps a restore from bringing the topic back with a part of its objects. Returns PST_EOF when
  * nothing is left to do. */
-static enum pst_status purge_deleted_topic(struct tier *tier, struct deleted_topic *topic, struct store_error *error)
+static enum pst_status purge_deleted_topic(struct tier *tier, struct deleted_topic *topic,
+                                           struct store_error *error)
 {
     struct tier_key prefix = tier_topic_prefix(tier->env.cluster_id, str_of(topic->name), &topic->id);
     int64_t waited_ms = clock_wall_ms(tier->env.clock) - topic->deleted_ms;
@@ -219,7 +232,8 @@ static enum pst_status purge_deleted_topic(struct tier *tier, struct deleted_top
     if (is_topic_back(tier, topic))
         return PST_EOF;
     if (!topic->is_marked)
-        status = bucket_put_marker(tier, tier_deleted_key(tier->env.cluster_id, tier->generation, &topic->id), error);
+        status = bucket_put_marker(tier, tier_deleted_key(tier->env.cluster_id, tier->generation, &topic->id),
+                                   error);
     topic->is_marked = status == PST_OK;
     if (waited_ms < tier->env.options->tier_delete_delay_ms || tier_is_uploading(tier, &topic->id))
         return status;

@@ -64,7 +64,8 @@ static int64_t bytes_over_retention(struct tier_round *round)
     struct log_summary local;
     int64_t bytes;
 
-    if (!retention_applies(&round->config) || round->config.retention_bytes < 0 || !partition_summarize_log(round->partition, &local))
+    if (!retention_applies(&round->config) || round->config.retention_bytes < 0 ||
+        !partition_summarize_log(round->partition, &local))
         return -1;
     bytes = local.size_bytes;
     while (walk_remote_part(round, &walk) != NULL)
@@ -106,7 +107,8 @@ void tier_apply_retention(struct tier_round *round)
     if (!partition_log_config(round->partition, &round->config)) /* it may have changed during a listing */
         return;
     start = max_i64(first_retained_offset(round), start_after_deleted_objects(round));
-    if (start <= before || !still_leads_round(round) || partition_raise_start(round->partition, start, &start) != PST_OK)
+    if (start <= before || !still_leads_round(round) ||
+        partition_raise_start(round->partition, start, &start) != PST_OK)
         return;
     round->offsets.start = start;
     round->offsets.local_start = max_i64(round->offsets.local_start, start);
@@ -152,7 +154,8 @@ static enum pst_status delete_old_start_marker(struct tier_round *round)
 
     if (task->old_marker.generation == 0)
         return PST_OK;
-    status = bucket_delete(round->tier, tier_start_key(task->remote.prefix, &task->old_marker), &round->error);
+    status =
+        bucket_delete(round->tier, tier_start_key(task->remote.prefix, &task->old_marker), &round->error);
     if (status == PST_OK)
         task->old_marker = (struct start_marker){0};
     return status;
@@ -169,7 +172,8 @@ static struct tier_key stray_marker_key(const struct tier_round *round, const st
 /* Below its start a log has no history, so a later leader would take a stray object for an expired one. */
 static enum pst_status mark_stray_object(struct tier_round *round, struct catalog_entry *entry)
 {
-    enum pst_status status = bucket_put_marker(round->tier, stray_marker_key(round, &entry->object), &round->error);
+    enum pst_status status =
+        bucket_put_marker(round->tier, stray_marker_key(round, &entry->object), &round->error);
 
     entry->has_stray_marker = status == PST_OK;
     return status;
@@ -179,7 +183,8 @@ static enum pst_status mark_stray_object(struct tier_round *round, struct catalo
 
 static int64_t end_of_unneeded_objects(const struct tier_round *round)
 {
-    if (round->task->is_turned_off && !round->config.uploads && round->offsets.start == round->offsets.local_start)
+    if (round->task->is_turned_off && !round->config.uploads &&
+        round->offsets.start == round->offsets.local_start)
         return round->offsets.end;
     return min_i64(round->offsets.start, round->task->marker.offset);
 }

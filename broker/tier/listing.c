@@ -1,4 +1,5 @@
-/* Lists a partition's objects, decides which of them count, and lets local retention delete what they hold. */
+/* Lists a partition's objects, decides which of them count, and lets local retention delete what they hold.
+ */
 #include "broker/tier/tier_internal.h"
 
 #include "common/array.h"
@@ -46,7 +47,8 @@ static enum entry_state revised_state(const struct tier_round *round, const stru
 
 static void judge_remaining_objects(const struct tier_round *round)
 {
-    for (size_t i = catalog_first_above(round->objects, round->offsets.start); i < round->objects->count; i++) {
+    for (size_t i = catalog_first_above(round->objects, round->offsets.start); i < round->objects->count;
+         i++) {
         if (round->objects->at[i].state != ENTRY_COUNTS)
             remote_log_set_state(&round->task->remote, i, revised_state(round, &round->objects->at[i]));
     }
@@ -136,7 +138,8 @@ static enum pst_status list_objects_above(struct tier_round *round, int64_t offs
 {
     struct object_listing listing = {.above_offset = offset, .generation = round->tier->generation};
     struct tier_key after = tier_key_of("%020" PRId64, offset);
-    enum pst_status status = bucket_list(round->tier, round->task->remote.prefix, after.text, visit_partition_key, &listing, &round->error);
+    enum pst_status status = bucket_list(round->tier, round->task->remote.prefix, after.text,
+                                         visit_partition_key, &listing, &round->error);
 
     if (status == PST_OK)
         status = adopt_listing(round, &listing);
@@ -163,7 +166,8 @@ static bool needs_whole_listing(const struct tier_round *round)
 
     if (remote_log_wants_listing(&task->remote))
         return true;
-    if (task->listed.has_gap && tier_now_us() - task->listed_us >= GAP_LISTING_TICKS * round->tier->interval_us)
+    if (task->listed.has_gap &&
+        tier_now_us() - task->listed_us >= GAP_LISTING_TICKS * round->tier->interval_us)
         return true;
     if (round->leader_epoch < 0 || round->offsets.end == 0)
         return false;
@@ -213,19 +217,22 @@ static bool has_segments_to_release(const struct tier_round *round)
 
     if (!leads && tier_now_us() < task->confirm_us)
         return false;
-    return partition_local_retention_end(round->partition, limit) > max_i64(task->deletable_end, round->offsets.local_start);
+    return partition_local_retention_end(round->partition, limit) >
+           max_i64(task->deletable_end, round->offsets.local_start);
 }
 
 /* A lifecycle rule or an operator may have removed an object since it was uploaded or listed. */
 static enum pst_status confirm_objects(struct tier_round *round)
 {
     struct tier_task *task = round->task;
-    bool is_recent = remote_log_is_listed(&task->remote) && tier_now_us() - task->listed_us < WHOLE_LISTING_US;
+    bool is_recent =
+        remote_log_is_listed(&task->remote) && tier_now_us() - task->listed_us < WHOLE_LISTING_US;
     enum pst_status status = tier_check_owner(round->tier, &round->error);
     int64_t end;
 
     if (status == PST_OK)
-        status = is_recent ? list_objects_above(round, max_i64(round->offsets.local_start - 1, 0)) : list_all_objects(round);
+        status = is_recent ? list_objects_above(round, max_i64(round->offsets.local_start - 1, 0))
+                           : list_all_objects(round);
     if (status != PST_OK)
         return status;
     end = partition_local_retention_end(round->partition, tiered_end_of(round));

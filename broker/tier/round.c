@@ -43,11 +43,17 @@ static void report_new_problems(const struct tier_task *task, const struct tier_
 
     if (now->has_gap && !task->listed.has_gap)
         LOG_ERROR("tier.objects.missing",
-                  "topic=%s partition=%d offset=%" PRId64 " prefix=%s reason=\"the store lacks records that are not on this disk either\" effect=\"they cannot be read, and local retention deletes nothing more\" help=\"check penstock.tier.url and the bucket's lifecycle rules; if the objects are lost, delete the records up to the end of the gap\"",
+                  "topic=%s partition=%d offset=%" PRId64
+                  " prefix=%s reason=\"the store lacks records that are not on this disk either\" "
+                  "effect=\"they cannot be read, and local retention deletes nothing more\" help=\"check "
+                  "penstock.tier.url and the bucket's lifecycle rules; if the objects are lost, delete the "
+                  "records up to the end of the gap\"",
                   partition->topic, partition->index, now->tiered_end, task->remote.prefix);
     if (now->stray_bytes > task->listed.stray_bytes)
         LOG_WARN("tier.objects.stray",
-                 "topic=%s partition=%d bytes=%" PRId64 " prefix=%s reason=\"the store has records that this log lacks, after an unclean election or a start from old data\" effect=\"they are not served, and expire by retention.ms\"",
+                 "topic=%s partition=%d bytes=%" PRId64
+                 " prefix=%s reason=\"the store has records that this log lacks, after an unclean election "
+                 "or a start from old data\" effect=\"they are not served, and expire by retention.ms\"",
                  partition->topic, partition->index, now->stray_bytes, task->remote.prefix);
 }
 
@@ -98,7 +104,8 @@ static enum pst_status do_tier_round(struct tier_round *round)
 void tier_run_round(struct worker_job *job)
 {
     struct tier_task *task = CONTAINER_OF(job, struct tier_task, round);
-    struct tier_round round = {.tier = task->tier, .task = task, .partition = task->partition, .objects = &task->remote.objects};
+    struct tier_round round = {
+        .tier = task->tier, .task = task, .partition = task->partition, .objects = &task->remote.objects};
     enum pst_status status = PST_OK;
 
     task->is_round_queued = false;

@@ -14,7 +14,8 @@
 static int64_t stored_generation(struct metadata *metadata)
 {
     const struct metadata_image *image = metadata_acquire(metadata);
-    const struct metadata_configs *configs = metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
+    const struct metadata_configs *configs =
+        metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL(""));
     int64_t generation = TIER_FIRST_GENERATION;
 
     (void)str_parse_i64(metadata_config_get(configs, STR_LITERAL(TIER_GENERATION_CONFIG)), &generation);
@@ -87,7 +88,8 @@ static bool queue_round_for_readers(struct remote_log *remote)
 
 bool tier_attach(struct tier *tier, struct partition *partition)
 {
-    struct tier_key prefix = tier_partition_prefix(tier->env.cluster_id, partition_topic(partition), &partition->topic_id, partition->index);
+    struct tier_key prefix = tier_partition_prefix(tier->env.cluster_id, partition_topic(partition),
+                                                   &partition->topic_id, partition->index);
     struct tier_task *task = calloc(1, sizeof *task);
 
     if (task == NULL || !remote_log_init(&task->remote, prefix.text)) {
@@ -144,7 +146,8 @@ void tier_status(struct tier *tier, struct tier_status *ret)
 {
     int64_t failed_us = tier_earlier_failure(tier->oldest_failed_us, tier->upkeep_failed_us);
 
-    *ret = (struct tier_status){.is_superseded = tier->is_superseded, .deleted_topics = deleted_topics_count(tier->deleted)};
+    *ret = (struct tier_status){.is_superseded = tier->is_superseded,
+                                .deleted_topics = deleted_topics_count(tier->deleted)};
     if (failed_us == 0)
         return;
     ret->failing_ms = max_i64(1, (tier_now_us() - failed_us) / 1000);

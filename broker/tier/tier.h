@@ -41,7 +41,8 @@ MUST_CHECK bool tier_attach(struct tier *tier, struct partition *partition);
 /* Starts the work that is due, and returns the monotonic time of the next call. One thread calls it, once
  * the leader epochs are settled. May wait for a disk. */
 int64_t tier_tick(struct tier *tier);
-/* The first notes that a topic's objects must be deleted, and the second makes all such notes durable. Both may wait for the disk. */
+/* The first notes that a topic's objects must be deleted, and the second makes all such notes durable. Both
+ * may wait for the disk. */
 void tier_delete_topic(struct tier *tier, const struct metadata_topic *topic);
 void tier_save_deleted_topics(struct tier *tier);
 /* Cancels the store's calls, ends all waits, and lets the jobs finish. Later requests fail at once. */

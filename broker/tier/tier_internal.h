@@ -40,8 +40,8 @@ struct tier_task {
     struct remote_log remote;
     struct tier *tier;
     struct partition *partition;
-    _Atomic bool is_in_use; /* the partition uploads, or may have objects */
-    _Atomic bool uploads; /* the settings ask the leader to upload */
+    _Atomic bool is_in_use;     /* the partition uploads, or may have objects */
+    _Atomic bool uploads;       /* the settings ask the leader to upload */
     _Atomic bool is_turned_off; /* remote.log.delete.on.disable applies */
 
     /* Owner: the round, which is the catalog's writer. */
@@ -75,10 +75,10 @@ struct tier_task {
 
     /* Guarded by the catalog's lock. */
     struct tier_partition_status listed; /* the sums of the catalog; only the round writes them */
-    int32_t summary_epoch; /* the round's leader_epoch at that time */
+    int32_t summary_epoch;               /* the round's leader_epoch at that time */
     struct log_backlog backlog;
     int64_t complete_ms;
-    int64_t cut_offset;       /* the log's end at cut_ms, until that is uploaded; 0: none */
+    int64_t cut_offset; /* the log's end at cut_ms, until that is uploaded; 0: none */
     int64_t cut_ms;
 };
 
@@ -121,12 +121,14 @@ bool tier_queue_round(struct tier_task *task);
 /* `visit` gets each key without the prefix, and returns false to end the listing. `after` is such a name or
  * empty. */
 enum pst_status bucket_list(struct tier *tier, const char *prefix, const char *after,
-                            bool (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg, struct store_error *error);
+                            bool (*visit)(void *arg, struct str name, int64_t size_bytes), void *arg,
+                            struct store_error *error);
 enum pst_status bucket_put_marker(struct tier *tier, struct tier_key key, struct store_error *error);
 enum pst_status bucket_delete(struct tier *tier, struct tier_key key, struct store_error *error);
 enum pst_status tier_lack_memory(struct store_error *error);
 /* Updates *failed_us, and reports a failure. PST_CLOSED means that the work is no longer wanted. */
-void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status, const struct store_error *error);
+void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_status status,
+                       const struct store_error *error);
 
 /* ---- listing.c ---- */
 

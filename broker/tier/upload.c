@@ -22,7 +22,8 @@ void tier_lower_priority(void)
     is_lowered = true;
     if (sched_getscheduler(0) == SCHED_OTHER)
         (void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
-    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), getpriority(PRIO_PROCESS, (id_t)gettid()) + UPLOAD_NICENESS);
+    (void)setpriority(PRIO_PROCESS, (id_t)gettid(),
+                      getpriority(PRIO_PROCESS, (id_t)gettid()) + UPLOAD_NICENESS);
 }
 
 static void note_running_upload(struct tier_task *task, bool is_running)
@@ -49,9 +50,14 @@ bool tier_is_uploading(struct tier *tier, const struct uuid *topic_id)
     return is_uploading;
 }
 
-static enum pst_status put_segment_object(struct tier_task *task, const struct log_upload *upload, struct store_error *error)
+static enum pst_status put_segment_object(struct tier_task *task, const struct log_upload *upload,
+                                          struct store_error *error)
 {
-    const struct store_body body = {.fd = upload->fd, .file_bytes = upload->object.log_bytes, .tail = buf_view(&upload->encoded_tail), .has_crc = true, .crc = upload->crc};
+    const struct store_body body = {.fd = upload->fd,
+                                    .file_bytes = upload->object.log_bytes,
+                                    .tail = buf_view(&upload->encoded_tail),
+                                    .has_crc = true,
+                                    .crc = upload->crc};
     struct tier_key key = remote_log_key(&task->remote, &upload->object);
     enum pst_status status = tier_check_owner(task->tier, error);
 
@@ -75,15 +81,18 @@ static enum pst_status upload_next_segment(struct tier_task *task, struct store_
         status = tier_check_owner(task->tier, error);
     if (status != PST_OK)
         return status;
-    status = partition_prepare_upload(partition, task->upload_from, task->tier->env.options->tier_chunk_bytes, &upload);
+    status = partition_prepare_upload(partition, task->upload_from, task->tier->env.options->tier_chunk_bytes,
+                                      &upload);
     if (status == PST_OK) {
         status = put_segment_object(task, &upload, error);
     } else if (status == PST_NOT_FOUND) {
         task->held_offset = task->upload_from;
         status = PST_CLOSED;
     } else {
-        store_fail(error, status, "run penstock status; the uploads continue once the log is readable or repaired",
-                   "cannot upload %s-%d from offset %" PRId64 ": %s", partition->topic, partition->index, task->upload_from, pst_status_text(status));
+        store_fail(error, status,
+                   "run penstock status; the uploads continue once the log is readable or repaired",
+                   "cannot upload %s-%d from offset %" PRId64 ": %s", partition->topic, partition->index,
+                   task->upload_from, pst_status_text(status));
     }
     log_upload_free(&upload);
     return status;

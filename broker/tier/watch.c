@@ -28,7 +28,8 @@ struct watched_tasks {
 
 /* ---- the status ---- */
 
-static const struct tier_partition_status unlisted = {.remote_bytes = -1, .objects = -1, .tiered_end = -1, .uploaded_end = -1};
+static const struct tier_partition_status unlisted = {
+    .remote_bytes = -1, .objects = -1, .tiered_end = -1, .uploaded_end = -1};
 
 /* The caller holds the catalog's lock. What a follower has listed may be old. */
 static int64_t known_uploaded_end(const struct tier_task *task, const struct log_offsets *offsets)
@@ -41,7 +42,8 @@ static int64_t known_uploaded_end(const struct tier_task *task, const struct log
 }
 
 /* The caller holds the catalog's lock, and has read now_ms before the offsets. */
-static void describe_uploads(struct tier_task *task, const struct log_offsets *offsets, int64_t now_ms, struct tier_partition_status *ret)
+static void describe_uploads(struct tier_task *task, const struct log_offsets *offsets, int64_t now_ms,
+                             struct tier_partition_status *ret)
 {
     ret->uploaded_end = known_uploaded_end(task, offsets);
     if (task->cut_offset > 0 && ret->uploaded_end >= task->cut_offset) {
@@ -84,7 +86,8 @@ bool tier_partition_status(struct partition *partition, struct tier_partition_st
 
 /* After a restore, a topic that was never tiered has records in the store too. There the setting alone is no
  * consent to delete them. */
-static void note_tier_settings(struct tier_task *task, const struct log_config *config, const struct log_offsets *offsets)
+static void note_tier_settings(struct tier_task *task, const struct log_config *config,
+                               const struct log_offsets *offsets)
 {
     bool may_be_restored = task->tier->generation > TIER_FIRST_GENERATION;
 
@@ -92,7 +95,8 @@ static void note_tier_settings(struct tier_task *task, const struct log_config *
     task->is_turned_off = config->deletes_on_disable && (task->was_tiered || !may_be_restored);
     task->uploads = config->uploads && !config->copy_disabled;
     pthread_mutex_lock(&task->remote.lock);
-    task->is_in_use = config->uploads || task->is_turned_off || offsets->start < offsets->local_start || task->remote.objects.count > 0;
+    task->is_in_use = config->uploads || task->is_turned_off || offsets->start < offsets->local_start ||
+                      task->remote.objects.count > 0;
     pthread_mutex_unlock(&task->remote.lock);
 }
 
@@ -116,7 +120,8 @@ static void drop_remote_part(struct partition *partition, const struct log_offse
 {
     int64_t start;
 
-    if (offsets->start < offsets->local_start && partition_raise_start(partition, offsets->local_start, &start) == PST_OK)
+    if (offsets->start < offsets->local_start &&
+        partition_raise_start(partition, offsets->local_start, &start) == PST_OK)
         LOG_INFO("tier.disabled", "topic=%s partition=%d from_offset=%" PRId64 " before_offset=%" PRId64,
                  partition->topic, partition->index, offsets->start, start);
 }
@@ -126,7 +131,8 @@ static bool is_roll_overdue(const struct tier_task *task)
 {
     const struct broker_options *options = task->tier->env.options;
 
-    return options->tier_backup && tier_now_us() - task->rolled_us >= options->tier_backup_interval_ms * 1000 + task->tier->interval_us;
+    return options->tier_backup && tier_now_us() - task->rolled_us >=
+                                       options->tier_backup_interval_ms * 1000 + task->tier->interval_us;
 }
 
 /* Returns the end of what was appended before the call. */
@@ -175,7 +181,8 @@ static bool watch_partition(struct watched_task *watched, bool must_roll)
     struct log_config config;
     int64_t end = 0;
 
-    if (partition_is_stalled(partition) || !partition_offsets(partition, &offsets) || !partition_log_config(partition, &config))
+    if (partition_is_stalled(partition) || !partition_offsets(partition, &offsets) ||
+        !partition_log_config(partition, &config))
         return !task->uploads || !partition_is_led(partition);
     note_tier_settings(task, &config, &offsets);
     if (task->is_turned_off)
@@ -258,7 +265,8 @@ static enum pst_status progress_of_uploads(const struct watched_task *watched)
         return PST_AGAIN;
     if (status.uploaded_end >= watched->awaited_end)
         return PST_OK;
-    return offsets.last_stable < watched->awaited_end && task->held_offset == status.uploaded_end ? PST_BUSY : PST_AGAIN;
+    return offsets.last_stable < watched->awaited_end && task->held_offset == status.uploaded_end ? PST_BUSY
+                                                                                                  : PST_AGAIN;
 }
 
 /* No tick may follow, so this queues the rounds that retry. */

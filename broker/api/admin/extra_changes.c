@@ -299,7 +299,8 @@ static bool requests_tiering(const struct metadata_altered_resource *resource, b
     return is_tiered;
 }
 
-static bool would_be_tiered(const struct extra_changes *changes, const struct metadata_altered_resource *resource)
+static bool would_be_tiered(const struct extra_changes *changes,
+                            const struct metadata_altered_resource *resource)
 {
     const struct metadata_configs *own =
         resource->replace ? NULL : metadata_configs_find(changes->image, resource->type, resource->name);
@@ -337,7 +338,8 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
                              "would be lost. Set cleanup.policy=delete.");
     if (change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 && would_be_tiered(changes, resource))
         return refuse_extras(resource, KAFKA_INVALID_CONFIG,
-                             "A topic with penstock.deliver.to cannot be tiered, because due records must not wait for the store. Set remote.storage.enable on its target instead.");
+                             "A topic with penstock.deliver.to cannot be tiered, because due records must "
+                             "not wait for the store. Set remote.storage.enable on its target instead.");
     if (is_changed[EXTRA_TOPIC_DELIVER_TO] && !check_topic_link(changes, change, EXTRA_TOPIC_DELIVER_TO))
         return false;
     if (is_changed[EXTRA_TOPIC_COPY_FILTER] && !is_changed[EXTRA_TOPIC_COPY_OF] &&
@@ -421,7 +423,8 @@ static void refuse_internal_tiering(struct metadata_altered_resource *resource)
 {
     if (metadata_name_is_internal(resource->name) && requests_tiering(resource, false))
         refuse_extras(resource, KAFKA_INVALID_CONFIG,
-                      "An internal topic cannot be tiered, because its coordinator must load without the store. To back it up, set penstock.tier.backup.");
+                      "An internal topic cannot be tiered, because its coordinator must load without the "
+                      "store. To back it up, set penstock.tier.backup.");
 }
 
 static bool concerns_extras(const struct extra_changes *changes,

@@ -62,10 +62,11 @@ static bool local_retention_is_total(const struct retention_pair *pair, struct b
 {
     if (pair->local == LOCAL_RETENTION_AS_TOTAL || pair->local == pair->total)
         return true;
-    buf_printf(reason,
-               "When `remote.log.copy.disable` is set to true, the `%s` and `%s` must be set to the identical "
-               "value because there will be no more logs copied to the remote storage.",
-               pair->local_name, pair->total_name);
+    buf_printf(
+        reason,
+        "When `remote.log.copy.disable` is set to true, the `%s` and `%s` must be set to the identical "
+        "value because there will be no more logs copied to the remote storage.",
+        pair->local_name, pair->total_name);
     return false;
 }
 

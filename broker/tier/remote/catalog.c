@@ -36,7 +36,8 @@ static bool is_same_object(const struct tier_object *a, const struct tier_object
     return strcmp(names[0], names[1]) == 0;
 }
 
-struct catalog_entry *catalog_find_object(const struct catalog_entries *entries, const struct tier_object *object)
+struct catalog_entry *catalog_find_object(const struct catalog_entries *entries,
+                                          const struct tier_object *object)
 {
     size_t end = catalog_first_above(entries, object->next_offset);
 
@@ -48,12 +49,14 @@ struct catalog_entry *catalog_find_object(const struct catalog_entries *entries,
 }
 
 /* Searches from *index on, and leaves it at the result. */
-static const struct tier_object *next_object_with(const struct catalog_entries *entries, size_t *index, int64_t offset)
+static const struct tier_object *next_object_with(const struct catalog_entries *entries, size_t *index,
+                                                  int64_t offset)
 {
     for (; *index < entries->count; ++*index) {
         const struct catalog_entry *entry = &entries->at[*index];
 
-        if (entry->state == ENTRY_COUNTS && entry->object.first_offset <= offset && offset < entry->object.next_offset)
+        if (entry->state == ENTRY_COUNTS && entry->object.first_offset <= offset &&
+            offset < entry->object.next_offset)
             return &entry->object;
     }
     return NULL;
@@ -102,7 +105,8 @@ void remote_log_free(struct remote_log *remote)
 }
 
 /* Replaces `removed` entries at `index` with `count` others. */
-static bool splice_entries(struct remote_log *remote, size_t index, size_t removed, const struct catalog_entry *added, size_t count)
+static bool splice_entries(struct remote_log *remote, size_t index, size_t removed,
+                           const struct catalog_entry *added, size_t count)
 {
     struct catalog_entries *objects = &remote->objects;
     size_t following = objects->count - index - removed;
@@ -227,7 +231,8 @@ static enum pst_status ask_for_listing(struct remote_log *remote)
 }
 
 /* Walks the range until an object reaches enough_ms. *ret is the newest of the objects up to there. */
-static enum pst_status find_newest_object(struct remote_log *remote, int64_t offset, int64_t end_offset, int64_t enough_ms, struct tier_object *ret)
+static enum pst_status find_newest_object(struct remote_log *remote, int64_t offset, int64_t end_offset,
+                                          int64_t enough_ms, struct tier_object *ret)
 {
     enum pst_status status = PST_NOT_FOUND;
     size_t index;
@@ -257,14 +262,16 @@ enum pst_status remote_log_find(struct remote_log *remote, int64_t offset, struc
     return find_newest_object(remote, offset, INT64_MAX, INT64_MIN, ret);
 }
 
-enum pst_status remote_log_find_time(struct remote_log *remote, int64_t from_offset, int64_t end_offset, int64_t timestamp_ms, struct tier_object *ret)
+enum pst_status remote_log_find_time(struct remote_log *remote, int64_t from_offset, int64_t end_offset,
+                                     int64_t timestamp_ms, struct tier_object *ret)
 {
     enum pst_status status = find_newest_object(remote, from_offset, end_offset, timestamp_ms, ret);
 
     return status == PST_OK && ret->max_timestamp_ms < timestamp_ms ? PST_NOT_FOUND : status;
 }
 
-enum pst_status remote_log_find_max_time(struct remote_log *remote, int64_t from_offset, int64_t end_offset, struct tier_object *ret)
+enum pst_status remote_log_find_max_time(struct remote_log *remote, int64_t from_offset, int64_t end_offset,
+                                         struct tier_object *ret)
 {
     return find_newest_object(remote, from_offset, end_offset, INT64_MAX, ret);
 }

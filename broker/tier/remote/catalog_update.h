@@ -1,5 +1,5 @@
-/* The side of a catalog that the tier service uses. One thread at a time is a catalog's writer: it calls these
- * functions, and may read `objects` without the lock. */
+/* The side of a catalog that the tier service uses. One thread at a time is a catalog's writer: it calls
+ * these functions, and may read `objects` without the lock. */
 #ifndef PENSTOCK_BROKER_TIER_REMOTE_CATALOG_UPDATE_H
 #define PENSTOCK_BROKER_TIER_REMOTE_CATALOG_UPDATE_H
 
@@ -45,7 +45,8 @@ MUST_CHECK bool remote_log_init(struct remote_log *remote, const char *prefix);
 /* Replaces the entries that end above this offset. */
 MUST_CHECK bool remote_log_replace(struct remote_log *remote, int64_t above_offset,
                                    const struct catalog_entries *listed);
-MUST_CHECK bool remote_log_add(struct remote_log *remote, const struct tier_object *uploaded, enum entry_state state);
+MUST_CHECK bool remote_log_add(struct remote_log *remote, const struct tier_object *uploaded,
+                               enum entry_state state);
 void remote_log_remove(struct remote_log *remote, size_t index, size_t count);
 void remote_log_set_state(struct remote_log *remote, size_t index, enum entry_state state);
 
