@@ -158,7 +158,7 @@ static struct deleted_topic *deleted_topic_after(struct deleted_topics *deleted,
     return next == &deleted->topics ? NULL : CONTAINER_OF(next, struct deleted_topic, link);
 }
 
-static void forget_deleted_topic(struct deleted_topics *deleted, struct deleted_topic *topic)
+static void forget_purged_topic(struct deleted_topics *deleted, struct deleted_topic *topic)
 {
     pthread_mutex_lock(&deleted->lock);
     list_remove(&topic->link);
@@ -254,7 +254,7 @@ enum pst_status deleted_topics_purge(struct tier *tier, struct store_error *erro
 
         next = deleted_topic_after(tier->deleted, &topic->link);
         if (status == PST_EOF)
-            forget_deleted_topic(tier->deleted, topic);
+            forget_purged_topic(tier->deleted, topic);
         else if (status != PST_OK)
             return status;
     }

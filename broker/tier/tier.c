@@ -2,6 +2,7 @@
 
 #include "broker/metadata/metadata.h"
 #include "common/minmax.h"
+#include "common/os/logger.h"
 
 #include <stdlib.h>
 
@@ -34,7 +35,7 @@ static int64_t tier_interval_us(const struct broker_options *options)
 
 static unsigned upload_thread_count(const struct broker_options *options)
 {
-    int64_t wanted = options->remote_log_manager_copier_thread_pool_size;
+    int64_t wanted = OPTION_NOW(options, remote_log_manager_copier_thread_pool_size);
 
     return wanted < 1 ? DEFAULT_UPLOAD_THREADS : (unsigned)min_i64(wanted, UPLOAD_THREADS_MAX);
 }
@@ -109,6 +110,10 @@ bool tier_attach(struct tier *tier, struct partition *partition)
 
 int64_t tier_tick(struct tier *tier)
 {
+    unsigned wanted = upload_thread_count(tier->env.options);
+
+    if (wanted != workers_thread_count(tier->uploads) && workers_resize(tier->uploads, wanted) != PST_OK)
+        LOG_ERROR("workers.threads", "pool=upload wanted=%u", wanted);
     tier->has_ticked = true;
     if (!atomic_exchange(&tier->is_upkeep_queued, true))
         (void)tier_submit(tier, tier->rounds, &tier->upkeep);

@@ -5,7 +5,7 @@
 #include "broker/options/options.h"
 #include "broker/partition/partition_log.h"
 #include "broker/partition/partition_tier.h"
-#include "broker/tier/remote/catalog_update.h"
+#include "broker/tier/remote/catalog.h"
 #include "broker/tier/store/store.h"
 #include "broker/tier/tier.h"
 

@@ -1,4 +1,4 @@
-#include "broker/tier/remote/catalog_update.h"
+#include "broker/tier/remote/catalog.h"
 
 #include "common/array.h"
 #include "common/os/clock.h"
