@@ -388,3 +388,27 @@ const struct crc32c_variant *crc32c_variants(unsigned *ret_count)
     *ret_count = variant_count;
     return variants;
 }
+
+/* Multiplies two polynomials, whose highest bit is the constant term, modulo the CRC's. */
+static uint32_t multiply_polynomials(uint32_t a, uint32_t b)
+{
+    uint32_t product = 0;
+
+    for (; a != 0; a <<= 1) {
+        product ^= (a >> 31) * b;
+        b = (b >> 1) ^ ((b & 1) * POLYNOMIAL);
+    }
+    return product;
+}
+
+uint32_t crc32c_combine(uint32_t first, uint32_t second, size_t second_length)
+{
+    uint32_t power = times_x8(1u << 31);
+
+    for (; second_length > 0; second_length >>= 1) {
+        if ((second_length & 1) != 0)
+            first = multiply_polynomials(first, power);
+        power = multiply_polynomials(power, power);
+    }
+    return first ^ second;
+}

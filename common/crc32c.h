@@ -8,6 +8,8 @@
 
 /* Returns `crc` updated with the bytes. Start with 0. */
 uint32_t crc32c(uint32_t crc, const void *bytes, size_t length);
+/* Returns the CRC of two adjacent ranges from their own CRCs. */
+uint32_t crc32c_combine(uint32_t first, uint32_t second, size_t second_length);
 
 struct crc32c_variant {
     const char *name;

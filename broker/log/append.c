@@ -437,7 +437,7 @@ static unsigned append_together(struct log *log, const struct log_config *config
 
 void log_append(struct log *log, struct log_append *appends, unsigned count)
 {
-    int64_t start_offset = atomic_load(&log->start_offset);
+    int64_t start_offset = log_offsets(log).start;
     bool paused = atomic_load_explicit(&log->paused, memory_order_relaxed);
     unsigned done = 0;
     struct log_config config;

@@ -6,6 +6,7 @@
 #include "broker/log/files/set_aside.h"
 #include "broker/log/files/trash.h"
 #include "broker/log/log_manifest.h"
+#include "broker/log/remote_start.h"
 #include "broker/log/window_budget.h"
 #include "common/array.h"
 #include "common/minmax.h"
@@ -149,6 +150,9 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     atomic_init(&log->first_unstable, -1);
     atomic_init(&log->unsealed_from, INT64_MAX);
     atomic_init(&log->cleaned_offset, -1);
+    atomic_init(&log->remote.start, -1);
+    atomic_init(&log->remote.tiered_end, -1);
+    atomic_init(&log->remote.deletable_end, -1);
     log->closed_end = -1;
     log->path = str_dup(str_of(path));
     log->producers = producer_state_new(config->producer_id_expiration_ms);
@@ -478,8 +482,10 @@ struct log_offsets log_offsets(const struct log *log)
     struct log_offsets offsets;
     int64_t unstable, unsealed;
 
-    offsets.start = atomic_load_explicit(&log->start_offset, memory_order_acquire);
-    offsets.local_start = offsets.start;
+    offsets.local_start = atomic_load_explicit(&log->start_offset, memory_order_acquire);
+    offsets.start = atomic_load_explicit(&log->remote.start, memory_order_acquire);
+    if (offsets.start < 0 || offsets.start > offsets.local_start)
+        offsets.start = offsets.local_start;
     offsets.high_watermark = atomic_load_explicit(&log->high_watermark, memory_order_acquire);
     offsets.end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
     unstable = atomic_load_explicit(&log->first_unstable, memory_order_acquire);
@@ -494,6 +500,13 @@ struct log_offsets log_offsets(const struct log *log)
     if (offsets.recovery_point > unsealed)
         offsets.recovery_point = unsealed;
     return offsets;
+}
+
+bool log_has_remote_part(const struct log *log)
+{
+    struct log_offsets offsets = log_offsets(log);
+
+    return offsets.start < offsets.local_start;
 }
 
 int64_t log_size_bytes(const struct log *log)
@@ -561,7 +574,7 @@ int32_t log_start_epoch(struct log *log)
     int32_t epoch;
 
     pthread_mutex_lock(&log->state_lock);
-    epoch = epoch_cache_at(log->epochs, log->start_offset);
+    epoch = epoch_cache_at(log->epochs, log_offsets(log).start);
     pthread_mutex_unlock(&log->state_lock);
     return epoch;
 }
@@ -635,19 +648,15 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
         return status;
     pthread_mutex_lock(&log->files_lock);
     pthread_mutex_lock(&log->append_lock);
-    if (offset > log->start_offset) {
-        atomic_store(&log->start_offset, offset);
+    if (offset > log_offsets(log).start && offset <= log->end_offset) {
+        log_advance_start(log, offset);
         log->closed_end = -1;
-        pthread_mutex_lock(&log->state_lock);
-        /* The file is saved with the next epoch, or when the log is closed. */
-        epoch_cache_truncate_from_start(log->epochs, offset);
-        pthread_mutex_unlock(&log->state_lock);
         while (count + 1 < log->segment_count && log->segments[count + 1]->base_offset <= offset)
             log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->segments[count++]->size_bytes);
         below = log_take_front(log, count);
-        must_save = log->config.schedules && below == NULL;
+        must_save = (log->config.schedules || log->remote.start >= 0) && below == NULL;
     }
-    *ret_start = log->start_offset;
+    *ret_start = log_offsets(log).start;
     pthread_mutex_unlock(&log->append_lock);
     log_discard_front(log, below, count);
     if (must_save) /* otherwise a crash before the next checkpoint would deliver the deleted records */
@@ -834,6 +843,8 @@ void log_inherit_role(struct log *log, struct log *before)
     log->role = before->role;
     log->leader_epoch = before->leader_epoch;
     log->last_high_watermark = before->last_high_watermark;
+    atomic_store(&log->remote.tiered_end, before->remote.tiered_end);
+    atomic_store(&log->remote.deletable_end, before->remote.deletable_end);
     atomic_store(&log->all_in_sync, before->all_in_sync);
     atomic_store(&log->high_watermark, before->high_watermark);
 }

@@ -62,6 +62,15 @@ struct manifest_state {
     bool lost_end;         /* see log_lost_last_segments; constant */
 };
 
+/* The part of a log that is in the object store (remote_start.h, log_tier.h). */
+struct remote_part {
+    _Atomic int64_t start; /* of the whole log; -1: it follows start_offset. Written under files_lock */
+    _Atomic int64_t tiered_end;
+    _Atomic int64_t deletable_end;
+    bool has_file;     /* the remote checkpoint; files_lock */
+    uint32_t file_crc; /* files_lock */
+};
+
 struct log {
     struct log_env env;
     struct log_dir *dir;
@@ -105,7 +114,7 @@ struct log {
 
     /* Written by the append path (release) and read by any thread (acquire). A store to end_offset
      * publishes the bytes below it. */
-    _Atomic int64_t start_offset;
+    _Atomic int64_t start_offset; /* the local start */
     _Atomic int64_t end_offset;
     _Atomic int64_t high_watermark; /* -1: follows end_offset; written under state_lock */
     int64_t last_high_watermark;    /* checkpointed before the broker started; constant */
@@ -161,12 +170,15 @@ struct log {
 
     struct key_index_progress keys;
     struct manifest_state manifest;
+    struct remote_part remote;
 
     _Atomic int64_t recent_from;           /* the records from here on were appended moments ago */
     int64_t recent_ends[LOG_RECENT_TICKS]; /* the end offsets at the last calls of log_age_tail */
     unsigned recent_next;
 };
 
+/* Whether some records are only in the object store. */
+bool log_has_remote_part(const struct log *log);
 /* Returns the last segment. The caller holds append_lock or state_lock. */
 struct segment *log_active(const struct log *log);
 /* Takes the log and its directory offline after an I/O error (invariant 6). */

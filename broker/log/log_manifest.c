@@ -3,15 +3,15 @@
 #include "broker/log/files/listing.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/files/segment_gap.h"
+#include "broker/log/files/text_file.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/remote_start.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -42,7 +42,9 @@ static bool list_sealed(const struct log *log, const struct segment *replacement
 {
     struct log_offsets offsets = log_offsets(log);
 
-    to->start_offset = offsets.start;
+    to->start_offset = offsets.local_start;
+    to->has_remote_start = log->remote.start >= 0;
+    to->remote_start = offsets.start;
     for (unsigned i = 0, next;; i = next) {
         const struct segment *segment = log->segments[i];
         bool is_replaced = replacement != NULL && segment->base_offset == replacement->base_offset;
@@ -60,55 +62,21 @@ static bool list_sealed(const struct log *log, const struct segment *replacement
     }
 }
 
-/* Returns a malloc'ed path, or NULL. */
-static char *manifest_path(const struct log *log)
-{
-    char *path;
-
-    return asprintf(&path, "%s/" MANIFEST_FILE, log->path) < 0 ? NULL : path;
-}
-
-/* Reuses the file's blocks. If a crash tears the write, the CRC fails and the manifest counts as missing. */
-static enum pst_status overwrite_manifest(const struct log *log, const char *path, struct str text)
-{
-    const struct file_ops *files = log->env.files;
-    int fd = files->open(path, O_WRONLY, 0);
-    enum pst_status status;
-
-    if (fd < 0)
-        return pst_status_of_errno(errno);
-    status = file_write_all(files, fd, text.at, text.length, 0);
-    if (status == PST_OK && (files->ftruncate(fd, (off_t)text.length) != 0 || files->fsync(fd) != 0))
-        status = pst_status_of_errno(errno);
-    files->close(fd);
-    return status;
-}
-
 /* `is_urgent` means that the old manifest is about to become untrue. */
-static enum pst_status write_manifest_text(const struct log *log, struct str text, bool is_urgent)
-{
-    char *path = manifest_path(log);
-    enum pst_status status = path == NULL ? PST_NOMEM : file_replace(log->env.files, path, text);
-
-    if (status == PST_NOSPACE && is_urgent)
-        status = overwrite_manifest(log, path, text);
-    free(path);
-    return status;
-}
-
 static enum pst_status write_manifest(struct log *log, struct manifest *manifest, bool is_urgent)
 {
     enum pst_status status;
     struct buf text;
     bool is_needed = log->manifest.exists || manifest->count > 1 || manifest->start_offset > 0 ||
-                     manifest->entries[0].damaged_offset >= 0;
+                     manifest->has_remote_start || manifest->entries[0].damaged_offset >= 0;
 
     if (!is_needed) /* thousands of small partitions need no file */
         return PST_OK;
     manifest_encode(manifest, &text);
     status = text.status;
     if (status == PST_OK && (!log->manifest.exists || manifest->crc != log->manifest.crc))
-        status = write_manifest_text(log, buf_view(&text), is_urgent);
+        status = is_urgent ? text_file_force(log->env.files, log->path, MANIFEST_FILE, buf_view(&text))
+                           : text_file_save(log->env.files, log->path, MANIFEST_FILE, &text);
     buf_free(&text);
     if (status == PST_OK) {
         log->manifest.exists = true;
@@ -122,8 +90,11 @@ static enum pst_status try_to_save(struct log *log, const struct segment *replac
 {
     struct manifest manifest = {0};
     enum pst_status status = PST_NOMEM;
+    enum pst_status remote_status = log_save_remote_start(log);
     bool is_whole = false;
 
+    if (remote_status == PST_IO)
+        return PST_IO;
     atomic_store(&log->manifest.is_stale, false);
     pthread_mutex_lock(&log->state_lock);
     manifest.entries = malloc(log->segment_count * sizeof *manifest.entries);
@@ -133,23 +104,17 @@ static enum pst_status try_to_save(struct log *log, const struct segment *replac
     if (manifest.entries != NULL)
         status = write_manifest(log, &manifest, is_urgent);
     free(manifest.entries);
-    if (status != PST_OK || !is_whole || replacement != NULL)
+    if (status != PST_OK || remote_status != PST_OK || !is_whole || replacement != NULL)
         atomic_store(&log->manifest.is_stale, true);
     return status;
 }
 
 enum pst_status log_remove_manifest(struct log *log)
 {
-    enum pst_status status = PST_NOMEM;
-    char *path = manifest_path(log);
+    enum pst_status status = text_file_remove(log->env.files, log->path, MANIFEST_FILE);
 
     atomic_store(&log->manifest.is_stale, true);
     log->manifest.exists = false;
-    if (path != NULL && log->env.files->unlink(path) == 0)
-        status = file_sync_dir(log->env.files, log->path);
-    else if (path != NULL)
-        status = errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
-    free(path);
     if (status == PST_OK)
         return PST_OK;
     log_fail(log, "removing the manifest", status);
@@ -162,10 +127,19 @@ enum pst_status log_save_manifest_for(struct log *log, const struct segment *rep
 
     if (status == PST_OK || status == PST_OFFLINE)
         return status;
-    if (status != PST_IO)
+    if (status != PST_IO && (log->remote.start < 0 || log->remote.has_file))
         return log_remove_manifest(log);
     log_fail(log, "saving the manifest", status);
     return PST_OFFLINE;
+}
+
+bool log_try_save_manifest(struct log *log)
+{
+    enum pst_status status = try_to_save(log, NULL, 0, true);
+
+    if (status == PST_IO)
+        log_fail(log, "saving the manifest", status);
+    return status == PST_OK;
 }
 
 enum pst_status log_save_manifest(struct log *log)
@@ -414,6 +388,8 @@ static enum pst_status apply_loaded(struct log *log, const struct manifest *mani
     int64_t last_offset = manifest->entries[manifest->count - 1].base_offset;
     enum pst_status status = PST_OK;
 
+    if (manifest->has_remote_start && manifest->remote_start > log->remote.start)
+        atomic_store(&log->remote.start, manifest->remote_start);
     if (manifest->start_offset > opening->log_start_checkpoint)
         opening->log_start_checkpoint = manifest->start_offset;
     if (log->segment_count == 0 || log_active(log)->base_offset < last_offset)
@@ -433,7 +409,8 @@ enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
     enum pst_status status = manifest_load(log->path, &manifest);
 
     *ret_sealed_end = -1;
-    atomic_store(&log->manifest.is_stale, log->segment_count > 1 || status != PST_NOT_FOUND);
+    atomic_store(&log->manifest.is_stale,
+                 log->segment_count > 1 || log->remote.start >= 0 || status != PST_NOT_FOUND);
     if (status == PST_NOT_FOUND)
         return PST_OK;
     if (status == PST_NOMEM)

@@ -2,7 +2,8 @@
  *
  * The manifest may list less than the directory has, but never more. So it is saved before a segment is
  * deleted, shortened or replaced, and after a segment is sealed. On a full disk it is overwritten in place.
- * If that fails too, it is removed, and log_refresh_manifest writes it later.
+ * If that fails too, it is removed, and log_refresh_manifest writes it later. Each save includes the
+ * remote checkpoint (remote_start.h).
  *
  * Threads: all functions block. Saving returns PST_OK, or PST_OFFLINE after it has taken the log offline. */
 #ifndef PENSTOCK_BROKER_LOG_LOG_MANIFEST_H
@@ -15,6 +16,8 @@
 
 /* Saves the segments that the log has in memory. The caller holds files_lock, but not append_lock. */
 MUST_CHECK enum pst_status log_save_manifest(struct log *log);
+/* Likewise, but leaves the old manifest and returns false if there is no room. */
+bool log_try_save_manifest(struct log *log);
 /* Saves a manifest that is true before and after `replacement` takes the place of `count` segments, from the
  * one with its base offset on. The caller holds files_lock, but not append_lock. */
 MUST_CHECK enum pst_status log_save_manifest_for(struct log *log, const struct segment *replacement,

@@ -272,8 +272,10 @@ done:
 enum pst_status log_fetch_slice(struct log *log, struct log_fetch *fetch)
 {
     struct log_offsets offsets = log_offsets(log);
+    enum pst_status status = PST_OUT_OF_RANGE;
 
     fetch->slice = (struct log_slice){.fd = -1};
+    fetch->is_remote = false;
     fetch->readable_bytes = 0;
     if (log_is_offline(log))
         return PST_OFFLINE;
@@ -281,7 +283,11 @@ enum pst_status log_fetch_slice(struct log *log, struct log_fetch *fetch)
         return PST_OUT_OF_RANGE;
     if (fetch->offset >= fetch->end_offset)
         return PST_OK;
-    return read_log_slice(log, fetch->offset, fetch);
+    if (fetch->offset >= offsets.local_start)
+        status = read_log_slice(log, fetch->offset, fetch);
+    if (status == PST_OUT_OF_RANGE) /* local retention may have run meanwhile */
+        fetch->is_remote = fetch->offset >= log_offsets(log).start;
+    return fetch->is_remote ? PST_AGAIN : status;
 }
 
 enum pst_status log_read(struct log *log, int64_t offset, int64_t end_offset, uint32_t length_max,
@@ -292,7 +298,7 @@ enum pst_status log_read(struct log *log, int64_t offset, int64_t end_offset, ui
     enum pst_status status = log_fetch_slice(log, &fetch);
 
     *ret = fetch.slice;
-    return status;
+    return fetch.is_remote ? PST_OUT_OF_RANGE : status; /* no warming would help */
 }
 
 /* ---- loading segments and indexes ---- */

@@ -6,6 +6,7 @@
 #include "broker/log/log_internal.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/producer_history.h"
+#include "broker/log/remote_start.h"
 #include "broker/log/swap.h"
 #include "broker/log/verify.h"
 #include "common/array.h"
@@ -493,7 +494,7 @@ static enum pst_status rebuild_epochs(const struct scan *scan)
     struct log *log = scan->log;
     enum pst_status status = PST_OK;
 
-    epoch_cache_truncate_from_end(log->epochs, 0);
+    epoch_cache_truncate_from_end(log->epochs, log->remote.start >= 0 ? log->segments[0]->base_offset : 0);
     for (unsigned i = 0; i < log->segment_count && status == PST_OK; i++) {
         const struct segment *segment = log->segments[i];
         int32_t last = epoch_before(scan, i + 1);
@@ -537,7 +538,8 @@ static enum pst_status settle_epochs(struct scan *scan, int64_t start)
         status = rebuild_epochs(scan);
     log->epochs_unsaved |= epoch_cache_truncate_from_end(log->epochs, scan->next_offset);
     scan->trusted &= !log->epochs_unsaved;
-    scan->trusted &= !epoch_cache_truncate_from_start(log->epochs, start);
+    scan->trusted &=
+        !epoch_cache_truncate_from_start(log->epochs, log->remote.start >= 0 ? log->remote.start : start);
     return status;
 }
 
@@ -575,6 +577,21 @@ static void note_first_timestamp(struct segment *segment)
         segment->first_timestamp_ms = batch.max_timestamp_ms;
 }
 
+/* A tiered log trusts only its own files, because the directory's checkpoint does not say which start has
+ * risen. A replica without segments has lost its producers too, so it begins anew at the log start. */
+static enum pst_status apply_saved_starts(struct scan *scan, struct log_opening *opening)
+{
+    struct log *log = scan->log;
+    enum pst_status status;
+
+    if (log->remote.start >= 0 && log->segment_count > 0)
+        opening->log_start_checkpoint = log->remote.start;
+    status = log_apply_manifest(log, opening, &scan->sealed_end);
+    if (log->remote.start >= 0 && log->segment_count == 0 && log->env.replicated)
+        opening->log_start_checkpoint = log->remote.start;
+    return status;
+}
+
 static enum pst_status recover_files(struct log *log, struct log_opening *opening, char **ret_text)
 {
     struct scan scan = {.log = log,
@@ -608,8 +625,10 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     status = take_segments(log, &listing);
     free(listing.segments);
     scan.has_snapshots = listing.has_snapshots;
+    if (status == PST_OK && listing.has_remote_checkpoint)
+        status = log_load_remote_start(log, &scan.epochs_lost);
     if (status == PST_OK)
-        status = log_apply_manifest(log, opening, &scan.sealed_end);
+        status = apply_saved_starts(&scan, opening);
     if (status == PST_OK)
         log_find_emptied(log, opening);
     is_new = log->segment_count == 0;
@@ -633,6 +652,8 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
         start = opening->log_start_checkpoint;
     if (start > scan.next_offset)
         start = scan.next_offset;
+    if (log->remote.start > start)
+        atomic_store(&log->remote.start, start);
     status = settle_epochs(&scan, start);
     if (status != PST_OK)
         return status;
@@ -677,7 +698,7 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
     atomic_store(&log->recent_from, log->end_offset);
     log_verify_suspects(log);
     /* The manifest must not name offsets that the log will now use again. */
-    if (log->manifest.exists &&
+    if ((log->manifest.exists || log->remote.start >= 0) &&
         (log->manifest.lost_end || log->start_offset < adjusted.log_start_checkpoint)) {
         pthread_mutex_lock(&log->files_lock);
         status = log_save_manifest(log);

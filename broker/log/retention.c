@@ -3,6 +3,9 @@
 
 #include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/log_tier.h"
+#include "broker/log/remote_start.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -91,8 +94,9 @@ static bool has_expired(const struct segment *segment, int64_t newest_ms, int64_
 }
 
 /* Returns the base offset of the first segment that has not expired by time, or the log end if all have. A
- * closed segment whose records are lost has no time, and expires with the next one. Reads the disk. */
-static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t now_ms)
+ * closed segment whose records are lost has no time, and expires with the next one. Local retention loses
+ * nothing, so it ignores timestamps in the future. Reads the disk. */
+static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t now_ms, bool is_local)
 {
     int64_t offset = -1; /* of the first segment that is not known to have expired */
 
@@ -104,6 +108,8 @@ static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t no
         if (segment == NULL)
             return offset < 0 ? log->end_offset : offset;
         newest_ms = log_largest_timestamp(log, segment);
+        if (is_local && newest_ms > now_ms)
+            newest_ms = written_ms(segment);
         pthread_mutex_lock(&log->state_lock);
         is_lost = segment->size_bytes == 0 || (segment->incomplete && newest_ms == INT64_MAX);
         pthread_mutex_unlock(&log->state_lock);
@@ -183,7 +189,7 @@ int64_t log_expired_bytes(struct log *log, const struct log_config *config)
     if (log_is_offline(log) || log->deleted)
         return 0;
     if (config->delete_expired && config->retention_ms >= 0)
-        unexpired_from = first_unexpired(log, config->retention_ms, clock_wall_ms(log->env.clock));
+        unexpired_from = first_unexpired(log, config->retention_ms, clock_wall_ms(log->env.clock), false);
     pthread_mutex_lock(&log->append_lock);
     count = count_expired(log, config, unexpired_from, high_watermark);
     for (unsigned i = 0; i < count; i++)
@@ -264,7 +270,8 @@ static int64_t sync_moved_records(struct log *log, int64_t unexpired_from, int64
     return count > 0 && log_flush(log) == PST_OK ? end_offset : -1;
 }
 
-unsigned log_retain(struct log *log)
+/* Deletes records from the whole log. */
+static unsigned apply_total_retention(struct log *log)
 {
     int64_t now_ms = clock_wall_ms(log->env.clock);
     int64_t unexpired_from = 0;
@@ -276,17 +283,17 @@ unsigned log_retain(struct log *log)
     struct log_config config;
     unsigned count;
 
-    if (log_is_offline(log) || log->deleted)
-        return 0;
     pthread_mutex_lock(&log->append_lock);
     config = log->config;
     pthread_mutex_unlock(&log->append_lock);
     if (config.delete_expired && !config.cleanup_paused && config.retention_ms >= 0)
-        unexpired_from = first_unexpired(log, config.retention_ms, now_ms);
+        unexpired_from = first_unexpired(log, config.retention_ms, now_ms, false);
     if (config.schedules)
         end_offset = sync_moved_records(log, unexpired_from, high_watermark);
     pthread_mutex_lock(&log->files_lock);
     pthread_mutex_lock(&log->append_lock);
+    if (log_has_remote_part(log)) /* its records may have later timestamps */
+        unexpired_from = 0;
     count = count_expired(log, &log->config, unexpired_from, end_offset);
     if (log->config.schedules)
         note_kept_segments(log, count, unexpired_from, high_watermark);
@@ -297,18 +304,90 @@ unsigned log_retain(struct log *log)
 
         note_expired(log, count, unexpired_from, runs);
         if (start > log->start_offset)
-            atomic_store(&log->start_offset, start);
-        pthread_mutex_lock(&log->state_lock);
-        if (log->high_watermark >= 0 && log->high_watermark < start)
-            atomic_store(&log->high_watermark, start);
-        epoch_cache_truncate_from_start(log->epochs, log->start_offset);
-        pthread_mutex_unlock(&log->state_lock);
+            log_advance_start(log, start);
         expired = log_take_front(log, count);
     }
     pthread_mutex_unlock(&log->append_lock);
     log_deleted_runs(log, &config, old_start, runs);
     log_discard_front(log, expired, count);
     pthread_mutex_unlock(&log->files_lock);
+    return count;
+}
+
+/* ---- local retention ---- */
+
+/* Returns the end of the last segment, the active one included, that is beyond local retention, or -1. */
+static int64_t locally_expired_end(struct log *log)
+{
+    struct log_config config = log_config_of(log);
+    int64_t unexpired_from = 0;
+    int64_t end = -1;
+    unsigned count;
+
+    if (!config.is_tiered || config.cleanup_paused)
+        return -1;
+    if (config.local_retention_ms >= 0)
+        unexpired_from = first_unexpired(log, config.local_retention_ms, clock_wall_ms(log->env.clock), true);
+    config.delete_expired = true;
+    config.retention_bytes = config.local_retention_bytes;
+    pthread_mutex_lock(&log->append_lock);
+    count = count_expired(log, &config, unexpired_from, log_offsets(log).high_watermark);
+    if (count > 0)
+        end = log_end_of_segment(log, count - 1);
+    pthread_mutex_unlock(&log->append_lock);
+    return end;
+}
+
+int64_t log_local_excess_end(struct log *log)
+{
+    int64_t end = min_i64(locally_expired_end(log), log_backlog(log, INT64_MAX).active_offset);
+
+    return end > log->start_offset ? end : -1;
+}
+
+/* Deletes the uploaded segments that end at or below `end`. They must be sealed, so that the snapshot and the
+ * epochs at the new local start are durable. The caller holds files_lock. */
+static unsigned delete_uploaded_segments(struct log *log, int64_t end)
+{
+    struct segment **taken;
+    unsigned count;
+
+    pthread_mutex_lock(&log->append_lock);
+    end = min_i64(end, min_i64(log->remote.deletable_end, log_offsets(log).recovery_point));
+    count = log->config.is_tiered && !log->paused ? log_segment_index(log, end) : 0;
+    if (log->segments[count]->base_offset > log->start_offset)
+        atomic_store(&log->start_offset, log->segments[count]->base_offset);
+    taken = log_take_front(log, count);
+    pthread_mutex_unlock(&log->append_lock);
+    log_discard_front(log, taken, count);
+    if (count > 0)
+        LOG_INFO("log.segments.tiered", "path=%s segments=%u local_start=%" PRId64, log->path, count,
+                 (int64_t)log->start_offset);
+    return count;
+}
+
+static unsigned apply_local_retention(struct log *log)
+{
+    int64_t end = locally_expired_end(log);
+    unsigned count = 0;
+
+    if (end >= 0 && log_roll_below(log, end) == PST_OFFLINE)
+        return 0;
+    pthread_mutex_lock(&log->files_lock);
+    if (log_settle_remote_start(log, log_config_of(log).is_tiered))
+        count = delete_uploaded_segments(log, end);
+    pthread_mutex_unlock(&log->files_lock);
+    return count;
+}
+
+unsigned log_retain(struct log *log)
+{
+    unsigned count;
+
+    if (log_is_offline(log) || log->deleted)
+        return 0;
+    count = apply_total_retention(log);
+    count += apply_local_retention(log);
     log_expire_producers(log);
     return count;
 }

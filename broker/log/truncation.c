@@ -5,6 +5,7 @@
  * crash in between leaves more records than requested, and recovery then verifies the last segment. */
 #include "broker/log/truncation.h"
 
+#include "broker/log/remote_start.h"
 #include "broker/log/truncation_plan.h"
 #include "broker/log/truncation_save.h"
 #include "common/minmax.h"
@@ -76,15 +77,33 @@ static void settle_offsets(struct log *log, const struct truncation_plan *plan, 
     lower_to(&log->recovery_point, end);
     lower_to(&log->cleaned_offset, plan->kept->base_offset);
     lower_to(&log->start_offset, end);
+    lower_to(&log->remote.start, end);
+    if (restart || log->remote.tiered_end > end)
+        atomic_store(&log->remote.tiered_end, -1);
+    if (restart || log->remote.deletable_end > end)
+        atomic_store(&log->remote.deletable_end, -1);
     if (log->consumed > end)
         log->consumed = end;
     if (!restart)
         return;
+    if (log->remote.start >= 0 && plan->prefix == NULL)
+        atomic_store(&log->remote.start, end);
     atomic_store(&log->start_offset, end);
     atomic_store(&log->recovery_point, end);
     atomic_store(&log->cleaned_offset, -1);
     if (log->high_watermark >= 0)
         atomic_store(&log->high_watermark, end);
+}
+
+/* The caller holds append_lock and state_lock. */
+static void exchange_with_prefix(struct log *log, struct log_prefix *prefix)
+{
+    struct log_prefix taken = *prefix;
+
+    prefix->producers = log->producers;
+    prefix->epochs = log->epochs;
+    log->producers = taken.producers;
+    log->epochs = taken.epochs;
 }
 
 /* Applies the plan in memory. Returns false, and changes nothing, if a consumer has read bytes that would
@@ -108,6 +127,8 @@ static bool switch_tail(struct truncation_plan *plan, bool restart, struct remov
         log->producers = plan->producers;
         producer_checkpoints_truncate(&log->checkpoints, restart ? -1 : plan->end);
         plan->producers = producers;
+        if (plan->prefix != NULL)
+            exchange_with_prefix(log, plan->prefix);
     }
     pthread_mutex_unlock(&log->state_lock);
     if (untouched)
@@ -153,7 +174,8 @@ static enum pst_status remove_files(const struct truncation_plan *plan, bool res
     removed->segments = NULL;
     if (log->offline)
         return PST_IO;
-    status = producer_snapshot_remove(log->env.files, log->path, restart ? 0 : snapshots_from, INT64_MAX);
+    status = producer_snapshot_remove(log->env.files, log->path,
+                                      restart && plan->prefix == NULL ? 0 : snapshots_from, INT64_MAX);
     return status == PST_OK ? file_sync_dir(log->env.files, log->path) : status;
 }
 
@@ -202,6 +224,8 @@ static enum pst_status change_files(struct truncation_plan *plan, bool restart,
         status = remove_files(plan, restart, removed);
     else
         release_removed(removed);
+    if (status == PST_OK && restart && log_save_remote_start(log) == PST_IO)
+        status = PST_IO;
     if (status == PST_OK && plan->log_copy != NULL)
         status = put_copy(log, plan->log_copy, kept->base_offset, ".log", false);
     else if (status == PST_OK && !seal_later)
@@ -265,8 +289,27 @@ struct truncation_request {
     enum truncation_mode mode;
     int64_t offset;
     enum set_aside_kind kind;
-    bool lacked_by_leader; /* the leader has neither these records nor a reason to have deleted them */
+    bool lacked_by_leader;     /* the leader has neither these records nor a reason to have deleted them */
+    struct log_prefix *prefix; /* with TRUNCATE_ALL, for an empty log at its start; or NULL */
 };
+
+/* Writes all that needs room before the log changes. */
+static enum pst_status plan_prefix(struct truncation_plan *plan, struct log_prefix *prefix)
+{
+    struct log *log = plan->log;
+    enum pst_status status = log_prefix_write(prefix, log->env.files, log->path);
+
+    if (status != PST_OK) { /* a clean start would trust the snapshot */
+        enum pst_status removal = producer_snapshot_remove(log->env.files, log->path, 0, INT64_MAX);
+
+        return removal == PST_OK ? status : removal;
+    }
+    plan->prefix = prefix;
+    log->remote.has_file = true;
+    log->remote.file_crc = 0;
+    atomic_store(&log->remote.start, prefix->start_offset);
+    return PST_OK;
+}
 
 static enum pst_status save_removed(struct truncation_plan *plan, const struct truncation_request *request,
                                     struct truncation_save *ret)
@@ -314,7 +357,9 @@ static enum pst_status truncate_locked(struct log *log, const struct truncation_
     enum pst_status status = restart ? truncation_plan_init_restart(log, request->offset, &plan)
                                      : truncation_plan_init(log, request->offset, &plan);
 
-    if (status == PST_OK)
+    if (status == PST_OK && request->prefix != NULL)
+        status = plan_prefix(&plan, request->prefix);
+    else if (status == PST_OK)
         status = save_removed(&plan, request, &save);
     if (status == PST_OK)
         status = prepare_and_switch(&plan, restart, &removed);
@@ -325,8 +370,8 @@ static enum pst_status truncate_locked(struct log *log, const struct truncation_
         return give_up_truncation(log, status);
     }
     truncation_save_finish(&save);
-    *ret_lowered = recovery_point > plan.end || before.start > plan.end || before.high_watermark > plan.end ||
-                   cleaned > plan.kept->base_offset;
+    *ret_lowered = recovery_point > plan.end || before.local_start > plan.end ||
+                   before.high_watermark > plan.end || cleaned > plan.kept->base_offset;
     LOG_INFO("log.truncated", "path=%s end=%" PRId64 " segments=%u", log->path, plan.end, removed.count);
     status = change_files(&plan, restart, &removed, recovery_point);
     truncation_plan_discard(&plan);
@@ -386,6 +431,8 @@ enum pst_status log_truncate_saving(struct log *log, int64_t offset, enum set_as
                                          .kind = kind,
                                          .lacked_by_leader = true};
 
+    if (request.mode == TRUNCATE_ALL) /* the producers are unknown inside the remote part */
+        request.offset = min_i64(offset, log_offsets(log).start);
     return run_truncation(log, &request);
 }
 
@@ -404,6 +451,19 @@ enum pst_status log_restart_saving(struct log *log, int64_t offset, enum set_asi
 enum pst_status log_restart(struct log *log, int64_t offset)
 {
     return log_restart_saving(log, offset, SET_ASIDE_NOTHING);
+}
+
+enum pst_status log_restart_after(struct log *log, struct log_prefix *prefix)
+{
+    struct truncation_request request = {
+        .mode = TRUNCATE_ALL, .offset = prefix->end_offset, .kind = SET_ASIDE_NOTHING, .prefix = prefix};
+    enum pst_status status = log_restart_saving(log, prefix->start_offset, SET_ASIDE_OBSOLETE);
+
+    if (status != PST_OK || prefix->start_offset == prefix->end_offset)
+        return status;
+    status = run_truncation(log, &request);
+    log_refresh_manifest(log);
+    return status;
 }
 
 enum pst_status log_save_segments(struct log *log, int64_t end_offset, enum set_aside_kind kind)

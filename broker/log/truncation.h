@@ -19,4 +19,20 @@ MUST_CHECK enum pst_status log_restart_saving(struct log *log, int64_t offset, e
  * are deleted in another way. The active segment is left out if it has records from end_offset on. */
 MUST_CHECK enum pst_status log_save_segments(struct log *log, int64_t end_offset, enum set_aside_kind kind);
 
+/* The state of a log after records that are only in the object store. */
+struct log_prefix {
+    int64_t start_offset;
+    int64_t end_offset;
+    struct str snapshot; /* `producers`, encoded */
+    struct producer_state *producers;
+    struct epoch_cache *epochs;
+};
+
+/* Durably writes the snapshot and the remote checkpoint, which mean nothing to an empty log at start_offset.
+ */
+MUST_CHECK enum pst_status log_prefix_write(const struct log_prefix *prefix, const struct file_ops *files,
+                                            const char *dir_path);
+/* Does the work of log_restart_from_tail. The caller frees what the prefix points to afterwards. */
+MUST_CHECK enum pst_status log_restart_after(struct log *log, struct log_prefix *prefix);
+
 #endif

@@ -13,6 +13,7 @@ struct truncation_plan {
     struct segment *from;
     struct segment *kept;             /* the part that is kept, under the same file names */
     struct producer_state *producers; /* the producer state at `end` */
+    struct log_prefix *prefix;        /* what a restarted log has before `end`; borrowed, or NULL */
     char *log_copy;  /* path of a new file with the bytes of `kept`; NULL: `kept` uses the old file */
     char *txns_copy; /* path of the new transaction index (no file if empty); NULL: the index is unchanged */
 };

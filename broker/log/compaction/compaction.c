@@ -133,7 +133,7 @@ bool log_is_compacted(struct log *log)
     bool compact;
 
     pthread_mutex_lock(&log->append_lock);
-    compact = log->config.compact;
+    compact = log->config.compact && !log_has_remote_part(log); /* a tombstone must outlive old values */
     pthread_mutex_unlock(&log->append_lock);
     return compact;
 }

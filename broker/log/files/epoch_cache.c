@@ -117,12 +117,26 @@ enum pst_status epoch_cache_load(struct epoch_cache *cache, const char *dir_path
     return status;
 }
 
+static void append_first_epochs(const struct epoch_cache *cache, unsigned count, struct buf *to)
+{
+    buf_printf(to, "0\n%u\n", count);
+    for (unsigned i = 0; i < count; i++)
+        buf_printf(to, "%" PRId32 " %" PRId64 "\n", cache->entries[i].epoch, cache->entries[i].start_offset);
+}
+
 void epoch_cache_encode(const struct epoch_cache *cache, struct buf *to)
 {
     buf_init(to, FILE_BYTES_MAX);
-    buf_printf(to, "0\n%u\n", cache->count);
-    for (unsigned i = 0; i < cache->count; i++)
-        buf_printf(to, "%" PRId32 " %" PRId64 "\n", cache->entries[i].epoch, cache->entries[i].start_offset);
+    append_first_epochs(cache, cache->count, to);
+}
+
+void epoch_cache_append_below(const struct epoch_cache *cache, int64_t end_offset, struct buf *to)
+{
+    unsigned count = cache->count;
+
+    while (count > 0 && cache->entries[count - 1].start_offset >= end_offset)
+        count--;
+    append_first_epochs(cache, count, to);
 }
 
 enum pst_status epoch_cache_save(const struct epoch_cache *cache, const struct file_ops *files,

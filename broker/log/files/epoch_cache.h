@@ -41,6 +41,8 @@ MUST_CHECK enum pst_status epoch_cache_load(struct epoch_cache *cache, const cha
                                             const char **ret_reason);
 /* Initializes `to` with the file's content. to->status reports a failure. */
 void epoch_cache_encode(const struct epoch_cache *cache, struct buf *to);
+/* Appends such a text, with the epochs that begin below end_offset. */
+void epoch_cache_append_below(const struct epoch_cache *cache, int64_t end_offset, struct buf *to);
 /* Rewrites the file durably (temporary file, fsync, rename). Creates no file for an empty cache. */
 MUST_CHECK enum pst_status epoch_cache_save(const struct epoch_cache *cache, const struct file_ops *files,
                                             const char *dir_path);

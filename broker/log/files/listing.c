@@ -1,6 +1,7 @@
 #include "broker/log/files/listing.h"
 
 #include "broker/log/files/manifest.h"
+#include "broker/log/files/remote_checkpoint.h"
 #include "broker/log/files/segment.h"
 #include "broker/log/files/trash.h"
 #include "common/array.h"
@@ -55,6 +56,7 @@ static enum pst_status note_name(struct segment_listing *listing, size_t *capaci
     struct stat info;
 
     listing->left_over |= listing_unfinished_ending(name)[0] != '\0';
+    listing->has_remote_checkpoint |= strcmp(name, REMOTE_CHECKPOINT_FILE) == 0;
     if (!parse_segment_name(name, &entry.base_offset, &suffix))
         return PST_OK;
     listing->has_snapshots |= strcmp(suffix, ".snapshot") == 0;

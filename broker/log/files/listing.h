@@ -16,7 +16,8 @@ struct listed_segment {
 struct segment_listing {
     struct listed_segment *segments; /* sorted by base offset; the caller frees the array */
     unsigned count;
-    bool left_over;     /* a deletion, compaction or write was interrupted */
+    bool left_over; /* a deletion, compaction or write was interrupted */
+    bool has_remote_checkpoint;
     bool has_snapshots; /* there are producer snapshots */
 };
 

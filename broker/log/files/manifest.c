@@ -43,10 +43,12 @@ enum pst_status manifest_parse(struct str text, struct manifest *ret)
     struct str rest = text;
     int64_t version, count;
 
-    if (!text_line_number(&rest, 0, 0, &version) ||
+    if (!text_line_number(&rest, 0, 1, &version) ||
         !text_line_number(&rest, 0, INT64_MAX - 1, &manifest.start_offset) ||
+        (version == 1 && !text_line_number(&rest, 0, manifest.start_offset, &manifest.remote_start)) ||
         !text_line_number(&rest, 1, (int64_t)(text.length / ENTRY_BYTES_MIN), &count))
         return PST_CORRUPT;
+    manifest.has_remote_start = version == 1;
     manifest.count = (unsigned)count;
     manifest.entries = calloc(manifest.count, sizeof *manifest.entries);
     if (manifest.entries == NULL)
@@ -76,7 +78,10 @@ enum pst_status manifest_load(const char *dir_path, struct manifest *ret)
 void manifest_encode(struct manifest *manifest, struct buf *to)
 {
     buf_init(to, MANIFEST_BYTES_MAX);
-    buf_printf(to, "0\n%" PRId64 "\n%u\n", manifest->start_offset, manifest->count);
+    buf_printf(to, "%d\n%" PRId64 "\n", manifest->has_remote_start ? 1 : 0, manifest->start_offset);
+    if (manifest->has_remote_start)
+        buf_printf(to, "%" PRId64 "\n", manifest->remote_start);
+    buf_printf(to, "%u\n", manifest->count);
     for (unsigned i = 0; i < manifest->count; i++) {
         const struct manifest_entry *entry = &manifest->entries[i];
 

@@ -2,7 +2,8 @@
  *
  * The file is text. It has a line each for the version (0), the log start offset and the number of entries,
  * then a line "<base offset> <bytes> <aborted transactions> <damaged offset>" per entry, and a last line with
- * the CRC-32C of everything before it.
+ * the CRC-32C of everything before it. A tiered log has version 1: the start is the local one, and the start
+ * of the whole log follows it.
  *
  * Apache Kafka and earlier releases delete and compact segments without updating the manifest. Both remove
  * all files named "*.deleted" when they open a log, so that suffix keeps a stale manifest from surviving.
@@ -28,6 +29,8 @@ struct manifest_entry {
 
 struct manifest {
     int64_t start_offset;
+    bool has_remote_start;
+    int64_t remote_start;
     /* Sorted by base offset. The last entry is the first segment that is not sealed; it only has to exist. */
     struct manifest_entry *entries; /* malloc'ed; the owner frees it */
     unsigned count;                 /* at least 1 */

@@ -1,5 +1,7 @@
 #include "broker/log/files/text_file.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -47,5 +49,49 @@ enum pst_status text_file_save(const struct file_ops *files, const char *dir_pat
         status = file_replace(files, path, buf_view(text));
     free(path);
     buf_free(text);
+    return status;
+}
+
+static enum pst_status overwrite_text_file(const struct file_ops *files, const char *path, struct str text)
+{
+    int fd = files->open(path, O_WRONLY, 0);
+    enum pst_status status;
+
+    if (fd < 0)
+        return errno == ENOENT ? PST_NOSPACE : pst_status_of_errno(errno);
+    status = file_write_all(files, fd, text.at, text.length, 0);
+    if (status == PST_OK && (files->ftruncate(fd, (off_t)text.length) != 0 || files->fsync(fd) != 0))
+        status = pst_status_of_errno(errno);
+    files->close(fd);
+    return status;
+}
+
+enum pst_status text_file_force(const struct file_ops *files, const char *dir_path, const char *name,
+                                struct str text)
+{
+    enum pst_status status;
+    char *path;
+
+    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
+        return PST_NOMEM;
+    status = file_replace(files, path, text);
+    if (status == PST_NOSPACE)
+        status = overwrite_text_file(files, path, text);
+    free(path);
+    return status;
+}
+
+enum pst_status text_file_remove(const struct file_ops *files, const char *dir_path, const char *name)
+{
+    enum pst_status status;
+    char *path;
+
+    if (asprintf(&path, "%s/%s", dir_path, name) < 0)
+        return PST_NOMEM;
+    if (files->unlink(path) == 0)
+        status = file_sync_dir(files, dir_path);
+    else
+        status = errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+    free(path);
     return status;
 }

@@ -18,5 +18,12 @@ MUST_CHECK enum pst_status text_file_load(const char *dir_path, const char *name
  * its status and writes nothing. Always frees `text`. */
 MUST_CHECK enum pst_status text_file_save(const struct file_ops *files, const char *dir_path,
                                           const char *name, struct buf *text);
+/* Like text_file_save, but reuses the old file's blocks on a full disk. A crash may then tear the text, so it
+ * needs a CRC. */
+MUST_CHECK enum pst_status text_file_force(const struct file_ops *files, const char *dir_path,
+                                           const char *name, struct str text);
+/* Removes the file durably. A missing file is not an error. */
+MUST_CHECK enum pst_status text_file_remove(const struct file_ops *files, const char *dir_path,
+                                            const char *name);
 
 #endif

@@ -112,7 +112,7 @@ static enum pst_status add_offset(struct offset_checkpoint *checkpoint, enum che
     case CHECKPOINT_HIGH_WATERMARK:
         return offset_checkpoint_add(checkpoint, topic, entry->partition, offsets.high_watermark);
     case CHECKPOINT_START_OFFSET:
-        offset = offsets.start > 0 ? offsets.start : -1;
+        offset = offsets.local_start > 0 ? offsets.local_start : -1;
         break;
     case CHECKPOINT_CLEANED_OFFSET:
         offset = log_cleaned_offset(entry->log);

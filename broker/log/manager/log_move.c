@@ -408,7 +408,7 @@ static bool exclude_compaction(struct log_move *move)
  * already. */
 static enum pst_status note_start(struct log_move *move)
 {
-    if (move->entry->start_there >= log_offsets(move->log).start)
+    if (move->entry->start_there >= log_offsets(move->log).local_start)
         return PST_OK;
     return log_manager_write_checkpoints(move->manager, CHECKPOINT_START_OFFSET);
 }
@@ -528,7 +528,7 @@ static enum pst_status open_copy(struct log_move *move, const struct uuid *topic
                                   .topic_id = *topic_id,
                                   .clean = true,
                                   .recovery_point = offsets.end,
-                                  .log_start_checkpoint = offsets.start,
+                                  .log_start_checkpoint = offsets.local_start,
                                   .cleaner_checkpoint = log_cleaned_offset(move->log),
                                   .leader_epoch = leader_epoch};
     enum pst_status status = copy_rest(move, log_active(move->log)->base_offset);

@@ -71,12 +71,23 @@ static enum pst_status replay_up_to(struct log *log, struct txn_replay *replay, 
 
     offset = max_i64(replay->from_offset, first->base_offset);
     segment_unref(first);
-    while (status == PST_OK && offset < base_offset) {
+    while (status == PST_OK && offset < min_i64(base_offset, log->end_offset)) {
         struct segment *earlier = hold_segment_of(log, offset, &offset);
 
         status = replay_txn_segment(replay, earlier, NULL);
         segment_unref(earlier);
     }
+    return status;
+}
+
+enum pst_status log_replay_producers(struct log *log, int64_t base_offset, struct producer_state *producers)
+{
+    struct txn_replay replay = {.producers = producers};
+    enum pst_status status;
+
+    segment_reader_init(&replay.reader, REBUILD_BUFFER_BYTES);
+    status = replay_up_to(log, &replay, base_offset);
+    segment_reader_free(&replay.reader);
     return status;
 }
 

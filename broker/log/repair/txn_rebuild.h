@@ -10,4 +10,10 @@
  * The caller holds files_lock. Blocks. */
 MUST_CHECK enum pst_status log_rebuild_txn_index(struct log *log, struct segment *segment);
 
+/* Restores the producers as they were at a segment's base offset. Returns PST_INVALID if damage is in the
+ * way, PST_IO or PST_NOMEM. Blocks. */
+struct producer_state;
+MUST_CHECK enum pst_status log_replay_producers(struct log *log, int64_t base_offset,
+                                                struct producer_state *producers);
+
 #endif
