@@ -276,13 +276,18 @@ $(BUILD)/penstockd-faults: $(BUILD)/broker/main.o $(FAULTS_OBJ) $(BROKER_LIB) $(
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
+# Python tests call the object stores through this program.
+$(BUILD)/store-driver: $(call objects,tests/faults/store_driver.c $(call sources,broker/tier/store)) $(BASE_LIB)
+	$(call say,LINK)
+	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(BASE_LIBS)
+
 # Linking archives lets each fuzz target pull in only the objects that it uses.
 $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(FUZZ_OBJ) $(CLI_LIB) $(SUPPORT_LIB) $(BROKER_LIB) $(CLIENT_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(if $(FUZZ_MAIN),,-fsanitize=fuzzer) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
 .PHONY: unit-bins fuzz-bins
-unit-bins: $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults
+unit-bins: $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(BUILD)/store-driver
 fuzz-bins: $(FUZZ_BIN)
 
 # --- checks ---
@@ -341,7 +346,7 @@ check-cluster: all $(BUILD)/penstockd-faults ## inject faults under load into th
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
 
 SCENARIOS ?=
-check-scenarios: all $(BUILD)/penstockd-faults $(STATIC) ## run the cluster scenarios tests/cluster/test_*.py, or those named in SCENARIOS
+check-scenarios: all $(BUILD)/penstockd-faults $(BUILD)/store-driver $(STATIC) ## run the cluster scenarios tests/cluster/test_*.py, or those named in SCENARIOS
 	tests/run --jobs 1 --timeout 1800 --build $(BUILD) --only cluster $(SCENARIOS)
 
 .PHONY: check-deploy

@@ -9,7 +9,7 @@
 set -eu
 
 libraries='libevent-dev libjansson-dev libssl-dev zlib1g-dev libdeflate-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libxxhash-dev
-    libyaml-dev libcmocka-dev'
+    libyaml-dev libcurl4-openssl-dev libcmocka-dev'
 build="build-essential pkg-config $libraries"
 images='busybox-static netcat-openbsd'
 tests='curl jq openssl python3'
@@ -40,7 +40,7 @@ esac
 
 if ! command -v apt-get >/dev/null; then
     echo "This system has no apt-get. Install its packages for: a C compiler, GNU make, pkg-config, Python 3," >&2
-    echo "and the headers of libevent, OpenSSL, zlib, libdeflate, lz4, zstd, snappy, pcre2, xxhash, libyaml, cmocka and jansson." >&2
+    echo "and the headers of libevent, OpenSSL, zlib, libdeflate, lz4, zstd, snappy, pcre2, xxhash, libyaml, libcurl, cmocka and jansson." >&2
     exit 1
 fi
 

@@ -62,6 +62,8 @@ struct store_settings store_settings_of(const struct broker_options *options)
 
 static const struct store_driver *driver_of(const char *url)
 {
+    if (str_starts_with(str_of(url), s3_driver.scheme))
+        return &s3_driver;
     return str_starts_with(str_of(url), directory_driver.scheme) ? &directory_driver : NULL;
 }
 
