@@ -102,13 +102,18 @@ static void end_backup_content(struct buf *to)
         buf_put_be32(to, crc32c(0, to->at, to->length));
 }
 
+bool backup_content_is_intact(struct str bytes)
+{
+    size_t length = bytes.length - sizeof(uint32_t);
+
+    return bytes.length > sizeof(uint32_t) && crc32c(0, bytes.at, length) == load_be32(bytes.at + length);
+}
+
 static struct wire_reader open_backup_content(struct str bytes, enum backup_kind kind)
 {
-    size_t length = bytes.length > sizeof(uint32_t) ? bytes.length - sizeof(uint32_t) : 0;
+    size_t length = backup_content_is_intact(bytes) ? bytes.length - sizeof(uint32_t) : 0;
     struct wire_reader reader = wire_reader_of(bytes.at, length);
 
-    if (length == 0 || crc32c(0, bytes.at, length) != load_be32(bytes.at + length))
-        wire_fail(&reader, PST_INVALID);
     if (wire_read_u8(&reader) != BACKUP_FORMAT)
         wire_fail(&reader, PST_UNSUPPORTED);
     if (wire_read_u8(&reader) != kind)

@@ -56,6 +56,8 @@ bool backup_object_parse(struct str name, struct backup_object *ret);
  * An encoder initializes `to`, whose status shows a failure. A decoder returns PST_CORRUPT, PST_UNSUPPORTED
  * for a later format, or PST_NOMEM. Its result points into `bytes`, and must be freed after a failure too. */
 
+bool backup_content_is_intact(struct str bytes); /* by its CRC */
+
 struct backup_snapshot {
     bool has_authorizer;
     struct str content; /* a KRaft snapshot */

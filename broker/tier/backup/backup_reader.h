@@ -26,9 +26,11 @@ MUST_CHECK enum pst_status backup_read_snapshot(struct store *store, const char 
 MUST_CHECK enum pst_status backup_read_progress(struct store *store, const char *cluster_id,
                                                 const struct backup_version *metadata,
                                                 struct backup_report *ret, struct store_error *error);
-/* Returns the partition's furthest entry in that result, or NULL. */
+/* Returns the partition's latest entry in that result, or NULL. */
 const struct backup_progress *backup_find_progress(const struct backup_report *report,
                                                    const struct uuid *topic_id, int32_t partition);
+/* Adds entries, and keeps the latest one of each partition. Returns false if out of memory. */
+MUST_CHECK bool backup_report_merge(struct backup_report *to, const struct backup_report *from);
 
 struct stored_copy {
     struct tier_key prefix;
