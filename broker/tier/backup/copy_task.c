@@ -6,6 +6,7 @@
 #include "broker/partition/partition_log.h"
 #include "broker/tier/backup/copy_parts.h"
 #include "broker/tier/backup/copy_sweep.h"
+#include "broker/tier/remote/catalog.h"
 #include "broker/tier/tier.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -171,6 +172,24 @@ static enum pst_status write_captured(const struct copy_run *run, struct log_cap
     return status;
 }
 
+/* A broker that has led only briefly has not listed the objects yet. The lookup asks for that. */
+static enum pst_status find_tail_start(struct copy_task *copy)
+{
+    struct log_offsets offsets;
+    struct tier_object object;
+    enum pst_status status = PST_OK;
+
+    if (!partition_offsets(copy->partition, &offsets))
+        return PST_OFFLINE;
+    copy->tiered_end = offsets.local_start;
+    while (status == PST_OK && copy->tiered_end < offsets.high_watermark) {
+        status = remote_log_find(copy->partition->remote, copy->tiered_end, &object);
+        if (status == PST_OK)
+            copy->tiered_end = object.next_offset;
+    }
+    return status == PST_OK || status == PST_CORRUPT ? PST_OK : PST_AGAIN;
+}
+
 static enum pst_status write_log_copy(const struct copy_run *run)
 {
     struct copy_task *copy = run->copy;
@@ -181,7 +200,7 @@ static enum pst_status write_log_copy(const struct copy_run *run)
     copy->saved = (struct saved_log){.start_offset = capture.offsets.start,
                                      .end_offset = capture.offsets.high_watermark,
                                      .time_ms = run->now_ms};
-    if (status == PST_OK)
+    if (status == PST_OK && (copy->goal == COPY_WHOLE || copy->tiered_end < copy->saved.end_offset))
         status = write_captured(run, &capture);
     log_capture_free(&capture);
     return status;
@@ -256,7 +275,9 @@ enum pst_status copy_task_run(struct backup_task *task, struct backup_folder *fo
 
     folder->prefix = backup_copy_prefix(tier_cluster_id(run.settings->tier), partition_topic(partition),
                                         &partition->topic_id, partition->index);
-    status = load_previous_copy(&run);
+    status = copy->goal == COPY_TAIL ? find_tail_start(copy) : PST_OK;
+    if (status == PST_OK)
+        status = load_previous_copy(&run);
     run.now_ms = clock_wall_ms(run.settings->clock);
     if (status == PST_OK && copy->goal != COPY_NOTHING)
         status = copy->is_final || still_leads(copy) ? write_log_copy(&run) : PST_AGAIN;

@@ -1,0 +1,173 @@
+"""The copies of compacted logs in a backup."""
+import os
+import shutil
+
+from tests.harness.admin import TOPIC, alter, create
+from tests.harness.batches import batch, parse_batches
+from tests.harness.copying import COMPACTED, NEVER_CLEANED, SELDOM, CopyingBroker, end_of_copy
+from tests.harness.penstock import run, wait_for
+from tests.harness.relaying import now_ms
+from tests.harness.tiering import EARLIEST, EARLIEST_PENDING, LATEST, SMALL_SEGMENTS, value_at
+from tests.harness.transactions import Producer, read_committed
+
+
+def comes_back_unchanged(broker):
+    before = broker.offset("table", EARLIEST), broker.batches("table")
+    broker.come_back()
+    assert (broker.offset("table", EARLIEST), broker.batches("table")) == before
+    assert not broker.has_logged("log.damaged")
+
+
+def test_unchanged_segments_are_uploaded_once():
+    broker = CopyingBroker("once").start_with_table(NEVER_CLEANED, 13)
+    broker.stop_completely()
+    broker.start()
+    wait_for(lambda: broker.backup_age() == 0, "the first round")
+    sealed = {key for key in broker.copied("part") if int(key.split("-")[-3]) < 12}
+    assert sum(map(os.path.getsize, sealed)) == sum(map(os.path.getsize, broker.segments()[:3]))
+    broker.update(6)
+    broker.wait_for_copy()
+    comes_back_unchanged(broker)
+    broker.update(1)
+    broker.wait_for_copy()
+    assert {key for key in broker.copied("part") if int(key.split("-")[-3]) < 12} == sealed and not broker.copied("keep")
+
+    os.unlink(min(sealed))
+    broker.update(1)
+    broker.wait_for_copy()
+    comes_back_unchanged(broker)
+    broker.stop()
+
+
+def test_small_parts_are_merged():
+    broker = CopyingBroker("merged").start_with_table({"cleanup.policy": "compact"}, 1)
+    for _ in range(8):
+        broker.update(1)
+        broker.wait_for_copy()
+    wait_for(lambda: len(broker.copied("part")) <= 4, "few parts")
+    comes_back_unchanged(broker)
+    broker.stop()
+
+
+def test_a_crash_during_compaction_leaves_a_consistent_copy():
+    broker = CopyingBroker("compacting").start_with_table(COMPACTED, 30)
+    wait_for(lambda: len(broker.batches("table")) < 15, "compaction")
+    while max(map(end_of_copy, broker.copied("list")), default=0) < 90:
+        broker.update(7)
+    broker.come_back()
+    end = broker.offset("table", LATEST)
+    state = {key: value for _, key, value in parse_batches(b"".join(broker.batches("table")))}
+    assert end >= 90 and state == {b"k" if offset % 5 else b"%d" % offset: value_at(offset) for offset in range(end)}
+    assert not broker.has_logged("log.damaged")
+    broker.stop()
+
+
+def test_a_stop_saves_what_lies_behind_an_open_transaction():
+    broker = CopyingBroker("open", [SELDOM]).start()
+    client, expected = broker.client(), {}
+    for topic, settings in ("table", NEVER_CLEANED), ("plain", SMALL_SEGMENTS):
+        create(client, topic, settings)
+        producer = Producer(client, topic)
+        assert producer.send(topic, [b"aborted"])[0] == 0
+        expected[topic] = broker.fill(topic, 5)
+        assert producer.end(commit=False) == 0
+        expected[topic] += broker.fill(topic, 9)
+        assert Producer(client, "open-" + topic).send(topic, [b"open"])[0] == 0
+        expected[topic] += broker.fill(topic, 9)
+    broker.stop_completely()
+    broker.settings.remove(SELDOM)
+    assert all(line["isFinal"] for line in broker.come_back().of("partition"))
+    for topic, values in expected.items():
+        broker.batches(topic)  # waits for the downloads
+        assert read_committed(broker.client(), topic) == values, topic
+    wait_for(lambda: not broker.copied("*", "plain"), "objects to replace the copy")
+    broker.stop()
+
+
+def test_damage_does_not_replace_a_good_copy():
+    broker = CopyingBroker("damaged").start_with_table(NEVER_CLEANED, 6)
+    good = broker.batches("table")
+    broker.stop_completely()
+    broker.settings.append("penstock.tier.backup=false")
+    broker.start().update(9)
+    broker.stop()
+    with open(broker.segments()[2], "r+b") as f:
+        f.seek(500)
+        f.write(b"!")
+    broker.settings.pop()
+    assert "table-0 at offset 8" in broker.start().logged_lines(" backup.failed ")[0]
+    assert broker.backup_age() is None
+    broker.stop()
+    assert broker.has_logged("backup.incomplete") and not broker.has_logged("backup.complete")
+    assert not broker.come_back().partition("table")["isFinal"]
+    assert broker.batches("table") == good
+    broker.stop()
+
+
+def test_an_old_data_directory_destroys_nothing():
+    broker = CopyingBroker("old").start_with_table(NEVER_CLEANED, 3)
+    broker.stop_completely()
+    shutil.copytree(broker.dir, broker.dir + ".old")
+    broker.start().update(9)
+    create(broker.client(), "later", {}, 12)
+    newer = broker.batches("table")
+    broker.stop_completely()
+    snapshot = broker.in_bucket("metadata/*")[-1]
+    broker.lose_disk()
+    os.rename(broker.dir + ".old", broker.dir)
+    broker.start().wait_for_event(" backup.copy.kept ")
+    create(broker.client(), "other")
+    for _ in range(2):
+        broker.update(2, b"other")
+        broker.wait_for_copy()
+    broker.stop_completely()
+    shown = broker.look("show")
+    assert shown.partition("table")["endOffset"] == 7 and shown.partition("other") and os.path.exists(snapshot)
+
+    for key in broker.copied("list")[1:] + [key for key in broker.in_bucket("metadata/*") if key > snapshot]:
+        os.unlink(key)
+    assert broker.come_back().partition("later") and broker.batches("table") == newer
+    broker.stop()
+
+
+def test_the_cleanup_policy_changes():
+    broker = CopyingBroker("policy").start_with_table(NEVER_CLEANED, 6)
+    assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "delete"})[0] == 0
+    broker.update(6)
+    broker.wait_for_offset("table", EARLIEST_PENDING, 12)
+    wait_for(lambda: not broker.copied("*"), "objects to replace the copy")
+    broker.stop_completely()
+    comes_back_unchanged(broker.start())
+    assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "compact"})[0] == 0
+    broker.update(6)
+    broker.wait_for_copy()
+    comes_back_unchanged(broker)
+    broker.stop()
+
+
+def test_idle_partitions_are_reported_as_complete():
+    broker = CopyingBroker("idle").start_with_table(NEVER_CLEANED, 1)
+    create(broker.client(), "plain", {}, 2)
+    assert broker.client().produce("plain", batch([b"x"]))[0] == 0
+    broker.wait_for_offset("plain", EARLIEST_PENDING, 1)
+    objects, since = broker.copied("*") + broker.objects("plain"), now_ms()
+    wait_for(lambda: [(line["completeMs"] or 0) > since for line in broker.look("show").of("partition")] == [True] * 3, "a later report")
+    wait_for(lambda: len(broker.in_bucket("metadata/*")) == len(broker.in_bucket("progress/*/*")) == 1, "old objects to go")
+    assert broker.copied("*") + broker.objects("plain") == objects
+    broker.stop()
+
+
+def test_metadata_does_not_wait_for_a_round():
+    broker = CopyingBroker("metadata", [SELDOM]).start()
+    first = wait_for(lambda: broker.in_bucket("progress/*/report-*") and broker.in_bucket("metadata/snapshot-*"), "the first round")
+    create(broker.client(), "new")
+    wait_for(lambda: broker.in_bucket("metadata/snapshot-*")[-1] != first[-1], "a snapshot")
+    broker.kill()
+    assert broker.look("show").partition("new")
+
+
+if __name__ == "__main__":
+    run(test_unchanged_segments_are_uploaded_once, test_small_parts_are_merged, test_a_crash_during_compaction_leaves_a_consistent_copy,
+        test_a_stop_saves_what_lies_behind_an_open_transaction, test_damage_does_not_replace_a_good_copy,
+        test_an_old_data_directory_destroys_nothing, test_the_cleanup_policy_changes, test_idle_partitions_are_reported_as_complete,
+        test_metadata_does_not_wait_for_a_round)
