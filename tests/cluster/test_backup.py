@@ -94,9 +94,9 @@ def restore_and_compare(name: str, due_ms: int) -> None:
     broker.look("verify")
     outcome = broker.restore()
     broker.start()
-    ends = {key: check_partition(broker, key, max(due_ms, outcome.partition(*key)["completeMs"])) for key in PARTITIONS}
+    ends = {key: check_partition(broker, key, max(due_ms, outcome.partition(*key)["completeUpTo"])) for key in PARTITIONS}
     for group in GROUPS:
-        check_group(broker, group, ends, max(due_ms, outcome.partition("__consumer_offsets", ord(group) % 4)["completeMs"]))
+        check_group(broker, group, ends, max(due_ms, outcome.partition("__consumer_offsets", ord(group) % 4)["completeUpTo"]))
     broker.stop()
 
 
@@ -144,7 +144,7 @@ def every_disk_is_lost_under_load() -> None:
     bed.kill(3)
     writer.wait_for_turns(8)
     due_ms, viewer = now_ms(), BackedUpBroker("viewer", bucket=BUCKET)
-    bed.wait(lambda: all((line["completeMs"] or 0) > due_ms for line in viewer.look("show").of("partition")), "a round of the new leaders")
+    bed.wait(lambda: all((line["completeUpTo"] or 0) > due_ms for line in viewer.look("show").of("partition")), "a round of the new leaders")
     bed.cluster.stop()
     writer.end()
     for folder in bed.cluster.folder, *(folder for daemon in bed.daemons.values() for folder in daemon.dir.split(",")):

@@ -151,7 +151,7 @@ def test_idle_partitions_are_reported_as_complete():
     assert broker.client().produce("plain", batch([b"x"]))[0] == 0
     broker.wait_for_offset("plain", EARLIEST_PENDING, 1)
     objects, since = broker.copied("*") + broker.objects("plain"), now_ms()
-    wait_for(lambda: [(line["completeMs"] or 0) > since for line in broker.look("show").of("partition")] == [True] * 3, "a later report")
+    wait_for(lambda: [(line["completeUpTo"] or 0) > since for line in broker.look("show").of("partition")] == [True] * 3, "a later report")
     wait_for(lambda: len(broker.in_bucket("metadata/*")) == len(broker.in_bucket("progress/*/*")) == 1, "old objects to go")
     assert broker.copied("*") + broker.objects("plain") == objects
     broker.stop()
