@@ -33,6 +33,7 @@
 #include "broker/server/ticker.h"
 #include "broker/server/tiered_storage.h"
 #include "broker/share/shares.h"
+#include "broker/tier/backup/backup.h"
 #include "broker/txn/add_partitions.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -493,6 +494,9 @@ enum pst_status broker_stop(struct broker *broker)
         registry_each(broker->api.registry, fail_pending_acks, NULL);
 
     /* Nothing writes to the logs any more. The reads that waited for the store may continue on workers. */
+    if (served)
+        backup_finish(broker->api.backup);
+    backup_stop(broker->api.backup);
     tier_parts_stop(&broker->tier);
     finish_work(&broker->api);
 
@@ -535,6 +539,7 @@ enum pst_status broker_stop(struct broker *broker)
     bookmarks_free(broker->admin.bookmarks);
     schema_cache_free(broker->admin.schemas);
     proto_topics_free(broker->admin.proto_topics);
+    backup_free(broker->api.backup);
     tier_parts_free(&broker->tier);
     options_free(&broker->file_options);
     free(broker);

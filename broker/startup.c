@@ -10,12 +10,15 @@
 #include "broker/reconfig/initial_users.h"
 #include "broker/reconfig/option_rules.h"
 #include "broker/reconfig/stored_settings.h"
+#include "broker/registry/schema_state.h"
 #include "broker/relay/relay.h"
 #include "broker/security/sasl/logins.h"
 #include "broker/server/leader_epochs.h"
 #include "broker/share/shares.h"
+#include "broker/tier/backup/backup.h"
 #include "broker/txn/add_partitions.h"
 #include "broker/txn/kind.h"
+#include "broker/txn/table.h"
 #include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -167,6 +170,21 @@ static enum pst_status start_relay(struct broker *broker)
     return api->relay == NULL ? PST_NOMEM : follow_metadata(broker, relay_follow, api->relay);
 }
 
+static enum pst_status start_backup(struct api_env *api)
+{
+    const struct backup_settings settings = {.options = api->options,
+                                             .clock = api->clock,
+                                             .tier = api->tier,
+                                             .registry = api->registry,
+                                             .metadata = api->metadata,
+                                             .skipped_topic = TXN_TOPIC,
+                                             .urgent_topic = SCHEMAS_TOPIC,
+                                             .node_id = api->node_id,
+                                             .has_authorizer = api->authorizer != NULL};
+
+    return backup_start(&settings, &api->backup);
+}
+
 /* The two coordinators call each other, so both must exist before either begins to load. */
 static enum pst_status start_coordinators(struct broker *broker)
 {
@@ -250,6 +268,8 @@ static void epochs_settled(void *arg)
         status = start_relay(broker);
     if (status == PST_OK)
         status = tier_parts_start(&broker->tier);
+    if (status == PST_OK && broker->api.tier != NULL && broker->options->tier_backup)
+        status = start_backup(&broker->api);
     if (status == PST_OK)
         status = socket_server_listen(&broker->network, start->messages);
     if (status != PST_OK) {

@@ -110,6 +110,8 @@ static enum pst_status write_copied_state(struct copy_download *download)
     if (status != PST_OK)
         return status;
     download->manifest.start_offset = list->local_start;
+    download->manifest.has_remote_start = list->start_offset < list->local_start;
+    download->manifest.remote_start = list->start_offset;
     manifest_encode(&download->manifest, &text);
     return text_file_save(&posix_files, download->dir_path, MANIFEST_FILE, &text);
 }
