@@ -83,7 +83,8 @@ struct store_download {
     int64_t position; /* in the object */
     int64_t length;   /* exactly this many bytes, or STORE_TO_END */
     struct buf *buf;  /* the bytes are appended to it; if NULL, they go to `fd` */
-    int fd;           /* written from its start, and not synced; -1 discards the bytes */
+    int fd;           /* written from fd_position on, and not synced; -1 discards the bytes */
+    int64_t fd_position;
     /* Results. The store cannot tell a flipped bit, so the caller must compare the CRC. */
     int64_t received_bytes;
     uint32_t crc; /* CRC-32C */

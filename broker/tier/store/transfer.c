@@ -91,8 +91,8 @@ enum pst_status store_download_append(struct store *store, struct store_download
         if (download->buf->status != PST_OK)
             return store_fail_with(error, download->buf->status);
     } else if (download->fd >= 0) {
-        enum pst_status status =
-            file_write_all(store->files, download->fd, bytes.at, bytes.length, download->received_bytes);
+        enum pst_status status = file_write_all(store->files, download->fd, bytes.at, bytes.length,
+                                                download->fd_position + download->received_bytes);
 
         if (status != PST_OK)
             return store_fail(error, status, "check the local disk and its free space",
