@@ -3,27 +3,11 @@
 #ifndef PENSTOCK_BROKER_TIER_BACKUP_BACKUP_H
 #define PENSTOCK_BROKER_TIER_BACKUP_BACKUP_H
 
+#include "broker/tier/backup/backup_settings.h"
 #include "broker/tier/tier_status.h"
 #include "common/status.h"
 
 struct backup;
-struct broker_options;
-struct clock;
-struct metadata;
-struct registry;
-
-/* Everything is borrowed, and outlives backup_stop. */
-struct backup_settings {
-    const struct broker_options *options;
-    const struct clock *clock;
-    struct tier *tier;
-    struct registry *registry;
-    struct metadata *metadata;
-    const char *skipped_topic; /* is not backed up */
-    const char *urgent_topic;  /* is copied soon after each change, because other records depend on it */
-    int32_t node_id;
-    bool has_authorizer;
-};
 
 /* Control thread, once the leader epochs are settled. *ret may be set after a failure too. */
 MUST_CHECK enum pst_status backup_start(const struct backup_settings *settings, struct backup **ret);

@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_BROKER_TIER_BACKUP_BACKUP_FOLDER_H
 #define PENSTOCK_BROKER_TIER_BACKUP_BACKUP_FOLDER_H
 
-#include "broker/tier/backup/backup_reader.h"
+#include "broker/tier/backup/backup_format.h"
 #include "broker/tier/store/store.h"
 
 /* The owner sets the first three fields, and zeroes the rest. */

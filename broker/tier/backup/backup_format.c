@@ -329,7 +329,7 @@ enum pst_status copy_list_decode(struct str bytes, struct copy_list *ret)
 {
     struct wire_reader reader = open_backup_content(bytes, BACKUP_LIST);
 
-    *ret = (struct copy_list){.time_ms = read_natural(&reader)};
+    *ret = (struct copy_list){.time_ms = read_number_in(&reader, -1, INT64_MAX)};
     ret->end_offset = read_natural(&reader);
     ret->local_start = read_number_in(&reader, 0, ret->end_offset);
     ret->start_offset = read_number_in(&reader, 0, ret->local_start);
@@ -360,4 +360,10 @@ int64_t copy_list_bytes(const struct copy_list *list)
     for (size_t i = 0; i < list->part_count; i++)
         bytes += list->parts[i].object.size_bytes;
     return bytes;
+}
+
+void stored_copy_free(struct stored_copy *copy)
+{
+    copy_list_free(&copy->list);
+    buf_free(&copy->bytes);
 }

@@ -95,7 +95,7 @@ struct copy_part {
 
 /* One consistent copy of a log. */
 struct copy_list {
-    int64_t time_ms;        /* it has all that the replica knew to be committed at this time */
+    int64_t time_ms;        /* it has all that was committed before this time; -1: unknown */
     int64_t start_offset;   /* of the whole log */
     int64_t local_start;    /* the records from start_offset up to here are in the partition's objects */
     int64_t end_offset;     /* the high watermark; transactions may be open there */
@@ -116,5 +116,22 @@ void copy_list_encode(const struct copy_list *list, struct buf *to);
 MUST_CHECK enum pst_status copy_list_decode(struct str bytes, struct copy_list *ret);
 void copy_list_free(struct copy_list *list);
 int64_t copy_list_bytes(const struct copy_list *list); /* of all parts */
+
+/* ---- downloaded objects ---- */
+
+struct stored_snapshot {
+    struct backup_version version;
+    struct backup_snapshot snapshot;
+    struct buf bytes; /* the owner frees it */
+};
+
+struct stored_copy {
+    struct tier_key prefix;
+    struct backup_version version;
+    struct copy_list list;
+    struct buf bytes; /* private */
+};
+
+void stored_copy_free(struct stored_copy *copy);
 
 #endif

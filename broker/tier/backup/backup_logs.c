@@ -5,6 +5,7 @@
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/tier/backup/copy_task.h"
+#include "broker/tier/tier_status.h"
 #include "common/array.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
@@ -221,6 +222,7 @@ static void start_copy_task(const struct backup_logs *logs, struct backed_log *l
         copy->goal = COPY_WHOLE;
     copy->tiered_end = tiered_end;
     copy->led_epoch = log->led_epoch;
+    copy->led_ms = log->led_ms;
     log->task_round = logs->pass->round;
     backup_task_submit(&copy->task, logs->pool, logs->pass->timeline);
 }

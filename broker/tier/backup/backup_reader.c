@@ -1,5 +1,6 @@
-#include "broker/tier/backup/backup_folder.h"
+#include "broker/tier/backup/backup_reader.h"
 
+#include "broker/tier/backup/backup_folder.h"
 #include "common/array.h"
 
 #include <stdlib.h>
@@ -143,12 +144,6 @@ enum pst_status backup_read_copy(struct store *store, const char *prefix, struct
     }
     backup_folder_free(&folder);
     return status;
-}
-
-void stored_copy_free(struct stored_copy *copy)
-{
-    copy_list_free(&copy->list);
-    buf_free(&copy->bytes);
 }
 
 bool backup_prefers_copy(const struct stored_copy *copy, int32_t last_epoch, int64_t next_offset)

@@ -11,12 +11,6 @@
 struct store;
 struct store_error;
 
-struct stored_snapshot {
-    struct backup_version version;
-    struct backup_snapshot snapshot;
-    struct buf bytes; /* the owner frees it */
-};
-
 /* Reads the newest metadata. */
 MUST_CHECK enum pst_status backup_read_snapshot(struct store *store, const char *cluster_id,
                                                 struct stored_snapshot *ret, struct store_error *error);
@@ -32,17 +26,9 @@ const struct backup_progress *backup_find_progress(const struct backup_report *r
 /* Adds entries, and keeps the latest one of each partition. Returns false if out of memory. */
 MUST_CHECK bool backup_report_merge(struct backup_report *to, const struct backup_report *from);
 
-struct stored_copy {
-    struct tier_key prefix;
-    struct backup_version version;
-    struct copy_list list;
-    struct buf bytes; /* private */
-};
-
 /* Reads the list of the newest copy. `prefix` is the result of backup_copy_prefix. */
 MUST_CHECK enum pst_status backup_read_copy(struct store *store, const char *prefix, struct stored_copy *ret,
                                             struct store_error *error);
-void stored_copy_free(struct stored_copy *copy);
 /* Any partition may have both a copy and objects. Returns whether a restore takes the copy, given the last
  * epoch and the end of the objects. */
 bool backup_prefers_copy(const struct stored_copy *copy, int32_t last_epoch, int64_t next_offset);

@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_TIER_BACKUP_BACKUP_TASK_H
 #define PENSTOCK_BROKER_TIER_BACKUP_BACKUP_TASK_H
 
-#include "broker/tier/backup/backup.h"
 #include "broker/tier/backup/backup_folder.h"
+#include "broker/tier/backup/backup_settings.h"
 #include "common/os/workers.h"
 
 #include <stdatomic.h>

@@ -1,12 +1,13 @@
 /* Turns a copy into a partition's directory. All segments but the last are sealed and in the manifest, so
  * recovery accepts compaction's gaps, and verifies and replays the last one. */
-#include "broker/tier/backup/backup_folder.h"
+#include "broker/tier/backup/backup_reader.h"
 
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/files/producer_state.h"
 #include "broker/log/files/segment_reader.h"
 #include "broker/log/files/text_file.h"
+#include "broker/tier/backup/backup_folder.h"
 
 #include <stdlib.h>
 

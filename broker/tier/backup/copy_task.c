@@ -164,7 +164,7 @@ static enum pst_status write_captured(const struct copy_run *run, struct log_cap
         status = keep_previous_copy(run);
     if (status == PST_OK)
         status = copy_upload_parts(&upload);
-    upload.list.time_ms = run->now_ms;
+    upload.list.time_ms = copy->led_ms;
     if (status == PST_OK && !repeats_previous(&upload))
         status = put_copy_list(run, &upload);
     copy->saved.size_bytes = copy_list_bytes(&upload.list);

@@ -25,6 +25,7 @@ struct copy_task {
     enum copy_goal goal;
     int64_t tiered_end; /* the objects cover the log up to here; 0 for COPY_WHOLE */
     int32_t led_epoch;  /* the last epoch in which this broker was seen to lead; -1: none */
+    int64_t led_ms;     /* no other broker has led before this time; -1: unknown */
     bool is_final;      /* the broker stops, so it deletes nothing and need not be the leader */
     /* out, after a success */
     struct saved_log saved; /* not for COPY_NOTHING */

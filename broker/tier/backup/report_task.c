@@ -1,6 +1,7 @@
 #include "broker/tier/backup/report_task.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/tier/backup/backup_reader.h"
 #include "broker/tier/tier.h"
 
 #include <stdlib.h>

@@ -1,0 +1,139 @@
+"""A backup while the store or the disk fails, and while the broker is killed."""
+import itertools
+import random
+import time
+
+from tests.harness.admin import create
+from tests.harness.copying import NEVER_CLEANED, SELDOM, CopyingBroker, end_of_copy
+from tests.harness.penstock import run, wait_for
+from tests.harness.restoring import Outcome
+from tests.harness.stores import FAULTS, HELD, SILENCE, S3Mock
+
+DENIED = 403, "AccessDenied"
+
+
+class MockedBroker(CopyingBroker):
+    def __init__(self, name, settings=()):
+        self.store = S3Mock()
+        super().__init__(name, [*self.store.settings(), *settings])
+        self.environment = self.store.environment()
+
+    def copied(self, kind, topic="table"):
+        return sorted(key for key in list(self.store.objects) if "/%s/" % topic in key and "/%s-" % kind in key)
+
+    def restore(self):
+        return Outcome(self.offline("restore", "-J", self.store.url, self.dir))
+
+    def update_until(self, fault, method, containing):
+        """Appends until a matching request has got the fault."""
+        seen = len(self.store.requests)
+        self.store.fail(fault, method, containing)
+        self.update(5)
+        wait_for(lambda: any(request.fault for request in self.store.requests[seen:]), "%s %s" % (method, containing))
+
+
+def test_a_kill_at_each_step_leaves_a_whole_copy():
+    broker = MockedBroker("killed").start_with_table(NEVER_CLEANED, 5)
+    for method, containing in ("PUT", "/part-"), ("PUT", "/list-"), ("DELETE", "/list-"):
+        saved = len(broker.batches("table"))
+        broker.update_until(HELD, method, containing)
+        written = broker.batches("table")
+        broker.kill()
+        broker.store.choose_fault = None
+        broker.come_back()
+        restored = broker.batches("table")
+        assert len(restored) >= saved and restored == written[:len(restored)]
+        broker.update(1, b"new")
+        broker.wait_for_copy()
+    written = broker.batches("table")
+    broker.store.release()  # the requests of the dead brokers arrive now
+    broker.stop_completely()
+    broker.come_back()
+    assert broker.batches("table") == written
+    broker.stop()
+
+
+def test_an_interrupted_copy_continues():
+    broker = MockedBroker("interrupted", ["penstock.tier.backup=false"]).start()
+    create(broker.client(), "table", NEVER_CLEANED)
+    broker.update(10)
+    broker.stop()
+    broker.settings.pop()
+    broker.store.fail(DENIED, "PUT", "/list-")
+    broker.start().wait_for_event(" backup.failed ").kill()
+    broker.store.release()
+    broker.start().wait_for_copy()
+    assert broker.store.count("PUT", "/part-") == len(broker.segments()) == 3
+    broker.stop()
+
+
+def test_an_unreliable_store_gets_everything():
+    broker = MockedBroker("unreliable", ["penstock.tier.request.timeout.ms=300"]).start_with_table(NEVER_CLEANED, 3)
+    faults, chance = itertools.cycle(FAULTS), random.Random(1)
+    broker.store.choose_fault = lambda method, key: next(faults) if "owner" not in key and chance.random() < 0.2 else None
+    while {request.fault for request in list(broker.store.requests) if "/copies/" in request.key} < {None, *FAULTS}:
+        broker.update(3)
+        broker.wait_for_copy()
+    broker.update(3)
+    written = broker.batches("table")
+    broker.stop_completely()
+    broker.store.release()
+    broker.come_back()
+    assert broker.batches("table") == written
+    broker.stop()
+
+
+def test_the_age_grows_while_the_store_is_silent():
+    broker = MockedBroker("silent", ["penstock.tier.stop.timeout.ms=200", "penstock.tier.request.timeout.ms=600000"])
+    broker.start_with_table(NEVER_CLEANED, 1)
+    wait_for(lambda: broker.backup_age() == 0, "a complete backup")
+    broker.update_until(SILENCE, "PUT", "/part-")
+    since = time.time()
+    wait_for(lambda: broker.backup_age() > 0.5, "the age")
+    assert time.time() - since - 0.01 < broker.backup_age()
+    broker.stop()
+    assert broker.has_logged("backup.incomplete partitions=1") and not broker.has_logged("backup.complete")
+
+    broker.store.fail(DENIED)
+    assert "AccessDenied" in broker.start().logged_lines(" backup.failed ")[0] and broker.backup_age() is None
+    broker.store.release()
+    wait_for(lambda: broker.backup_age() == 0, "a complete backup")
+    assert end_of_copy(broker.copied("list")[-1]) == 6
+    broker.stop()
+
+
+def test_a_store_that_refuses_deletions_still_gets_copies():
+    broker = MockedBroker("locked").start_with_table(NEVER_CLEANED, 1)
+    broker.update_until(DENIED, "DELETE", "")
+    broker.wait_for_event(" backup.cleanup.failed ").update(1)
+    broker.stop_completely()
+    assert end_of_copy(broker.copied("list")[-1]) == 7
+
+
+def test_unsynced_records_are_not_copied():
+    broker = CopyingBroker("unsynced", faults=True).start_with_table(NEVER_CLEANED, 1)
+    broker.fail("fdatasync", "table-0", "EIO")
+    broker.update(1)
+    broker.process.wait(60)
+    assert not broker.has_logged("backup.complete") and list(map(end_of_copy, broker.copied("list"))) == [1]
+
+
+def test_a_full_disk_does_not_hold_back_the_last_records():
+    broker = CopyingBroker("full", [SELDOM], faults=True).start()
+    wait_for(lambda: broker.in_bucket("progress/*/report-*"), "the first round")
+    create(broker.client(), "plain")
+    values = broker.fill("plain", 3)
+    broker.fail("open", "plain-0/%020d" % 3, "ENOSPC")
+    broker.process.terminate()
+    broker.process.wait(60)
+    assert broker.has_logged("backup.complete"), broker.text()
+    broker.work()
+    broker.come_back()
+    assert broker.client().read_all("plain") == values
+    broker.stop()
+
+
+if __name__ == "__main__":
+    run(test_a_kill_at_each_step_leaves_a_whole_copy, test_an_interrupted_copy_continues, test_an_unreliable_store_gets_everything,
+        test_the_age_grows_while_the_store_is_silent, test_a_store_that_refuses_deletions_still_gets_copies,
+        test_unsynced_records_are_not_copied, test_a_full_disk_does_not_hold_back_the_last_records)
