@@ -20,7 +20,7 @@ struct export
 {
     struct image_change change;
     struct buf frame;
-    int64_t now_ms; /* only for a survivor */
+    int64_t now_ms; /* only for a survivor or a backup */
     enum pst_status status;
 };
 
@@ -227,6 +227,59 @@ enum pst_status metadata_export_survivor(const struct metadata_image *image, int
     ret_id->epoch = unused_epoch(&export, metadata_image_epoch(image));
     return finish_export(&export, ret_id->epoch, out, reason);
 }
+
+/* ---- a restored backup ---- */
+
+static void export_restored_topic(struct export *export, const struct restored_topic *restored,
+                                  struct metadata_partition partition)
+{
+    const struct metadata_image *base = export->change.base;
+    struct metadata_topic topic = {.id = restored->id};
+
+    if (restored->partition_count == 0)
+        export->status = change_remove_topic(&export->change, &restored->id);
+    else if (metadata_topic_find_by_id(base, &restored->id) == NULL)
+        export->status = change_add_topic(&export->change, str_of(restored->name), &restored->id);
+    for (partition.index = 0; partition.index < restored->partition_count; partition.index++) {
+        struct partition_record record;
+        int16_t version = local_partition_record(base, &topic, &partition, &record);
+
+        apply_export(export, RECORD_PARTITION, version, &partition_record_schema, &record);
+    }
+}
+
+enum pst_status metadata_export_restored(const struct metadata_image *image,
+                                         const struct metadata_restoration *restoration,
+                                         struct snapshot_id *ret_id, struct buf *out, struct buf *reason)
+{
+    struct export export = {.now_ms = restoration->now_ms};
+    struct uuid directory = restoration->directory_id;
+    int32_t node = restoration->node_id;
+    struct metadata_partition partition = {.leader = node,
+                                           .replicas = &node,
+                                           .replica_count = 1,
+                                           .isr = &node,
+                                           .isr_count = 1,
+                                           .directories = &directory};
+
+    begin_export(&export, image);
+    ret_id->offset = unused_offset(&export, metadata_image_offset(image));
+    ret_id->epoch = unused_epoch(&export, restoration->highest_epoch);
+    partition.leader_epoch = partition.partition_epoch = ret_id->epoch;
+    for (unsigned i = 0; i < metadata_broker_count(image) && export.status == PST_OK; i++)
+        change_remove_broker(&export.change, metadata_broker_at(image, i)->id);
+    for (size_t i = 0; i < restoration->topic_count && export.status == PST_OK; i++)
+        export_restored_topic(&export, &restoration->topics[i], partition);
+    if (export.status == PST_OK)
+        export.status = change_set_config(&export.change, METADATA_RESOURCE_BROKER, STR_LITERAL(""),
+                                          restoration->setting.name, restoration->setting.value);
+    export_producer_ids(&export);
+    pause_cleanup(&export);
+    lower_features(&export);
+    return finish_export(&export, ret_id->epoch, out, reason);
+}
+
+/* ---- a new quorum ---- */
 
 enum pst_status metadata_export_new(const struct metadata_image *base,
                                     enum pst_status (*fill)(struct image_change *change, const void *arg),

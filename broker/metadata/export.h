@@ -26,6 +26,30 @@ MUST_CHECK enum pst_status metadata_export_survivor(const struct metadata_image 
                                                     struct snapshot_id *ret_id, struct buf *out,
                                                     struct buf *reason);
 
+struct restored_topic {
+    const char *name;
+    struct uuid id;
+    int32_t partition_count; /* at least that of the image; 0 removes the topic */
+};
+
+struct metadata_restoration {
+    const struct restored_topic *topics; /* all those of the image, and any new ones; removals come first */
+    size_t topic_count;
+    int32_t node_id;
+    struct uuid directory_id;
+    int32_t highest_epoch;          /* of all leader epochs that are known to be used */
+    struct metadata_config setting; /* is added to the cluster-wide broker settings */
+    int64_t now_ms;                 /* the wall clock */
+};
+
+/* Appends the image of a backup as the first snapshot of a standalone broker, which is the only replica of
+ * every partition. ret_id->epoch is also the leader epoch of all partitions. Producer ids are raised and
+ * cleanup is paused as for a survivor. Fails as metadata_export does. */
+MUST_CHECK enum pst_status metadata_export_restored(const struct metadata_image *image,
+                                                    const struct metadata_restoration *restoration,
+                                                    struct snapshot_id *ret_id, struct buf *out,
+                                                    struct buf *reason);
+
 struct image_change;
 
 /* Appends a snapshot for a new quorum, of `base` and the records that `fill` adds. Both may be NULL. `voters`

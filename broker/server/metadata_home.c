@@ -1,5 +1,7 @@
 #include "broker/server/metadata_home.h"
 
+#include "broker/log/files/restore_marks.h"
+#include "broker/log/files/text_file.h"
 #include "broker/metadata/metadata.h"
 #include "common/os/logger.h"
 
@@ -103,6 +105,21 @@ static enum pst_status open_separate(struct metadata_home *home, const struct br
     return status;
 }
 
+/* A backup has the ACLs, but not the properties file that turns them on. */
+static bool refuse_missing_authorizer(const struct log_dir *dir, const struct broker_options *options,
+                                      struct buf *messages)
+{
+    if (options->authorizer_class_name[0] != '\0' ||
+        text_file_find(log_dir_path(dir), NEEDS_AUTHORIZER_FILE) == PST_NOT_FOUND)
+        return false;
+    buf_printf(messages,
+               "error: authorizer.class.name: this data was restored from a broker with access control, and "
+               "would be open to every client. Use that broker's security settings, or remove "
+               "%s/" NEEDS_AUTHORIZER_FILE " to run without them\n",
+               log_dir_path(dir));
+    return true;
+}
+
 enum pst_status metadata_home_open(struct metadata_home *home, const struct broker_options *options,
                                    const struct log_manager *logs, bool is_standalone, struct buf *messages)
 {
@@ -113,6 +130,8 @@ enum pst_status metadata_home_open(struct metadata_home *home, const struct brok
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
         const struct log_dir *dir = log_manager_dir(logs, i);
 
+        if (!log_dir_is_offline(dir) && refuse_missing_authorizer(dir, options, messages))
+            return PST_INVALID;
         if (is_same_folder(log_dir_path(dir), wanted))
             named = dir;
         if (found == NULL && !log_dir_is_offline(dir) && has_metadata(log_dir_path(dir)))

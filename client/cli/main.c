@@ -22,6 +22,8 @@ const struct cli_command cli_commands[] = {
     {"dump", "show segment, index, checkpoint and metadata files", cli_dump},
     {"du", "show the disk usage of topics", cli_du},
     {"recover", "show what recovery would do, or give up lost records", cli_recover},
+    {"restore", "make a data directory from the backup in a bucket", cli_restore},
+    {"bucket", "show and verify a bucket, without a broker", cli_bucket},
     {"cluster", "show health and the quorum; add, drain and remove nodes", cli_cluster},
     {"partitions", "rebalance, replicate and move partitions; elect leaders", cli_partitions},
     {"users", "add, list and delete SCRAM users", cli_users},

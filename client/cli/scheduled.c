@@ -15,7 +15,6 @@
 
 #define ANSWER_BYTES_MAX (4u << 20)
 #define FLUSH_US         200000
-#define TIME_TEXT_BYTES  48
 
 struct scheduled_command {
     struct cli cli;
@@ -179,12 +178,9 @@ static void print_scheduled_row(const struct scheduled_walk *walk, const schedul
 {
     int64_t time_ms = record->due_ms >= 0 ? record->due_ms : record->delivered_ms;
     struct str id = str_is_null(record->id) ? STR_LITERAL("-") : record->id;
-    time_t seconds = time_ms / 1000;
-    char when[TIME_TEXT_BYTES] = "-";
-    struct tm parts;
+    char text[WHEN_TEXT_BYTES];
+    const char *when = when_format(time_ms, "-", text);
 
-    if (time_ms >= 0 && gmtime_r(&seconds, &parts) != NULL)
-        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
     if (walk->count == 0)
         printf("%9s  %10s  %-10s  %-20s  %-20s  %s\n", "PARTITION", "OFFSET", "STATE", "TIME", "ID", "KEY");
     printf("%9d  %10lld  %-10s  %-20s  ", (int)walk->partition, (long long)record->offset,

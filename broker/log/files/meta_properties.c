@@ -1,5 +1,6 @@
 #include "broker/log/files/meta_properties.h"
 
+#include "broker/log/files/restore_marks.h"
 #include "broker/log/files/text_file.h"
 #include "broker/log/files/text_line.h"
 #include "common/buf.h"
@@ -115,6 +116,10 @@ enum pst_status meta_properties_parse(struct str text, struct meta_properties *r
             goto fail;
         }
         keep_meta_property(&found, name, value);
+    }
+    if (str_equal_text(found.version, META_VERSION_RESTORING)) {
+        reason = "a restore into this directory has not finished; run penstock restore again";
+        goto fail;
     }
     if (!str_parse_i64(found.version, &version)) {
         reason = "version is missing";

@@ -201,6 +201,7 @@ int64_t cli_now_us(void)
 void cli_progress_start(struct cli_progress *progress, const struct cli *cli)
 {
     progress->shown = !cli->quiet && isatty(STDERR_FILENO) == 1;
+    progress->unit = "records";
     progress->started_us = cli_now_us();
     progress->next_us = progress->started_us + PROGRESS_STEP_US;
 }
@@ -223,8 +224,8 @@ void cli_progress_show(struct cli_progress *progress, uint64_t records, uint64_t
         fprintf(stderr, "[%.*s%.*s] %3u %%  ", (int)filled, "##############################",
                 (int)(PROGRESS_WIDTH - filled), "..............................",
                 (unsigned)((double)part / (double)whole * 100));
-    fprintf(stderr, "%llu records  %.0f/s  %.1f MB/s", (unsigned long long)records, (double)records / seconds,
-            (double)bytes / 1e6 / seconds);
+    fprintf(stderr, "%llu %s  %.0f/s  %.1f MB/s", (unsigned long long)records, progress->unit,
+            (double)records / seconds, (double)bytes / 1e6 / seconds);
     fflush(stderr);
 }
 

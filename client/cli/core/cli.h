@@ -149,6 +149,7 @@ void cli_print_done(const struct cli *cli, const char *done, const char *kind, c
 /* A progress bar, shown only on a terminal and without -q. */
 struct cli_progress {
     bool shown;
+    const char *unit; /* what is counted; cli_progress_start sets "records" */
     int64_t started_us;
     int64_t next_us;
 };
@@ -174,6 +175,8 @@ int cli_perf(int argc, char **argv);
 int cli_dump(int argc, char **argv);
 int cli_du(int argc, char **argv);
 int cli_recover(int argc, char **argv);
+int cli_restore(int argc, char **argv);
+int cli_bucket(int argc, char **argv);
 int cli_cluster(int argc, char **argv);
 int cli_partitions(int argc, char **argv);
 int cli_transactions(int argc, char **argv);

@@ -120,3 +120,13 @@ bool when_parse_duration(const char *text, int64_t *ret_ms)
 {
     return text[0] == 'P' ? iso_duration_parse(text, ret_ms) : units_parse_duration(str_of(text), ret_ms);
 }
+
+const char *when_format(int64_t ms, const char *otherwise, char text[WHEN_TEXT_BYTES])
+{
+    time_t seconds = (time_t)(ms / 1000);
+    struct tm parts;
+
+    if (ms < 0 || gmtime_r(&seconds, &parts) == NULL)
+        return otherwise;
+    return strftime(text, WHEN_TEXT_BYTES, "%Y-%m-%dT%H:%M:%SZ", &parts) > 0 ? text : otherwise;
+}

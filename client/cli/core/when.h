@@ -20,4 +20,8 @@ bool when_parse(const char *text, int64_t *ret_ms);
  * invalid. */
 bool when_parse_duration(const char *text, int64_t *ret_ms);
 
+#define WHEN_TEXT_BYTES 32
+/* Returns "2024-05-01T13:00:00Z" in `text`, or `otherwise` for a time that is negative or too large. */
+const char *when_format(int64_t ms, const char *otherwise, char text[WHEN_TEXT_BYTES]);
+
 #endif

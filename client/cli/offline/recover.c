@@ -8,6 +8,7 @@
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
 #include "client/cli/offline/accept_loss.h"
+#include "client/cli/offline/offline_log.h"
 
 #include "broker/log/damage.h"
 #include "broker/log/files/checkpoint.h"
@@ -340,21 +341,6 @@ static bool partition_is_known(const struct recover *recover, const char *path, 
     return known;
 }
 
-/* Kafka's defaults for the settings that affect recovery; the other limits are disabled. */
-static const struct log_config config = {
-    .segment_bytes = 1 << 30,
-    .segment_ms = INT64_MAX,
-    .segment_index_bytes = 10485760,
-    .index_interval_bytes = 4096,
-    .max_message_bytes = INT32_MAX,
-    .retention_ms = -1,
-    .retention_bytes = -1,
-    .flush_messages = INT64_MAX,
-    .flush_ms = INT64_MAX,
-    .compression_codec = LOG_COMPRESSION_PRODUCER,
-    .producer_id_expiration_ms = INT64_MAX / 2,
-};
-
 static enum pst_status open_partition(const struct recover *recover, const char *path, struct str topic,
                                       int32_t partition, char **ret_text)
 {
@@ -376,7 +362,7 @@ static enum pst_status open_partition(const struct recover *recover, const char 
     }
     if (opening.recovery_point < 0)
         opening.recovery_point = 0;
-    status = log_open(&env, NULL, &opening, &config, &log, ret_text);
+    status = log_open(&env, NULL, &opening, &offline_log_config, &log, ret_text);
     notes.has_damage = status == PST_OK && log_has_damage(log);
     if (notes.has_damage)
         note_repair("report missing or damaged records");
@@ -610,7 +596,7 @@ static int run_recover(struct recover *recover)
         if (!ownership_begin(&recover->cli, recover->cli.argv[i], &recover->ownership))
             return CLI_FAILED;
     if (recover->accepts_loss)
-        return accept_losses(&recover->cli, &config);
+        return accept_losses(&recover->cli, &offline_log_config);
     if (!make_scratch(recover))
         return CLI_FAILED;
     logger_set_level_of(0, LOGGER_ERROR - 1); /* the notes replace recovery's log messages */

@@ -2,6 +2,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
+#include "client/cli/core/when.h"
 
 #include "broker/controller/new_quorum.h"
 #include "broker/log/files/log_dir.h"
@@ -245,12 +246,9 @@ static void print_recovery_source(const struct quorum_recovery *recovery)
 {
     const struct metadata_source *newest = &recovery->newest;
     int64_t minutes = metadata_age_ms(newest) / 60000;
-    time_t seconds = (time_t)(newest->timestamp_ms / 1000);
-    char when[32] = "an unknown time";
-    struct tm parts;
+    char text[WHEN_TEXT_BYTES];
+    const char *when = when_format(newest->timestamp_ms, "an unknown time", text);
 
-    if (gmtime_r(&seconds, &parts) != NULL)
-        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
     cli_printf(stdout,
                "the newest metadata of node %" PRId32 " is in %s: offset %" PRId64 ", written at %s, %" PRId64
                "d %" PRId64 "h %" PRId64 "m ago\n",

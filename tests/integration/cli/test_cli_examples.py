@@ -3,6 +3,7 @@ import json, os, re, signal, socket, subprocess
 
 from tests import ROOT
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
+from tests.harness.restoring import BackedUpBroker
 
 SECONDS = 120
 PLACE = os.path.join(TMP, "place")  # the user's working directory
@@ -96,7 +97,7 @@ def everything_with_a_broker():
     commands = re.findall(r"^  ([a-z]+) ", output("penstock --help").split("Commands:")[1].split("\n\n")[0], re.M)
     assert len(commands) > 10
     for command in commands:
-        if command in ("topics", "recover"):
+        if command in ("topics", "recover", "restore", "bucket"):
             continue
         for line in examples(output("penstock %s --help" % command)):
             if "cluster promote" in line:
@@ -118,6 +119,14 @@ def recovery_without_a_broker():
             output(line)
 
 
+def a_bucket_without_a_broker():
+    source = BackedUpBroker("backed-up").start()
+    source.create_tiered("orders")
+    source.stop()
+    for line in examples(output("penstock bucket --help")) + examples(output("penstock restore --help")):
+        output(line.replace("/mnt/backup", source.bucket).replace("/srv/restored", "restored"))
+
+
 def the_daemons_examples():
     """These examples would run forever, so only their settings are checked."""
     with open(os.path.join(ROOT, "conf/man/penstockd.8")) as f:
@@ -129,6 +138,6 @@ def the_daemons_examples():
 
 
 try:
-    run(prepare, first_steps, topics, everything_with_a_broker, recovery_without_a_broker, the_daemons_examples)
+    run(prepare, first_steps, topics, everything_with_a_broker, recovery_without_a_broker, a_bucket_without_a_broker, the_daemons_examples)
 finally:
     broker.kill()

@@ -1,0 +1,30 @@
+/* Reads and completes a log that a restore has just written. Main thread only; all functions block. */
+#ifndef PENSTOCK_CLIENT_CLI_OFFLINE_RESTORED_LOG_H
+#define PENSTOCK_CLIENT_CLI_OFFLINE_RESTORED_LOG_H
+
+#include "broker/log/log.h"
+#include "protocol/record_batch.h"
+
+struct restored_log {
+    struct log *log;      /* borrowed */
+    int32_t leader_epoch; /* of everything that is appended */
+    int64_t now_ms;
+};
+
+/* Any status other than PST_OK ends the reading. The record is valid during the call. */
+typedef enum pst_status (*restored_record_reader)(void *arg, const struct record *record);
+
+/* Passes the committed records to `read`, in order. The whole log must be local. */
+MUST_CHECK enum pst_status restored_log_read(const struct restored_log *log, restored_record_reader read,
+                                             void *arg);
+
+/* These fail with PST_NOSPACE, PST_NOMEM, PST_IO, or PST_INVALID if the log refuses the batch. */
+MUST_CHECK enum pst_status restored_log_append(const struct restored_log *log, struct str key,
+                                               struct str value);
+MUST_CHECK enum pst_status restored_log_end_txn(const struct restored_log *log,
+                                                const struct log_producer *producer, bool commit);
+/* For the registry's topic: makes it skip `count` ids. *ret_next_id is the id of the next new schema. */
+MUST_CHECK enum pst_status restored_log_skip_schema_ids(const struct restored_log *log, int64_t count,
+                                                        int64_t *ret_next_id);
+
+#endif

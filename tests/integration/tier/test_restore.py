@@ -1,0 +1,130 @@
+"""A single node loses its disk, and comes back from its bucket."""
+import glob
+import os
+import threading
+
+from tests.harness.admin import create
+from tests.harness.batches import batch, raw_batches
+from tests.harness.client import Closed
+from tests.harness.messages import ask
+from tests.harness.penstock import run, wait_for
+from tests.harness.restoring import BackedUpBroker
+from tests.harness.schemas import Schemas, avro_record
+from tests.harness.share_client import ACCEPT, Queue
+from tests.harness.teams import AUTHORIZER
+from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, value_at
+
+SECURED = ["super.users=User:ANONYMOUS", AUTHORIZER]
+
+
+def test_nothing_is_missing_after_a_clean_stop():
+    broker = BackedUpBroker("clean", SECURED, http=True).start()
+    client = broker.client()
+    broker.create_tiered("tiered")
+    create(client, "plain", SMALL_SEGMENTS, 2)
+    create(client, "emptied")
+    create(client, "table", {**SMALL_SEGMENTS, "cleanup.policy": "compact"})
+    for topic in "tiered", "plain", "emptied":
+        broker.fill(topic, 14)
+    for index in range(14):
+        assert client.produce("table", batch([value_at(index)], keys=[b"%d" % index]))[0] == 0
+    assert client.delete_records("plain", 5)[0] == client.delete_records("emptied", 14)[0] == 0
+    broker.wait_for_offset("tiered", EARLIEST_LOCAL, 8)
+    assert broker.groups().commit("billing", {("plain", 0): 14, ("tiered", 0): 3}, metadata="note") == 0
+    queue = Queue(broker, "jobs", {"share.record.lock.duration.ms": 45000})
+    queue.add(6)
+    member = queue.member()
+    member.take()
+    assert member.ack((0, 1, ACCEPT), (4, 4, ACCEPT)) == 0
+    member.close()
+    Schemas(broker).register("plain-value", avro_record("A", "x"))
+    ask(client, "AlterUserScramCredentials", 0, {"upsertions": [
+        {"name": "alice", "mechanism": 1, "iterations": 4096, "salt": b"salt", "saltedPassword": b"p" * 32}]})
+    broker.cli("acls", "allow", "alice", "read", "topic", "plain")
+    broker.cli("quotas", "set", "-u", "alice", "producer_byte_rate=1048576")
+
+    def everything():
+        queue.reconnect()
+        partitions = [("tiered", 0), ("plain", 0), ("plain", 1), ("emptied", 0), ("table", 0), ("jobs", 0)]
+        return [[(broker.offset(t, -2, p), broker.offset(t, -1, p), broker.batches(t, p)) for t, p in partitions],
+                broker.groups().committed("billing"), queue.stored(), Schemas(broker).get("/schemas"),
+                *(broker.cli(*words.split()) for words in ("export topics", "users list", "acls list", "quotas list"))]
+
+    before = everything()
+    assert all("alice" in str(listed) for listed in before[-3:])
+    broker.stop()
+    broker.look("verify")
+    broker.lose_disk()
+    outcome = broker.restore()
+    assert all(line["isFinal"] for line in outcome.of("partition")) and not outcome.of("position"), outcome.lines
+    assert sum(map(os.path.getsize, glob.glob(broker.dir + "/tiered-0/*.log"))) == 0, "the history is not downloaded"
+
+    broker.settings.remove(AUTHORIZER)
+    assert broker.launch().process.wait(60) != 0 and "would be open to every client" in broker.text(broker.log_offset)
+    broker.settings.append(AUTHORIZER)
+    broker.start()
+    for old, new in zip(before, everything(), strict=True):
+        assert old == new, (old, new)
+    assert " ERROR " not in broker.text(broker.log_offset).upper(), broker.text(broker.log_offset)
+    broker.stop()
+    broker.offline("recover", "--dry-run", broker.dir)
+    broker.offline("cluster", "promote", broker.dir)
+
+
+def test_the_disk_is_lost_twice_under_load():
+    broker = BackedUpBroker("load", ["penstock.tier.backup.interval.ms=100"]).start()
+    broker.create_tiered("orders")
+    kept, used_ids = [], set()
+
+    def write(client, tag, sent):
+        try:
+            while True:
+                sent.append(batch([value_at(len(sent), tag)]))
+                client.produce("orders", sent[-1])
+                client.commit("billing", {("orders", 0): len(sent)})
+        except (OSError, Closed):
+            pass
+
+    for tag in b"a", b"b":
+        sent = list(kept)
+        used_ids.add(broker.client().init_producer_id())
+        assert broker.groups().commit("billing", {("orders", 0): len(kept)}) == 0
+        wait_for(lambda: broker.in_bucket("topics/__consumer_offsets/*/copies/0/list-*"), "a copy of the offsets")
+        writer = threading.Thread(target=write, args=(broker.groups(), tag, sent))
+        writer.start()
+        broker.wait_for_offset("orders", EARLIEST_PENDING, len(kept) + 40)
+        end = broker.come_back().partition("orders")["endOffset"]
+        writer.join()
+        found = broker.batches("orders")
+        assert len(found) == end >= len(kept) + 40 and found[:len(kept)] == kept
+        assert [one[16:] for one in found] == [one[16:] for one in sent[:end]]  # after the offset and the epoch
+        assert broker.positions("billing")["orders", 0] <= end
+        assert broker.client().init_producer_id() not in used_ids
+        kept = found
+    first, *_, last = raw_batches(b"".join(kept))
+    assert last.epoch >= first.epoch + 1000000
+    broker.stop()
+    broker.look("verify")
+
+
+def test_the_old_broker_is_fenced():
+    old = BackedUpBroker("old").start()
+    old.create_tiered("orders")
+    values = old.fill("orders", 6)
+    old.remember_bucket()
+    new = BackedUpBroker("new", ["node.id=7"], bucket=old.bucket)
+    assert new.restore("--dry-run").partition("orders")["endOffset"] == 6
+    assert not os.path.exists(new.dir) and len(old.in_bucket("owner/*")) == 1
+    new.restore("--node-id", "7")
+    objects = old.objects("orders")
+    old.fill("orders", 20, tag=b"old")
+    old.stop()
+    assert old.objects("orders") == objects
+    values += new.start().fill("orders", 3, tag=b"new")
+    new.stop()
+    new.come_back()
+    assert [one[-1001:-1] for one in new.batches("orders")] == values
+    new.stop()
+
+
+run(test_nothing_is_missing_after_a_clean_stop, test_the_disk_is_lost_twice_under_load, test_the_old_broker_is_fenced)

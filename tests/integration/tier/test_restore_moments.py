@@ -1,0 +1,142 @@
+"""The parts of a backup are from different moments, and the restore makes them fit."""
+import os
+
+from tests.harness.admin import create
+from tests.harness.batches import batch
+from tests.harness.messages import ask
+from tests.harness.penstock import run, wait_for
+from tests.harness.relaying import at, now_ms, send
+from tests.harness.restoring import BackedUpBroker
+from tests.harness.schemas import Schemas, avro_record
+from tests.harness.share_client import ACCEPT, Member, Queue, offsets, topic_id
+from tests.harness.tiering import LATEST, SMALL_SEGMENTS, value_at
+from tests.harness.transactions import Producer, read_committed
+
+
+def test_readers_that_were_ahead_skip_no_new_record():
+    broker = BackedUpBroker("ahead").start()
+    queue = Queue(broker, "jobs")
+    create(broker.client(), "derived", {"penstock.copy.of": "jobs"})
+    queue.add(4)
+    broker.remember_bucket()
+    queue.reconnect()
+    queue.add(6)
+    member = queue.member()
+    wait_for(lambda: 9 in offsets(member.fetch()), "all jobs")
+    assert member.ack((0, 1, ACCEPT), (3, 9, ACCEPT)) == 0
+    assert broker.groups().commit("ahead", {("jobs", 0): 10}) == broker.groups().commit("behind", {("jobs", 0): 10}) == 0
+    assert broker.groups().commit("behind", {("jobs", 0): 2}) == 0
+    broker.wait_for_offset("derived", LATEST, 10)
+    broker.stop()
+    broker.turn_back("topics/jobs")
+    moved = broker.come_back().of("position")
+    queue.reconnect()
+    queue.add(8)
+    assert (broker.positions("ahead"), broker.positions("behind")) == ({("jobs", 0): 4}, {("jobs", 0): 2})
+    member, delivered = queue.member(), []
+    while 11 not in delivered:
+        delivered += offsets(member.take())
+    assert sorted(delivered) == [2, *range(4, 12)], delivered
+    broker.wait_for_offset("derived", LATEST, 18)
+    assert sorted((line["group"], line["offset"]) for line in moved) == [("ahead", 4), ("jobs", 4)]
+    broker.kill()
+
+
+def test_a_second_restore_finds_the_same_old_offsets_and_schemas():
+    broker = BackedUpBroker("again", http=True).start()
+    create(broker.client(), "orders")
+    broker.fill("orders", 4)
+    assert broker.groups().commit("billing", {("orders", 0): 10}) == 0
+    ids = [Schemas(broker).register("a", avro_record("A"))]
+    broker.remember_bucket()
+    for name in "B", "C", "D":
+        ids.append(Schemas(broker).register(name, avro_record(name)))
+        broker.stop()
+        broker.turn_back("topics/_schemas", "topics/__consumer_offsets")
+        broker.come_back()
+        assert broker.positions("billing") == {("orders", 0): 4}
+        broker.fill("orders", 8)
+    assert len(set(ids)) == 4, ids
+    broker.kill()
+
+
+def test_open_transactions_end_as_they_did():
+    broker = BackedUpBroker("transactions").start()
+    create(broker.client(), "cut", SMALL_SEGMENTS)
+    create(broker.client(), "open")
+    broker.remember_bucket()
+    committing, aborting, undecided = (Producer(broker.client(), name) for name in "abc")
+    for index in range(3):
+        assert committing.send("cut", [value_at(index)])[0] == aborting.send("cut", [value_at(index, b"no")])[0] == 0
+    assert committing.end() == aborting.end(commit=False) == undecided.send("open", [b"undecided"])[0] == 0
+    behind = broker.fill("open", 1)
+    broker.stop()
+    broker.turn_back()
+    for path in broker.objects("cut")[1:]:
+        os.unlink(path)
+    summary = broker.come_back().lines[-1]
+    assert (summary["committedTransactions"], summary["abortedTransactions"]) == (1, 2), summary
+    undecided.client = client = broker.client()
+    successor = Producer(client, "a")
+    assert undecided.end() != 0 and undecided.send("open", [b"late"])[0] != 0
+    assert successor.send("cut", [b"new"])[0] == successor.end() == 0
+    for topic, wanted in ("cut", [value_at(0), value_at(1), b"new"]), ("open", behind):
+        broker.batches(topic)  # downloads them
+        assert read_committed(client, topic) == wanted
+    broker.kill()
+
+
+def test_the_metadata_is_older_than_the_topics():
+    broker = BackedUpBroker("topics").start()
+    for topic in "grown", "deleted":
+        create(broker.client(), topic)
+        broker.fill(topic, 1)
+    broker.groups()
+    broker.remember_bucket()
+    client = broker.client()
+    create(client, "young")
+    ask(client, "CreatePartitions", 1, {"timeoutMs": 30000, "topics": [{"name": "grown", "count": 3, "assignments": None}]})
+    assert client.delete_topic("deleted") == 0
+    wait_for(lambda: broker.in_bucket("deleted/*"), "the mark")
+    broker.fill("young", 2)
+    broker.fill("grown", 2, partition=2)
+    assert broker.groups().commit("billing", {("young", 0): 2}) == 0
+    broker.stop()
+    broker.turn_back("metadata")
+    outcome = broker.come_back()
+    assert {line["topic"]: line["reason"] for line in outcome.of("omitted")} == {"young": "unknown", "deleted": "deleted"}
+    assert len(broker.batches("grown", 2)) == 2 and broker.positions("billing") == {}
+    assert broker.client().create_topic("deleted")[0] == 0
+    broker.stop()
+    broker.come_back("--unknown-topics")
+    assert len(broker.batches("young")) == 2
+    broker.kill()
+
+
+def test_a_share_group_without_its_state_and_a_waiting_record_go_on():
+    broker = BackedUpBroker("stateless", faults=True).start()
+    create(broker.client(), "jobs")
+    create(broker.client(), "later", {"penstock.deliver.to": "jobs"})
+    broker.cli("configs", "set", "-G", "workers", "share.auto.offset.reset=earliest")
+    assert broker.client().produce("jobs", batch([b"now"]))[0] == 0
+    send(broker.client(), "later", [at(b"later", now_ms() + 3600000)])
+    broker.remember_bucket()
+
+    def first_job():
+        client = broker.groups()
+        ask(client, "ShareGroupHeartbeat", 1, {"groupId": "workers", "memberId": "m", "memberEpoch": 0, "subscribedTopicNames": ["jobs"]})
+        return Member(client, "workers", [(topic_id(client, "jobs"), 0)]).fetch(wait_ms=100)
+
+    wait_for(first_job, "a job")
+    broker.stop()
+    broker.turn_back("topics/__share_group_state")
+    broker.shift_clock(3600000)
+    broker.come_back()
+    assert offsets(wait_for(first_job, "the job again"))[0] == 0
+    broker.wait_for_offset("jobs", LATEST, 2)
+    broker.kill()
+
+
+run(test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
+    test_open_transactions_end_as_they_did, test_the_metadata_is_older_than_the_topics,
+    test_a_share_group_without_its_state_and_a_waiting_record_go_on)
