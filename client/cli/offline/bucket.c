@@ -13,7 +13,8 @@ static const char usage[] =
     "\n"
     "show prints each partition's offsets and size, and up to when it is complete.  It notices missing\n"
     "objects.  verify also downloads all records, and compares their checksums.  Both exit with 1 if\n"
-    "anything is missing or damaged, and with -q they print only that.\n";
+    "anything is missing or damaged, and with -q they print only that.\n"
+    "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock bucket show file:///mnt/backup\n"
                                "  penstock bucket verify -q file:///mnt/backup orders\n";

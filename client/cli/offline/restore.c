@@ -24,7 +24,8 @@ static const char usage[] =
     "\n"
     "The command prints up to when each partition is complete.  It takes over the bucket, so the old\n"
     "brokers can no longer write there.  If it is interrupted, run it again.  It changes nothing and\n"
-    "exits with 1 if the directory is not empty, or if objects are missing.\n";
+    "exits with 1 if the directory is not empty, or if objects are missing.\n"
+    "\n" STORE_KEYS_HELP;
 
 static const char examples[] = "  penstock restore --dry-run file:///mnt/backup /srv/restored\n"
                                "  penstock restore file:///mnt/backup /srv/restored\n";
