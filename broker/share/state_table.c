@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 /* The two types have keys with the same fields. */
+#define SHARE_SNAPSHOT_RECORD 0
+#define SHARE_UPDATE_RECORD   1
 
 struct str share_key_format(struct str group_id, const struct uuid *topic_id, int32_t partition, char *room)
 {

@@ -9,10 +9,6 @@
 #define SHARE_GROUP_ID_BYTES_MAX 32767 /* the most that the key of a record holds */
 #define SHARE_KEY_EXTRA_BYTES    36    /* ":topic id:partition" and a NUL */
 
-/* The types of the records. */
-#define SHARE_SNAPSHOT_RECORD    0
-#define SHARE_UPDATE_RECORD      1
-
 /* The stored state of one share partition. */
 struct stored_state {
     struct uuid topic_id;

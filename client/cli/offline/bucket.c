@@ -1,5 +1,5 @@
 /* penstock bucket: shows and verifies what brokers have put into a bucket. */
-#include "broker/txn/table.h"
+#include "broker/decode/internal_records.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/offline/bucket_report.h"
 #include "client/cli/offline/store_flags.h"
@@ -43,7 +43,8 @@ static bool is_examined_topic(const void *arg, const struct bucket_topic *topic)
 
     for (int i = FIRST_TOPIC_ARGUMENT; i < cli->argc; i++)
         is_named |= strcmp(cli->argv[i], topic->name) == 0;
-    return is_named && !topic->is_deleted && strcmp(topic->name, TXN_TOPIC) != 0;
+    return is_named && !topic->is_deleted &&
+           internal_topic_named(str_of(topic->name)) != INTERNAL_TRANSACTIONS;
 }
 
 static bool require_bucket_topic(const struct bucket_contents *bucket, const char *name)

@@ -2,7 +2,7 @@
  *
  * It reads the bucket twice: first to find reasons to refuse while the old broker is still the owner, and
  * again after the takeover, when that broker adds and deletes nothing more. */
-#include "broker/txn/table.h"
+#include "broker/decode/internal_records.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
@@ -84,7 +84,7 @@ static bool is_restored_topic(const void *arg, const struct bucket_topic *topic)
 {
     const struct restore *restore = arg;
 
-    if (topic->is_deleted || strcmp(topic->name, TXN_TOPIC) == 0)
+    if (topic->is_deleted || internal_topic_named(str_of(topic->name)) == INTERNAL_TRANSACTIONS)
         return false;
     return topic->is_in_metadata ||
            (restore->takes_unknown_topics && can_adopt_topic(&restore->bucket, topic));
@@ -120,7 +120,8 @@ static void print_restore_plan(const struct restore *restore)
     for (size_t i = 0; i < restore->bucket.topic_count; i++) {
         const struct bucket_topic *topic = restore->bucket.topics[i];
 
-        if (!is_restored_topic(restore, topic) && strcmp(topic->name, TXN_TOPIC) != 0)
+        if (!is_restored_topic(restore, topic) &&
+            internal_topic_named(str_of(topic->name)) != INTERNAL_TRANSACTIONS)
             print_omitted_topic(restore, topic);
     }
     fflush(stdout);

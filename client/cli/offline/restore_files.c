@@ -1,6 +1,6 @@
 #include "client/cli/offline/restore_files.h"
 
-#include "broker/group/core/table.h"
+#include "broker/decode/internal_records.h"
 #include "broker/log/damage.h"
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/restore_marks.h"
@@ -8,7 +8,6 @@
 #include "broker/metadata/export.h"
 #include "broker/metadata/metadata.h"
 #include "broker/registry/schema_state.h"
-#include "broker/share/state_item.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/offline/bucket_report.h"
@@ -240,9 +239,9 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
 
     writer->generation =
         history->source == HISTORY_FROM_COPY ? history->copy.version.generation : TIER_FIRST_GENERATION;
-    if (strcmp(topic, SHARE_STATE_TOPIC) == 0)
+    if (internal_topic_named(str_of(topic)) == INTERNAL_SHARE_STATE)
         return restored_groups_fit_shares(&writer->groups, log);
-    if (strcmp(topic, OFFSETS_TOPIC) == 0)
+    if (internal_topic_named(str_of(topic)) == INTERNAL_GROUPS)
         return restored_groups_fit_offsets(&writer->groups, log);
     if (strcmp(topic, SCHEMAS_TOPIC) != 0 || history->index != 0)
         return PST_OK;
@@ -343,7 +342,7 @@ static bool write_restored_logs(struct restore_writer *writer, bool of_share_sta
     for (size_t i = 0; i < histories->count; i++) {
         const struct partition_history *history = &histories->at[i];
 
-        if ((strcmp(history->topic->name, SHARE_STATE_TOPIC) == 0) != of_share_state)
+        if ((internal_topic_named(str_of(history->topic->name)) == INTERNAL_SHARE_STATE) != of_share_state)
             continue;
         if (!write_restored_log(writer, history))
             return false;

@@ -1,7 +1,5 @@
 #include "client/cli/offline/restored_groups.h"
 
-#include "broker/group/core/table.h"
-#include "broker/share/state_table.h"
 #include "common/minmax.h"
 
 #include "msg/offset_commit_log.h"
@@ -11,8 +9,10 @@
 
 #include <stdlib.h>
 
-#define TYPE_BYTES    2u /* a key begins with its type, and a value with its version */
-#define SCRATCH_BYTES (256u << 20)
+#define TYPE_BYTES            2u /* a key begins with its type, and a value with its version */
+#define SHARE_UPDATE_TYPE     1  /* in __share_group_state */
+#define SHARE_PARTITIONS_TYPE 15 /* in __consumer_offsets */
+#define SCRATCH_BYTES         (256u << 20)
 
 /* A record that no later one has replaced. Only a share partition has several: a snapshot and its updates. */
 struct live_record {
@@ -30,6 +30,7 @@ struct group_fitting {
     struct hashmap *live; /* struct live_record */
     struct arena *scratch;
     struct buf bytes;
+    struct buf name;
 };
 
 /* ---- finding the live records ---- */
@@ -71,8 +72,8 @@ static enum pst_status note_live_record(void *arg, const struct record *record)
     struct group_fitting *fitting = arg;
     struct buf *name = &fitting->bytes;
     uint16_t type = record->key.length < TYPE_BYTES ? UINT16_MAX : load_be16(record->key.at);
-    bool is_list = !fitting->is_share_state && type == RECORD_SHARE_PARTITIONS;
-    bool is_update = fitting->is_share_state && type == SHARE_UPDATE_RECORD;
+    bool is_list = !fitting->is_share_state && type == SHARE_PARTITIONS_TYPE;
+    bool is_update = fitting->is_share_state && type == SHARE_UPDATE_TYPE;
 
     if (type > 1 && !is_list)
         return PST_OK;
@@ -158,6 +159,17 @@ static enum pst_status fit_committed_offset(struct group_fitting *fitting, const
 
 /* ---- share groups ---- */
 
+/* The result is valid until the next call. A failure shows in fitting->name.status. */
+static struct str name_share_partition(struct group_fitting *fitting, struct str group_id,
+                                       const struct uuid *topic_id, int32_t partition)
+{
+    fitting->name.length = 0;
+    buf_append(&fitting->name, topic_id, sizeof *topic_id);
+    buf_put_be32(&fitting->name, (uint32_t)partition);
+    buf_append_str(&fitting->name, group_id);
+    return buf_view(&fitting->name);
+}
+
 struct share_cut {
     int64_t end;
     bool was_beyond;
@@ -217,24 +229,22 @@ static enum pst_status fit_share_update(struct group_fitting *fitting, const str
 static enum pst_status fit_share_state(struct group_fitting *fitting, const struct live_record *first)
 {
     struct restored_groups *groups = fitting->groups;
-    char room[SHARE_GROUP_ID_BYTES_MAX + SHARE_KEY_EXTRA_BYTES];
     const struct metadata_topic *topic;
     struct share_snapshot_key key;
     struct share_cut cut = {0};
     enum pst_status status;
 
-    if (!decode_live_key(fitting, first, &share_snapshot_key_schema, &key) ||
-        key.group_id.length > SHARE_GROUP_ID_BYTES_MAX)
+    if (!decode_live_key(fitting, first, &share_snapshot_key_schema, &key))
         return PST_CORRUPT;
     topic = metadata_topic_find_by_id(groups->image, &key.topic_id);
     cut.end = highest_position(groups, topic, key.partition);
     if (cut.end < 0)
         return restored_log_append(fitting->log, first->key, str_null());
     status = hashmap_put(groups->share_keys,
-                         share_key_format(key.group_id, &key.topic_id, key.partition, room), groups);
+                         name_share_partition(fitting, key.group_id, &key.topic_id, key.partition), groups);
     for (const struct live_record *record = first; record != NULL && status == PST_OK;
          record = record->next) {
-        if (load_be16(record->key.at) == SHARE_UPDATE_RECORD)
+        if (load_be16(record->key.at) == SHARE_UPDATE_TYPE)
             status = fit_share_update(fitting, record, &cut);
         else
             status = fit_share_snapshot(fitting, record, &cut);
@@ -246,18 +256,18 @@ static enum pst_status fit_share_state(struct group_fitting *fitting, const stru
 
 /* Returns whether it has dropped a partition. */
 static bool
-drop_stateless_partitions(const struct restored_groups *groups, struct str group_id,
+drop_stateless_partitions(struct group_fitting *fitting, struct str group_id,
                           struct share_group_state_partition_metadata_value_topic_partitions_info *topic)
 {
-    char room[SHARE_GROUP_ID_BYTES_MAX + SHARE_KEY_EXTRA_BYTES];
+    const struct restored_groups *groups = fitting->groups;
     int32_t count = topic->partitions_count;
 
     topic->partitions_count = 0;
     for (int32_t i = 0; i < count; i++) {
         int32_t partition = topic->partitions[i];
 
-        if (hashmap_get(groups->share_keys, share_key_format(group_id, &topic->topic_id, partition, room)) !=
-            NULL)
+        if (hashmap_get(groups->share_keys,
+                        name_share_partition(fitting, group_id, &topic->topic_id, partition)) != NULL)
             topic->partitions[topic->partitions_count++] = partition;
         else
             groups->moved(groups->arg, group_id, topic->topic_name, partition, -1);
@@ -277,10 +287,10 @@ static enum pst_status fit_initialized_partitions(struct group_fitting *fitting,
     int32_t kept = 0;
 
     if (!decode_live_key(fitting, record, &share_group_state_partition_metadata_key_schema, &key) ||
-        !decode_live_value(fitting, record, schema, &value) || key.group_id.length > SHARE_GROUP_ID_BYTES_MAX)
+        !decode_live_value(fitting, record, schema, &value))
         return PST_CORRUPT;
     for (int32_t i = 0; i < value.initialized_topics_count; i++) {
-        has_changed |= drop_stateless_partitions(fitting->groups, key.group_id, &value.initialized_topics[i]);
+        has_changed |= drop_stateless_partitions(fitting, key.group_id, &value.initialized_topics[i]);
         if (value.initialized_topics[i].partitions_count > 0)
             value.initialized_topics[kept++] = value.initialized_topics[i];
     }
@@ -295,7 +305,7 @@ static enum pst_status fit_live_record(struct group_fitting *fitting, const stru
     arena_clear(fitting->scratch);
     if (fitting->is_share_state)
         return fit_share_state(fitting, record);
-    if (load_be16(record->key.at) == RECORD_SHARE_PARTITIONS)
+    if (load_be16(record->key.at) == SHARE_PARTITIONS_TYPE)
         return fit_initialized_partitions(fitting, record);
     return fit_committed_offset(fitting, record);
 }
@@ -311,6 +321,7 @@ static enum pst_status fit_coordinator_log(struct group_fitting *fitting)
     if (fitting->live == NULL)
         return PST_NOMEM;
     fitting->scratch = arena_new(SCRATCH_BYTES);
+    buf_init(&fitting->name, SCRATCH_BYTES);
     buf_init(&fitting->bytes, SCRATCH_BYTES);
     if (fitting->scratch != NULL)
         status = restored_log_read(fitting->log, note_live_record, fitting);
@@ -319,6 +330,9 @@ static enum pst_status fit_coordinator_log(struct group_fitting *fitting)
             status = fit_live_record(fitting, record);
         free_live_records(record);
     }
+    if (status == PST_OK)
+        status = fitting->name.status;
+    buf_free(&fitting->name);
     hashmap_free(fitting->live);
     arena_free(fitting->scratch);
     buf_free(&fitting->bytes);
