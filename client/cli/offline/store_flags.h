@@ -12,8 +12,10 @@
 /* Rows of a table of flags. `field` is a struct store_settings in `owner`. */
 /* clang-format off */
 #define STORE_FLAGS(owner, field) \
-    {0, "endpoint", "URL", CLI_TEXT(owner, field.endpoint), NULL, "the S3 server (default: Amazon's)"}, \
-    {0, "region", "NAME", CLI_TEXT(owner, field.region), NULL, "the bucket's region"}, \
+    {0, "endpoint", "URL", CLI_TEXT(owner, field.endpoint), NULL, \
+     "the S3 server (default: AWS_ENDPOINT_URL, or Amazon's)"}, \
+    {0, "region", "NAME", CLI_TEXT(owner, field.region), NULL, \
+     "the bucket's region (default: AWS_REGION, or us-east-1)"}, \
     {0, "ca-file", "FILE", CLI_TEXT(owner, field.ca_file), NULL, "the certificates that verify the server"}, \
     {0, "instance-metadata", NULL, CLI_SWITCH(owner, field.asks_instance_metadata), NULL, \
      "take the keys of this EC2 instance's role"}
