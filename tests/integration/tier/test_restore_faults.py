@@ -120,7 +120,7 @@ def test_overlapping_objects_make_one_history():
 
 def test_wrong_command_lines():
     broker = with_that_backup("two")
-    (cluster,) = os.listdir(broker.bucket)
+    cluster = broker.look("show").lines[-1]["cluster"]
     broker.start().stop()  # an empty disk begins a second cluster
     broker.lose_disk()
     assert cluster in broker.restore(code=1).errors
