@@ -25,3 +25,11 @@ def make_expired(folder):
                     "-startdate 20200101000000Z -enddate 20200102000000Z -notext -outdir . -in old.csr -out old.pem"):
         subprocess.run(["openssl", *command.split()], cwd=folder, check=True, capture_output=True)
     return str(Path(folder, "old.pem")), str(Path(folder, "old-key.pem"))
+
+
+def make_self_signed(folder, name="IP:127.0.0.1"):
+    """Returns the paths of a certificate and its key, which have the names that MinIO expects."""
+    Path(folder).mkdir(parents=True, exist_ok=True)
+    command = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout private.key -out public.crt -subj /CN=test"
+    subprocess.run(["openssl", *command.split(), "-addext", "subjectAltName=" + name], cwd=folder, check=True, capture_output=True)
+    return str(Path(folder, "public.crt")), str(Path(folder, "private.key"))

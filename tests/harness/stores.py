@@ -7,6 +7,7 @@ import http.server
 import os
 import re
 import ssl
+import subprocess
 import sys
 import threading
 import time
@@ -15,7 +16,9 @@ from dataclasses import dataclass
 from urllib.parse import parse_qsl, quote, unquote
 from xml.sax.saxutils import escape
 
+from tests import ROOT
 from tests.harness.batches import crc32c
+from tests.harness.penstock import TMP
 
 KEY_ID, SECRET = "GK0123456789abcdef01234567", "5ec7e7" * 10 + "abcd"  # Garage insists on these forms
 BUCKET, PREFIX, REGION = "bucket", "prefix", "us-east-1"
@@ -36,6 +39,17 @@ Response = tuple[int, dict[str, str], bytes]
 def clean_environment() -> dict[str, str]:
     """Returns this process's environment without what could lead a program to another server."""
     return {name: value for name, value in os.environ.items() if not name.startswith("AWS_") and not name.lower().endswith("_proxy")}
+
+
+def isolate() -> None:
+    """Starts the test again where it can reach only its own servers. Skips the test if the machine does not allow that."""
+    if os.environ.get("PENSTOCK_ISOLATED"):
+        return
+    isolated = os.path.join(ROOT, "tests/isolated")
+    if subprocess.run([isolated, "true"], check=False).returncode != 0:
+        print("needs a network namespace")
+        sys.exit(77)
+    os.execve(isolated, [isolated, sys.executable, *sys.orig_argv[1:]], dict(clean_environment(), PENSTOCK_ISOLATED="1", PENSTOCK_TMP=TMP))
 
 
 def authorization(method: str, target: str, signed: dict[str, str], key_id: str = KEY_ID, secret: str = SECRET) -> str:

@@ -1,0 +1,60 @@
+"""Garage and MinIO, with TLS."""
+import sys
+
+from tests.clients.install import Skip
+from tests.harness.penstock import run
+from tests.harness.real_stores import Garage, MinIO, find_nginx, install_servers
+from tests.harness.store_driver import LARGE, Store, check_store, fails
+from tests.harness.stores import KEY_ID, S3Server, isolate
+
+
+def check_calls(server: S3Server) -> None:
+    with Store(server.url, server.environment()) as store:
+        check_store(store)
+    with Store("s3://bucket/pages", server.environment()) as store:
+        keys = ["%04d" % number for number in range(1003)]
+        for key in keys:
+            store.put(key)
+        assert store.keys() == keys and store.keys("", keys[0]) == keys[1:]
+        store.put("large", LARGE * 40)
+        assert server.request("GET", "/bucket/pages/large").read() == LARGE * 40
+
+
+def check_errors(server: S3Server) -> None:
+    with Store("s3://missing", server.environment()) as store:
+        for call in (store.put, store.get, store.keys, store.delete):
+            fails(lambda call=call: call("k"), "PST_IO", "create the bucket")
+    with Store(server.url, server.environment(), key=(KEY_ID, "wrong")) as store:
+        fails(lambda: store.put("k"), "PST_DENIED", "access key")
+    with Store(server.url, dict(server.environment(), AWS_CA_BUNDLE="")) as store:
+        fails(store.keys, "penstock.tier.ca.file")
+
+
+def check_server(server: S3Server) -> None:
+    check_calls(server)
+    check_errors(server)
+
+
+def garage():
+    with Garage() as server:
+        check_server(server)
+        with Store(server.url, dict(server.environment(), AWS_REGION="other")) as store:
+            fails(store.keys, "penstock.tier.region")
+
+
+def minio():
+    with MinIO() as server:
+        check_server(server)
+        with Store(server.url, server.environment(), key=(KEY_ID, "wrong")) as store:
+            fails(lambda: store.put("k", LARGE * 40), "PST_DENIED")  # before the body is sent
+
+
+try:
+    if not find_nginx():
+        raise Skip("needs nginx; run conf/deps.sh --develop")
+    install_servers()
+except Skip as reason:
+    print(reason)
+    sys.exit(77)
+isolate()
+run(garage, minio)

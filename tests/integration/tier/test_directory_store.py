@@ -1,0 +1,67 @@
+"""A directory as an object store. tests/unit/broker/tier/store has its I/O errors."""
+import os
+import tempfile
+from pathlib import Path
+
+from tests.harness.penstock import TMP, run, wait_for
+from tests.harness.store_driver import LARGE, Store, check_store, fails
+
+
+def new_root() -> Path:
+    return Path(tempfile.mkdtemp(dir=TMP)).resolve()
+
+
+def a_directory_is_a_store():
+    root = new_root()
+    with Store("file://%s/" % root) as store:
+        check_store(store)
+    assert list(root.rglob("*")) == [root / ".uploads"]
+    for url in ("file://relative", "file:///", "file:/path"):
+        fails(lambda url=url: Store(url), "PST_INVALID", "file:///")
+
+
+def only_the_owner_of_the_root_can_read():
+    root = new_root()
+    if os.geteuid() == 0:
+        os.chown(root, 1234, 1234)
+    with Store("file://%s" % root) as store:
+        store.put("a/b/c")
+    assert {(path.stat().st_mode & 0o077, path.stat().st_uid) for path in root.rglob("*")} == {(0, root.stat().st_uid)}
+
+
+def a_missing_or_unmounted_root_is_not_an_empty_store():
+    def every_call_fails(text):
+        for call in (store.put, store.get, store.keys, store.delete):
+            fails(lambda call=call: call("a/b"), "PST_IO", text, "mount")
+
+    root = new_root() / "store"
+    with Store("file://%s" % root) as store:
+        every_call_fails("does not exist")
+        root.mkdir()
+        store.put("a/b")
+        away = root.rename(root.with_name("away"))
+        root.mkdir()
+        every_call_fails("lost its content")
+        away.rename(root)
+        assert store.keys() == ["a/b"]
+
+
+def a_killed_upload_leaves_no_object_and_is_removed_later():
+    root = new_root()
+    store = Store("file://%s" % root)
+    store.call("rates", 1000, 1000)
+    store.file.write_bytes(LARGE)
+    store.send("put", "a", store.file, 0, len(LARGE), "", "")
+    wait_for(lambda: any(path.stat().st_size for path in root.glob(".uploads/*")), "the upload begins")
+    store.process.kill()
+    store.process.wait()
+    [abandoned] = root.glob(".uploads/*")
+    for is_old in (False, True):
+        os.utime(abandoned, (0, 0) if is_old else None)
+        with Store("file://%s" % root) as store:
+            store.put("b")
+            assert store.keys() == ["b"] and abandoned.exists() != is_old
+
+
+run(a_directory_is_a_store, only_the_owner_of_the_root_can_read, a_missing_or_unmounted_root_is_not_an_empty_store,
+    a_killed_upload_leaves_no_object_and_is_removed_later)

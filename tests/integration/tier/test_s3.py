@@ -1,0 +1,138 @@
+"""The S3 client against a mock with faults."""
+import contextlib
+import signal
+import ssl
+import time
+
+from tests.harness.certificates import make_self_signed
+from tests.harness.penstock import TMP, run, wait_for
+from tests.harness.store_driver import LARGE, Store, check_store, fails
+from tests.harness.stores import FLIPPED_BIT, HALF_BODY, KEY_ID, LOST_RESPONSE, SILENCE, SLOW_DOWN, TRICKLE, S3Mock, isolate
+
+
+@contextlib.contextmanager
+def mocked(**settings):
+    mock = S3Mock()
+    with Store(mock.url, mock.environment(), **settings) as store:
+        yield mock, store
+    mock.stop()
+
+
+def a_bucket_is_a_store_on_one_connection():
+    with mocked() as (mock, store):
+        mock.page_size = 2
+        mock.objects["t/a/"] = b""  # as a web console makes it
+        mock.objects["t//"] = b""
+        assert store.keys() == []
+        mock.objects.clear()
+        check_store(store)
+        assert len({request.client_port for request in mock.requests}) == 1 and not mock.objects
+
+
+def a_flipped_bit_is_never_stored():
+    for checks_crc, header in ((False, "content-md5"), (True, "x-amz-checksum-crc32c")):
+        with mocked() as (mock, store):
+            mock.checks_crc = checks_crc
+            mock.fail(FLIPPED_BIT, "PUT", "large", 1)
+            store.put("large", LARGE)
+            assert mock.objects == {"large": LARGE} and header in mock.requests[-1].headers and mock.count("PUT", "large") == 2
+
+
+def a_failed_probe_means_md5():
+    for fault, probes in (((400, "InvalidArgument"), 1), (SLOW_DOWN, 2)):
+        with mocked() as (mock, store):
+            mock.fail(fault, "PUT", "probe")
+            for _ in range(2):
+                store.put("large", LARGE)
+            assert "content-md5" in mock.requests[-1].headers and mock.count("PUT", "probe") == probes
+
+
+def temporary_faults_are_retried_a_few_times():
+    with mocked() as (mock, store):
+        calls = {"PUT": (lambda: store.put("k", LARGE), None), "GET": (lambda: store.get("k", 5), LARGE[5:]), "LIST": (store.keys, ["k"]),
+                 "DELETE": (lambda: store.delete("k"), None)}
+        store.put("k", LARGE)
+        for fault in (SLOW_DOWN, HALF_BODY, LOST_RESPONSE):
+            for method, (call, expected) in calls.items():
+                mock.fail(fault, method, times=1)
+                assert call() == expected and mock.requests[-2].fault == fault, (fault, method)
+        mock.fail(SLOW_DOWN)
+        fails(lambda: store.get("other"), "PST_IO", "cannot get s3://bucket/prefix/other: HTTP 503 SlowDown")
+        assert mock.count("GET", "other") == 4
+
+
+def a_silent_or_slow_server_times_out():
+    with mocked(timeout_ms=100) as (mock, store):
+        mock.objects["k"] = LARGE
+        for fault in (SILENCE, TRICKLE):
+            mock.fail(fault)
+            fails(lambda: store.get("k"), "PST_TIMEOUT")
+
+
+def a_cancellation_ends_every_wait():
+    for fault in (SILENCE, None):
+        with mocked(timeout_ms=3600_000) as (mock, store):
+            mock.objects["k"] = LARGE
+            mock.fail(fault)
+            store.call("rates", 1, 1)
+            store.send("get", "k", store.file, 0, -1)
+            wait_for(lambda: mock.requests, "the request arrives")
+            store.process.send_signal(signal.SIGUSR1)
+            fails(store.receive, "PST_CLOSED")
+            fails(store.keys, "PST_CLOSED")
+
+
+def transfers_obey_the_rates():
+    with mocked() as (_, store):
+        store.call("rates", 1_000_000, 1_000_000)
+        for call in (lambda: store.put("k", LARGE), lambda: store.get("k")):
+            started = time.monotonic()
+            call()
+            assert time.monotonic() - started > 0.18
+
+
+def a_lasting_error_gets_advice_and_no_second_request():
+    errors = {(404, "NoSuchBucket"): ("PST_IO", "create the bucket"), (404, ""): ("PST_IO", "is an S3 server"),
+              (301, "PermanentRedirect"): ("eu-north-1", "penstock.tier.region"), (403, "AccessDenied"): ("PST_DENIED", "s3:GetObject"),
+              (403, "RequestTimeTooSkewed"): ("clock",), (507, "Full"): ("PST_NOSPACE",), (400, "a\x1b[2J\nb"): ("a?[2J?b",)}
+    with mocked() as (mock, store):
+        for fault, parts in errors.items():
+            mock.fail(fault)
+            for call in (store.put, store.get, store.keys, store.delete):
+                fails(lambda call=call: call("k"), *parts)
+        assert len(mock.requests) == 4 * len(errors)
+    with mocked(key=(KEY_ID, "wrong")) as (_, store):
+        fails(store.keys, "PST_DENIED", "SignatureDoesNotMatch")
+
+
+def a_200_alone_is_no_success():
+    with mocked() as (mock, store):
+        mock.fail(b"<html>Welcome</html>")
+        fails(lambda: store.put("k"), "does not confirm")
+        fails(store.keys, "not a complete listing")
+        fails(lambda: store.get("k", 1), "requested range")
+        fails(lambda: store.get("k", 0, 3), "requested range")
+        mock.fail(b"<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>a</NextContinuationToken></ListBucketResult>")
+        fails(store.keys, "repeats a page")
+
+
+def the_certificate_and_its_name_are_verified():
+    for name in ("IP:127.0.0.1", "DNS:other.invalid"):
+        files = make_self_signed(TMP + "/" + name[:2], name)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*files)
+        mock = S3Mock(tls=context)
+        mock.ca_file = files[0]
+        with Store(mock.url, mock.environment()) as store:
+            if name.startswith("DNS"):
+                fails(store.keys, "host name")
+                continue
+            assert store.keys() == []
+        with Store(mock.url, dict(mock.environment(), AWS_CA_BUNDLE="")) as store:
+            fails(store.keys, "penstock.tier.ca.file")
+
+
+isolate()
+run(a_bucket_is_a_store_on_one_connection, a_flipped_bit_is_never_stored, a_failed_probe_means_md5, temporary_faults_are_retried_a_few_times,
+    a_silent_or_slow_server_times_out, a_cancellation_ends_every_wait, transfers_obey_the_rates,
+    a_lasting_error_gets_advice_and_no_second_request, a_200_alone_is_no_success, the_certificate_and_its_name_are_verified)
