@@ -216,7 +216,7 @@ $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) -lyaml $(BASE_LIBS)
 
-# Static programs for the container image, which has no shared libraries. The linker's warnings about glibc's NSS plug-ins are
+# Static programs for the archive and the wheel. They cannot load libcurl. The linker's warnings about glibc's NSS plug-ins are
 # hidden: lookups in files and DNS are built in. A release lists its components from the linker's map.
 STATIC := $(if $(filter release,$(CONFIG)),$(addprefix $(BUILD)/static/,penstockd penstock))
 STATIC_LIBS = -Wl,--start-group $(DAEMON_STATIC_LIBS) $(BASE_STATIC_LIBS) -Wl,--end-group
@@ -227,6 +227,19 @@ $(STATIC):
 	@mkdir -p $(@D)
 	$(call say,LINK)
 	$(Q)$(CC) -static -s -Wl,-Map=$@.map -o $@ $^ $(ALL_LDFLAGS) $(STATIC_LIBS) 2>$@.log || { cat $@.log; exit 1; }
+
+# The programs of the images have a loader and libraries of their own, so they also run when copied onto another base image.
+# Unlike a RUNPATH, an RPATH applies to the libraries' dependencies too.
+IMAGE_PROGRAMS := $(if $(STATIC),$(addprefix $(BUILD)/image/,penstockd penstock))
+IMAGE_LIBDIR   := /usr/share/penstock/lib
+
+$(BUILD)/image/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
+$(BUILD)/image/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
+$(IMAGE_PROGRAMS):
+	@mkdir -p $(@D)
+	$(call say,LINK)
+	$(Q)$(CC) -s -Wl,--as-needed,--dynamic-linker=$(IMAGE_LIBDIR)/ld.so,--disable-new-dtags,-rpath=$(IMAGE_LIBDIR) -o $@ $^ \
+	    $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
 # The manuals quote --help, so a cross build needs programs that run on this machine.
 NATIVE_PROGRAMS ?= $(BUILD)
@@ -302,13 +315,13 @@ check: JOBS = $(shell echo $$((2 * $$(nproc))))
 check: all unit-bins lint-quick ## run the quick tests: unit tests, protocol vectors, integration tests with a real daemon (2 minutes)
 	tests/run --jobs $(JOBS) --build $(BUILD) --speed quick
 
-check-slow: all unit-bins $(STATIC) ## run the tests in tests/slow.txt: simulations, long scenarios, packages and the image
+check-slow: all unit-bins $(STATIC) $(IMAGE_PROGRAMS) ## run the tests in tests/slow.txt: simulations, long scenarios, packages and the image
 	tests/run --jobs $(JOBS) --build $(BUILD) --speed slow
 
 check-unit: unit-bins ## run only the unit tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only unit
 
-check-integration: all unit-bins $(STATIC) ## run only the integration tests
+check-integration: all unit-bins $(STATIC) $(IMAGE_PROGRAMS) ## run only the integration tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only integration
 
 check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the threaded tests under TSan
@@ -350,7 +363,7 @@ check-scenarios: all $(BUILD)/penstockd-faults $(BUILD)/store-driver $(STATIC) #
 	tests/run --jobs 1 --timeout 1800 --build $(BUILD) --only cluster $(SCENARIOS)
 
 .PHONY: check-deploy
-check-deploy: all $(STATIC) controller ## run the images and packages in real Docker, systemd, Kubernetes and Prometheus; needs root
+check-deploy: all $(STATIC) $(IMAGE_PROGRAMS) controller ## run the images and packages in real Docker, systemd, Kubernetes and Prometheus; needs root
 	$(Q)DPKG_DEB_COMPRESSOR_LEVEL=0 $(MAKE) --no-print-directory deb-files image-files PACKAGES=$(BUILD)/deploy
 	tests/run --jobs 1 --timeout 3600 --build $(BUILD) --only deploy $(SCENARIOS)
 
@@ -490,7 +503,7 @@ deb: all ## build Debian packages of the daemon, the library and its headers
 rpm: all ## build RPM packages for this system, with rpmbuild
 	$(Q)$(MAKE) --no-print-directory rpm-files
 
-image: $(STATIC) ## build container images for `docker load`; needs no Docker
+image: $(IMAGE_PROGRAMS) ## build container images for `docker load`; needs no Docker
 	$(Q)$(MAKE) --no-print-directory image-files
 
 wheel: $(STATIC) ## build a Python wheel with the static programs and a pytest fixture
@@ -515,7 +528,7 @@ rpm-files:
 
 image-files:
 	@mkdir -p $(PACKAGES)
-	$(Q)conf/packages/image.py $(BUILD)/static $(VERSION) $(PACKAGES)/penstock-image.tar $(if $(HAS_JARS),$(CONTROLLER)/libs)
+	$(Q)conf/packages/image.py $(BUILD)/image $(VERSION) $(PACKAGES)/penstock-image.tar $(if $(HAS_JARS),$(CONTROLLER)/libs)
 	@echo $(PACKAGES)/penstock-image.tar
 
 -include $(shell find -H $(BUILD) -name '*.d' -type f 2>/dev/null)

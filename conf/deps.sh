@@ -11,7 +11,7 @@ set -eu
 libraries='libevent-dev libjansson-dev libssl-dev zlib1g-dev libdeflate-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libxxhash-dev
     libyaml-dev libcurl4-openssl-dev libcmocka-dev'
 build="build-essential pkg-config $libraries"
-images='busybox-static netcat-openbsd'
+images='busybox-static ca-certificates netcat-openbsd'
 tests='curl jq openssl python3'
 develop='abigail-tools clang clang-format cmake cppcheck debian-archive-keyring git kcat libclang-rt-dev librdkafka-dev lintian mold python3-venv rpm
     python3-confluent-kafka python3-kafka python3-yaml shellcheck btrfs-progs xfsprogs e2fsprogs rsync iproute2 mandoc zsh'

@@ -2,7 +2,10 @@
 #
 #     docker build --build-arg BASE=registry.example.com/base:1 -t my-penstock - < Dockerfile
 #
-# The programs are static, so any Linux base works. For the nodes of a cluster, add --build-arg PENSTOCK=penstock:controller. Its Java
+# The programs bring their libraries in /usr/share/penstock/lib, so any Linux base works. For S3, the base needs its CA certificates in
+# /etc/ssl/certs/ca-certificates.crt, or in the file that AWS_CA_BUNDLE names.
+#
+# For the nodes of a cluster, add --build-arg PENSTOCK=penstock:controller. Its Java
 # runtime needs libstdc++, zlib, and a glibc that is no older than that of the system that built the image.
 ARG BASE
 ARG PENSTOCK=penstock:latest

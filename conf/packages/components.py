@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 """Describes the software of other projects that a release bundles.
 
-  components.py licenses PROGRAMS        prints the licences of that software in the static programs
+  components.py licenses PROGRAMS        prints the licences of that software in the programs
   components.py list PROGRAMS VERSION    prints all components, with those of the images and the controller, as CycloneDX
 
-PROGRAMS is the folder of the static programs and their linker maps. SYSROOT (default: /) holds the Debian packages that they were built from.
+PROGRAMS is the folder `static` of a build, with the linker maps. For `licenses` it may also be the folder `image` beside it.
+SYSROOT (default: /) holds the Debian packages that they were built from.
 """
 import json, os, re, shutil, subprocess, sys
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
+
+from libraries import image_libraries, packages_of
 
 SYSROOT = Path(os.environ.get("SYSROOT") or "/").resolve()
 JARS = Path(__file__).resolve().parents[1] / "controller/jars.txt"
@@ -34,20 +37,24 @@ def linked_packages(programs: Path) -> list[str]:
     return sorted({line.split(":")[0] for line in query("--search", *paths).splitlines()} | HEADER_ONLY)
 
 
+def image_packages(programs: Path) -> list[str]:
+    return sorted({*packages_of(image_libraries(str(programs))), "ca-certificates"} | HEADER_ONLY)
+
+
 def fields(package: str, *names: str) -> list[str]:
     return query("--show", "--showformat", " ".join("${%s}" % name for name in names) + "\n", package).splitlines()[0].split()
 
 
 def licenses(programs: Path) -> str:
     sections = {}
-    for package in linked_packages(programs):
+    for package in image_packages(programs) if programs.name == "image" else linked_packages(programs):
         source = " ".join(fields(package, "source:Package", "source:Version"))
         sections[source] = (SYSROOT / "usr/share/doc" / package / "copyright").read_text("utf-8")
     cited = set(re.findall(r"common-licenses/([\w.-]*\w)", "".join(sections.values())))
     for path in sorted((SYSROOT / "usr/share/common-licenses").iterdir()):
         if path.name in cited:
             sections["/usr/share/common-licenses/" + path.name] = path.read_text("utf-8")
-    introduction = ("penstockd and penstock contain unchanged libraries from the source packages below. `apt-get source NAME=VERSION` downloads\n"
+    introduction = ("penstockd and penstock come with unchanged libraries from the source packages below. `apt-get source NAME=VERSION` downloads\n"
                     "one, and snapshot.debian.org keeps every version of Debian's. Penstock's source can be linked with other versions.\n")
     notices = subprocess.check_output([NOTICES], encoding="utf-8")
     return notices + introduction + "".join("\n======== %s ========\n\n%s" % section for section in sections.items())
@@ -72,7 +79,7 @@ def jar_component(line: str) -> dict[str, Any]:
 
 
 def bill_of_materials(programs: Path, version: str) -> str:
-    places = {"the static programs": linked_packages(programs), **IMAGE_PACKAGES}
+    places = {"the static programs": linked_packages(programs), "all images": image_packages(programs.with_name("image")), **IMAGE_PACKAGES}
     components = [debian_component(package, place) for place, packages in places.items() for package in packages]
     components += [jar_component(line) for line in JARS.read_text().splitlines() if line and not line.startswith("#")]
     product = {"type": "application", "name": "penstock", "version": version, "licenses": [{"license": {"id": "Apache-2.0"}}]}

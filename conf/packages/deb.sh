@@ -91,8 +91,9 @@ take libpenstock-dev "$libdir" usr/include usr/share/man/man3
 take penstock etc usr
 
 mkdir -p "$out"
+# The programs load libcurl at run time, so dpkg-shlibdeps does not see it.
 needed=$(libraries penstock/usr/sbin/penstockd penstock/usr/bin/penstock)
-finish penstock net "$needed, systemd | systemd-standalone-sysusers | systemd-sysusers" \
+finish penstock net "$needed, libcurl4t64 | libcurl4, ca-certificates, systemd | systemd-standalone-sysusers | systemd-sysusers" \
     "message log broker that speaks Apache Kafka's protocol" <<'END'
 Penstock keeps messages in logs on disk and serves them to Kafka's clients
 and tools, which work unchanged. It is one process without a JVM.

@@ -1,32 +1,33 @@
 #!/usr/bin/env python3
 """Writes container images without an engine: image.py PROGRAMS VERSION ARCHIVE [JARS]
 
-PROGRAMS is a folder with penstockd and penstock, linked statically.  ARCHIVE is a tar file with an OCI layout and Docker's
+PROGRAMS is a folder with penstockd and penstock, linked for the images.  ARCHIVE is a tar file with an OCI layout and Docker's
 manifest, so that `docker load`, `podman load` and skopeo all read it.  It holds these images, each also without VERSION:
 
-  penstock:VERSION                   the two programs
+  penstock:VERSION                   the two programs with their libraries, libcurl and CA certificates
   penstock:VERSION-shell             also a shell and the commands of Kafka's images; its other name is VERSION-testcontainers
   penstock:VERSION-controller        with JARS, the folder of the controller's jars; jlink makes its Java runtime
   penstock:VERSION-controller-shell  both
 
-The shell, the Java runtime and their libraries come from this machine, or from the unpacked Debian system that $SYSROOT names.  That
+The shell, the Java runtime and all libraries come from this machine, or from the unpacked Debian system that $SYSROOT names.  That
 system may have another architecture, because none of its programs runs.
 """
-import functools, glob, gzip, hashlib, io, json, os, re, shutil, subprocess, sys, tarfile, tempfile
+import functools, glob, gzip, hashlib, io, json, os, shutil, subprocess, sys, tarfile, tempfile
 from datetime import datetime, timezone
 from typing import Any
 
+from libraries import OWN_LIBRARIES, OWN_LOADER, SYSROOT, image_libraries, machine_of, output_of, packages_of, system_libraries, system_path
+
 HERE = os.path.dirname(os.path.abspath(__file__))
-SYSROOT = os.path.realpath(os.environ.get("SYSROOT") or "/")
 USER = 65532
 DATA_FOLDERS = ["var/lib/penstock", "var/lib/kafka", "var/lib/kafka/data", "bitnami", "bitnami/kafka", "bitnami/kafka/data",
                 "tmp/kraft-combined-logs", "tmp/kafka-logs"]  # this image's, then Confluent's, Bitnami's and Apache's
 DATE = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))  # keeps the image reproducible
-MACHINES = {62: "amd64", 183: "arm64"}  # e_machine of an ELF file
-TRIPLETS = {"amd64": "x86_64-linux-gnu", "arm64": "aarch64-linux-gnu"}
 # BusyBox's nc has no -z, its shell has no /dev/tcp, and its timeout would run those two in place of the real ones.
 SHELL_PROGRAMS = {"busybox": "bin/busybox", "bash": "bin/bash", "nc": "bin/nc.openbsd", "timeout": "usr/bin/timeout"}
 KAFKA_TOOLS = ["kafka-topics", "kafka-configs", "kafka-broker-api-versions", "kafka-console-producer", "kafka-console-consumer"]
+LIBRARY_LICENCES = ["curl", "MIT", "BSD-3-Clause", "LGPL-2.1-or-later", "LGPL-3.0-or-later", "MPL-2.0", "OLDAP-2.8"]
+CA_BUNDLES = ["etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt"]  # where the libcurl of Debian and of Fedora looks
 SHELL_LICENCES = ["GPL-2.0-only", "GPL-3.0-or-later", "LGPL-2.1-or-later", "BSD-3-Clause", "ISC", "MIT"]
 CONTROLLER_LICENCES = ["MIT", "BSD-2-Clause", "BSD-3-Clause", "Zlib", "GPL-2.0-only WITH Classpath-exception-2.0", "LGPL-2.1-or-later",
                        "GPL-3.0-or-later WITH GCC-exception-3.1"]
@@ -38,14 +39,6 @@ JAVA_MODULES = ["java.base", "java.logging", "java.management", "java.naming", "
 def read(path: str) -> bytes:
     with open(path, "rb") as f:
         return f.read()
-
-
-def output_of(*command: str) -> str:
-    return subprocess.check_output(command, text=True, env=dict(os.environ, LC_ALL="C"))
-
-
-def system_path(name: str) -> str:
-    return os.path.join(SYSROOT, name)
 
 
 class Layer:
@@ -145,6 +138,22 @@ def third_party_licences(programs: str) -> bytes:
     return subprocess.check_output([HERE + "/notices.sh"])
 
 
+def add_libraries(layer: Layer, programs: str) -> None:
+    libraries = {OWN_LIBRARIES + os.path.basename(name): system_path(name) for name in image_libraries(programs)}
+    layer.copy(libraries)
+    layer.link(OWN_LOADER, next(os.path.basename(path) for path in libraries if "/ld-linux" in path))
+
+
+def add_ca_certificates(layer: Layer) -> None:
+    """Prefers Mozilla's certificates to the system's bundle, which also has the private CAs of the machine that builds."""
+    sources = sorted(glob.glob(system_path("usr/share/ca-certificates/mozilla/*.crt")))
+    sources = sources or [path for path in map(system_path, CA_BUNDLES) if os.path.exists(path)][:1]
+    if not sources:
+        sys.exit("%s has no CA certificates. Install ca-certificates there" % SYSROOT)
+    layer.file(CA_BUNDLES[0], b"\n".join(map(read, sources)))
+    layer.link(CA_BUNDLES[1], "../../../../" + CA_BUNDLES[0])
+
+
 def daemon_layer(programs: str) -> bytes:
     layer = Layer()
     for path in ("etc/penstock", "usr/share/penstock"):
@@ -157,40 +166,18 @@ def daemon_layer(programs: str) -> bytes:
     layer.file("etc/nsswitch.conf", b"hosts: files dns\n")
     for program in ("penstockd", "penstock"):
         layer.file("usr/bin/" + program, read(os.path.join(programs, program)), 0o755)
+    add_libraries(layer, programs)
+    add_ca_certificates(layer)
     layer.file("usr/share/doc/penstock/LICENSE", read(os.path.join(HERE, "../../LICENSE")))
     layer.file("usr/share/doc/penstock/THIRD-PARTY-LICENSES", third_party_licences(programs))
     return layer.done()
-
-
-def find_library(name: str, machine: str) -> str:
-    for folder in ("lib/" + TRIPLETS[machine], "usr/lib/" + TRIPLETS[machine], "lib64", "usr/lib"):
-        if os.path.exists(system_path(folder + "/" + name)):
-            return folder + "/" + name
-    sys.exit("%s has no %s for %s. Install its package there" % (SYSROOT, name, machine))
-
-
-def system_libraries(programs: list[str], machine: str) -> list[str]:
-    """Returns the shared libraries that the programs need besides each other, with the dynamic loader. The paths are relative to SYSROOT."""
-    own = {os.path.basename(path) for path in programs}
-    found: set[str] = set()
-    while programs:
-        headers = output_of("readelf", "--wide", "--dynamic", "--program-headers", *programs)
-        needed = {find_library(name, machine) for name in re.findall(r"Shared library: \[(.+)\]", headers) if name not in own}
-        needed.update(re.findall(r"program interpreter: /(.+)\]", headers))
-        programs = [system_path(name) for name in needed - found]
-        found |= needed
-    return sorted(found)
 
 
 def licence_files(names: list[str]) -> list[str]:
     """Returns the copyright files of the Debian packages that own these files, and the licences that they refer to."""
     if shutil.which("dpkg-query") is None:
         return []
-    # A package may list a file with or without /usr.
-    patterns = ["*/" + os.path.relpath(os.path.realpath(system_path(name)), SYSROOT).removeprefix("usr/") for name in names]
-    owners = subprocess.run(["dpkg-query", "--admindir=" + system_path("var/lib/dpkg"), "--search", *patterns], check=False,
-                            capture_output=True, text=True).stdout
-    files = ["usr/share/doc/%s/copyright" % line.split(":")[0] for line in owners.splitlines()]
+    files = ["usr/share/doc/%s/copyright" % package for package in packages_of(names)]
     files += glob.glob("usr/share/common-licenses/*", root_dir=SYSROOT)
     return [name for name in files if os.path.isfile(system_path(name))]
 
@@ -252,7 +239,7 @@ def controller_layer(jars: str, machine: str) -> bytes:
 
 
 def image_config(version: str, parts: list[str]) -> dict[str, Any]:
-    licences = ["Apache-2.0", *(CONTROLLER_LICENCES if "controller" in parts else []), *(SHELL_LICENCES if "shell" in parts else [])]
+    licences = ["Apache-2.0", *LIBRARY_LICENCES, *(CONTROLLER_LICENCES if "controller" in parts else []), *(SHELL_LICENCES if "shell" in parts else [])]
     config: dict[str, Any] = {
         "User": "%d:%d" % (USER, USER),
         "ExposedPorts": {"9092/tcp": {}, "9644/tcp": {}},
@@ -289,7 +276,7 @@ def optional_layers(jars: str, machine: str) -> dict[str, bytes]:
 
 
 def main(programs: str, version: str, path: str, jars: str = "") -> None:
-    machine = MACHINES[int.from_bytes(read(os.path.join(programs, "penstockd"))[18:20], "little")]
+    machine = machine_of(programs)
     base = daemon_layer(programs)
     layers = optional_layers(jars, machine)
     archive = Archive(path)

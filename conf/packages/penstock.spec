@@ -10,6 +10,8 @@ Version: %{number}
 Release: 1%{?dist}
 Summary: Message log broker that speaks Apache Kafka's protocol
 License: Apache-2.0 AND MIT AND BSD-3-Clause
+# The programs load libcurl at run time, for S3.
+Requires: libcurl.so.4()(64bit), ca-certificates
 Requires(post): systemd
 Requires(preun): systemd
 Requires(postun): systemd

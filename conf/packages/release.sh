@@ -36,9 +36,9 @@ cross_make() {
 
 make_programs() {
     conf/packages/cross-make.sh "$architecture"
-    rm -rf "$programs" # make does not notice updated libraries
+    rm -rf "$programs" "build/$architecture/image" # make does not notice updated libraries
     cross_make -j"$(nproc)" "$programs/penstockd" "$programs/penstock"
-    cross_make -j"$(nproc)" all
+    cross_make -j"$(nproc)" all "build/$architecture/image/penstockd" "build/$architecture/image/penstock"
     conf/packages/components.py licenses "$programs" >"$programs/THIRD-PARTY-LICENSES"
     conf/packages/components.py list "$programs" "$version" >"$out/$name.cdx.json"
 }

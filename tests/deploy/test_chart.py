@@ -46,6 +46,12 @@ def the_certificate_names_every_load_balancer():
     assert all('"%s"' % name in re.search("dnsNames: .*", text)[0] for name in advertised)
 
 
+def the_pods_can_use_an_existing_service_account():
+    assert "serviceAccountName: archive\n" in render("serviceAccountName=archive")
+    text = render("serviceAccountName=archive,racks.enabled=true")
+    assert "kind: ServiceAccount, name: archive," in text and "kind: ServiceAccount\n" not in text
+
+
 def the_operator_gets_every_rule():
     rules = re.compile(r"\b(?:alert|record): (\S+)")
     shipped = "".join((CONF / "prometheus" / name).read_text() for name in ("alerts.yml", "rules.yml"))
@@ -64,4 +70,4 @@ def mistakes_are_explained():
 
 
 run(the_plain_manifests_are_current, the_chart_names_this_releases_images, own_secrets_make_the_output_reproducible,
-    the_certificate_names_every_load_balancer, the_operator_gets_every_rule, mistakes_are_explained)
+    the_certificate_names_every_load_balancer, the_operator_gets_every_rule, the_pods_can_use_an_existing_service_account, mistakes_are_explained)

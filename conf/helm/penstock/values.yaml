@@ -109,6 +109,8 @@ podLabels: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+# An existing ServiceAccount for the pods, such as one whose role may use the bucket of penstock.tier.url.
+serviceAccountName: ""
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

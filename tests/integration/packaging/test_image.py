@@ -1,16 +1,18 @@
 """The image's defaults, in a chroot that is read-only and unprivileged. tests/deploy runs the images in Docker."""
-import os, socket, sys
+import os, socket, subprocess, sys
 
 from tests.harness import chroot
+from tests.harness.certificates import make_self_signed
 from tests.harness.images import Image, make
-from tests.harness.penstock import BUILD, run
+from tests.harness.penstock import BUILD, TMP, run
+from tests.harness.stores import KEY_ID, SECRET, S3Mock
 
 MB = 1 << 20
 
 
-def the_daemon_serves_in_an_image_of_a_few_megabytes():
+def the_daemon_serves_in_an_image_of_limited_size():
     image = Image("latest")
-    assert image.bytes < 9 * MB, image.bytes
+    assert image.bytes < 19 * MB, image.bytes
     assert set(image.config["ExposedPorts"]) == {"9092/tcp", "9644/tcp"}, image.config
     out = image.run("""
 $run %s 2>&1 &
@@ -28,7 +30,7 @@ wait $!
 def the_image_has_the_licences_of_what_it_bundles():
     with open(Image("latest").folder + "/usr/share/doc/penstock/THIRD-PARTY-LICENSES", encoding="utf-8") as f:
         text = f.read()
-    libraries = ["openssl", "libdeflate", "libyaml"] if os.path.exists("/etc/debian_version") else []
+    libraries = ["openssl", "libdeflate", "libyaml", "curl", "ca-certificates"] if os.path.exists("/etc/debian_version") else []
     for name in ("preact", "Protocol Buffers", *libraries):
         assert "======== %s " % name in text, name
 
@@ -117,10 +119,43 @@ $run penstock topics create t
     assert "hello\n" in out and "old\n" not in out and "ERROR" not in out, out
 
 
+S3_SERVER = """
+import signal, ssl, sys
+from tests.harness.stores import S3Mock
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+context.load_cert_chain(*sys.argv[1:])
+print(S3Mock(lambda method, key: (403, "ReachedTheMock"), context).port, flush=True)
+signal.pause()
+"""
+
+
+def the_image_reaches_s3_with_its_ca_certificates():
+    image = Image("latest")
+    certificate, key = make_self_signed(TMP + "/s3", "DNS:localhost")
+    out = image.run("""
+bundle=$ROOT/etc/ssl/certs/ca-certificates.crt
+[ $(grep -c BEGIN $bundle) -gt 50 ]
+cat $bundle %s >$ROOT/tmp/bundle
+mount --bind $ROOT/tmp/bundle $bundle
+mkfifo $ROOT/tmp/port
+%s -c '%s' %s %s >$ROOT/tmp/port &
+read port <$ROOT/tmp/port
+! $run penstock bucket show --endpoint https://localhost:$port %s 2>&1
+""" % (certificate, sys.executable, S3_SERVER, certificate, key, S3Mock.url), ["/tmp"], AWS_ACCESS_KEY_ID=KEY_ID, AWS_SECRET_ACCESS_KEY=SECRET)
+    assert "ReachedTheMock" in out, out
+
+
+def a_static_program_says_that_it_cannot_reach_s3():
+    mock = S3Mock()
+    done = subprocess.run([BUILD + "/static/penstock", "bucket", "show", mock.url], env=mock.environment(), capture_output=True, text=True)
+    assert done.returncode > 0 and "linked statically" in done.stderr, done
+
+
 missing = chroot.why_unavailable()
-if missing or not os.path.exists(os.path.join(BUILD, "static/penstockd")):
-    print(missing or "no static programs in this configuration")
+if missing or not all(os.path.exists(os.path.join(BUILD, folder, "penstock")) for folder in ("static", "image")):
+    print(missing or "no static programs or programs for images in this configuration")
     sys.exit(77)
-run(make, the_daemon_serves_in_an_image_of_a_few_megabytes, a_mounted_file_overrides_the_values_of_the_image,
+run(make, the_daemon_serves_in_an_image_of_limited_size, a_mounted_file_overrides_the_values_of_the_image,
     any_user_keeps_data_on_the_volumes_of_other_images, listeners_follow_the_advertised_ones, the_image_has_the_licences_of_what_it_bundles,
-    a_topic_in_an_overlays_lower_layer_can_be_recreated, only_a_container_names_localhost_as_the_consoles_address)
+    a_topic_in_an_overlays_lower_layer_can_be_recreated, only_a_container_names_localhost_as_the_consoles_address,
+    the_image_reaches_s3_with_its_ca_certificates, a_static_program_says_that_it_cannot_reach_s3)

@@ -1,12 +1,14 @@
 {{- if .Values.racks.enabled }}
 {{- $name := .Release.Name }}
 {{- $role := printf "penstock.%s.%s" .Release.Namespace $name }}
+{{- if not .Values.serviceAccountName }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
   labels: {app: {{ $name }}}
 ---
+{{- end }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -22,5 +24,5 @@ metadata:
   labels: {app: {{ $name }}}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ .Values.serviceAccountName | default $name }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}

@@ -61,8 +61,10 @@ spec:
             matchLabels: {app: {{ $name }}}
         {{- end }}
       {{- end }}
+      {{- if or .Values.serviceAccountName .Values.racks.enabled }}
+      serviceAccountName: {{ .Values.serviceAccountName | default $name }}
+      {{- end }}
       {{- if .Values.racks.enabled }}
-      serviceAccountName: {{ $name }}
       initContainers:
         - name: rack
           {{- include "penstock.container" . | nindent 10 }}
