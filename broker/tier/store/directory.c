@@ -296,8 +296,8 @@ static enum pst_status read_range(struct store *store, int fd, int64_t end, stru
     return status;
 }
 
-static enum pst_status read_file(struct store *store, int fd, struct store_download *download,
-                                 struct store_error *error)
+static enum pst_status read_object_file(struct store *store, int fd, struct store_download *download,
+                                        struct store_error *error)
 {
     struct stat about;
     int64_t end;
@@ -327,7 +327,7 @@ static enum pst_status directory_get(struct store *store, const char *key, struc
         status = check_root(store, error);
         return status == PST_OK ? store_fail_with(error, PST_NOT_FOUND) : status;
     }
-    status = read_file(store, fd, download, error);
+    status = read_object_file(store, fd, download, error);
     store->files->close(fd);
     return status;
 }
@@ -375,8 +375,8 @@ static bool is_wanted(const struct store_listing *listing, const char *key)
            strcmp(key, "lost+found/") != 0;
 }
 
-static enum pst_status read_keys(DIR *stream, const char *folder, const struct store_listing *listing,
-                                 struct folder_keys *keys, struct store_error *error)
+static enum pst_status read_folder_keys(DIR *stream, const char *folder, const struct store_listing *listing,
+                                        struct folder_keys *keys, struct store_error *error)
 {
     const struct dirent *entry;
     char key[STORE_KEY_MAX + NAME_MAX + 3];
@@ -410,7 +410,7 @@ static enum pst_status read_folder(struct store *store, const char *folder,
     stream = opendir(path);
     if (stream == NULL)
         return errno == ENOENT ? check_root(store, error) : fail_with_errno(error);
-    status = read_keys(stream, folder, listing, keys, error);
+    status = read_folder_keys(stream, folder, listing, keys, error);
     closedir(stream);
     if (keys->count > 1)
         qsort(keys->at, keys->count, sizeof keys->at[0], str_compare_elements);

@@ -61,8 +61,8 @@ static void append_path(struct buf *url, const struct s3_address *address, const
     }
 }
 
-static bool prepare(const struct s3_address *address, const struct s3_request *request,
-                    const struct s3_keys *keys, struct s3_exchange *exchange)
+static bool prepare_exchange(const struct s3_address *address, const struct s3_request *request,
+                             const struct s3_keys *keys, struct s3_exchange *exchange)
 {
     struct s3_signed_request to_sign = {
         .method = request->method,
@@ -109,7 +109,7 @@ static enum pst_status read_success(const struct s3_request *request, const stru
     return status == PST_OK ? PST_OK : store_fail_with(error, status);
 }
 
-static enum pst_status send_once(struct s3 *s3, struct s3_request *request, struct store_error *error)
+static enum pst_status try_s3_request(struct s3 *s3, struct s3_request *request, struct store_error *error)
 {
     struct s3_exchange exchange;
     struct s3_keys keys;
@@ -120,7 +120,7 @@ static enum pst_status send_once(struct s3 *s3, struct s3_request *request, stru
     if (status != PST_OK)
         return status;
     s3_exchange_init(&exchange, request->method);
-    if (prepare(&s3->address, request, &keys, &exchange))
+    if (prepare_exchange(&s3->address, request, &keys, &exchange))
         status = s3_http_send(s3->http, &exchange, error);
     else
         status = store_fail_with(error, PST_NOMEM);
@@ -135,14 +135,14 @@ static enum pst_status send_once(struct s3 *s3, struct s3_request *request, stru
     return status;
 }
 
-static enum pst_status send_request(struct store *store, struct s3_request *request,
-                                    struct store_error *error)
+static enum pst_status send_s3_request(struct store *store, struct s3_request *request,
+                                       struct store_error *error)
 {
     uint64_t jitter = (uint64_t)clock_monotonic_us(&real_clock) | 1;
     uint64_t backoff_ms = FIRST_BACKOFF_MS;
 
     for (int attempt = 1;; attempt++) {
-        enum pst_status status = send_once(store->state, request, error);
+        enum pst_status status = try_s3_request(store->state, request, error);
 
         if (status == PST_OK || !request->may_retry || attempt == ATTEMPTS)
             return status;
@@ -156,13 +156,14 @@ static enum pst_status send_request(struct store *store, struct s3_request *requ
 static enum pst_status s3_get(struct store *store, const char *key, struct store_download *download,
                               struct store_error *error)
 {
-    return send_request(store, &(struct s3_request){.method = "GET", .key = key, .download = download},
-                        error);
+    return send_s3_request(store, &(struct s3_request){.method = "GET", .key = key, .download = download},
+                           error);
 }
 
 static enum pst_status s3_remove(struct store *store, const char *key, struct store_error *error)
 {
-    enum pst_status status = send_request(store, &(struct s3_request){.method = "DELETE", .key = key}, error);
+    enum pst_status status =
+        send_s3_request(store, &(struct s3_request){.method = "DELETE", .key = key}, error);
 
     return status == PST_NOT_FOUND ? PST_OK : status;
 }
@@ -184,7 +185,7 @@ static long put_probe(struct s3 *s3, bool is_crc_right)
     struct store_error ignored;
 
     set_crc(&request, is_crc_right ? crc32c(0, "x", 1) : crc32c(0, "y", 1));
-    send_once(s3, &request, &ignored);
+    try_s3_request(s3, &request, &ignored);
     return request.code;
 }
 
@@ -197,7 +198,7 @@ static enum crc_support probe_crc_support(struct s3 *s3)
     if (code != 200)
         return code == 400 || code == 501 ? CRC_NOT_CHECKED : CRC_UNKNOWN;
     code = put_probe(s3, false);
-    send_once(s3, &(struct s3_request){.method = "DELETE", .key = PROBE_KEY}, &ignored);
+    try_s3_request(s3, &(struct s3_request){.method = "DELETE", .key = PROBE_KEY}, &ignored);
     if (code == 400)
         return CRC_CHECKED;
     return code == 200 ? CRC_NOT_CHECKED : CRC_UNKNOWN;
@@ -248,7 +249,7 @@ static enum pst_status put_with_crc(struct store *store, struct s3_request *requ
     if (status != PST_OK)
         return status;
     set_crc(request, crc);
-    status = send_request(store, request, error);
+    status = send_s3_request(store, request, error);
     /* The cause of a mismatch may be the local file. */
     if (request->code == 400 && digest_body(store, request->body, NULL, &crc, error) != PST_OK)
         return error->status;
@@ -268,7 +269,7 @@ static enum pst_status put_with_md5(struct store *store, struct s3_request *requ
     if (EVP_DigestFinal_ex(md5, digest, &digest_bytes) != 1)
         return store_fail_with(error, PST_NOMEM);
     EVP_EncodeBlock((uint8_t *)request->md5, digest, (int)digest_bytes);
-    return send_request(store, request, error);
+    return send_s3_request(store, request, error);
 }
 
 static enum pst_status s3_put(struct store *store, const char *key, const struct store_body *body,
@@ -326,7 +327,7 @@ static enum pst_status fetch_page(struct store *store, const struct store_listin
         add_parameter(&query, "start-after", s3->address.prefix, listing->after);
     request.query = buf_view(&query);
     status =
-        query.status == PST_OK ? send_request(store, &request, error) : store_fail_with(error, PST_NOMEM);
+        query.status == PST_OK ? send_s3_request(store, &request, error) : store_fail_with(error, PST_NOMEM);
     buf_free(&query);
     return status;
 }

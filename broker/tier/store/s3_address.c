@@ -16,7 +16,7 @@ const char *s3_setting(const char *value, const char *variable)
     return value == NULL || value[0] == '\0' ? NULL : value;
 }
 
-static bool consists_of(const char *text, const char *characters)
+static bool has_only_characters(const char *text, const char *characters)
 {
     return text[strspn(text, characters)] == '\0';
 }
@@ -59,7 +59,7 @@ static const char *amazon_domain(const char *region)
 
 static void use_amazon(const char *bucket, const char *region, struct s3_address *address)
 {
-    if (consists_of(bucket, HOST_LABEL)) {
+    if (has_only_characters(bucket, HOST_LABEL)) {
         snprintf(address->origin, sizeof address->origin, "https://%s.s3.%s.%s", bucket, region,
                  amazon_domain(region));
         return;
@@ -74,10 +74,10 @@ static bool is_endpoint(const char *url)
     struct str host = s3_host_of(url);
 
     return !str_is_null(host) && strlen(url) <= S3_ENDPOINT_MAX &&
-           consists_of(host.at + host.length, NAME "/");
+           has_only_characters(host.at + host.length, NAME "/");
 }
 
-static void use_endpoint(const char *bucket, const char *endpoint, struct s3_address *address)
+static void use_own_server(const char *bucket, const char *endpoint, struct s3_address *address)
 {
     struct str host = s3_host_of(endpoint);
     struct str path = without_final_slash(host.at + host.length);
@@ -102,7 +102,7 @@ enum pst_status s3_address_of(const char *location, const struct store_settings 
         return store_fail(error, PST_INVALID,
                           "write s3://BUCKET/PREFIX, and give the endpoint and the keys separately",
                           "the store's URL has no valid bucket and prefix");
-    if (strlen(region) > S3_REGION_MAX || !consists_of(region, NAME))
+    if (strlen(region) > S3_REGION_MAX || !has_only_characters(region, NAME))
         return store_fail(error, PST_INVALID, "write a name such as eu-west-1",
                           "the store's region is not valid");
     if ((endpoint != NULL && !is_endpoint(endpoint)) || (sts_url != NULL && !is_endpoint(sts_url)))
@@ -112,7 +112,7 @@ enum pst_status s3_address_of(const char *location, const struct store_settings 
     if (endpoint == NULL)
         use_amazon(bucket, region, ret);
     else
-        use_endpoint(bucket, endpoint, ret);
+        use_own_server(bucket, endpoint, ret);
     /* A token that is meant for another server must not go to Amazon. */
     if (sts_url == NULL && strstr(ret->origin, ".amazonaws.com") == NULL)
         sts_url = endpoint;

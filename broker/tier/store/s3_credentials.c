@@ -56,7 +56,7 @@ static struct str first_line(struct str text)
 }
 
 /* The platform replaces a token file from time to time. The caller frees *ret. */
-static enum pst_status read_token(const char *path, char **ret, struct store_error *error)
+static enum pst_status read_identity_token(const char *path, char **ret, struct store_error *error)
 {
     size_t length;
     enum pst_status status = file_read_all(path, TOKEN_FILE_MAX, ret, &length);
@@ -95,7 +95,7 @@ static enum pst_status prepare_web_identity(struct s3_credentials *credentials, 
     struct buf *form = &credentials->form;
     char *token;
 
-    if (read_token(variable("AWS_WEB_IDENTITY_TOKEN_FILE"), &token, error) != PST_OK)
+    if (read_identity_token(variable("AWS_WEB_IDENTITY_TOKEN_FILE"), &token, error) != PST_OK)
         return PST_DENIED;
     buf_append_text(form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15");
     add_field(form, "RoleArn", variable("AWS_ROLE_ARN"));
@@ -117,7 +117,7 @@ static enum pst_status prepare_container(struct s3_credentials *credentials, str
     char *content = NULL;
     struct str token;
 
-    if (path != NULL && read_token(path, &content, error) != PST_OK)
+    if (path != NULL && read_identity_token(path, &content, error) != PST_OK)
         return PST_DENIED;
     token = first_line(str_of(s3_setting(content, "AWS_CONTAINER_AUTHORIZATION_TOKEN")));
     if (token.length > 0)
@@ -181,8 +181,8 @@ static const struct key_source instance = {
 
 /* --- the choice of a source --- */
 
-static enum pst_status use_keys(struct s3_keys *keys, const char *id, const char *secret, const char *token,
-                                struct store_error *error)
+static enum pst_status use_permanent_keys(struct s3_keys *keys, const char *id, const char *secret,
+                                          const char *token, struct store_error *error)
 {
     const struct str texts[] = {first_line(str_of(id)), first_line(str_of(secret)),
                                 first_line(str_of(token))};
@@ -247,11 +247,11 @@ static enum pst_status choose_source(struct s3_credentials *credentials,
     const char *instance_disabled = variable("AWS_EC2_METADATA_DISABLED");
 
     if (str_of(settings->access_key_id).length > 0 || str_of(settings->secret_access_key).length > 0)
-        return use_keys(&credentials->keys, settings->access_key_id, settings->secret_access_key, NULL,
-                        error);
+        return use_permanent_keys(&credentials->keys, settings->access_key_id, settings->secret_access_key,
+                                  NULL, error);
     if (variable("AWS_ACCESS_KEY_ID") != NULL)
-        return use_keys(&credentials->keys, variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
-                        variable("AWS_SESSION_TOKEN"), error);
+        return use_permanent_keys(&credentials->keys, variable("AWS_ACCESS_KEY_ID"),
+                                  variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN"), error);
     if (variable("AWS_WEB_IDENTITY_TOKEN_FILE") != NULL)
         return use_source(credentials, &web_identity, address->sts_url, "", error);
     if (container_path != NULL)
@@ -337,7 +337,7 @@ static void renew(struct s3_credentials *credentials)
 }
 
 /* Returns the time at which they should be renewed. */
-static int64_t copy_keys(struct s3_credentials *credentials, struct s3_keys *ret)
+static int64_t copy_current_keys(struct s3_credentials *credentials, struct s3_keys *ret)
 {
     int64_t renew_ms;
 
@@ -353,7 +353,7 @@ enum pst_status s3_credentials_get(struct s3_credentials *credentials, struct s3
                                    struct store_error *error)
 {
     uint64_t renewals = credentials->renewals;
-    int64_t renew_ms = copy_keys(credentials, ret);
+    int64_t renew_ms = copy_current_keys(credentials, ret);
     int64_t now_ms = clock_wall_ms(&real_clock);
     bool has_expired = now_ms >= ret->expires_ms;
 
@@ -367,7 +367,7 @@ enum pst_status s3_credentials_get(struct s3_credentials *credentials, struct s3
         renew(credentials);
     *error = credentials->outcome;
     pthread_mutex_unlock(&credentials->renewal_lock);
-    copy_keys(credentials, ret);
+    copy_current_keys(credentials, ret);
     return has_expired ? error->status : PST_OK;
 }
 

@@ -53,7 +53,7 @@ static const struct known_error known_errors[] = {
     {0, NULL, PST_IO, false, "check that the endpoint is an S3 server, and read that server's log"},
 };
 
-static bool matches(const struct known_error *known, long http_status, const char *code)
+static bool is_known_as(const struct known_error *known, long http_status, const char *code)
 {
     return (known->http_status == 0 || known->http_status == http_status) &&
            (known->code == NULL || strcmp(known->code, code) == 0);
@@ -80,7 +80,7 @@ enum pst_status s3_explain(struct s3_exchange *exchange, const struct s3_keys *k
         return store_fail_with(error, PST_NOT_FOUND);
     if (exchange->code == 416 && exchange->download != NULL)
         return store_fail_with(error, PST_OUT_OF_RANGE);
-    while (!matches(known, exchange->code, code))
+    while (!is_known_as(known, exchange->code, code))
         known++;
     exchange->may_retry = known->may_retry;
     if (known->advice == check_region && exchange->bucket_region[0] != '\0')

@@ -141,7 +141,7 @@ void s3_exchange_free(struct s3_exchange *exchange)
 /* --- libcurl's callbacks --- */
 
 /* The time since `entered_ms` went to the local disk and the rate limit, and is not the server's fault. */
-static void note_progress(struct transfer *transfer, size_t bytes, int64_t entered_ms)
+static void put_off_deadline(struct transfer *transfer, size_t bytes, int64_t entered_ms)
 {
     int64_t now_ms = store_now_ms();
 
@@ -166,7 +166,7 @@ static size_t on_read(char *to, size_t size, size_t count, void *context)
     if (transfer->status == PST_OK && transfer->exchange->is_upload)
         transfer->status = store_pace(store, &store->up, length, transfer->error);
     transfer->sent_bytes += (int64_t)length;
-    note_progress(transfer, length, entered_ms);
+    put_off_deadline(transfer, length, entered_ms);
     return transfer->status == PST_OK ? length : CURL_READFUNC_ABORT;
 }
 
@@ -241,7 +241,7 @@ static size_t on_write(char *at, size_t size, size_t count, void *context)
     int64_t entered_ms = store_now_ms();
 
     transfer->status = is_object ? receive_object(transfer, bytes) : receive_text(transfer, bytes);
-    note_progress(transfer, bytes.length, entered_ms);
+    put_off_deadline(transfer, bytes.length, entered_ms);
     return transfer->status == PST_OK ? bytes.length : 0;
 }
 
@@ -299,7 +299,7 @@ static void set_common_options(CURL *easy, struct transfer *transfer)
 }
 
 /* Only the options that libcurl copies can fail. */
-static bool set_options(struct transfer *transfer, struct curl_slist *headers)
+static bool set_curl_options(struct transfer *transfer, struct curl_slist *headers)
 {
     const struct s3_exchange *exchange = transfer->exchange;
     CURL *easy = transfer->easy;
@@ -378,7 +378,7 @@ enum pst_status s3_http_send(struct s3_http *http, struct s3_exchange *exchange,
     headers = list_headers(&exchange->headers);
     buf_put_u8(&exchange->url, 0);
     transfer.easy = connection->easy;
-    if (headers != NULL && exchange->url.status == PST_OK && set_options(&transfer, headers) &&
+    if (headers != NULL && exchange->url.status == PST_OK && set_curl_options(&transfer, headers) &&
         libcurl.multi_add_handle(connection->multi, connection->easy) == CURLM_OK)
         result = run_transfer(connection->multi, &transfer);
     keep_connection(http, connection);

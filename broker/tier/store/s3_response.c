@@ -44,7 +44,7 @@ static enum pst_status next_element(struct str *rest, const char *name, struct s
 }
 
 /* Takes what follows an ampersand. Returns 0 unless it stands for an ASCII character. */
-static char take_entity(struct str *rest)
+static char take_xml_entity(struct str *rest)
 {
     static const char *const names[] = {"amp;", "lt;", "gt;", "quot;", "apos;"};
     int value = 0;
@@ -77,7 +77,7 @@ static bool decode_text(struct str rest, char *to, size_t size)
         if (c == '<')
             return false;
         if (c == '&')
-            c = take_entity(&rest);
+            c = take_xml_entity(&rest);
         if (c == '\0' || length + 1 == size)
             return false;
         to[length++] = c;
@@ -120,7 +120,7 @@ static bool parse_size_and_time(struct str xml, struct s3_page_entry *entry)
     return s3_xml_text(xml, "LastModified", text, sizeof text) && parse_time(text, &entry->modified_ms);
 }
 
-static enum pst_status add_entry(struct s3_page *page, struct str xml, bool is_folder)
+static enum pst_status add_page_entry(struct s3_page *page, struct str xml, bool is_folder)
 {
     const char *name = is_folder ? "Prefix" : "Key";
     struct s3_page_entry entry = {.is_folder = is_folder};
@@ -147,7 +147,7 @@ static enum pst_status add_entries(struct s3_page *page, struct str xml, bool ar
     while (status == PST_OK) {
         status = next_element(&xml, are_folders ? "CommonPrefixes" : "Contents", &element);
         if (status == PST_OK)
-            status = add_entry(page, element, are_folders);
+            status = add_page_entry(page, element, are_folders);
     }
     return status == PST_EOF ? PST_OK : status;
 }

@@ -33,7 +33,8 @@ static void append_digest(struct buf *to, const uint8_t digest[SHA256_DIGEST_LEN
         buf_printf(to, "%02x", digest[i]);
 }
 
-static void add_header(struct signing *signing, struct buf *headers, const char *name, struct str value)
+static void add_signed_header(struct signing *signing, struct buf *headers, const char *name,
+                              struct str value)
 {
     size_t used = strlen(signing->names);
 
@@ -50,12 +51,12 @@ static void write_canonical_request(struct signing *signing, const struct s3_sig
     buf_printf(&signing->text, "%s\n%.*s\n", request->method, STR_FORMAT(request->path));
     buf_append_str(&signing->text, request->query);
     buf_put_u8(&signing->text, '\n');
-    add_header(signing, headers, "content-md5", str_of(request->md5));
-    add_header(signing, headers, "host", request->host);
-    add_header(signing, headers, "x-amz-checksum-crc32c", str_of(request->crc));
-    add_header(signing, headers, "x-amz-content-sha256", str_of(PAYLOAD));
-    add_header(signing, headers, "x-amz-date", str_of(signing->date));
-    add_header(signing, headers, "x-amz-security-token", str_of(keys->token));
+    add_signed_header(signing, headers, "content-md5", str_of(request->md5));
+    add_signed_header(signing, headers, "host", request->host);
+    add_signed_header(signing, headers, "x-amz-checksum-crc32c", str_of(request->crc));
+    add_signed_header(signing, headers, "x-amz-content-sha256", str_of(PAYLOAD));
+    add_signed_header(signing, headers, "x-amz-date", str_of(signing->date));
+    add_signed_header(signing, headers, "x-amz-security-token", str_of(keys->token));
     buf_printf(&signing->text, "\n%s\n" PAYLOAD, signing->names);
 }
 

@@ -156,8 +156,8 @@ static bool is_valid_prefix(const char *prefix)
            (slash == NULL || store_is_valid_key(str_of_bytes(prefix, (size_t)(slash - prefix))));
 }
 
-static enum pst_status begin_call(struct store *store, enum store_call call, const char *key,
-                                  struct store_error *error)
+static enum pst_status begin_store_call(struct store *store, enum store_call call, const char *key,
+                                        struct store_error *error)
 {
     bool is_valid = call == STORE_LIST ? is_valid_prefix(key) : store_is_valid_key(str_of(key));
 
@@ -168,8 +168,8 @@ static enum pst_status begin_call(struct store *store, enum store_call call, con
     return store->is_cancelled ? store_fail_with(error, PST_CLOSED) : PST_OK;
 }
 
-static enum pst_status end_call(struct store *store, enum store_call call, const char *key,
-                                enum pst_status status, struct store_error *error)
+static enum pst_status end_store_call(struct store *store, enum store_call call, const char *key,
+                                      enum pst_status status, struct store_error *error)
 {
     if (status == PST_OK)
         return PST_OK;
@@ -182,11 +182,11 @@ static enum pst_status end_call(struct store *store, enum store_call call, const
 enum pst_status store_put(struct store *store, const char *key, const struct store_body *body,
                           struct store_error *error)
 {
-    enum pst_status status = begin_call(store, STORE_PUT, key, error);
+    enum pst_status status = begin_store_call(store, STORE_PUT, key, error);
 
     if (status == PST_OK)
         status = store->driver->put(store, key, body, error);
-    return end_call(store, STORE_PUT, key, status, error);
+    return end_store_call(store, STORE_PUT, key, status, error);
 }
 
 enum pst_status store_put_bytes(struct store *store, const char *key, struct str bytes,
@@ -204,7 +204,7 @@ static bool is_possible_range(const struct store_download *download)
 enum pst_status store_get(struct store *store, const char *key, struct store_download *download,
                           struct store_error *error)
 {
-    enum pst_status status = begin_call(store, STORE_GET, key, error);
+    enum pst_status status = begin_store_call(store, STORE_GET, key, error);
 
     download->received_bytes = 0;
     download->crc = 0;
@@ -214,7 +214,7 @@ enum pst_status store_get(struct store *store, const char *key, struct store_dow
         status = store->driver->get(store, key, download, error);
     if (status != PST_OK)
         store_download_rewind(download);
-    return end_call(store, STORE_GET, key, status, error);
+    return end_store_call(store, STORE_GET, key, status, error);
 }
 
 enum pst_status store_get_bytes(struct store *store, const char *key, int64_t position, int64_t length,
@@ -239,22 +239,22 @@ enum pst_status store_list(struct store *store, const struct store_listing *list
                            struct store_error *error)
 {
     struct store_listing complete = *listing;
-    enum pst_status status = begin_call(store, STORE_LIST, listing->prefix, error);
+    enum pst_status status = begin_store_call(store, STORE_LIST, listing->prefix, error);
 
     if (complete.after == NULL)
         complete.after = "";
     if (status == PST_OK)
         status = store->driver->list(store, &complete, error);
-    return end_call(store, STORE_LIST, listing->prefix, status == PST_EOF ? PST_OK : status, error);
+    return end_store_call(store, STORE_LIST, listing->prefix, status == PST_EOF ? PST_OK : status, error);
 }
 
 enum pst_status store_delete(struct store *store, const char *key, struct store_error *error)
 {
-    enum pst_status status = begin_call(store, STORE_DELETE, key, error);
+    enum pst_status status = begin_store_call(store, STORE_DELETE, key, error);
 
     if (status == PST_OK)
         status = store->driver->remove(store, key, error);
-    return end_call(store, STORE_DELETE, key, status, error);
+    return end_store_call(store, STORE_DELETE, key, status, error);
 }
 
 void store_counters(struct store *store, struct store_counters *ret)
