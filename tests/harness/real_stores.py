@@ -99,7 +99,8 @@ class Garage(RealServer):
     """Garage has no TLS, so nginx provides it."""
 
     def command(self, *arguments: str, check: bool = True) -> subprocess.CompletedProcess:
-        return subprocess.run([install_servers() / "garage", "-c", "garage.toml", *arguments], cwd=self.folder, check=check, capture_output=True, text=True)
+        command = [install_servers() / "garage", "-c", "garage.toml", *arguments]
+        return subprocess.run(command, cwd=self.folder, check=check, capture_output=True, text=True)
 
     def launch(self) -> None:
         api_port = self.spare_ports[1] if self.ca_file else self.port

@@ -301,4 +301,5 @@ class S3Mock(S3Server):
         if name not in self.objects:
             return "<CommonPrefixes><Prefix>%s/%s</Prefix></CommonPrefixes>" % (PREFIX, escape(name))
         modified = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(self.modified.get(name)))
-        return "<Contents><Key>%s/%s</Key><LastModified>%s</LastModified><Size>%d</Size></Contents>" % (PREFIX, escape(name), modified, len(self.objects[name]))
+        size = len(self.objects[name])
+        return "<Contents><Key>%s/%s</Key><LastModified>%s</LastModified><Size>%d</Size></Contents>" % (PREFIX, escape(name), modified, size)

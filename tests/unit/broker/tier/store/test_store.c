@@ -107,7 +107,7 @@ static void *put_and_delete(void *store)
     struct store_error error;
     char key[64];
 
-    snprintf(key, sizeof key, "a/b/%p", (void *)key);
+    snprintf(key, sizeof key, "a/b/%lu", (unsigned long)pthread_self());
     for (int i = 0; i < 300; i++)
         if (store_put_bytes(store, key, str_of("x"), &error) != PST_OK ||
             store_delete(store, key, &error) != PST_OK)
