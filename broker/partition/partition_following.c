@@ -1,8 +1,10 @@
 /* The follower's side of a partition: applies the leader's responses to the log. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/log_dir.h"
+#include "broker/log/log_tier.h"
 #include "broker/log/truncation.h"
 #include "broker/partition/partition_internal.h"
+#include "broker/partition/partition_restart.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
@@ -125,7 +127,7 @@ static enum follow_outcome truncate_follower_log(struct partition *partition, st
 
     if (status != PST_OK)
         return truncation_failed(partition, offset, status);
-    /* Truncation stopped at damage, and may have dropped acknowledged records. */
+    /* Truncation stopped at damage or reached the remote part, and may have dropped acknowledged records. */
     if (offsets.end < offset)
         partition_set_incomplete(partition);
     note_truncation(partition, log);
@@ -279,10 +281,10 @@ static bool may_miss_removal(struct partition *partition, struct log *log,
  * after a restart of the leader, so the segments are saved once for each leader epoch. */
 static enum pst_status save_below_leader_start(struct log *log, int64_t leader_start)
 {
-    if (leader_start <= log_offsets(log).start)
+    if (leader_start <= log_offsets(log).local_start)
         return PST_OK;
     log_retain(log); /* what this replica would delete by itself needs no saving */
-    if (leader_start <= log_offsets(log).start)
+    if (leader_start <= log_offsets(log).local_start)
         return PST_OK;
     return log_save_segments(log, leader_start, SET_ASIDE_OBSOLETE);
 }
@@ -393,4 +395,35 @@ enum follow_outcome partition_follow_out_of_range(struct partition *partition, c
     }
     partition_end_applying(partition);
     return outcome;
+}
+
+static void restart_after_object(struct partition *partition, struct log *log, int64_t leader_start,
+                                 const struct tier_tail *tail)
+{
+    enum pst_status status = log_restart_from_tail(log, leader_start, tail);
+
+    note_truncation(partition, log);
+    if (status != PST_OK)
+        truncation_failed(partition, tail->next_offset, status);
+    else
+        LOG_INFO("partition.tiered.skipped",
+                 "topic=%s partition=%" PRId32 " start=%" PRId64 " local_start=%" PRId64, partition->topic,
+                 partition->index, leader_start, tail->next_offset);
+}
+
+void partition_restart_from_tail(struct partition *partition, const struct follow_position *refused,
+                                 int64_t leader_start, const struct tier_tail *tail)
+{
+    unsigned pin;
+    struct log *log;
+
+    partition_begin_applying(partition);
+    log = partition_pin_log(partition, &pin);
+    if (log != NULL) {
+        if (follows(partition, refused->owner, refused->leader_epoch) &&
+            log_offsets(log).end == refused->offset)
+            restart_after_object(partition, log, leader_start, tail);
+        partition_unpin_log(partition, pin);
+    }
+    partition_end_applying(partition);
 }

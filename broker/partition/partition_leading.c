@@ -445,6 +445,9 @@ static int16_t handle_follower_fetch_locked(struct partition *partition, struct 
                              partition_now_ms(partition), ret_diverging);
     if (replication->isr_change != change)
         want_isr(partition);
+    /* A divergence comes first, so that the follower sets aside what the leader never had. */
+    if (error == KAFKA_NONE && ret_diverging->epoch < 0 && fetch->offset < offsets.local_start)
+        return KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE;
     return error;
 }
 

@@ -18,6 +18,7 @@
 
 #define REQUEST_BYTES_MAX        (256u << 20)
 #define VERSION_OF_REPLICA_STATE 15
+#define VERSION_OF_LATEST_TIERED 9
 #define TRANSIENT_FAILURES_MAX   10 /* about five seconds with the default backoff */
 
 /* The kind of the current or next request. */
@@ -25,7 +26,7 @@ enum fetcher_request_kind {
     NOTHING,
     RECORDS,
     /* This and the next get the leader's end and start offsets, for partitions whose offset is out of
-     * range. */
+     * range. For an offset that the leader has tiered, the end is that of its objects. */
     ENDS,
     BEGINNINGS,
 };
@@ -34,6 +35,7 @@ enum fetcher_request_kind {
 struct fetched {
     struct uuid topic_id;
     int32_t index;
+    int32_t offset_epoch; /* from ListOffsets */
     struct follow_response response;
 };
 
@@ -71,6 +73,7 @@ struct fetcher {
     struct frame_ref *frame;
     struct fetched *fetched;
     unsigned fetched_count;
+    bool asks_tiered_end; /* in the ListOffsets request */
     bool has_failed;
     bool has_lost_session; /* the leader has dropped the session, which needs no backoff */
 };
@@ -296,6 +299,7 @@ static bool make_fetcher_list_offsets(struct fetcher *fetcher, int64_t timestamp
         arena_array(fetcher->arena, count, sizeof *partitions);
 
     message_init(&list_offsets_request_schema, ends);
+    fetcher->asks_tiered_end = false;
     ends->replica_id = fetcher->fetching->node_id;
     ends->topics = arena_array(fetcher->arena, count, sizeof *ends->topics);
     fetcher->requested = arena_array(fetcher->arena, count, sizeof(struct followed *));
@@ -319,6 +323,10 @@ static bool make_fetcher_list_offsets(struct fetcher *fetcher, int64_t timestamp
         topic->partitions->partition_index = followed->index;
         topic->partitions->current_leader_epoch = followed->requested.leader_epoch;
         topic->partitions->timestamp = timestamp;
+        if (followed->is_moved && timestamp == TIME_LATEST) {
+            topic->partitions->timestamp = TIME_LATEST_TIERED;
+            fetcher->asks_tiered_end = true;
+        }
     }
     return true;
 }
@@ -412,13 +420,14 @@ static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
         followed_hold(&fetcher->set, followed, fetcher_now_us(fetcher) + wait_us);
 }
 
-/* These errors are normal for a moment after an election or in a new topic. */
+/* These errors are normal for a moment after an election, in a new topic or for a new replica. */
 static bool is_transient_fetch_error(int16_t error)
 {
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_UNKNOWN_LEADER_EPOCH ||
            error == KAFKA_FENCED_LEADER_EPOCH || error == KAFKA_UNKNOWN_TOPIC_ID ||
            error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || error == KAFKA_INCONSISTENT_TOPIC_ID ||
-           error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_OFFSET_NOT_AVAILABLE;
+           error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_OFFSET_NOT_AVAILABLE ||
+           error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE;
 }
 
 static const char *fetch_error_help(int16_t error)
@@ -428,8 +437,8 @@ static const char *fetch_error_help(int16_t error)
     case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
         return "allow this broker's principal CLUSTER_ACTION on the cluster";
     case KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE:
-        return "Penstock cannot copy records from tiered storage: reassign this replica to an Apache Kafka "
-               "broker";
+        return "this broker needs the leader's penstock.tier.url, and both must reach that store; if Apache "
+               "Kafka tiers the topic, reassign this replica to an Apache Kafka broker";
     default:
         return "see the leader's log";
     }
@@ -450,6 +459,47 @@ static void log_fetch_error(const struct fetcher *fetcher, struct followed *foll
                  fetch_error_help(error));
 }
 
+static void take_fetched_records(struct fetcher *fetcher, struct followed *followed,
+                                 struct partition *partition, struct fetched *fetched)
+{
+    enum follow_outcome outcome;
+
+    fetched->response.leader_epoch = followed->requested.leader_epoch;
+    fetched->response.offset = followed->requested.offset;
+    fetched->response.owner = fetcher;
+    outcome = partition_follow(partition, &fetched->response);
+    followed->is_moved = fetched->response.error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE &&
+                         outcome == FOLLOW_BACK_OFF && partition->remote != NULL &&
+                         !tiered_restart_is_running(followed->restart);
+    if (followed->is_moved) {
+        followed->tiered.refused = followed->requested;
+        followed->tiered.refused.owner = fetcher;
+        outcome = FOLLOW_OUT_OF_RANGE;
+    }
+    take_outcome(fetcher, followed, outcome);
+    hold_throttled(fetcher, partition, fetched);
+}
+
+/* The partition keeps fetching, with pauses, and so notices the end of the restart by itself. */
+static void take_tiered_offset(struct fetcher *fetcher, struct followed *followed,
+                               struct partition *partition, const struct fetched *fetched)
+{
+    struct tiered_range *range = &followed->tiered;
+
+    if (fetcher->request_kind == ENDS) {
+        range->last_offset = fetched->response.offset;
+        range->last_epoch = fetched->offset_epoch;
+        return;
+    }
+    range->start_offset = fetched->response.offset;
+    if (range->last_offset >= range->start_offset && range->last_offset >= range->refused.offset &&
+        range->last_offset < INT64_MAX) {
+        tiered_restart_release(followed->restart);
+        followed->restart = tiered_restart_begin(partition, range);
+    }
+    take_outcome(fetcher, followed, FOLLOW_BACK_OFF);
+}
+
 static void take_fetched(struct fetcher *fetcher, struct fetched *fetched)
 {
     struct followed *followed = followed_find(&fetcher->set, &fetched->topic_id, fetched->index);
@@ -462,15 +512,14 @@ static void take_fetched(struct fetcher *fetcher, struct fetched *fetched)
         followed_drop(&fetcher->set, followed);
         return;
     }
-    log_fetch_error(fetcher, followed, partition, fetched->response.error);
+    if (fetcher->request_kind == RECORDS || fetched->response.error != KAFKA_NONE)
+        log_fetch_error(fetcher, followed, partition, fetched->response.error);
     if (fetcher->request_kind == RECORDS) {
-        fetched->response.leader_epoch = followed->requested.leader_epoch;
-        fetched->response.offset = followed->requested.offset;
-        fetched->response.owner = fetcher;
-        take_outcome(fetcher, followed, partition_follow(partition, &fetched->response));
-        hold_throttled(fetcher, partition, fetched);
+        take_fetched_records(fetcher, followed, partition, fetched);
     } else if (fetched->response.error != KAFKA_NONE || fetched->response.offset < 0) {
         take_outcome(fetcher, followed, FOLLOW_BACK_OFF);
+    } else if (followed->is_moved) {
+        take_tiered_offset(fetcher, followed, partition, fetched);
     } else if (fetcher->request_kind == ENDS) {
         followed->leader_end = fetched->response.offset;
     } else {
@@ -549,6 +598,8 @@ static void work_done(struct mail *mail)
             reactor_arm(peers_reactor(fetching->peers), &fetcher->timer, fetcher->resume_us);
         return;
     }
+    if (!is_fetch && fetcher->asks_tiered_end && version < VERSION_OF_LATEST_TIERED)
+        version = VERSION_OF_LATEST_TIERED;
     fetcher->request.api_key = is_fetch ? API_FETCH : API_LIST_OFFSETS;
     fetcher->request.version_min = fetcher->request.version_max = version;
     fetcher->request.body = is_fetch ? (const void *)&fetcher->fetch : (const void *)&fetcher->ends;
@@ -654,6 +705,7 @@ static bool keep_ends(struct fetcher *fetcher, const struct list_offsets_respons
             fetcher->fetched[fetcher->fetched_count++] =
                 (struct fetched){.topic_id = followed->topic_id,
                                  .index = followed->index,
+                                 .offset_epoch = found->leader_epoch,
                                  .response = {.error = found->error_code, .offset = found->offset}};
         }
     }

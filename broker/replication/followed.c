@@ -26,13 +26,19 @@ enum pst_status followed_set_init(struct followed_set *set)
     return set->all == NULL ? PST_NOMEM : PST_OK;
 }
 
+static void free_followed(struct followed *followed)
+{
+    tiered_restart_release(followed->restart);
+    free(followed);
+}
+
 void followed_set_free(struct followed_set *set)
 {
     size_t cursor = 0;
     void *value;
 
     while (set->all != NULL && hashmap_next(set->all, &cursor, NULL, &value))
-        free(value);
+        free_followed(value);
     hashmap_free(set->all);
     free(set->forgotten);
 }
@@ -92,7 +98,7 @@ void followed_drop(struct followed_set *set, struct followed *followed)
     leave_session(set, followed);
     hashmap_remove(set->all, followed_name_of(&followed->topic_id, followed->index, name));
     list_remove(&followed->link);
-    free(followed);
+    free_followed(followed);
 }
 
 bool followed_is_empty(const struct followed_set *set)

@@ -5,6 +5,7 @@
 #define PENSTOCK_BROKER_REPLICATION_FOLLOWED_H
 
 #include "broker/partition/partition.h"
+#include "broker/replication/tiered_restart.h"
 #include "common/hashmap.h"
 #include "common/list.h"
 #include "common/uuid.h"
@@ -21,6 +22,9 @@ struct followed {
     int64_t resume_us;                /* valid while the partition is paused */
     unsigned failures;                /* consecutive failures */
     int16_t logged_error;             /* the error that was logged last; 0 after a good response */
+    struct tiered_range tiered;       /* valid with is_moved */
+    struct tiered_restart *restart;   /* the last one, or NULL */
+    bool is_moved;                    /* it is in `lost` because the leader has tiered its fetch offset */
     bool in_session;
     bool is_offered; /* the other fetcher has been told to take it over */
 };
