@@ -435,7 +435,9 @@ static void broker_registered(struct metadata_op *op)
         return;
     }
     if (status == PST_OK) {
-        leader_epochs_settle(broker->api.registry, broker->api.metadata, epochs_settled, start);
+        leader_epochs_settle(broker->api.registry, broker->api.metadata,
+                             broker->options->tier_url[0] != '\0' ? broker->log_env.clock : NULL,
+                             epochs_settled, start);
         return;
     }
     buf_printf(start->messages, "error: loading the logs: %s\n", pst_status_text(status));

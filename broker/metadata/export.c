@@ -142,17 +142,21 @@ enum pst_status metadata_export(const struct metadata_image *image, int32_t node
 
 /* ---- the survivor of a quorum ---- */
 
+int32_t metadata_clock_epoch(int32_t at_least, int64_t now_ms)
+{
+    int64_t seconds = (now_ms - YEAR_2025_MS) / 1000;
+
+    return seconds > at_least && seconds < INT32_MAX / 2 ? (int32_t)seconds : at_least;
+}
+
 /* The clock counts too, because the same backup may be restored twice. */
 static int32_t unused_epoch(struct export *export, int32_t epoch)
 {
-    int64_t seconds = (export->now_ms - YEAR_2025_MS) / 1000;
-
     if (epoch > INT32_MAX - 2 * EPOCH_MARGIN) {
         export->status = PST_FULL;
         return epoch;
     }
-    return seconds > epoch + EPOCH_MARGIN && seconds < INT32_MAX / 2 ? (int32_t)seconds
-                                                                     : epoch + EPOCH_MARGIN;
+    return metadata_clock_epoch(epoch + EPOCH_MARGIN, export->now_ms);
 }
 
 /* A broker's epoch is the offset of its registration. */

@@ -2,6 +2,8 @@
  * Kafka's controller. */
 #include "broker/metadata/local.h"
 
+#include "broker/metadata/export.h"
+#include "broker/options/options.h"
 #include "common/bug.h"
 #include "common/hashmap.h"
 #include "common/repeated.h"
@@ -350,6 +352,18 @@ static void check_new_topic(struct metadata *md, const struct hashmap *taken,
 
 /* ---- records ---- */
 
+/* An old copy of the data may add the same partition again, and must not take the earlier one's objects for
+ * its own. A new topic has a new id instead. */
+static int32_t first_leader_epoch(const struct local_write *write, const struct uuid *topic_id)
+{
+    const struct broker_options *options = write->md->settings.options;
+    bool has_store = options != NULL && options->tier_url[0] != '\0';
+
+    if (!has_store || metadata_topic_find_by_id(write->md->image, topic_id) == NULL)
+        return 0;
+    return metadata_clock_epoch(0, write->now_ms);
+}
+
 static void add_partition_record(struct local_write *write, const struct uuid *topic_id, int32_t index,
                                  const int32_t *replicas, int32_t replica_count, struct arena *arena)
 {
@@ -381,7 +395,7 @@ static void add_partition_record(struct local_write *write, const struct uuid *t
     record.directories = directories;
     record.directories_count = replica_count;
     record.leader = record.isr_count > 0 ? isr[0] : METADATA_NO_LEADER;
-    record.leader_epoch = 0;
+    record.leader_epoch = first_leader_epoch(write, topic_id);
     record.partition_epoch = 0;
     local_write_add(write, RECORD_PARTITION, local_partition_version(image, false), &partition_record_schema,
                     &record);

@@ -1,6 +1,7 @@
 #include "broker/server/leader_epochs.h"
 
 #include "broker/metadata/configs/extra_configs.h"
+#include "broker/metadata/export.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
@@ -19,6 +20,8 @@ struct epoch_repair {
     struct metadata *metadata;
     void (*settled)(void *arg);
     void *arg;
+    const struct metadata_image *first_image; /* referenced; NULL without a clock */
+    int64_t now_ms;
     unsigned count;
     struct metadata_leader_epoch at[SETTLED_AT_ONCE];
 };
@@ -88,6 +91,32 @@ static void find_copied_sources(struct epoch_repair *repair)
     metadata_release(image);
 }
 
+/* Unlike partition_leader_epoch, this also follows a partition that is offline. */
+static int32_t current_epoch_of(struct metadata *metadata, const struct partition *partition)
+{
+    const struct metadata_image *image = metadata_acquire(metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &partition->topic_id);
+    int32_t epoch = topic == NULL ? INT32_MAX : topic->partitions[partition->index]->leader_epoch;
+
+    metadata_release(image);
+    return epoch;
+}
+
+static void find_epoch_of_last_run(struct partition *partition, void *arg)
+{
+    struct epoch_repair *repair = arg;
+    const struct metadata_topic *topic = metadata_topic_find_by_id(repair->first_image, &partition->topic_id);
+    int32_t epoch;
+
+    if (topic == NULL || partition->index >= topic->partition_count || repair->count == SETTLED_AT_ONCE)
+        return;
+    epoch = topic->partitions[partition->index]->leader_epoch;
+    epoch = metadata_clock_epoch(epoch < INT32_MAX ? epoch + 1 : epoch, repair->now_ms);
+    if (current_epoch_of(repair->metadata, partition) < epoch)
+        repair->at[repair->count++] =
+            (struct metadata_leader_epoch){partition->topic_id, partition->index, epoch};
+}
+
 static void report_epoch_failure(const char *reason)
 {
     LOG_ERROR("partition.epoch",
@@ -98,6 +127,8 @@ static void report_epoch_failure(const char *reason)
 
 static void end_settling(struct epoch_repair *repair)
 {
+    if (repair->first_image != NULL)
+        metadata_release(repair->first_image);
     repair->settled(repair->arg);
     free(repair);
 }
@@ -106,6 +137,8 @@ static void settle_next(struct epoch_repair *repair)
 {
     repair->count = 0;
     registry_each(repair->registry, find_newer_log_epoch, repair);
+    if (repair->count == 0 && repair->first_image != NULL)
+        registry_each(repair->registry, find_epoch_of_last_run, repair);
     if (repair->count == 0)
         find_copied_sources(repair);
     if (repair->count > 0)
@@ -126,8 +159,8 @@ static void epochs_raised(struct metadata_op *op)
     end_settling(repair);
 }
 
-void leader_epochs_settle(struct registry *registry, struct metadata *metadata, void (*settled)(void *arg),
-                          void *arg)
+void leader_epochs_settle(struct registry *registry, struct metadata *metadata, const struct clock *clock,
+                          void (*settled)(void *arg), void *arg)
 {
     struct epoch_repair *repair = malloc(sizeof *repair);
 
@@ -141,5 +174,7 @@ void leader_epochs_settle(struct registry *registry, struct metadata *metadata, 
     repair->metadata = metadata;
     repair->settled = settled;
     repair->arg = arg;
+    repair->first_image = clock == NULL ? NULL : metadata_acquire(metadata);
+    repair->now_ms = clock == NULL ? 0 : clock_wall_ms(clock);
     settle_next(repair);
 }

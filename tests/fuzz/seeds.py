@@ -119,6 +119,10 @@ def kafka_files(put):
     for path in KAFKA.glob("*-checkpoint"):
         put("small_files", path.name, b"\0" + path.read_bytes()[:600])
     put("small_files", "manifest", b"\7" + b"0\n3\n2\n0 500 1 -1\n6 0 0 7\n")
+    put("small_files", "tiered-manifest", b"\7" + b"1\n6\n3\n1\n6 0 0 -1\n")
+    put("tier_object", "name", b"%020d-%020d-%010d-%010d-%020d-%010d-%010d-%010d.seg" % (9, 0, 1, 2, 3, 100, 200, 4))
+    put("tier_object", "tail", b"PTL\0" + struct.pack(">qqIIIIqqIIqqqq", 0, 9, 1, 1, 1, 1, 9, 3, 100, 4, 7, 2, 11, 12) + b"se")
+    put("tier_object", "checkpoint", b"0\n3\n0\n2\n0 3\n4 8\n")
     put("small_files", "set-aside", b"\6t-0.aside-committed-20231114T221320Z-0123abcd-stray")
     put("small_files", "meta.properties", b"\3" + (KAFKA / "meta.properties").read_bytes())
     log = (KAFKA / "cluster-metadata.log").read_bytes()

@@ -6,6 +6,7 @@
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/partition_metadata.h"
+#include "broker/log/files/remote_checkpoint.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -56,6 +57,14 @@ static const char *fault_of(const char *name, struct str text)
     } else if (strcmp(name, EPOCH_CACHE_FILE) == 0) {
         epochs = epoch_cache_new();
         status = epochs == NULL ? PST_NOMEM : epoch_cache_parse(epochs, text, &reason);
+        epoch_cache_free(epochs);
+    } else if (strcmp(name, REMOTE_CHECKPOINT_FILE) == 0) {
+        int64_t start_offset;
+
+        epochs = epoch_cache_new();
+        status = epochs == NULL ? PST_NOMEM : remote_checkpoint_parse(text, &start_offset, epochs);
+        if (status == PST_CORRUPT)
+            reason = "the CRC or the format is wrong";
         epoch_cache_free(epochs);
     } else {
         status = offset_checkpoint_parse(text, &checkpoint, &reason);
