@@ -8,7 +8,7 @@ from tests.cluster.routes import Routes
 from tests.harness.batches import batch
 from tests.harness.messages import ask
 from tests.harness.penstock import run
-from tests.harness.stores import HELD, S3Mock
+from tests.harness.stores import HELD, S3Mock, clean_environment
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, QUICK, TIERED, listed_offset, value_at
 
 PATIENCE = 120
@@ -144,7 +144,7 @@ cluster.controllers[0].configure(["remote.log.storage.system.enable=true"])
 with cluster:
     one, two, three = (cluster.add(node_id, [*QUICK, *store.settings(), "remote.log.manager.task.interval.ms=100"]) for node_id in (1, 2, 3))
     for broker in one, two, three:
-        broker.environment = {key: value for key, value in broker.environment.items() if not key.startswith("AWS_") and not key.lower().endswith("_proxy")}
+        broker.environment = clean_environment()
     one.start()
     two.start()
     run(every_replica_deletes_what_the_leader_has_uploaded, a_replaced_disk_gets_only_the_tail_but_knows_the_producers,

@@ -75,6 +75,7 @@ static dump_file_fn kind_of(const char *name)
         dump_file_fn show;
     } kinds[] = {
         {".log", dump_batches},
+        {".seg", dump_batches},
         {".checkpoint", dump_batches},
         {".index", dump_offset_index},
         {".timeindex", dump_time_index},

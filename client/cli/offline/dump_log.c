@@ -1,4 +1,5 @@
 /* Dumps and checks the record batches of a segment or a metadata snapshot. */
+#include "broker/log/files/tier_object.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/offline/dump.h"
 
@@ -169,6 +170,17 @@ static const char *read_dump_batch(struct batch_scan *scan, struct record_batch_
     return NULL;
 }
 
+/* An object of tiered storage has a tail after its batches, which `penstock bucket verify` checks. */
+static void leave_out_object_tail(struct batch_scan *scan)
+{
+    const char *slash = strrchr(scan->dump->path, '/');
+    struct tier_object object;
+
+    if (tier_object_parse(str_of(slash == NULL ? scan->dump->path : slash + 1), &object) &&
+        object.size_bytes == scan->file_bytes)
+        scan->file_bytes = object.log_bytes;
+}
+
 bool dump_batches(struct dump *dump, FILE *file)
 {
     struct batch_scan scan = {.dump = dump, .file = file};
@@ -181,6 +193,7 @@ bool dump_batches(struct dump *dump, FILE *file)
         cli_error(&dump->cli, "%s: cannot be read", dump->path);
         return false;
     }
+    leave_out_object_tail(&scan);
     if (is_segment && dump->verify) { /* the name gives the base offset, and segments must not overlap */
         int64_t base_offset = base_offset_of(dump->path);
 
@@ -189,7 +202,7 @@ bool dump_batches(struct dump *dump, FILE *file)
                          (long long)dump->next_offset - 1);
         scan.next_offset = base_offset;
     }
-    while (dump->count_max < 0 || scan.shown < dump->count_max) {
+    while (scan.position < scan.file_bytes && (dump->count_max < 0 || scan.shown < dump->count_max)) {
         why = read_dump_batch(&scan, &info);
         if (why != NULL)
             break;
