@@ -7,7 +7,7 @@
 #include "broker/log/files/trash.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/remote_start.h"
-#include "broker/log/window_budget.h"
+#include "broker/log/sizing/window_budget.h"
 #include "common/array.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"

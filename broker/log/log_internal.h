@@ -6,14 +6,14 @@
 #ifndef PENSTOCK_BROKER_LOG_LOG_INTERNAL_H
 #define PENSTOCK_BROKER_LOG_LOG_INTERNAL_H
 
-#include "broker/log/append_rate.h"
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/files/producer_state.h"
 #include "broker/log/files/segment.h"
 #include "broker/log/log.h"
 #include "broker/log/producer_checkpoints.h"
+#include "broker/log/sizing/append_rate.h"
+#include "broker/log/sizing/zero_credit.h"
 #include "broker/log/window.h"
-#include "broker/log/zero_credit.h"
 #include "common/list.h"
 
 #include <pthread.h>

@@ -1,8 +1,8 @@
 #include "broker/log/log_tier.h"
 
-#include "broker/log/files/remote_checkpoint.h"
 #include "broker/log/files/text_file.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/remote_checkpoint.h"
 #include "broker/log/truncation.h"
 
 #include <stdlib.h>

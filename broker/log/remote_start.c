@@ -1,8 +1,8 @@
 #include "broker/log/remote_start.h"
 
-#include "broker/log/files/remote_checkpoint.h"
 #include "broker/log/files/text_file.h"
 #include "broker/log/log_manifest.h"
+#include "broker/log/remote_checkpoint.h"
 #include "common/crc32c.h"
 #include "common/os/logger.h"
 

@@ -2,7 +2,7 @@
 
 #include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/window_budget.h"
+#include "broker/log/sizing/window_budget.h"
 #include "common/minmax.h"
 
 #include <errno.h>

@@ -1,5 +1,6 @@
 #include "broker/metadata/export.h"
 
+#include "broker/metadata/image/clock_epoch.h"
 #include "broker/metadata/local.h"
 #include "broker/metadata/quorum_tail.h"
 #include "broker/metadata/unused_producer_id.h"
@@ -14,7 +15,6 @@
 
 #define CONTROLLER_KEY "controller:"
 #define EPOCH_MARGIN   1000000 /* more elections than can lie between a backup and its restore */
-#define YEAR_2025_MS   INT64_C(1735689600000)
 
 struct export
 {
@@ -141,13 +141,6 @@ enum pst_status metadata_export(const struct metadata_image *image, int32_t node
 }
 
 /* ---- the survivor of a quorum ---- */
-
-int32_t metadata_clock_epoch(int32_t at_least, int64_t now_ms)
-{
-    int64_t seconds = (now_ms - YEAR_2025_MS) / 1000;
-
-    return seconds > at_least && seconds < INT32_MAX / 2 ? (int32_t)seconds : at_least;
-}
 
 /* The clock counts too, because the same backup may be restored twice. */
 static int32_t unused_epoch(struct export *export, int32_t epoch)

@@ -26,10 +26,6 @@ MUST_CHECK enum pst_status metadata_export_survivor(const struct metadata_image 
                                                     struct snapshot_id *ret_id, struct buf *out,
                                                     struct buf *reason);
 
-/* Returns the greater of `at_least` and the seconds since 2025. A node that began an epoch in this way and
- * was then put back to an old copy of its data does not use that epoch again. */
-int32_t metadata_clock_epoch(int32_t at_least, int64_t now_ms);
-
 struct restored_topic {
     const char *name;
     struct uuid id;

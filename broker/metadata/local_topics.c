@@ -2,7 +2,7 @@
  * Kafka's controller. */
 #include "broker/metadata/local.h"
 
-#include "broker/metadata/export.h"
+#include "broker/metadata/image/clock_epoch.h"
 #include "broker/options/options.h"
 #include "common/bug.h"
 #include "common/hashmap.h"

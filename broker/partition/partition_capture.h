@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_PARTITION_PARTITION_CAPTURE_H
 #define PENSTOCK_BROKER_PARTITION_PARTITION_CAPTURE_H
 
-#include "broker/log/log_capture.h"
+#include "broker/log/upload/log_capture.h"
 #include "broker/partition/partition.h"
 
 /* As log_capture. The result does not pin the log. */

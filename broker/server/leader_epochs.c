@@ -1,7 +1,7 @@
 #include "broker/server/leader_epochs.h"
 
 #include "broker/metadata/configs/extra_configs.h"
-#include "broker/metadata/export.h"
+#include "broker/metadata/image/clock_epoch.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"

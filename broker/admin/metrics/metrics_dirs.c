@@ -4,7 +4,7 @@
 #include "broker/log/files/set_aside.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/log/window_budget.h"
+#include "broker/log/sizing/window_budget.h"
 #include "broker/log/write.h"
 #include "common/meter/histogram.h"
 #include "common/os/transport.h"

@@ -1,7 +1,6 @@
 #include "broker/log/files/listing.h"
 
 #include "broker/log/files/manifest.h"
-#include "broker/log/files/remote_checkpoint.h"
 #include "broker/log/files/segment.h"
 #include "broker/log/files/trash.h"
 #include "common/array.h"

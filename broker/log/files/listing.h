@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define REMOTE_CHECKPOINT_FILE "remote-log-checkpoint"
+
 struct listed_segment {
     int64_t base_offset;
     int64_t size_bytes;

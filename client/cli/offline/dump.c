@@ -20,6 +20,7 @@ static const char usage[] =
     "  .log .checkpoint   record batches, and with -r their records; cluster metadata, group and "
     "transaction\n"
     "                     records are decoded\n"
+    "  .seg               the batches of an object from tiered storage\n"
     "  .index .timeindex .txnindex .snapshot   the entries\n"
     "  checkpoints, meta.properties, partition.metadata   the text\n"
     "\n"

@@ -6,7 +6,7 @@
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/partition_metadata.h"
-#include "broker/log/files/remote_checkpoint.h"
+#include "broker/log/remote_checkpoint.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
 #include "broker/log/log_tier.h"
 
 #include "broker/log/files/manifest.h"
-#include "broker/log/files/remote_checkpoint.h"
 #include "broker/log/log_fetch.h"
+#include "broker/log/remote_checkpoint.h"
 #include "common/crc32c.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/support/log_fixture.h"

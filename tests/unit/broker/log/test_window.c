@@ -1,6 +1,6 @@
 /* Appends through a log's window: when it is mapped, how large it is, and when it is released. */
 #include "broker/log/log_internal.h"
-#include "broker/log/window_budget.h"
+#include "broker/log/sizing/window_budget.h"
 #include "broker/log/write.h"
 #include "protocol/record_batch.h"
 #include "tests/support/log_fixture.h"

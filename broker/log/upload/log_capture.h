@@ -2,8 +2,8 @@
  * appended to, compacted or trimmed by retention, because it holds references to the segments.
  *
  * Threads: one thread owns a capture. All functions block. */
-#ifndef PENSTOCK_BROKER_LOG_LOG_CAPTURE_H
-#define PENSTOCK_BROKER_LOG_LOG_CAPTURE_H
+#ifndef PENSTOCK_BROKER_LOG_UPLOAD_LOG_CAPTURE_H
+#define PENSTOCK_BROKER_LOG_UPLOAD_LOG_CAPTURE_H
 
 #include "broker/log/log.h"
 #include "common/buf.h"

@@ -1,4 +1,4 @@
-#include "broker/log/log_capture.h"
+#include "broker/log/upload/log_capture.h"
 
 #include "broker/log/log_internal.h"
 #include "common/minmax.h"

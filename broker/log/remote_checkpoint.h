@@ -3,12 +3,12 @@
  *
  * The file is text: a line with the CRC-32C of the rest, a line each for the version (0) and the start
  * offset, and then the epochs in the format of epoch_cache.h. Threads: any. */
-#ifndef PENSTOCK_BROKER_LOG_FILES_REMOTE_CHECKPOINT_H
-#define PENSTOCK_BROKER_LOG_FILES_REMOTE_CHECKPOINT_H
+#ifndef PENSTOCK_BROKER_LOG_REMOTE_CHECKPOINT_H
+#define PENSTOCK_BROKER_LOG_REMOTE_CHECKPOINT_H
 
 #include "broker/log/files/epoch_cache.h"
+#include "broker/log/files/listing.h"
 
-#define REMOTE_CHECKPOINT_FILE      "remote-log-checkpoint"
 #define REMOTE_CHECKPOINT_BYTES_MAX (4u << 20)
 
 /* Initializes `to`, whose status shows a failure. Leaves out the epochs from local_start on. */

@@ -1,7 +1,7 @@
-#include "broker/log/window_budget.h"
+#include "broker/log/sizing/window_budget.h"
 
-#include "broker/log/append_rate.h"
 #include "broker/log/files/open_files.h"
+#include "broker/log/sizing/append_rate.h"
 #include "common/minmax.h"
 #include "common/os/memory.h"
 

@@ -1,4 +1,4 @@
-#include "broker/log/files/remote_checkpoint.h"
+#include "broker/log/remote_checkpoint.h"
 
 #include "broker/log/files/text_line.h"
 #include "common/crc32c.h"

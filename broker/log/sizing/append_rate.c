@@ -1,4 +1,4 @@
-#include "broker/log/append_rate.h"
+#include "broker/log/sizing/append_rate.h"
 
 #include "common/minmax.h"
 

@@ -1,4 +1,4 @@
-#include "broker/log/zero_credit.h"
+#include "broker/log/sizing/zero_credit.h"
 #include "tests/support/temp_dir.h"
 
 #include <fcntl.h>

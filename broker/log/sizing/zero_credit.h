@@ -6,8 +6,8 @@
  * appending, pays for the pages that writeback may have caught, and may owe one window at most.
  *
  * Threads: the jobs of the log's windows, except where a function says otherwise. */
-#ifndef PENSTOCK_BROKER_LOG_ZERO_CREDIT_H
-#define PENSTOCK_BROKER_LOG_ZERO_CREDIT_H
+#ifndef PENSTOCK_BROKER_LOG_SIZING_ZERO_CREDIT_H
+#define PENSTOCK_BROKER_LOG_SIZING_ZERO_CREDIT_H
 
 #include <stdbool.h>
 #include <stdint.h>

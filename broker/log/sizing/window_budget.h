@@ -1,7 +1,7 @@
 /* The limits that all windows (window.h) of the process share: how many there are, and how many bytes they
  * hold ahead of the ends of their logs.  A log that gets no window appends with pwritev.  Threads: any. */
-#ifndef PENSTOCK_BROKER_LOG_WINDOW_BUDGET_H
-#define PENSTOCK_BROKER_LOG_WINDOW_BUDGET_H
+#ifndef PENSTOCK_BROKER_LOG_SIZING_WINDOW_BUDGET_H
+#define PENSTOCK_BROKER_LOG_SIZING_WINDOW_BUDGET_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /* Measures a log's append rate and chooses the window (window.h) that suits it. Makes no system calls.
  * Threads: the log's append_lock guards a struct append_rate. */
-#ifndef PENSTOCK_BROKER_LOG_APPEND_RATE_H
-#define PENSTOCK_BROKER_LOG_APPEND_RATE_H
+#ifndef PENSTOCK_BROKER_LOG_SIZING_APPEND_RATE_H
+#define PENSTOCK_BROKER_LOG_SIZING_APPEND_RATE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "broker/log/zero_credit.h"
+#include "broker/log/sizing/zero_credit.h"
 
 #include "common/minmax.h"
 

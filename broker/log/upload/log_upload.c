@@ -119,6 +119,7 @@ void log_upload_free(struct log_upload *upload)
 
 struct upload_pass {
     struct log_upload *upload;
+    struct epoch_cache *epochs;
     int64_t chunk_bytes;
     size_t chunk_capacity;
     int64_t position; /* this and the next two: after the batches so far */
@@ -149,13 +150,22 @@ static uint32_t crc_with_batch(uint32_t crc, const struct record_batch_info *bat
     return crc32c_combine(crc, batch->crc, batch->size_bytes - BYTES_OUTSIDE_BATCH_CRC);
 }
 
+static bool has_expected_epoch(const struct upload_pass *pass, const struct record_batch_info *batch)
+{
+    int32_t expected;
+
+    if (batch->leader_epoch == NO_EPOCH || batch->leader_epoch == pass->epoch)
+        return true;
+    expected = epoch_cache_at(pass->epochs, batch->base_offset);
+    return expected == NO_EPOCH || expected == batch->leader_epoch;
+}
+
 /* The CRC covers neither the base offset nor the epoch. Compaction may have left gaps, but in a segment
  * without any, a wrong offset collides with a neighbor. */
 static bool continues_upload(const struct upload_pass *pass, const struct record_batch_info *batch)
 {
     return batch->base_offset >= pass->next_offset && batch->last_offset >= batch->base_offset &&
-           batch->last_offset < pass->upload->object.next_offset &&
-           (batch->leader_epoch < 0 || batch->leader_epoch >= pass->epoch);
+           batch->last_offset < pass->upload->object.next_offset && has_expected_epoch(pass, batch);
 }
 
 static enum pst_status add_upload_batch(struct upload_pass *pass, const struct record_batch_info *batch,
@@ -203,20 +213,26 @@ static enum pst_status finish_upload_object(struct log_upload *upload)
 
 enum pst_status log_upload_verify(struct log_upload *upload, int64_t chunk_bytes)
 {
-    struct upload_pass pass = {
-        .upload = upload, .chunk_bytes = chunk_bytes, .next_offset = upload->object.first_offset};
+    struct upload_pass pass = {.upload = upload,
+                               .epochs = epoch_cache_new(),
+                               .epoch = NO_EPOCH,
+                               .chunk_bytes = chunk_bytes,
+                               .next_offset = upload->object.first_offset};
     struct segment_reader reader;
     struct record_batch_info batch;
     const uint8_t *bytes;
-    enum pst_status status;
+    enum pst_status status = pass.epochs == NULL
+                                 ? PST_NOMEM
+                                 : epoch_cache_parse(pass.epochs, buf_view(&upload->tail.epochs), NULL);
 
     segment_reader_init(&reader, UPLOAD_BUFFER_BYTES);
     segment_reader_start(&reader, upload->segment, 0, upload->object.log_bytes);
-    do {
+    while (status == PST_OK) {
         status = segment_reader_next(&reader, &batch, &bytes);
         if (status == PST_OK)
             status = continues_upload(&pass, &batch) ? add_upload_batch(&pass, &batch, bytes) : PST_CORRUPT;
-    } while (status == PST_OK);
+    }
+    epoch_cache_free(pass.epochs);
     segment_reader_free(&reader);
     if (status == PST_CORRUPT)
         upload->damaged_offset = min_i64(pass.next_offset, upload->object.next_offset - 1);
