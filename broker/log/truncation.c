@@ -5,6 +5,7 @@
  * crash in between leaves more records than requested, and recovery then verifies the last segment. */
 #include "broker/log/truncation.h"
 
+#include "broker/log/log_internal.h"
 #include "broker/log/remote_start.h"
 #include "broker/log/truncation_plan.h"
 #include "broker/log/truncation_save.h"

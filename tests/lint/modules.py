@@ -28,6 +28,7 @@ PARTS = {
     "broker/metadata/image/image_entries.h": "broker/metadata/image/image.h",
     "broker/metadata/local.h": "broker/metadata/metadata.h",
     "broker/metadata/quorum.h": "broker/metadata/metadata.h",
+    "broker/partition/partition_restart.h": "broker/partition/partition.h",
     "client/cli/core/cli_read.c": "client/cli/core/cli.c",
     "client/cli/core/cli_settings.c": "client/cli/core/cli.c",
     "client/cli/core/connect.c": "client/cli/core/cli.c",
