@@ -1,6 +1,7 @@
 /* The tier's calls of the store, and the check that this broker still owns the bucket. */
 #include "broker/tier/tier_internal.h"
 
+#include "broker/partition/registry.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
@@ -50,10 +51,34 @@ static bool note_highest_owner(void *arg, struct str name, int64_t size_bytes)
     return true;
 }
 
+static void note_remote_part(struct partition *partition, void *arg)
+{
+    bool *has_remote_part = arg;
+    struct log_offsets offsets;
+
+    if (partition_offsets(partition, &offsets) && offsets.start < offsets.local_start)
+        *has_remote_part = true;
+}
+
+/* A wrong URL or an empty mount point looks like a new store, and records must not move there. */
+static enum pst_status claim_bucket(struct tier *tier, struct store_error *error)
+{
+    struct tier_key own = tier_owner_key(tier->env.cluster_id, tier->generation);
+    bool has_remote_part = false;
+
+    registry_each(tier->env.registry, note_remote_part, &has_remote_part);
+    if (!has_remote_part)
+        return store_put_bytes(tier->env.store, own.text, STR_LITERAL(""), error);
+    return store_fail(error, PST_INVALID,
+                      "correct penstock.tier.url or mount the store; to use this store all the same, create "
+                      "that object, empty",
+                      "%s is not the store that holds this broker's records, because it lacks %s",
+                      store_url(tier->env.store), own.text);
+}
+
 static enum pst_status read_bucket_owner(struct tier *tier, struct store_error *error)
 {
     struct tier_key prefix = tier_owner_prefix(tier->env.cluster_id);
-    struct tier_key own = tier_owner_key(tier->env.cluster_id, tier->generation);
     int64_t began_us = tier_now_us();
     int64_t highest = 0;
     enum pst_status status = bucket_list(tier, prefix.text, "", note_highest_owner, &highest, error);
@@ -65,7 +90,7 @@ static enum pst_status read_bucket_owner(struct tier *tier, struct store_error *
                   "changes the bucket, and keeps new records on its disk\" help=\"" SUPERSEDED_ADVICE "\"",
                   tier->generation, highest);
     if (status == PST_OK && highest < tier->generation)
-        status = store_put_bytes(tier->env.store, own.text, STR_LITERAL(""), error);
+        status = claim_bucket(tier, error);
     if (status == PST_OK)
         tier->owner_checked_us = began_us;
     return status;

@@ -75,12 +75,12 @@ static enum pst_status lead_tier_round(struct tier_round *round)
     enum pst_status status;
 
     tier_apply_retention(round);
+    publish_catalog_summary(round);
     status = tier_publish_start(round);
     if (status != PST_OK)
         return status;
     round->task->published_start = round->task->marker.offset;
     tier_begin_upload(round);
-    publish_catalog_summary(round);
     return tier_delete_expired(round);
 }
 

@@ -56,10 +56,11 @@ def objects_expire_by_request_size_and_time():
     assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": "true"})[0] == 0
     change(broker, {"retention.ms": HOUR_MS})
     broker.shift_clock(2 * HOUR_MS)
-    broker.let_rounds_pass()
+    broker.fill("t", 4)
+    wait_for_objects(broker, 3)
     assert broker.offset("t", EARLIEST) == 12
     assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": None})[0] == 0
-    broker.wait_for_offset("t", EARLIEST, 21)
+    broker.wait_for_offset("t", EARLIEST, 25)
     wait_for_objects(broker, 0)
     broker.stop()
 
@@ -119,14 +120,27 @@ def a_vanished_object_is_uploaded_again_before_its_segment_goes():
     broker.stop()
 
 
-def another_url_stops_local_deletion():
+def a_lost_object_stops_local_deletion_until_its_records_are_given_up():
+    broker = tiered("lost")
+    os.remove(broker.objects("t")[1])
+    broker.restart().wait_for_event(" tier.objects.missing ").fill("t", 4)
+    wait_for_objects(broker, 3)
+    broker.let_rounds_pass()
+    assert (broker.offset("t", EARLIEST), broker.offset("t", EARLIEST_LOCAL)) == (0, 12)
+    assert broker.client().delete_records("t", 8) == (0, 8)
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 16)
+    broker.stop()
+
+
+def another_store_gets_nothing():
     broker = tiered("moved")
     broker.stop()
     wrong = TieredBroker("moved", bucket=broker.bucket + "2").start()
     wrong.fill("t", 8)
-    wrong.wait_for_event(" tier.objects.missing ").let_rounds_pass()
+    wrong.wait_for_event(" tier.objects.missing ").wait_for_event("is not the store that holds")
     assert (wrong.offset("t", EARLIEST), wrong.offset("t", EARLIEST_LOCAL)) == (0, 12)
     wrong.stop()
+    assert not os.listdir(wrong.bucket)
     broker.start().wait_for_offset("t", EARLIEST_LOCAL, 20)
     assert len(broker.client().read_all("t")) == 21
     broker.stop()
@@ -187,5 +201,6 @@ def a_backup_rolls_and_keeps_the_local_segments():
 
 run(an_object_begins_with_its_segment, objects_expire_by_request_size_and_time, expired_objects_stay_for_the_delay,
     tiering_is_paused_turned_off_and_turned_on, a_deleted_topic_leaves_the_store_after_a_kill,
-    a_vanished_object_is_uploaded_again_before_its_segment_goes, another_url_stops_local_deletion,
+    a_vanished_object_is_uploaded_again_before_its_segment_goes, a_lost_object_stops_local_deletion_until_its_records_are_given_up,
+    another_store_gets_nothing,
     an_old_copy_of_the_data_deletes_and_serves_no_later_object, a_superseded_broker_changes_nothing, a_backup_rolls_and_keeps_the_local_segments)
