@@ -706,6 +706,8 @@ static unsigned update_replicas(struct replica_manager *replicas, const struct m
         resolved = true;
         partition_assign(partition, now, min_in_sync);
         note_eligibility(replicas, partition, now);
+        if (replicas->env->tier != NULL && now->leader_epoch != before->partitions[i]->leader_epoch)
+            tier_note_election(partition);
         if (!has_replica(replicas, now) && partition_save_log(partition, true) != PST_OK) {
             partition_unref(partition);
             continue; /* the replica stays idle, and the next start renames its folder to -stray */

@@ -115,7 +115,7 @@ void tier_save_deleted_topics(struct tier *tier)
     if (status != PST_OK)
         LOG_WARN("tier.deleted.unsaved",
                  "file=%s/" DELETED_TOPICS_FILE " reason=\"%s\" effect=\"the broker tries again; if it stops "
-                                                "first, the objects of deleted topics stay in the store\"",
+                 "first, the objects of deleted topics stay in the store\"",
                  tier->env.dir, pst_status_text(status));
 }
 

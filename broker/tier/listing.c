@@ -37,12 +37,26 @@ static enum entry_state judge_listed_object(const struct tier_round *round, cons
     return object->next_offset > round->offsets.high_watermark ? ENTRY_UNDECIDED : ENTRY_STRAY;
 }
 
-/* An object that the log start has passed keeps its last verdict. */
+/* Below the local start, the batch that showed an object to be a stray is gone. Such an object counts again
+ * only if the log has no other, as after a second unclean election. */
+static bool is_stray_replaced(const struct tier_round *round, const struct tier_object *object)
+{
+    int64_t first = max_i64(object->first_offset, round->offsets.start);
+    struct log_offsets now;
+
+    if (!partition_offsets(round->partition, &now))
+        return true;
+    return object->next_offset <= now.local_start &&
+           catalog_covered_end(round->objects, first) >= object->next_offset;
+}
+
 static enum entry_state revised_state(const struct tier_round *round, const struct catalog_entry *entry)
 {
     enum entry_state state = judge_listed_object(round, &entry->object);
 
-    return state == ENTRY_UNDECIDED && entry->state == ENTRY_STRAY ? ENTRY_STRAY : state;
+    if (entry->state != ENTRY_STRAY)
+        return state;
+    return state == ENTRY_COUNTS && !is_stray_replaced(round, &entry->object) ? ENTRY_COUNTS : ENTRY_STRAY;
 }
 
 static void judge_remaining_objects(const struct tier_round *round)
@@ -124,7 +138,10 @@ static enum pst_status adopt_listing(struct tier_round *round, struct object_lis
         struct catalog_entry *entry = &listing->found.at[i];
         const struct catalog_entry *known = catalog_find_object(round->objects, &entry->object);
 
-        entry->state = is_trusted && known != NULL ? known->state : (uint8_t)revised_state(round, entry);
+        if (is_trusted && known != NULL)
+            entry->state = known->state;
+        else if (!entry->has_stray_marker)
+            entry->state = (uint8_t)judge_listed_object(round, &entry->object);
     }
     if (listing->lacks_memory || !remote_log_replace(&task->remote, listing->above_offset, &listing->found))
         return tier_lack_memory(&round->error);

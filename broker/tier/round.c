@@ -1,6 +1,7 @@
 /* One round of the work for a partition. A tick, the end of an upload or a reader queues it. */
 #include "broker/tier/tier_internal.h"
 
+#include "common/minmax.h"
 #include "common/os/logger.h"
 
 #include <inttypes.h>
@@ -22,8 +23,11 @@ static struct tier_partition_status summarize_catalog(const struct tier_round *r
     struct tier_partition_status sums = {
         .tiered_end = catalog_covered_end(round->objects, round->offsets.start),
         .uploaded_end = catalog_covered_end(round->objects, round->offsets.local_start)};
+    int64_t start = round->offsets.start;
 
-    sums.has_gap = sums.tiered_end < round->offsets.local_start;
+    if (round->task->marker.generation == round->tier->generation) /* a follower may not know of it yet */
+        start = max_i64(start, round->task->marker.offset);
+    sums.has_gap = catalog_covered_end(round->objects, start) < round->offsets.local_start;
     for (size_t i = 0; i < round->objects->count; i++) {
         const struct catalog_entry *entry = &round->objects->at[i];
 

@@ -108,6 +108,14 @@ bool tier_attach(struct tier *tier, struct partition *partition)
     return true;
 }
 
+void tier_note_election(struct partition *partition)
+{
+    struct tier_task *task = tier_task_of(partition);
+
+    if (task->is_in_use)
+        (void)tier_queue_round(task);
+}
+
 int64_t tier_tick(struct tier *tier)
 {
     unsigned wanted = upload_thread_count(tier->env.options);

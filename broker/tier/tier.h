@@ -38,6 +38,8 @@ struct tier_settings {
 MUST_CHECK enum pst_status tier_new(const struct tier_settings *settings, struct tier **ret);
 /* Gives a new partition its struct remote_log, before it is shared. Returns false if out of memory. */
 MUST_CHECK bool tier_attach(struct tier *tier, struct partition *partition);
+/* Lets a new leader list its objects before the next tick, because new replicas wait for that. */
+void tier_note_election(struct partition *partition);
 /* Starts the work that is due, and returns the monotonic time of the next call. One thread calls it, once
  * the leader epochs are settled. May wait for a disk. */
 int64_t tier_tick(struct tier *tier);

@@ -50,8 +50,10 @@ static void describe_uploads(struct tier_task *task, const struct log_offsets *o
         task->complete_ms = task->cut_ms;
         task->cut_offset = 0;
     }
-    if (ret->uploaded_end >= offsets->end)
+    if (ret->uploaded_end >= offsets->end) {
         task->complete_ms = now_ms;
+        task->cut_offset = 0;
+    }
     ret->complete_ms = task->complete_ms;
     if (task->backlog.closed_bytes == 0 || ret->uploaded_end >= task->backlog.active_offset)
         return;

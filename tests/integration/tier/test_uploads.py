@@ -175,6 +175,21 @@ def an_old_copy_of_the_data_deletes_and_serves_no_later_object():
     broker.stop()
 
 
+def an_object_with_another_last_batch_never_counts():
+    broker = TieredBroker("twin").start()
+    broker.create_tiered("t", {"local.retention.bytes": "-1"})
+    values = broker.fill("t", 5)
+    broker.wait_for_offset("t", EARLIEST_PENDING, 4)
+    broker.stop()
+    real, = broker.objects("t")
+    Path(real.rsplit("-", 1)[0] + "-0000000000.seg").write_bytes(bytes(os.path.getsize(real)))
+    change(broker.start(), {"local.retention.bytes": 1})
+    wait_for(lambda: broker.objects("t", pattern="stray-*"), "the marker")
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
+    assert broker.restart().client().read_all("t") == values
+    broker.stop()
+
+
 def a_superseded_broker_changes_nothing():
     broker = tiered("owner")
     Path(glob.glob(broker.bucket + "/*/owner")[0], "0000000002").touch()
@@ -203,4 +218,5 @@ run(an_object_begins_with_its_segment, objects_expire_by_request_size_and_time, 
     tiering_is_paused_turned_off_and_turned_on, a_deleted_topic_leaves_the_store_after_a_kill,
     a_vanished_object_is_uploaded_again_before_its_segment_goes, a_lost_object_stops_local_deletion_until_its_records_are_given_up,
     another_store_gets_nothing,
-    an_old_copy_of_the_data_deletes_and_serves_no_later_object, a_superseded_broker_changes_nothing, a_backup_rolls_and_keeps_the_local_segments)
+    an_old_copy_of_the_data_deletes_and_serves_no_later_object, an_object_with_another_last_batch_never_counts,
+    a_superseded_broker_changes_nothing, a_backup_rolls_and_keeps_the_local_segments)
