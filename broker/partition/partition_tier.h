@@ -17,7 +17,7 @@ void partition_roll_below(struct partition *partition, int64_t offset);
 
 bool partition_object_fits(struct partition *partition, const struct tier_object *object,
                            bool compares_batch);
-/* Objects cover the log from its start to the end of `last`, which may be NULL. */
+/* The uploads have reached the end of `last`, which may be NULL. */
 void partition_set_tiered_end(struct partition *partition, const struct tier_object *last,
                               int64_t deletable_end);
 /* Returns how far local retention wants to delete, but at most `limit`; or -1. */

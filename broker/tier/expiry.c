@@ -32,7 +32,7 @@ static bool is_past_retention(const struct tier_round *round, const struct tier_
     return clock_wall_ms(round->tier->env.clock) - object->max_timestamp_ms > config->retention_ms;
 }
 
-/* A walk through the part of the log that is only in the store. */
+/* A walk through the part of the log that is only in the store. A gap expires with the next object. */
 struct remote_walk {
     size_t index;
     int64_t offset; /* where the current object's share ends */
@@ -46,9 +46,9 @@ static const struct tier_object *walk_remote_part(const struct tier_round *round
         const struct tier_object *object = &entry->object;
         int64_t from = max_i64(object->first_offset, walk->offset);
         int64_t to = min_i64(object->next_offset, round->offsets.local_start);
-        double share = (double)(to - from) / (double)(object->next_offset - object->first_offset);
+        double share = (double)max_i64(to - from, 0) / (double)(object->next_offset - object->first_offset);
 
-        if (entry->state != ENTRY_COUNTS || from >= to)
+        if (entry->state != ENTRY_COUNTS || to <= walk->offset)
             continue;
         walk->offset = to;
         walk->bytes = (int64_t)(share * (double)object->log_bytes);

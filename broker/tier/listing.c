@@ -210,19 +210,22 @@ enum pst_status tier_update_catalog(struct tier_round *round)
 
 /* ---- local retention ---- */
 
-/* Returns the last of the objects that hold the log from its start without a gap, or NULL. */
+/* Returns the object after which a new replica begins, or NULL. An older gap does not matter for that. */
 static const struct tier_object *last_tiered_object(const struct tier_round *round)
 {
+    const struct tier_object *last;
+
     if (!remote_log_is_listed(&round->task->remote))
         return NULL;
-    return catalog_last_adjoining(round->objects, round->offsets.start);
+    last = catalog_last_adjoining(round->objects, round->offsets.local_start);
+    return last != NULL ? last : catalog_last_adjoining(round->objects, round->offsets.local_start - 1);
 }
 
-static int64_t tiered_end_of(const struct tier_round *round)
+static int64_t gapless_end_of(const struct tier_round *round)
 {
-    const struct tier_object *last = last_tiered_object(round);
-
-    return last == NULL ? 0 : last->next_offset;
+    if (!remote_log_is_listed(&round->task->remote))
+        return 0;
+    return catalog_covered_end(round->objects, round->offsets.start);
 }
 
 /* Only a leader knows without a request how far the uploads have come. */
@@ -230,7 +233,7 @@ static bool has_segments_to_release(const struct tier_round *round)
 {
     const struct tier_task *task = round->task;
     bool leads = round->leader_epoch >= 0;
-    int64_t limit = leads ? tiered_end_of(round) : round->offsets.last_stable;
+    int64_t limit = leads ? gapless_end_of(round) : round->offsets.last_stable;
 
     if (!leads && tier_now_us() < task->confirm_us)
         return false;
@@ -252,7 +255,7 @@ static enum pst_status confirm_objects(struct tier_round *round)
                            : list_all_objects(round);
     if (status != PST_OK)
         return status;
-    end = partition_local_retention_end(round->partition, tiered_end_of(round));
+    end = partition_local_retention_end(round->partition, gapless_end_of(round));
     if (end > max_i64(task->deletable_end, round->offsets.local_start))
         task->futile_listings = 0;
     else if (task->futile_listings < FUTILE_LISTINGS_MAX)
@@ -271,7 +274,7 @@ enum pst_status tier_release_segments(struct tier_round *round)
         task->deletable_end = 0;
     else if (has_segments_to_release(round))
         status = confirm_objects(round);
-    task->deletable_end = min_i64(task->deletable_end, tiered_end_of(round));
+    task->deletable_end = min_i64(task->deletable_end, gapless_end_of(round));
     partition_set_tiered_end(round->partition, last_tiered_object(round), task->deletable_end);
     return status;
 }

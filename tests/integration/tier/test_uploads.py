@@ -127,8 +127,13 @@ def a_lost_object_stops_local_deletion_until_its_records_are_given_up():
     wait_for_objects(broker, 3)
     broker.let_rounds_pass()
     assert (broker.offset("t", EARLIEST), broker.offset("t", EARLIEST_LOCAL)) == (0, 12)
+    broker.wait_for_offset("t", EARLIEST_PENDING, 16)
     assert broker.client().delete_records("t", 8) == (0, 8)
     broker.wait_for_offset("t", EARLIEST_LOCAL, 16)
+    os.remove(broker.objects("t")[-1])
+    broker.restart().fill("t", 4)
+    change(broker, {"retention.ms": 1})
+    broker.wait_for_offset("t", EARLIEST, 21)
     broker.stop()
 
 
