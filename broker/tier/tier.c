@@ -41,9 +41,9 @@ static unsigned upload_thread_count(const struct broker_options *options)
 }
 
 /* An idle broker checks the owner too, so that health shows a wrong key or a restore. */
-static void run_tier_upkeep(struct worker_job *job)
+static void run_tier_maintenance(struct worker_job *job)
 {
-    struct tier *tier = CONTAINER_OF(job, struct tier, upkeep);
+    struct tier *tier = CONTAINER_OF(job, struct tier, maintenance);
     int64_t checked_us = tier->owner_checked_us;
     struct store_error error = {0};
     enum pst_status status = PST_OK;
@@ -52,8 +52,8 @@ static void run_tier_upkeep(struct worker_job *job)
         status = tier_check_owner(tier, &error);
     if (status == PST_OK)
         status = deleted_topics_purge(tier, &error);
-    tier_note_outcome(tier, &tier->upkeep_failed_us, status, &error);
-    tier->is_upkeep_queued = false;
+    tier_note_outcome(tier, &tier->maintenance_failed_us, status, &error);
+    tier->is_maintenance_queued = false;
 }
 
 enum pst_status tier_new(const struct tier_settings *settings, struct tier **ret)
@@ -66,7 +66,7 @@ enum pst_status tier_new(const struct tier_settings *settings, struct tier **ret
     tier->env = *settings;
     tier->generation = stored_generation(settings->metadata);
     tier->interval_us = tier_interval_us(settings->options);
-    tier->upkeep.run = run_tier_upkeep;
+    tier->maintenance.run = run_tier_maintenance;
     pthread_mutex_init(&tier->watch_lock, NULL);
     pthread_mutex_init(&tier->lock, NULL);
     list_init(&tier->uploading);
@@ -123,8 +123,8 @@ int64_t tier_tick(struct tier *tier)
     if (wanted != workers_thread_count(tier->uploads) && workers_resize(tier->uploads, wanted) != PST_OK)
         LOG_ERROR("workers.threads", "pool=upload wanted=%u", wanted);
     tier->has_ticked = true;
-    if (!atomic_exchange(&tier->is_upkeep_queued, true))
-        (void)tier_submit(tier, tier->rounds, &tier->upkeep);
+    if (!atomic_exchange(&tier->is_maintenance_queued, true))
+        (void)tier_submit(tier, tier->rounds, &tier->maintenance);
     tier->oldest_failed_us = tier_watch_all(tier);
     tier_save_deleted_topics(tier);
     return tier_now_us() + tier->interval_us;
@@ -157,7 +157,7 @@ void tier_free(struct tier *tier)
 
 void tier_status(struct tier *tier, struct tier_status *ret)
 {
-    int64_t failed_us = tier_earlier_failure(tier->oldest_failed_us, tier->upkeep_failed_us);
+    int64_t failed_us = tier_earlier_failure(tier->oldest_failed_us, tier->maintenance_failed_us);
 
     *ret = (struct tier_status){.is_superseded = tier->is_superseded,
                                 .deleted_topics = deleted_topics_count(tier->deleted)};

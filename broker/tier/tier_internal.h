@@ -23,9 +23,10 @@ struct tier {
     _Atomic bool is_stopping; /* written under `lock` */
     _Atomic bool is_superseded;
     _Atomic int64_t owner_checked_us; /* 0: never */
-    struct worker_job upkeep;         /* checks the owner, and deletes the objects of deleted topics */
-    _Atomic bool is_upkeep_queued;
-    _Atomic int64_t upkeep_failed_us; /* this and those like it: since when the work fails; 0: it does not */
+    struct worker_job maintenance;    /* checks the owner, and deletes the objects of deleted topics */
+    _Atomic bool is_maintenance_queued;
+    _Atomic int64_t
+        maintenance_failed_us;        /* this and those like it: since when the work fails; 0: it does not */
     _Atomic int64_t oldest_failed_us; /* of all work, at the last tick */
     pthread_mutex_t watch_lock;       /* held while a thread watches a partition */
     pthread_mutex_t lock;             /* guards the rest */

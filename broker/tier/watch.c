@@ -76,7 +76,9 @@ bool tier_partition_status(struct partition *partition, struct tier_partition_st
         return true;
     }
     pthread_mutex_lock(&task->remote.lock);
-    *ret = offsets.end == 0 ? (struct tier_partition_status){0} : task->listed;
+    *ret = task->listed;
+    if (offsets.end == 0) /* such a log is not listed */
+        *ret = (struct tier_partition_status){0};
     ret->uploaded_end = 0;
     if (task->uploads && partition_is_led(partition))
         describe_uploads(task, &offsets, now_ms, ret);
@@ -168,8 +170,10 @@ static struct log_backlog measure_backlog(struct tier_task *task)
     if (tier_partition_status(task->partition, &status))
         backlog = partition_upload_backlog(task->partition, status.uploaded_end);
     pthread_mutex_lock(&task->remote.lock);
-    /* Without a listing, all local segments count once the store fails. */
-    task->backlog = status.uploaded_end < 0 && task->round_failed_us == 0 ? (struct log_backlog){0} : backlog;
+    task->backlog = backlog;
+    /* Without a listing, the local segments count only once the store fails. */
+    if (status.uploaded_end < 0 && task->round_failed_us == 0)
+        task->backlog.closed_bytes = 0;
     pthread_mutex_unlock(&task->remote.lock);
     return backlog;
 }
