@@ -50,7 +50,8 @@ def image_libraries(programs: str) -> list[str]:
 
 def packages_of(names: list[str]) -> list[str]:
     # A package may list a file with or without /usr.
-    patterns = ["*/" + os.path.relpath(os.path.realpath(system_path(name)), SYSROOT).removeprefix("usr/") for name in names]
+    paths = [os.path.relpath(os.path.realpath(system_path(name)), SYSROOT).removeprefix("usr/") for name in names]
+    patterns = [folder + path for path in paths for folder in ("/", "/usr/")]
     owners = subprocess.run(["dpkg-query", "--admindir=" + system_path("var/lib/dpkg"), "--search", *patterns], check=False,
                             capture_output=True, text=True).stdout
     return sorted({line.split(":")[0] for line in owners.splitlines() if not line.startswith("diversion ")})

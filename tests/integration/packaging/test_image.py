@@ -12,7 +12,7 @@ MB = 1 << 20
 
 def the_daemon_serves_in_an_image_of_limited_size():
     image = Image("latest")
-    assert image.bytes < 19 * MB, image.bytes
+    assert image.bytes < 14 * MB, image.bytes
     assert set(image.config["ExposedPorts"]) == {"9092/tcp", "9644/tcp"}, image.config
     out = image.run("""
 $run %s 2>&1 &
