@@ -374,6 +374,59 @@ static void a_truncation_into_the_remote_part_keeps_the_start(void **state)
     end_crashes(expect_prefix);
 }
 
+/* ---- errors ---- */
+
+static int steps_left; /* all later steps fail */
+static int step_errno;
+
+static bool step_fails(void)
+{
+    errno = step_errno;
+    return steps_left-- <= 0;
+}
+
+static ssize_t write_until_error(int fd, const struct iovec *parts, int count, off_t position)
+{
+    return step_fails() ? -1 : posix_files.pwritev(fd, parts, count, position);
+}
+
+static int rename_until_error(const char *from, const char *to)
+{
+    return step_fails() ? -1 : posix_files.rename(from, to);
+}
+
+/* Returns whether a step has failed. */
+static bool tier_and_restart_with_error(int steps, int error)
+{
+    struct log_upload upload;
+
+    fill_log(NULL);
+    upload = upload_at(12, 1000);
+    steps_left = steps;
+    step_errno = error;
+    files.pwritev = write_until_error;
+    files.rename = rename_until_error;
+    tier_up_to(6);
+    check_image =
+        log_restart_from_tail(fixture.log, 2, &upload.tail) == PST_OK && !log_is_offline(fixture.log)
+            ? expect_restarted
+            : expect_prefix;
+    check_image(fixture.log);
+    log_fixture_crash_copy(&fixture, path_in(fixture.root, "copy"));
+    check_copy(path_in(fixture.root, "copy"));
+    files = unsynced_files;
+    log_upload_free(&upload);
+    free_log(NULL);
+    return steps_left < 0;
+}
+
+static void an_error_at_any_step_leaves_a_prefix(void **state)
+{
+    (void)state;
+    for (int steps = 0; tier_and_restart_with_error(steps, ENOSPC); steps++)
+        assert_true(tier_and_restart_with_error(steps, EIO));
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, fill_log, free_log)
 
 int main(void)
@@ -389,6 +442,7 @@ int main(void)
         CASE(a_crash_in_local_retention_never_raises_the_start),
         CASE(a_crash_in_a_restart_leaves_a_prefix_with_its_producers),
         CASE(a_truncation_into_the_remote_part_keeps_the_start),
+        cmocka_unit_test(an_error_at_any_step_leaves_a_prefix),
     };
 
     char *memory = crash_disk_in_memory();
