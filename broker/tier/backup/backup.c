@@ -169,13 +169,16 @@ static void start_round_uploads(struct backup *backup, const struct backup_pass 
     backup_task_submit(&backup->uploads, backup->pool, backup->timeline);
 }
 
-/* A round is reported when it is complete, or else when half of its time is over. */
+/* A round is reported when it is complete, or else when half of its time is over. One more report, for round
+ * 0, withdraws the claim of a clean stop at once. */
 static bool is_report_due(const struct backup *backup, const struct backup_pass *pass, int64_t now_us)
 {
     int64_t interval_us = backup->settings.options->tier_backup_interval_ms * 1000;
 
     if (backup->report_round == backup->round)
         return backup->report.task.failures > 0;
+    if (!pass->is_final && backup->report.task.failures > 0)
+        return true;
     if (pass->is_final)
         return pass->copies_tails && pass->incomplete == pass->stuck && backup->saved_ms == pass->now_ms;
     return pass->oldest_ms >= backup->round_ms || backup->round - backup->report_round > 1 ||
@@ -194,7 +197,7 @@ static void report_round(struct backup *backup, struct backup_pass *pass, int64_
         return;
     if (!backup_logs_report(backup->logs, &backup->report.report))
         return;
-    backup->report_round = backup->round;
+    backup->report_round = backup->report_round < 0 ? 0 : backup->round;
     backup_task_submit(task, backup->pool, backup->timeline);
 }
 
@@ -278,6 +281,7 @@ static struct backup *new_backup(const struct backup_settings *settings)
     backup->report.task = (struct backup_task){.settings = &backup->settings, .run = report_task_run};
     backup->uploads = (struct backup_task){.settings = &backup->settings, .run = run_round_uploads};
     backup->timeline = -1;
+    backup->report_round = -1;
     backup->saved_ms = -1;
     backup->last_pass.oldest_ms = -1;
     pthread_mutex_init(&backup->lock, NULL);

@@ -1,5 +1,6 @@
 #include "broker/tier/backup/copy_task.h"
 
+#include "broker/log/files/segment_gap.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/options/options.h"
@@ -12,6 +13,8 @@
 #include "common/os/logger.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 
 #define DEPOSED_MS 60000 /* a broker that hears from the controllers learns of its successor in this time */
 
@@ -59,6 +62,26 @@ static bool continues_previous(const struct copy_run *run)
         return true;
     return partition_epoch_end(partition, list->last_epoch, -1, &epoch, &epoch_end) &&
            epoch == list->last_epoch && epoch_end >= list->end_offset;
+}
+
+/* Whether the operator has accepted a loss in a file from which the previous copy was made. */
+static bool was_source_given_up(const struct copy_run *run)
+{
+    const struct copy_list *list = &run->previous.list;
+    bool is_found = false;
+    struct log_hold hold;
+
+    if (!partition_hold_log(run->copy->partition, &hold))
+        return false;
+    for (size_t i = 0; i < list->part_count && !is_found; i++) {
+        char *path = segment_file_path(hold.path, list->parts[i].object.base_offset, DAMAGED_FILE_SUFFIX);
+        struct stat file;
+
+        is_found = path != NULL && stat(path, &file) == 0 && file.st_ino == list->parts[i].inode;
+        free(path);
+    }
+    partition_release_log(run->copy->partition, &hold);
+    return is_found;
 }
 
 /* A copy with records that the log has lost may be their last one, so it is never deleted. */
@@ -160,10 +183,12 @@ static enum pst_status write_captured(const struct copy_run *run, struct log_cap
 
     if (!choose_copy_version(run, capture, &upload.version))
         return copy->is_final && run->previous.version.offset >= upload.version.offset ? PST_OK : PST_AGAIN;
-    if (run->has_previous && !continues_previous(run))
+    if (run->has_previous && (!continues_previous(run) || was_source_given_up(run)))
         status = keep_previous_copy(run);
     if (status == PST_OK)
         status = copy_upload_parts(&upload);
+    if (status == PST_CORRUPT && run->has_previous) /* the next attempt repeats this if it fails */
+        (void)keep_previous_copy(run);
     upload.list.time_ms = copy->led_ms;
     if (status == PST_OK && !repeats_previous(&upload))
         status = put_copy_list(run, &upload);

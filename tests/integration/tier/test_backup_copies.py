@@ -11,6 +11,12 @@ from tests.harness.tiering import EARLIEST, EARLIEST_PENDING, LATEST, SMALL_SEGM
 from tests.harness.transactions import Producer, read_committed
 
 
+def damage(path):
+    with open(path, "r+b") as f:
+        f.seek(500)
+        f.write(b"!")
+
+
 def comes_back_unchanged(broker):
     before = broker.offset("table", EARLIEST), broker.batches("table")
     broker.come_back()
@@ -91,15 +97,29 @@ def test_damage_does_not_replace_a_good_copy():
     broker.settings.append("penstock.tier.backup=false")
     broker.start().update(9)
     broker.stop()
-    with open(broker.segments()[2], "r+b") as f:
-        f.seek(500)
-        f.write(b"!")
+    damage(broker.segments()[2])
     broker.settings.pop()
     assert "table-0 at offset 8" in broker.start().logged_lines(" backup.failed ")[0]
-    assert broker.backup_age() is None
+    assert broker.backup_age() is None and broker.copied("keep")
     broker.stop()
     assert broker.has_logged("backup.incomplete") and not broker.has_logged("backup.complete")
     assert not broker.come_back().partition("table")["isFinal"]
+    assert broker.batches("table") == good
+    broker.stop()
+
+
+def test_an_accepted_loss_keeps_the_good_copy():
+    broker = CopyingBroker("accepted").start_with_table(NEVER_CLEANED, 10)
+    good = broker.batches("table")
+    broker.stop_completely()
+    damage(broker.segments()[1])
+    broker.offline("recover", "--accept-loss", broker.dir + "/table-0")
+    broker.start().update(1)
+    broker.wait_for_copy()
+    broker.stop_completely()
+    os.unlink(broker.copied("list")[-1])
+    shutil.rmtree(*broker.in_bucket("progress"))
+    broker.come_back()
     assert broker.batches("table") == good
     broker.stop()
 
@@ -170,4 +190,4 @@ if __name__ == "__main__":
     run(test_unchanged_segments_are_uploaded_once, test_small_parts_are_merged, test_a_crash_during_compaction_leaves_a_consistent_copy,
         test_a_stop_saves_what_lies_behind_an_open_transaction, test_damage_does_not_replace_a_good_copy,
         test_an_old_data_directory_destroys_nothing, test_the_cleanup_policy_changes, test_idle_partitions_are_reported_as_complete,
-        test_metadata_does_not_wait_for_a_round)
+        test_an_accepted_loss_keeps_the_good_copy, test_metadata_does_not_wait_for_a_round)
