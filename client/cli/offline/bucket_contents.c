@@ -253,7 +253,7 @@ static bool split_partition_key(struct str rest, struct partition_key *ret)
 
 static enum pst_status note_partition_object(struct bucket_contents *bucket,
                                              struct bucket_partition *partition,
-                                             const struct partition_key *key)
+                                             const struct partition_key *key, int64_t size_bytes)
 {
     struct backup_object copied;
     struct start_marker start;
@@ -268,10 +268,14 @@ static enum pst_status note_partition_object(struct bucket_contents *bucket,
         partition->start = start;
         note_used_epoch(bucket, start.leader_epoch);
     } else if (tier_object_parse(key->name, &object)) {
+        note_used_epoch(bucket, max_i64(object.last_epoch, object.uploader_epoch));
+        if (object.size_bytes != size_bytes) {
+            partition->wrong_size_end = object.next_offset;
+            return PST_OK;
+        }
         if (!ARRAY_RESERVE(partition->objects, partition->object_capacity, partition->object_count + 1))
             return PST_NOMEM;
         partition->objects[partition->object_count++] = object;
-        note_used_epoch(bucket, max_i64(object.last_epoch, object.uploader_epoch));
     }
     return PST_OK;
 }
@@ -292,7 +296,9 @@ static enum pst_status note_topic_object(void *context, const struct store_entry
         return PST_OK;
     if (status == PST_OK)
         status = grow_bucket_topic(topic, key.index + 1);
-    return status == PST_OK ? note_partition_object(bucket, &topic->partitions[key.index], &key) : status;
+    return status == PST_OK
+               ? note_partition_object(bucket, &topic->partitions[key.index], &key, entry->size_bytes)
+               : status;
 }
 
 /* Metadata of a later generation overrules the mark, which a replaced broker has then written. */

@@ -16,6 +16,7 @@ struct bucket_partition {
     size_t object_count;
     size_t object_capacity;
     struct start_marker start; /* zero: there is none */
+    int64_t wrong_size_end;    /* of the last object that is left out because of its size; 0: none */
     bool has_copy;
 };
 

@@ -298,6 +298,8 @@ static bool read_partition_history(struct history_reader *reader)
     if (reader->partition->has_copy && !tolerate_damage(reader, end_with_newer_copy(reader)))
         return false;
     apply_published_start(reader);
+    if (reader->partition->wrong_size_end > history->start)
+        add_history_problem(history, "an object does not have the size that its name gives");
     if (!follow_objects_back(reader))
         return false;
     compare_with_report(reader);

@@ -44,7 +44,7 @@ def test_verify_finds_each_missing_or_changed_object():
     first, second, *_, last = broker.objects("orders")
     copied = broker.in_bucket("topics/table/*/copies/0/list-*")[-1:] + broker.in_bucket("topics/table/*/copies/0/part-*")
     for path in first, second, last, *copied:
-        for verb, change in ("show", lambda _: None), ("verify", flipped(7)), ("verify", flipped(-9)), ("verify", lambda data: data[:30]):
+        for verb, change in ("show", lambda _: None), ("verify", flipped(7)), ("verify", flipped(-9)), ("show", lambda data: data[:30]):
             with changed(path, change):
                 (line,) = broker.look(verb, "-q", code=1).of("partition")
                 assert "/%s/" % line["topic"] in path, line

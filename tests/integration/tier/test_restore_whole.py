@@ -3,7 +3,7 @@ import glob
 import os
 import threading
 
-from tests.harness.admin import create
+from tests.harness.admin import BROKER, create, own_settings
 from tests.harness.batches import batch, raw_batches
 from tests.harness.client import Closed
 from tests.harness.messages import ask
@@ -66,6 +66,10 @@ def test_nothing_is_missing_after_a_clean_stop():
     for old, new in zip(before, everything(), strict=True):
         assert old == new, (old, new)
     assert " ERROR " not in broker.text(broker.log_offset).upper(), broker.text(broker.log_offset)
+    assert "penstock.log.cleanup.paused" in own_settings(broker.client(), BROKER, "")
+    broker.cli("cluster", "defaults", "penstock.log.cleanup.paused=", "--execute")
+    broker.cli("configs", "set", "-t", "plain", "retention.ms=1")
+    wait_for(lambda: not broker.objects("plain"), "the restored records expire")
     broker.stop()
     broker.offline("recover", "--dry-run", broker.dir)
     broker.offline("cluster", "promote", broker.dir)
