@@ -43,7 +43,7 @@ _penstock()
     local before=${COMP_WORDS[COMP_CWORD - 1]} words names=
 
     case "$command ${COMP_WORDS[2]}" in
-        "topics create" | "produce "* | "configs "* | "cluster "* | "perf "* | "dump "* | "recover "* | "certs "* | \
+        "topics create" | "produce "* | "configs "* | "cluster "* | "perf "* | "dump "* | "recover "* | "certs "* | "restore "* | "bucket "* | \
             "acls "* | "quotas "* | "profiles "* | "transactions "* | "users add") ;;
         "groups "*) names=groups ;;
         "users "*) names=users ;;

@@ -33,6 +33,7 @@ class Outcome:
 class BackedUpBroker(TieredBroker):
     def __init__(self, name, settings=(), **more):
         super().__init__(name, [*BACKUP, *settings], **more)
+        self.url = "file://" + self.bucket
 
     def offline(self, *words: str, code: int = 0, wrapper: tuple[str, ...] = ()) -> subprocess.CompletedProcess:
         done = subprocess.run([*wrapper, os.path.join(BUILD, "penstock"), *words], env=self.environment, stdin=subprocess.DEVNULL,
@@ -41,10 +42,10 @@ class BackedUpBroker(TieredBroker):
         return done
 
     def restore(self, *flags: str, **more) -> Outcome:
-        return Outcome(self.offline("restore", "-J", "file://" + self.bucket, self.dir, *flags, **more))
+        return Outcome(self.offline("restore", "-J", self.url, self.dir, *flags, **more))
 
     def look(self, verb: str, *flags: str, code: int = 0) -> Outcome:
-        return Outcome(self.offline("bucket", verb, "-J", "file://" + self.bucket, *flags, code=code))
+        return Outcome(self.offline("bucket", verb, "-J", self.url, *flags, code=code))
 
     def lose_disk(self) -> None:
         self.kill()

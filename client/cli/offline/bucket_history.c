@@ -289,6 +289,7 @@ static bool read_partition_history(struct history_reader *reader)
 {
     struct partition_history *history = reader->history;
 
+    history->complete_ms = -1;
     buf_init(&history->problems, PROBLEMS_BYTES_MAX);
     history->epochs = epoch_cache_new();
     if (history->epochs == NULL)
@@ -307,16 +308,36 @@ static bool read_partition_history(struct history_reader *reader)
            explain_undecoded(reader, history->topic->name, PST_NOMEM) == PST_OK;
 }
 
+static void clear_partition_history(struct partition_history *history)
+{
+    tier_tail_free(&history->tail);
+    stored_copy_free(&history->copy);
+    epoch_cache_free(history->epochs);
+    buf_free(&history->problems);
+    *history = (struct partition_history){.topic = history->topic, .index = history->index};
+}
+
+/* Bytes can also change on their way from the store, so only damage that is found twice counts. */
+static bool read_history_and_confirm(struct history_reader *reader)
+{
+    if (!read_partition_history(reader))
+        return false;
+    if (reader->history->problems.length == 0)
+        return true;
+    clear_partition_history(reader->history);
+    return read_partition_history(reader);
+}
+
 static bool read_topic_histories(struct history_reader *reader, const struct bucket_topic *topic,
                                  struct bucket_histories *to)
 {
     for (int32_t index = 0; index < topic->partition_count; index++) {
         struct partition_history *history = &to->at[to->count++];
 
-        *history = (struct partition_history){.topic = topic, .index = index, .complete_ms = -1};
+        *history = (struct partition_history){.topic = topic, .index = index};
         reader->history = history;
         reader->partition = &topic->partitions[index];
-        if (!read_partition_history(reader))
+        if (!read_history_and_confirm(reader))
             return false;
         to->damaged_count += history->problems.length > 0;
         to->object_bytes += history->object_bytes;
@@ -353,12 +374,8 @@ bool bucket_histories_read(const struct bucket_contents *bucket, enum history_de
 
 void bucket_histories_free(struct bucket_histories *histories)
 {
-    for (size_t i = 0; i < histories->count; i++) {
-        tier_tail_free(&histories->at[i].tail);
-        stored_copy_free(&histories->at[i].copy);
-        epoch_cache_free(histories->at[i].epochs);
-        buf_free(&histories->at[i].problems);
-    }
+    for (size_t i = 0; i < histories->count; i++)
+        clear_partition_history(&histories->at[i]);
     free(histories->at);
     *histories = (struct bucket_histories){0};
 }

@@ -324,6 +324,8 @@ static bool write_restored_log(struct restore_writer *writer, const struct parti
     if (status == PST_OK && history->source == HISTORY_FROM_COPY &&
         backup_download_copy(bucket->store, &history->copy, path, &error) != PST_OK) {
         cli_progress_end(&writer->progress);
+        if (error.status == PST_CORRUPT)
+            error.advice = "if that happens again, put back an intact object, or add --accept-loss";
         return bucket_fail(bucket, &error);
     }
     if (status == PST_OK && history->source == HISTORY_FROM_OBJECTS)

@@ -53,7 +53,7 @@ def test_verify_finds_each_missing_or_changed_object():
             for path in broker.in_bucket("metadata/*"):
                 stack.enter_context(changed(path, change))
             assert "metadata" in broker.look("verify", code=1).errors and "metadata" in broker.restore(code=1).errors
-    assert broker.offline("bucket", "verify", "-q", "file://" + broker.bucket).stdout == ""
+    assert broker.offline("bucket", "verify", "-q", broker.url).stdout == ""
 
 
 def test_a_loss_needs_consent():
@@ -129,7 +129,7 @@ def test_wrong_command_lines():
     assert "no broker has written" in BackedUpBroker("empty").restore(code=1).errors
     broker.offline("restore", broker.dir, code=2)
     broker.offline("restore", broker.bucket, broker.dir, code=2)
-    assert "(clean stop)" in broker.offline("restore", "--cluster", cluster, "file://" + broker.bucket, broker.dir).stdout
+    assert "(clean stop)" in broker.offline("restore", "--cluster", cluster, broker.url, broker.dir).stdout
 
 
 run(test_verify_finds_each_missing_or_changed_object, test_a_loss_needs_consent, test_an_interrupted_restore_starts_no_broker,
