@@ -420,14 +420,13 @@ static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
         followed_hold(&fetcher->set, followed, fetcher_now_us(fetcher) + wait_us);
 }
 
-/* These errors are normal for a moment after an election, in a new topic or for a new replica. */
+/* These errors are normal for a moment after an election or in a new topic. */
 static bool is_transient_fetch_error(int16_t error)
 {
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_UNKNOWN_LEADER_EPOCH ||
            error == KAFKA_FENCED_LEADER_EPOCH || error == KAFKA_UNKNOWN_TOPIC_ID ||
            error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || error == KAFKA_INCONSISTENT_TOPIC_ID ||
-           error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_OFFSET_NOT_AVAILABLE ||
-           error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE;
+           error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_OFFSET_NOT_AVAILABLE;
 }
 
 static const char *fetch_error_help(int16_t error)
@@ -448,8 +447,10 @@ static const char *fetch_error_help(int16_t error)
 static void log_fetch_error(const struct fetcher *fetcher, struct followed *followed,
                             const struct partition *partition, int16_t error)
 {
-    if (error == followed->logged_error ||
-        (is_transient_fetch_error(error) && followed->failures < TRANSIENT_FAILURES_MAX))
+    bool is_transient = is_transient_fetch_error(error) ||
+                        (error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE && partition->remote != NULL);
+
+    if (error == followed->logged_error || (is_transient && followed->failures < TRANSIENT_FAILURES_MAX))
         return;
     followed->logged_error = error;
     if (error != KAFKA_NONE)

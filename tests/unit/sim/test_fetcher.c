@@ -1,5 +1,6 @@
 /* Runs a fetcher against a scripted leader, and checks the request that follows each kind of response. */
 #include "broker/metadata/metadata.h"
+#include "broker/partition/partition_restart.h"
 #include "broker/partition/registry.h"
 #include "broker/peers/peers.h"
 #include "broker/replication/fetcher.h"
@@ -67,6 +68,15 @@ enum follow_outcome partition_follow_out_of_range(struct partition *partition, c
     received_start = leader_start;
     received_end = leader_end;
     return FOLLOW_CONTINUE;
+}
+
+void partition_restart_from_tail(struct partition *partition, const struct follow_position *refused,
+                                 int64_t leader_start, const struct tier_tail *tail)
+{
+    (void)refused;
+    (void)leader_start;
+    (void)tail;
+    fail_msg("%s has no store", partition->topic);
 }
 
 /* ---- stub connections to the leader ---- */
