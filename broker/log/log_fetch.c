@@ -1,6 +1,7 @@
 /* Finds what a consumer must not see: the aborted transactions under read_committed, and expired records. */
 #include "broker/log/log_fetch.h"
 
+#include "broker/log/log_tier.h"
 #include "broker/log/log_internal.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -181,6 +182,13 @@ static bool is_expiry_stale(const struct log *log)
 bool log_expiry_needs_search(const struct log *log)
 {
     return atomic_load(&log->ttl_ms) > 0 && is_expiry_stale(log);
+}
+
+int64_t log_oldest_unexpired_ms(const struct log *log)
+{
+int64_t ttl_ms = atomic_load(&log->ttl_ms);
+
+return ttl_ms <= 0 ? 0 : clock_wall_ms(log->env.clock) - ttl_ms;
 }
 
 static int64_t first_unexpired_offset(const struct log *log, int64_t offset, int64_t end_offset)

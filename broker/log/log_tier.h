@@ -66,6 +66,9 @@ void log_set_deletable_end(struct log *log, int64_t offset);
 /* Returns the offset up to which local retention would delete closed segments if all were uploaded, or -1. */
 int64_t log_local_excess_end(struct log *log);
 
+/* Returns the oldest timestamp that penstock.ttl.ms shows; 0 or less if it hides nothing. Never blocks. */
+int64_t log_oldest_unexpired_ms(const struct log *log);
+
 /* ---- beginning after an object ---- */
 
 /* Replaces the log with one that begins at start_offset, ends with the object and has no local record. A

@@ -5,9 +5,10 @@
  * Errors of all functions:
  * - PST_AGAIN: the data is not in memory. Call batch_reader_warm, and open the reader again.
  * - PST_TIMEOUT: the step is over. The same call continues in a later step; see batch_reader_suspend.
- * - PST_BUSY: other readers hold the memory. Free the reader, and try again later.
+ * - PST_BUSY: other readers hold the memory, or a chunk is being downloaded (partition_remote.h). Free the
+ *   reader, and try again later.
  * - PST_FULL: the batch or the record is too large for the budget, or exceeds a limit of record_stream.h.
- * - PST_CORRUPT, PST_IO, PST_NOMEM.
+ * - PST_CORRUPT, PST_IO, PST_NOMEM. Records from the object store fail with PST_IO instead of PST_CORRUPT.
  *
  * Thread: the owner. The struct must not move after it was opened. */
 #ifndef PENSTOCK_BROKER_PARTITION_BATCH_READER_H

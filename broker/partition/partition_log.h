@@ -65,10 +65,11 @@ struct listed_offset {
 
 /* Finds what ListOffsets returns for a time, or for a value of protocol/offset_times.h. Returns PST_AGAIN if
  * the result depends on a high watermark that partition_leader_offsets does not trust. Blocks only for a time
- * and for TIME_MAX_TIMESTAMP. */
+ * and for TIME_MAX_TIMESTAMP, which also fail as partition_find_time does. */
 MUST_CHECK enum pst_status partition_list_offset(struct partition *partition, int64_t timestamp,
                                                  enum partition_view view, struct listed_offset *ret);
-/* Finds the first record below end_offset at or after this time, or returns PST_NOT_FOUND. Blocks. */
+/* Finds the first record below end_offset at or after this time, or returns PST_NOT_FOUND. Waits for
+ * the disk, but not for the object store: PST_BUSY means that a download has begun; see partition_remote.h. */
 MUST_CHECK enum pst_status partition_find_time(struct partition *partition, int64_t timestamp_ms,
                                                int64_t end_offset, struct listed_offset *ret);
 

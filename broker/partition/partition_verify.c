@@ -1,5 +1,6 @@
 #include "broker/partition/partition_verify.h"
 
+#include "broker/partition/partition_remote.h"
 #include "broker/log/damage.h"
 #include "broker/log/verify.h"
 
@@ -28,12 +29,12 @@ enum pst_status partition_verify(struct partition *partition, struct partition_r
 
     read->fetch = wanted;
     status = partition_read(partition, read);
-    if (status == PST_AGAIN) {
+    if (status == PST_AGAIN && !read->fetch.is_remote) {
         partition_warm(partition, wanted.offset, read->view);
         read->fetch = wanted;
         status = partition_read(partition, read);
     }
-    if (status == PST_OK && read->fetch.slice.length_bytes > 0)
+    if (status == PST_OK && read->fetch.slice.length_bytes > 0 && !read->fetch.is_remote)
         status = verify_fetched(partition, &read->fetch);
     if (status != PST_OK)
         read->fetch.slice.length_bytes = 0;
@@ -59,11 +60,14 @@ enum pst_status partition_skip_expired(struct partition *partition, int64_t end_
     struct log_fetch fetch = {.offset = *offset, .end_offset = end_offset};
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
-    enum pst_status status;
+    struct log_offsets offsets;
+enum pst_status status;
 
-    if (log == NULL)
-        return PST_OFFLINE;
-    status = log_skip_expired(log, &fetch);
+if (log == NULL) return PST_OFFLINE;
+offsets = log_offsets(log);
+status = partition_skip_expired_remote(partition, log, &offsets, &fetch);
+if (status == PST_OK) status = log_skip_expired(log, &fetch);
+else status = PST_BUSY;
     partition_unpin_log(partition, pin);
     *offset = fetch.offset;
     return status;

@@ -165,6 +165,7 @@ void call_on_worker(struct call *call, api_handler handler);
 /* Runs handler(call) as one step in the user's turn (user_workers.h). Each step after the first waits while
  * the user is over the request quota. */
 void call_on_user_worker(struct call *call, api_handler handler);
+void call_on_user_worker_after(struct call *call, int32_t pause_ms, api_handler handler);
 /* Whether the handler should leave the rest to another step. Always false before the first step. */
 bool call_step_is_over(const struct call *call);
 /* Returns the call to its loop and runs handler(call) there. */

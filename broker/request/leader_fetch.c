@@ -29,12 +29,23 @@ static int32_t find_other_leader(const struct api_env *api, const struct leader_
     return api->peers == NULL || leader == api->node_id ? -1 : leader;
 }
 
-static enum pst_status take_fetched_batches(struct batch_reader *reader,
+/* A leader that is still downloading the records responds without any, although its log goes on. */
+static bool is_leader_downloading(const struct batch_reader *reader, const struct fetch_response_partition_data *data)
+{
+return data->records.length == 0 && reader->offset < data->last_stable_offset;
+}
+
+static enum pst_status take_fetched_batches(const struct api_env *api, struct batch_reader *reader,
                                             const struct fetch_response_partition_data *data)
 {
     if (data->error_code != KAFKA_NONE)
         return data->error_code == KAFKA_OFFSET_OUT_OF_RANGE ? PST_OUT_OF_RANGE : PST_OFFLINE;
-    return batch_reader_open_fetched(reader, data);
+    if (api->tier != NULL && is_leader_downloading(reader, data)) {
+batch_reader_close(reader);
+reader->read.fetch.is_remote = true;
+return PST_BUSY;
+}
+return batch_reader_open_fetched(reader, data);
 }
 
 enum pst_status leader_fetch(const struct api_env *api, const struct leader_fetch *fetch,
@@ -71,7 +82,7 @@ enum pst_status leader_fetch(const struct api_env *api, const struct leader_fetc
         &(struct peer_calls){api, fetch->user, .at = &call, .count = 1, .timeout_ms = FETCH_TIMEOUT_MS},
         arena);
     if (call.status == PST_OK && response.responses_count == 1 && response.responses[0].partitions_count == 1)
-        status = take_fetched_batches(reader, response.responses[0].partitions);
+        status = take_fetched_batches(api, reader, response.responses[0].partitions);
     arena_free(arena);
     return status;
 }

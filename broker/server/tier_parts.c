@@ -1,5 +1,7 @@
 #include "broker/server/tier_parts.h"
 
+#include "broker/tier/remote/chunk_cache.h"
+#include "broker/partition/partition_remote.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/options/options.h"
 #include "broker/tier/store/store.h"
@@ -38,8 +40,12 @@ enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api, c
     if (status != PST_OK)
         return status;
     settings.store = parts->store;
-    settings.cache = parts->cache;
+    status = chunk_cache_new(api->options, files, parts->store, metadata_dir, &parts->cache);
+if (status == PST_OK) {
+chunk_cache_set_waker(parts->cache, partition_wake_for_chunk, api->registry);
+settings.cache = parts->cache;
     status = tier_new(&settings, &parts->tier);
+}
     if (status != PST_OK)
         buf_printf(messages, "error: starting tiered storage: %s\n", pst_status_text(status));
     api->tier = parts->tier;
@@ -69,11 +75,13 @@ void tier_parts_apply_options(const struct tier_parts *parts, const struct broke
 void tier_parts_stop(struct tier_parts *parts)
 {
     ticker_stop(&parts->ticker);
-    tier_stop(parts->tier);
+    chunk_cache_stop(parts->cache);
+tier_stop(parts->tier);
 }
 
 void tier_parts_free(struct tier_parts *parts)
 {
     tier_free(parts->tier);
-    store_close(parts->store);
+    chunk_cache_free(parts->cache);
+store_close(parts->store);
 }

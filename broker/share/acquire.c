@@ -1,5 +1,6 @@
 #include "broker/share/acquire.h"
 
+#include "broker/partition/partition_remote.h"
 #include "broker/partition/partition_verify.h"
 #include "broker/share/batch_cache.h"
 #include "broker/share/losses.h"
@@ -449,7 +450,9 @@ static enum pst_status acquire_records(struct acquiring *acquiring)
         status = batch_reader_open(acquiring->scan, (uint32_t)max_i64(length_max, SLICE_BYTES_MIN));
         if (status == PST_OK)
             wanted = acquire_from_slice(acquiring, wanted, &status);
-        batch_reader_close(acquiring->scan);
+        if (status == PST_IO && partition_read_lacks_chunk(&acquiring->scan->read))
+status = PST_BUSY; /* after an error, the client would fetch again at once */
+batch_reader_close(acquiring->scan);
         if (status == PST_EOF && acquiring->offset > before)
             status = PST_OK;
     }
@@ -563,7 +566,10 @@ static int16_t error_of_acquisition(struct acquiring *acquiring, enum pst_status
         if (!pause_share_search(acquiring))
             start_share_warming(acquiring);
         return KAFKA_NONE;
-    case PST_OK:
+    case PST_BUSY:
+acquiring->share->notes_retry_ms = acquiring->now_ms + REMOTE_RETRY_MS;
+return KAFKA_NONE;
+case PST_OK:
     case PST_NOMEM:
         return KAFKA_NONE;
     case PST_OUT_OF_RANGE: /* the log start offset has just moved */

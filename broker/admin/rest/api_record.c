@@ -1,5 +1,7 @@
 #include "broker/admin/rest/api_record.h"
 
+#include "broker/partition/partition_remote.h"
+#include "broker/admin/stats/store_wait.h"
 #include "broker/admin/search/readable.h"
 #include "broker/admin/search/record_json.h"
 #include "broker/admin/search/record_scan.h"
@@ -97,6 +99,12 @@ static void refuse_unreadable_record(struct http_call *call, enum pst_status sta
                  reason_of_unreadable_record(status));
 }
 
+static void refuse_remote_record(struct http_call *call)
+{
+http_header(call, "Retry-After", "1");
+http_problem(call, 503, NULL, "offset", "the object store has not supplied the record; try again, or see the broker's health");
+}
+
 static void explain_missing_record(struct http_call *call, const struct record_scan *scan, int64_t offset,
                                    enum pst_status status)
 {
@@ -188,8 +196,11 @@ static void with_record(struct http_call *call, struct record_display *display, 
         http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL, "the partition does not exist");
         return;
     }
-    status = find_in_scan(call, &scan, &request);
-    if (status != PST_OK)
+    scan.store_wait_us = STORE_WAIT_US;
+status = find_in_scan(call, &scan, &request);
+if ((status == PST_BUSY || status == PST_IO) && partition_read_lacks_chunk(&scan.reader.read))
+refuse_remote_record(call);
+else if (status != PST_OK)
         explain_missing_record(call, &scan, request.offset, status);
     record_scan_end(&scan);
     while (request.download.is_paused)

@@ -1,5 +1,6 @@
 #include "broker/admin/rest/api_records.h"
 
+#include "broker/admin/stats/store_wait.h"
 #include "broker/admin/rest/api_topics.h"
 #include "broker/admin/search/bookmarks.h"
 #include "broker/admin/search/readable.h"
@@ -141,8 +142,10 @@ static bool has_start(struct str text, const char *start, struct str *ret_rest)
 
 static void position_at_time(struct search *search, struct search_source *source, int64_t time_ms)
 {
-    source->low = readable_offset_at(search->call->admin->api, search->call->principal, search->topic,
-                                     source->partition, time_ms, source->high);
+    int64_t wait_us = search->left_out == 0 ? STORE_WAIT_US : 0;
+
+source->low = readable_offset_at(search->call->admin->api, search->call->principal, search->topic,
+                                     source->partition, time_ms, source->high, &wait_us);
     if (source->low >= 0)
         return;
     source->low = source->high;

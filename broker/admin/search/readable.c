@@ -63,14 +63,14 @@ struct readable_range readable_range_of(const struct api_env *api, const struct 
 }
 
 int64_t readable_offset_at(const struct api_env *api, const struct principal *user, struct str topic,
-                           int32_t partition, int64_t time_ms, int64_t end_offset)
+                           int32_t partition, int64_t time_ms, int64_t end_offset, int64_t *store_wait_us)
 {
     struct readable_range local = {.partition = partition};
     int64_t offset = NOT_ANSWERED;
     struct leader_offsets offsets;
 
     if (read_local_range(api, topic, &local))
-        return topic_offset_at(api->registry, topic, partition, time_ms, end_offset);
+        return topic_offset_at(api->registry, topic, partition, time_ms, end_offset, store_wait_us);
     leader_offsets_begin(&offsets, api, user);
     /* negative timestamps are special in ListOffsets */
     leader_offsets_want(&offsets, topic, partition, time_ms < 0 ? 0 : time_ms, &offset);

@@ -26,6 +26,6 @@ struct readable_range readable_range_of(const struct api_env *api, const struct 
                                         struct str topic, int32_t partition);
 /* Like topic_offset_at. Returns -1 if the leader has not responded. */
 int64_t readable_offset_at(const struct api_env *api, const struct principal *user, struct str topic,
-                           int32_t partition, int64_t time_ms, int64_t end_offset);
+                           int32_t partition, int64_t time_ms, int64_t end_offset, int64_t *store_wait_us);
 
 #endif

@@ -1,5 +1,6 @@
 #include "broker/admin/stats/topic_facts.h"
 
+#include "broker/admin/stats/store_wait.h"
 #include "broker/partition/registry.h"
 #include "common/minmax.h"
 
@@ -85,7 +86,7 @@ bool topic_log_config(struct registry *registry, const struct metadata_topic *to
 }
 
 int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t index, int64_t time_ms,
-                        int64_t end_offset)
+                        int64_t end_offset, int64_t *wait_us)
 {
     struct partition *partition;
     enum pst_status status;
@@ -93,7 +94,11 @@ int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t ind
 
     if (registry_find(registry, topic, index, &partition) != PST_OK)
         return end_offset;
-    status = partition_find_time(partition, time_ms, end_offset, &found);
+    do
+status = partition_find_time(partition, time_ms, end_offset, &found);
+while (status == PST_BUSY && store_wait(wait_us));
     partition_unref(partition);
-    return status == PST_OK ? found.offset : end_offset;
+    if (status == PST_NOT_FOUND)
+return end_offset;
+return status == PST_OK ? found.offset : -1;
 }

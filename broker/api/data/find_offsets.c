@@ -4,9 +4,11 @@
  * FindNext below its Offset, and the client continues there. */
 #include "broker/api/data/find_offsets.h"
 
+#include "common/minmax.h"
+#include "broker/partition/remote_lookup.h"
 #include "broker/log/lookup/lookup.h"
 #include "broker/metadata/configs/extra_configs.h"
-#include "broker/partition/partition_log.h"
+#include "broker/partition/partition_remote.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/lookup.h"
@@ -16,6 +18,26 @@
 
 #define FOUND_MAX 1000
 #define FIND_US   200000 /* the user's other requests wait for this worker */
+
+/* Owner: the call. */
+struct found_offsets {
+struct list_offsets_response response;
+bool awaits_download;
+};
+
+static enum pst_status find_in_either_tier(const struct call *call, struct partition *partition, const struct log_offsets *offsets, struct log_lookup *lookup)
+{
+struct found_offsets *found = call->state;
+int64_t from = max_i64(lookup->offset, offsets->start);
+enum pst_status status;
+
+if (from >= offsets->local_start)
+return partition_lookup(partition, lookup);
+lookup->offset = from;
+status = remote_lookup(partition, call->env->clock, offsets->local_start, lookup);
+found->awaits_download |= status == PST_AGAIN && lookup->offset == from;
+return status == PST_AGAIN ? PST_OK : status;
+}
 
 /* Uses up a part of lookup->found and lookup->limit. */
 static int16_t find_in_log(const struct call *call, struct partition *partition, struct log_lookup *lookup,
@@ -28,7 +50,7 @@ static int16_t find_in_log(const struct call *call, struct partition *partition,
     if (status != PST_OK)
         return status == PST_AGAIN ? KAFKA_OFFSET_NOT_AVAILABLE : KAFKA_KAFKA_STORAGE_ERROR;
     lookup->end_offset = request->isolation_level != 0 ? offsets.last_stable : offsets.high_watermark;
-    status = partition_lookup(partition, lookup);
+    status = find_in_either_tier(call, partition, &offsets, lookup);
     if (status != PST_OK)
         return status == PST_FULL ? KAFKA_MESSAGE_TOO_LARGE : error_of_status(status);
     ret->offset = lookup->end_offset;
@@ -82,6 +104,13 @@ static bool find_in_topic(const struct call *call, const struct list_offsets_req
     return ret->partitions != NULL;
 }
 
+static void respond_with_found_offsets(struct call *call)
+{
+const struct found_offsets *found = call->state;
+
+call_respond(call, &found->response);
+}
+
 void find_offsets_respond(struct call *call)
 {
     const struct list_offsets_request *request = call->request;
@@ -92,18 +121,25 @@ void find_offsets_respond(struct call *call)
                                 .limit = request->find_limit < 1 || request->find_limit > FOUND_MAX
                                              ? FOUND_MAX
                                              : request->find_limit};
-    bool fits;
+    struct found_offsets *found = arena_alloc_zero(call->arena, sizeof *found);
+bool fits;
 
     CALL_RESPONSE(list_offsets_response, response);
     lookup.found = arena_array(call->arena, (size_t)lookup.limit, sizeof *lookup.found);
     response.topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response.topics);
-    fits = image != NULL && lookup.found != NULL && response.topics != NULL;
+    call->state = found;
+fits = image != NULL && found != NULL && lookup.found != NULL && response.topics != NULL;
     for (int32_t i = 0; fits && i < request->topics_count; i++) {
         lookup.fields = extra_config_text(image, EXTRA_TOPIC_INDEX, request->topics[i].name);
         fits = find_in_topic(call, &request->topics[i], &lookup, &response.topics[response.topics_count++]);
     }
-    if (fits)
-        call_respond(call, &response);
-    else
-        call_fail(call, "out of memory");
+    if (!fits) {
+call_fail(call, "out of memory");
+return;
+}
+found->response = response;
+if (found->awaits_download) /* the client asks again at once */
+call_on_user_worker_after(call, REMOTE_RETRY_MS, respond_with_found_offsets);
+else
+respond_with_found_offsets(call);
 }

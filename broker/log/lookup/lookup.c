@@ -110,16 +110,16 @@ static void pass_offsets_below(struct log_lookup *lookup, int64_t offset)
         lookup->offset = min_i64(offset, lookup->end_offset);
 }
 
-static bool record_has_value(const struct finder *finder, const struct record *record)
+bool log_lookup_matches(const struct log_lookup *lookup, const struct record *record)
 {
+struct str name = lookup_header_name(lookup->field);
     struct str rest = record->raw_headers;
     struct record_header header;
 
-    if (str_is_null(finder->name))
-        return !str_is_null(record->key) && str_equal(record->key, finder->lookup->value);
+    if (str_is_null(name)) return !str_is_null(record->key) && str_equal(record->key, lookup->value);
     while (record_header_next(&rest, &header)) {
-        if (!str_is_null(header.value) && str_equal(header.key, finder->name) &&
-            str_equal(header.value, finder->lookup->value))
+        if (!str_is_null(header.value) && str_equal(header.key, name) &&
+            str_equal(header.value, lookup->value))
             return true;
     }
     return false;
@@ -142,7 +142,7 @@ static enum pst_status compare_next_batch(struct finder *finder)
         records.first_offset = lookup->offset;
         while (lookup->count < lookup->limit && (status = record_stream_next(&records, &record)) == PST_OK) {
             if (record.offset >= lookup->offset && record.offset < lookup->end_offset &&
-                record_has_value(finder, &record)) {
+                log_lookup_matches(finder->lookup, &record)) {
                 lookup->found[lookup->count++] = record.offset;
                 lookup->offset = record.offset + 1;
             }
@@ -260,7 +260,11 @@ enum pst_status log_lookup(struct log *log, struct log_lookup *lookup)
         status = indexed_segment_open(log, lookup->offset, lookup->fields, &finder.indexed);
         if (status != PST_OK)
             break;
-        segment_reader_init(&finder.reader, CANDIDATE_BYTES);
+        if (lookup->offset < log_offsets(log).local_start) { /* its segment has just left the disk */
+indexed_segment_close(&finder.indexed);
+break;
+}
+segment_reader_init(&finder.reader, CANDIDATE_BYTES);
         status = look_up_in_segment(&finder);
         segment_reader_free(&finder.reader);
         indexed_segment_close(&finder.indexed);

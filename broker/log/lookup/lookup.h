@@ -23,8 +23,12 @@ struct log_lookup {
 
 /* Stores the offsets of the matching records in ascending order, including those of aborted transactions.
  * Returns PST_CORRUPT if a batch that it needs is damaged, PST_FULL if one is too large to decompress,
- * PST_BUSY if other readers hold the memory for that, PST_IO or PST_NOMEM. */
+ * PST_BUSY if other readers hold the memory for that, PST_IO or PST_NOMEM. Ends early at an
+ * offset that only the object store has. */
 MUST_CHECK enum pst_status log_lookup(struct log *log, struct log_lookup *lookup);
+
+struct record;
+bool log_lookup_matches(const struct log_lookup *lookup, const struct record *record);
 
 /* Indexes the next part of the log below the high watermark, and returns whether more is left. An empty
  * `fields` removes the index files. A failure is logged and retried later, and never takes the log offline.
