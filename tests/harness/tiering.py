@@ -3,7 +3,7 @@ import glob
 import os
 
 from tests.harness.admin import create
-from tests.harness.batches import batch
+from tests.harness.batches import batch, parse_batches
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, Broker, wait_for
 
@@ -49,6 +49,21 @@ class TieredBroker(Broker):
         for value in values:
             assert client.produce(topic, batch([value], timestamp), partition)[0] == 0
         return values
+
+    def values(self, topic: str, offset: int = 0) -> list[bytes]:
+        """Reads partition 0 to its end. On a busy machine, a response may be empty until a download has ended."""
+        client, found = self.client(), []
+
+        def has_read_all():
+            error, end, data = client.fetch(topic, offset + len(found))
+            assert error == 0, error
+            for its_offset, _, value in parse_batches(data):
+                if its_offset == offset + len(found):
+                    found.append(value)
+            return offset + len(found) == end
+
+        wait_for(has_read_all, "the end of " + topic, 60)
+        return found
 
     def offset(self, topic: str, timestamp: int, partition: int = 0) -> int:
         return listed_offset(self.client(), topic, timestamp, partition)

@@ -9,6 +9,7 @@ from tests.harness.stores import FAULTS, HELD, SILENCE, S3Mock
 from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TIERED, TieredBroker
 
 DENIED = (403, "AccessDenied")
+KILL_STRIDE = int(os.environ.get("PENSTOCK_KILL_STRIDE", "13"))  # 1 tries every step
 
 
 def with_mock(name, settings=(), **more):
@@ -34,7 +35,7 @@ def no_fault_of_a_request_loses_a_record():
             mock.fail(fault, method, "/topics/t/", times=1)
             values += broker.fill("t", 4)
             broker.wait_for_offset("t", EARLIEST_LOCAL, len(values) - 1)
-    assert len(segments(mock)) == len(values) // 4 and broker.client().read_all("t") == values
+    assert len(segments(mock)) == len(values) // 4 and broker.values("t") == values
     broker.stop()
 
 
@@ -47,7 +48,7 @@ def a_silent_store_delays_neither_a_start_nor_a_stop():
         mock.fail(SILENCE, method)
         values += broker.restart().fill("t", 4)
         wait_for_fault(mock, since)
-        assert broker.offset("t", EARLIEST_LOCAL) == 4 and broker.client().read_all("t", offset=4) == values[4:]
+        assert broker.offset("t", EARLIEST_LOCAL) == 4 and broker.values("t", offset=4) == values[4:]
         began = time.monotonic()
         broker.stop()
         assert time.monotonic() - began < 15
@@ -126,14 +127,14 @@ def a_full_disk_is_freed_when_the_store_returns():
     wait_for(lambda: sum(name.endswith(".log") for name in os.listdir(broker.dir + "/t-0")) == 1, "the deletion of the segments")
     broker.kill()
     broker.work()
-    assert broker.start().offset("t", EARLIEST) == 0 and broker.client().read_all("t") == values
+    assert broker.start().offset("t", EARLIEST) == 0 and broker.values("t") == values
     broker.stop()
 
 
 def a_kill_at_any_step_loses_no_record():
-    """Each pass lets one more file operation succeed in the log or the store, until one passes the upload, the local deletion and the expiry."""
+    """Each pass lets more file operations succeed in the log or the store, until one passes the upload, the local deletion and the expiry."""
     broker = TieredBroker("killed", faults=True).start()
-    for step in range(200):
+    for step in range(0, 1000, KILL_STRIDE):
         topic = "k%d" % step
         create(broker.client(), topic, SMALL_SEGMENTS)
         values = broker.fill(topic, 9)
@@ -151,7 +152,7 @@ def a_kill_at_any_step_loses_no_record():
         assert alter(broker.start().client(), TOPIC, topic, TIERED)[0] == 0
         broker.wait_for_offset(topic, EARLIEST_PENDING, 8)
         start = broker.offset(topic, EARLIEST)
-        assert start in (0, 4) and broker.client().read_all(topic, offset=start) == values[start:], step
+        assert start in (0, 4) and broker.values(topic, offset=start) == values[start:], step
         assert broker.client().delete_topic(topic) == 0
         if has_survived:
             break

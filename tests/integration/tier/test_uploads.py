@@ -90,7 +90,7 @@ def tiering_is_paused_turned_off_and_turned_on():
     assert broker.offset("t", EARLIEST) == 12
     change(broker, {"remote.storage.enable": "true", "local.retention.bytes": 1})
     broker.wait_for_offset("t", EARLIEST_LOCAL, 20)
-    assert len(broker.client().read_all("t", offset=12)) == 9
+    assert len(broker.values("t", offset=12)) == 9
     broker.stop()
 
 
@@ -104,7 +104,7 @@ def a_deleted_topic_leaves_the_store_after_a_kill():
     broker.settings.pop()
     wait_for_objects(broker.restart(), 1)
     broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
-    assert broker.client().read_all("t") == values and len(glob.glob(broker.bucket + "/*/deleted/*")) == 1
+    assert broker.values("t") == values and len(glob.glob(broker.bucket + "/*/deleted/*")) == 1
     broker.stop()
 
 
@@ -116,7 +116,7 @@ def a_vanished_object_is_uploaded_again_before_its_segment_goes():
     os.remove(broker.objects("t")[1])
     change(broker, {"local.retention.bytes": 1})
     broker.wait_for_offset("t", EARLIEST_LOCAL, 12)
-    assert len(broker.objects("t")) == 3 and broker.client().read_all("t") == values
+    assert len(broker.objects("t")) == 3 and broker.values("t") == values
     broker.stop()
 
 
@@ -147,7 +147,7 @@ def another_store_gets_nothing():
     wrong.stop()
     assert not os.listdir(wrong.bucket)
     broker.start().wait_for_offset("t", EARLIEST_LOCAL, 20)
-    assert len(broker.client().read_all("t")) == 21
+    assert len(broker.values("t")) == 21
     broker.stop()
 
 
@@ -169,7 +169,7 @@ def an_old_copy_of_the_data_deletes_and_serves_no_later_object():
     broker.shift_clock(60000)
     values = broker.start().fill("t", 12, tag=b"new")
     broker.wait_for_offset("t", EARLIEST_LOCAL, 20)
-    assert broker.offset("t", EARLIEST) == 4 and broker.client().read_all("t", offset=9) == values
+    assert broker.offset("t", EARLIEST) == 4 and broker.values("t", offset=9) == values
     assert broker.has_logged("tier.objects.stray")
     assert broker.client().delete_records("t", 20) == (0, 20)
     wait_for_objects(broker, 2)
@@ -191,7 +191,7 @@ def an_object_with_another_last_batch_never_counts():
     change(broker.start(), {"local.retention.bytes": 1})
     wait_for(lambda: broker.objects("t", pattern="stray-*"), "the marker")
     broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
-    assert broker.restart().client().read_all("t") == values
+    assert broker.restart().values("t") == values
     broker.stop()
 
 
@@ -202,7 +202,7 @@ def a_superseded_broker_changes_nothing():
     before = sorted(Path(broker.bucket).rglob("*"))
     assert broker.client().delete_records("t", 4) == (0, 4)
     broker.fill("t", 200)
-    assert len(broker.client().read_all("t", offset=4)) == 209 and broker.offset("t", EARLIEST_LOCAL) == 12
+    assert len(broker.values("t", offset=4)) == 209 and broker.offset("t", EARLIEST_LOCAL) == 12
     assert broker.client().delete_topic("t") == 0
     broker.restart().wait_for_event(" tier.superseded ").stop()
     assert sorted(Path(broker.bucket).rglob("*")) == before
