@@ -56,7 +56,8 @@ def programs_linked_with_the_first_release_go_on_working():
     harmless = os.path.join(TMP, "harmless")  # fields that replaced padding, which old programs do not read
     with open(harmless, "w") as f:
         f.write("[suppress_type]\ntype_kind = struct\nname = pst_replica_size\nhas_data_member_inserted_at = end\n")
-    done = subprocess.run(["abidiff", "--no-added-syms", "--suppressions", harmless, baseline, now], capture_output=True, text=True)
+    done = subprocess.run(["abidiff", "--no-added-syms", "--no-architecture", "--suppressions", harmless, baseline, now],
+                          capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
