@@ -13,11 +13,11 @@ from typing import Any
 
 from tests.cluster.load import TRANSIENT, Fault, Worker, Writer
 from tests.cluster.routes import Routes
-from tests.cluster.testbed import BROKERS, Testbed
+from tests.cluster.testbed import Testbed
 from tests.harness.admin import GROUP, alter
 from tests.harness.batches import is_intact, raw_batches
 from tests.harness.client import Client
-from tests.harness.share_client import (ACCEPT, REJECT, RELEASE, Ack, Delivery, Member, Partition, find_share_coordinator, read_records, state_call,
+from tests.harness.share_client import (ACCEPT, REJECT, RELEASE, Ack, Delivery, Member, Partition, read_records, state_call,
                                         topic_id)
 
 Place = tuple[int, int]  # offset and partition
@@ -28,7 +28,7 @@ NOT_LEADER = 6
 def ask_share_coordinator(routes: Routes, api: str, group: str, partition: Partition, **fields: Any) -> dict[str, Any]:
     """Raises an AssertionError unless the request succeeds."""
     try:
-        found = find_share_coordinator(routes.to(random.choice(BROKERS)), group, partition)
+        found = routes.ask_any("FindCoordinator", 6, {"keyType": 2, "coordinatorKeys": ["%s:%s:%d" % (group, *partition)]})["coordinators"][0]
         assert found["errorCode"] == 0, found
         result = state_call(routes.to(found["nodeId"]), api, group, partition, **fields)
     except TRANSIENT:
