@@ -21,6 +21,8 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -934,6 +936,16 @@ static void file_ranges_arrive_between_their_bytes_hot_or_cold(void **state)
 }
 
 static _Atomic bool disk_is_slow;
+
+/* Before Linux 6.5 the broker probes the page cache with this call, and the kernel fills a hole at once. */
+ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t position, int flags)
+{
+    if (disk_is_slow && (flags & RWF_NOWAIT) != 0 && position >= FILE_BYTES) {
+        errno = EAGAIN;
+        return -1;
+    }
+    return syscall(SYS_preadv2, fd, parts, count, position, 0L, flags);
+}
 
 static void wait_for_disk(struct worker_job *job)
 {
