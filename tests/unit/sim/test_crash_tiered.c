@@ -5,6 +5,7 @@
 #include "broker/log/log_fetch.h"
 #include "broker/log/remote_checkpoint.h"
 #include "common/crc32c.h"
+#include "common/minmax.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
@@ -29,6 +30,7 @@
 static struct log_fixture fixture;
 static struct file_ops files;
 static struct dice dice;
+static int64_t checkpointed_start; /* the highest local start that the directory's checkpoint may hold */
 static void (*check_image)(struct log *log);
 
 static void append_in_epoch(uint8_t *bytes, uint32_t size, enum append_origin origin, int32_t epoch)
@@ -64,6 +66,7 @@ static int fill_log(void **state)
 
     (void)state;
     log_fixture_init(&fixture);
+    checkpointed_start = 0;
     files = unsynced_files;
     fixture.env.files = &files;
     fixture.env.replicated = true;
@@ -258,11 +261,13 @@ static void expect_tiered_from_two(struct log *log)
 
 static void check_copy(const char *path)
 {
-    struct log_opening opening = {.path = path, .log_start_checkpoint = log_offsets(fixture.log).local_start};
+    struct log_opening opening = {.path = path};
     struct log_env env = fixture.env;
     struct log *log;
     char *text;
 
+    checkpointed_start = max_i64(checkpointed_start, log_offsets(fixture.log).local_start);
+    opening.log_start_checkpoint = checkpointed_start;
     env.files = &unsynced_files;
     assert_int_equal(log_open(&env, NULL, &opening, &fixture.config, &log, &text), PST_OK);
     expect_epochs(log);

@@ -5,6 +5,7 @@
 #include "broker/peers/peers.h"
 #include "broker/replication/fetcher.h"
 #include "broker/replication/limits.h"
+#include "broker/tier/tier.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -77,6 +78,11 @@ void partition_restart_from_tail(struct partition *partition, const struct follo
     (void)leader_start;
     (void)tail;
     fail_msg("%s has no store", partition->topic);
+}
+
+void tier_fetch_tail(struct tail_request *request)
+{
+    fail_msg("%s has no store", request->partition->topic);
 }
 
 /* ---- stub connections to the leader ---- */
