@@ -451,8 +451,10 @@ enum pst_status broker_stop(struct broker *broker)
     start_apply_free(broker->start_apply);
     if (broker->api.peers != NULL && broker->api.registry != NULL)
         (void)ticker_start(&ticker, "shutdown"); /* the shutdown goes on without it */
-    if (broker->api.peers != NULL && broker->api.metadata != NULL)
+    if (broker->api.peers != NULL && broker->api.metadata != NULL) {
+        backup_begin_handover(broker->api.backup);
         broker_leave(broker, served ? LEAVE_MS : 0);
+    }
 
     /* 2. Cut long work on the logs short, and stop the sources of requests.  HTTP comes first, because its
      * handlers use the other parts and send requests to the loops. */

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #define PASS_MS          1000
+#define HANDOVER_PASS_MS 20
 #define FINAL_PASS_MS    5
 #define LATE_PASS_MS     10000 /* after this time without a pass, the age is unknown */
 #define RETRY_PAUSE_MS   10000
@@ -56,7 +57,9 @@ struct backup {
 
     pthread_mutex_t lock; /* guards the rest */
     pthread_cond_t changed;
-    bool is_woken;
+    int64_t pass_ms; /* the time between passes */
+    bool is_woken;   /* the next pass begins at once */
+    bool is_in_pass;
     bool is_stopping;
     int64_t deadline_us; /* of the final round; 0 before it */
     bool has_finished;
@@ -243,7 +246,6 @@ static bool has_final_round_ended(const struct backup *backup)
 static void *run_backup_thread(void *arg)
 {
     struct backup *backup = arg;
-    int64_t pass_ms = min_i64(PASS_MS, backup->settings.options->tier_backup_interval_ms / 4);
 
     pthread_setname_np(pthread_self(), "backup");
     pthread_mutex_lock(&backup->lock);
@@ -252,17 +254,17 @@ static void *run_backup_thread(void *arg)
         struct backup_pass pass;
 
         backup->is_woken = false;
+        backup->is_in_pass = true;
         pthread_mutex_unlock(&backup->lock);
         pass = run_backup_pass(backup, deadline_us);
         pthread_mutex_lock(&backup->lock);
+        backup->is_in_pass = false;
         backup->last_pass = pass;
         snprintf(backup->error, sizeof backup->error, "%s", pass.error == NULL ? "" : pass.error);
         backup->has_finished = has_final_round_ended(backup);
-        if (backup->has_finished)
-            pthread_cond_broadcast(&backup->changed);
-        else if (!backup->is_woken)
-            monotonic_cond_wait_for(&backup->changed, &backup->lock,
-                                    (pass.is_final ? FINAL_PASS_MS : pass_ms) * 1000);
+        pthread_cond_broadcast(&backup->changed);
+        if (!backup->is_woken)
+            monotonic_cond_wait_for(&backup->changed, &backup->lock, backup->pass_ms * 1000);
     }
     pthread_mutex_unlock(&backup->lock);
     return NULL;
@@ -283,6 +285,7 @@ static struct backup *new_backup(const struct backup_settings *settings)
     backup->timeline = -1;
     backup->report_round = -1;
     backup->saved_ms = -1;
+    backup->pass_ms = min_i64(PASS_MS, settings->options->tier_backup_interval_ms / 4);
     backup->last_pass.oldest_ms = -1;
     pthread_mutex_init(&backup->lock, NULL);
     monotonic_cond_init(&backup->changed);
@@ -309,6 +312,27 @@ enum pst_status backup_start(const struct backup_settings *settings, struct back
         return status;
     backup->has_thread = thread_start_without_signals(&backup->thread, run_backup_thread, backup);
     return backup->has_thread ? PST_OK : PST_NOMEM;
+}
+
+/* The caller holds the lock. */
+static void hurry_backup(struct backup *backup, int64_t pass_ms)
+{
+    backup->pass_ms = pass_ms;
+    backup->is_woken = true;
+    pthread_cond_broadcast(&backup->changed);
+}
+
+void backup_begin_handover(struct backup *backup)
+{
+    int64_t deadline_us = clock_monotonic_us(&real_clock) + PASS_MS * 1000;
+
+    if (backup == NULL || !backup->has_thread)
+        return;
+    pthread_mutex_lock(&backup->lock);
+    hurry_backup(backup, HANDOVER_PASS_MS);
+    while ((backup->is_woken || backup->is_in_pass) && clock_monotonic_us(&real_clock) < deadline_us)
+        monotonic_cond_wait(&backup->changed, &backup->lock, deadline_us);
+    pthread_mutex_unlock(&backup->lock);
 }
 
 /* The caller holds the lock. */
@@ -341,8 +365,7 @@ void backup_finish(struct backup *backup)
         return;
     pthread_mutex_lock(&backup->lock);
     backup->deadline_us = began_us + backup->settings.options->tier_stop_timeout_ms * 1000;
-    backup->is_woken = true;
-    pthread_cond_broadcast(&backup->changed);
+    hurry_backup(backup, FINAL_PASS_MS);
     while (!backup->has_finished && clock_monotonic_us(&real_clock) < backup->deadline_us)
         monotonic_cond_wait(&backup->changed, &backup->lock, backup->deadline_us);
     log_final_round(backup, (clock_monotonic_us(&real_clock) - began_us) / 1000);
@@ -355,8 +378,7 @@ void backup_stop(struct backup *backup)
         return;
     pthread_mutex_lock(&backup->lock);
     backup->is_stopping = true;
-    backup->is_woken = true;
-    pthread_cond_broadcast(&backup->changed);
+    hurry_backup(backup, FINAL_PASS_MS);
     pthread_mutex_unlock(&backup->lock);
     store_cancel(tier_store(backup->settings.tier));
     if (backup->has_thread)

@@ -12,8 +12,11 @@ struct backup;
 /* Control thread, once the leader epochs are settled. *ret may be set after a failure too. */
 MUST_CHECK enum pst_status backup_start(const struct backup_settings *settings, struct backup **ret);
 
-/* The next three accept NULL. The thread that stops the broker calls them in this order. */
+/* The next four accept NULL. The thread that stops the broker calls them in this order. */
 
+/* Call it before a controlled shutdown. The backup notes what the broker leads, and from then on looks more
+ * often, so that it can report until when that was so. Waits a second at most. */
+void backup_begin_handover(struct backup *backup);
 /* Completes the backup within penstock.tier.stop.timeout.ms, and logs the result. Call it when nothing writes
  * to the logs any more, but before tier_stop. */
 void backup_finish(struct backup *backup);
