@@ -1,8 +1,8 @@
 /* Finds what a consumer must not see: the aborted transactions under read_committed, and expired records. */
 #include "broker/log/log_fetch.h"
 
-#include "broker/log/log_tier.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/log_tier.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
@@ -186,9 +186,9 @@ bool log_expiry_needs_search(const struct log *log)
 
 int64_t log_oldest_unexpired_ms(const struct log *log)
 {
-int64_t ttl_ms = atomic_load(&log->ttl_ms);
+    int64_t ttl_ms = atomic_load(&log->ttl_ms);
 
-return ttl_ms <= 0 ? 0 : clock_wall_ms(log->env.clock) - ttl_ms;
+    return ttl_ms <= 0 ? 0 : clock_wall_ms(log->env.clock) - ttl_ms;
 }
 
 static int64_t first_unexpired_offset(const struct log *log, int64_t offset, int64_t end_offset)

@@ -32,8 +32,8 @@ static bool report_reader_damage(const struct batch_reader *reader, bool is_cert
 static enum pst_status fail_for_damage(const struct batch_reader *reader)
 {
     if (reader->read.fetch.is_remote) /* only the cached copy is damaged */
-return PST_IO;
-report_reader_damage(reader, true);
+        return PST_IO;
+    report_reader_damage(reader, true);
     return PST_CORRUPT;
 }
 
@@ -162,8 +162,8 @@ static enum pst_status find_local_slice(struct batch_reader *reader, uint32_t le
             .fetch = {.offset = reader->offset, .length_max = length_max, .first_whole = true}};
         status = partition_read(reader->partition, &reader->read);
         *ret_was_cold = warmings > 0;
-if (status == PST_AGAIN && reader->read.fetch.is_remote)
-return PST_BUSY;
+        if (status == PST_AGAIN && reader->read.fetch.is_remote)
+            return PST_BUSY;
         if (status != PST_AGAIN || !reader->may_block)
             return status;
         if (warmings == WARMINGS_MAX) /* memory or file descriptors are short */
@@ -340,8 +340,8 @@ enum pst_status batch_reader_bytes(struct batch_reader *reader, const uint8_t **
         return status;
     if (!record_batch_crc_matches(*ret, size)) {
         if (reader->read.fetch.is_remote)
-return PST_IO;
-reader->is_damaged = report_reader_damage(reader, true) || !reader->accepts_bad_crc;
+            return PST_IO;
+        reader->is_damaged = report_reader_damage(reader, true) || !reader->accepts_bad_crc;
         if (reader->is_damaged)
             return PST_CORRUPT;
     }

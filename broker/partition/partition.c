@@ -1,8 +1,8 @@
 #include "broker/partition/partition_internal.h"
 
-#include "broker/partition/partition_remote.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/metadata/image/image.h"
+#include "broker/partition/partition_remote.h"
 #include "broker/tier/remote/catalog.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
@@ -294,28 +294,29 @@ static bool view_hides_expired(enum partition_view view)
     return view == VIEW_HIGH_WATERMARK || view == VIEW_LAST_STABLE;
 }
 
-static enum pst_status read_pinned_log(struct partition *partition, struct log *log, struct partition_read *read)
+static enum pst_status read_pinned_log(struct partition *partition, struct log *log,
+                                       struct partition_read *read)
 {
-bool hides_expired = view_hides_expired(read->view) && !read->shows_expired;
-struct log_fetch *fetch = &read->fetch;
-enum pst_status status;
+    bool hides_expired = view_hides_expired(read->view) && !read->shows_expired;
+    struct log_fetch *fetch = &read->fetch;
+    enum pst_status status;
 
-read->offsets = log_offsets(log);
-fetch->end_offset = partition_view_end(&read->offsets, read->view);
-fetch->names_aborted = read->view == VIEW_LAST_STABLE;
-fetch->is_remote = fetch->offset < read->offsets.local_start && fetch->offset >= read->offsets.start;
-if (fetch->is_remote) {
-fetch->slice = (struct log_slice){.fd = -1};
-fetch->readable_bytes = fetch->verified_end = 0;
-fetch->aborted = NULL;
-fetch->aborted_count = 0;
-status = partition_read_remote(partition, log, hides_expired, read);
-if (status != PST_EOF)
-return status;
-fetch->is_remote = false;
-}
-status = hides_expired ? log_skip_expired(log, fetch) : PST_OK;
-return status == PST_OK ? log_fetch(log, fetch) : status;
+    read->offsets = log_offsets(log);
+    fetch->end_offset = partition_view_end(&read->offsets, read->view);
+    fetch->names_aborted = read->view == VIEW_LAST_STABLE;
+    fetch->is_remote = fetch->offset < read->offsets.local_start && fetch->offset >= read->offsets.start;
+    if (fetch->is_remote) {
+        fetch->slice = (struct log_slice){.fd = -1};
+        fetch->readable_bytes = fetch->verified_end = 0;
+        fetch->aborted = NULL;
+        fetch->aborted_count = 0;
+        status = partition_read_remote(partition, log, hides_expired, read);
+        if (status != PST_EOF)
+            return status;
+        fetch->is_remote = false;
+    }
+    status = hides_expired ? log_skip_expired(log, fetch) : PST_OK;
+    return status == PST_OK ? log_fetch(log, fetch) : status;
 }
 
 enum pst_status partition_read(struct partition *partition, struct partition_read *read)
@@ -360,9 +361,9 @@ void partition_warm(struct partition *partition, int64_t offset, enum partition_
     if (view_hides_expired(view))
         offset = log_warm_expiry(log, offset, partition_view_end(&offsets, view));
     if (offset >= offsets.start && offset < offsets.local_start)
-partition_warm_remote(partition, offset, view);
-else
-log_read_warm(log, offset, partition_view_end(&offsets, view));
+        partition_warm_remote(partition, offset, view);
+    else
+        log_read_warm(log, offset, partition_view_end(&offsets, view));
     partition_unpin_log(partition, pin);
 }
 

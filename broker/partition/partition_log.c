@@ -1,11 +1,11 @@
 #include "broker/partition/partition_log.h"
 
-#include "common/minmax.h"
-#include "broker/log/log_tier.h"
-#include "broker/partition/partition_remote.h"
 #include "broker/log/damage.h"
+#include "broker/log/log_tier.h"
 #include "broker/log/lookup/lookup.h"
 #include "broker/partition/partition_internal.h"
+#include "broker/partition/partition_remote.h"
+#include "common/minmax.h"
 #include "protocol/offset_times.h"
 
 /* ---- the log's state ---- */
@@ -140,19 +140,20 @@ static const struct listed_offset no_offset = {-1, -1, -1};
 
 static struct listed_offset offset_with_epoch(struct log *log, int64_t offset, int32_t current_epoch)
 {
-return (struct listed_offset){offset, -1, offset < log_offsets(log).end ? log_epoch_at(log, offset) : current_epoch};
+    return (struct listed_offset){offset, -1,
+                                  offset < log_offsets(log).end ? log_epoch_at(log, offset) : current_epoch};
 }
 
 /* All below the local start is in the store, even before the partition has been listed. */
 static struct listed_offset list_tiered_offset(struct log *log, int64_t timestamp, int32_t current_epoch)
 {
-struct log_offsets offsets = log_offsets(log);
-int64_t known_end = log_tiered_end(log);
-int64_t end = max_i64(known_end, offsets.local_start);
+    struct log_offsets offsets = log_offsets(log);
+    int64_t known_end = log_tiered_end(log);
+    int64_t end = max_i64(known_end, offsets.local_start);
 
-if (timestamp == TIME_LATEST_TIERED)
-return end > offsets.start ? offset_with_epoch(log, end - 1, current_epoch) : no_offset;
-return known_end >= 0 && offsets.end > 0 ? offset_with_epoch(log, end, current_epoch) : no_offset;
+    if (timestamp == TIME_LATEST_TIERED)
+        return end > offsets.start ? offset_with_epoch(log, end - 1, current_epoch) : no_offset;
+    return known_end >= 0 && offsets.end > 0 ? offset_with_epoch(log, end, current_epoch) : no_offset;
 }
 
 static enum pst_status list_log_offset(struct partition *partition, struct log *log, int64_t timestamp,
@@ -171,9 +172,9 @@ static enum pst_status list_log_offset(struct partition *partition, struct log *
         *ret = (struct listed_offset){end_offset, -1, current_epoch};
         return is_end_certain ? PST_OK : PST_AGAIN;
     case TIME_EARLIEST_LOCAL:
-*ret = offset_with_epoch(log, offsets.local_start, current_epoch);
-return PST_OK;
-case TIME_EARLIEST:
+        *ret = offset_with_epoch(log, offsets.local_start, current_epoch);
+        return PST_OK;
+    case TIME_EARLIEST:
         *ret = (struct listed_offset){offsets.start, -1,
                                       offsets.start < offsets.end ? log_start_epoch(log) : current_epoch};
         return PST_OK;
@@ -213,8 +214,7 @@ enum pst_status partition_find_time(struct partition *partition, int64_t timesta
 
     if (log == NULL)
         return PST_OFFLINE;
-    status =
-        partition_search_time(partition, log, max_i64(timestamp_ms, -1), end_offset, ret);
+    status = partition_search_time(partition, log, max_i64(timestamp_ms, -1), end_offset, ret);
     partition_unpin_log(partition, pin);
     return status;
 }

@@ -69,7 +69,8 @@ struct listed_offset {
 MUST_CHECK enum pst_status partition_list_offset(struct partition *partition, int64_t timestamp,
                                                  enum partition_view view, struct listed_offset *ret);
 /* Finds the first record below end_offset at or after this time, or returns PST_NOT_FOUND. Waits for
- * the disk, but not for the object store: PST_BUSY means that a download has begun; see partition_remote.h. */
+ * the disk, but not for the object store: PST_BUSY means that a download has begun; see partition_remote.h.
+ */
 MUST_CHECK enum pst_status partition_find_time(struct partition *partition, int64_t timestamp_ms,
                                                int64_t end_offset, struct listed_offset *ret);
 

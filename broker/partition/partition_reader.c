@@ -1,9 +1,9 @@
 #include "broker/partition/partition_reader.h"
 
-#include "common/os/clock.h"
 #include "broker/partition/partition_remote.h"
 #include "broker/partition/partition_verify.h"
 #include "common/minmax.h"
+#include "common/os/clock.h"
 #include "common/os/page_cache.h"
 
 #include <stdlib.h>
@@ -24,8 +24,8 @@ struct read_totals {
     int64_t readable_bytes;
     bool failed; /* a partition cannot be read */
     bool cold;
-bool awaits_download;
-bool has_store_failed;
+    bool awaits_download;
+    bool has_store_failed;
 };
 
 static void drop_part_records(struct reader_part *part)
@@ -76,8 +76,8 @@ static uint32_t part_length_max(const struct reader_part *part, int64_t room)
     return (uint32_t)clamp_i64(min_i64(part->bytes_max, room), 0, UINT32_MAX);
 }
 
-/* Returns false if the partition cannot be read. A reader waits for a repair or the store as it waits for records, so that
- * its client does not retry in a tight loop. */
+/* Returns false if the partition cannot be read. A reader waits for a repair or the store as it waits for
+ * records, so that its client does not retry in a tight loop. */
 static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
 {
     uint32_t length_max = part_length_max(part, room);
@@ -94,8 +94,8 @@ static bool check_and_read(struct reader_part *part, int64_t room, bool first_wh
         .offset = part->offset, .length_max = length_max, .first_whole = first_whole && !part->held};
     part->status = partition_read(part->partition, &part->read);
     if (part->read.fetch.is_remote)
-return part->read.view != VIEW_END;
-if (needs_stalled_disk(part)) { /* the reader waits, as if there were no records yet */
+        return part->read.view != VIEW_END;
+    if (needs_stalled_disk(part)) { /* the reader waits, as if there were no records yet */
         drop_part_records(part);
         part->status = PST_AGAIN;
         return true;
@@ -156,27 +156,27 @@ static bool is_enough(const struct partition_reader *reader, const struct read_t
 /* Replaces is_enough while a part lacks its chunk. Such a part never delays the records of the others. */
 static bool has_waited_for_store(struct partition_reader *reader, const struct read_totals *totals)
 {
-int64_t now_us = clock_monotonic_us(&real_clock);
-bool is_late;
+    int64_t now_us = clock_monotonic_us(&real_clock);
+    bool is_late;
 
-if (reader->store_since_us == 0)
-reader->store_since_us = now_us;
-is_late = now_us - reader->store_since_us >= reader->download_wait_ms * 1000;
-if (totals->failed || totals->bytes > 0)
-return true;
-return totals->awaits_download ? is_late && reader->timed_out : is_late || reader->timed_out;
+    if (reader->store_since_us == 0)
+        reader->store_since_us = now_us;
+    is_late = now_us - reader->store_since_us >= reader->download_wait_ms * 1000;
+    if (totals->failed || totals->bytes > 0)
+        return true;
+    return totals->awaits_download ? is_late && reader->timed_out : is_late || reader->timed_out;
 }
 
 static enum outcome outcome_of_parts(struct partition_reader *reader, const struct read_totals *totals)
 {
-if (may_warm(reader, totals))
-return COLD;
-if (!totals->awaits_download && !totals->has_store_failed)
-return is_enough(reader, totals) ? ENOUGH : TOO_LITTLE;
-if (has_waited_for_store(reader, totals))
-return ENOUGH;
-loop_timer_start(reader->loop, &reader->store_timer, REMOTE_RETRY_MS);
-return TOO_LITTLE;
+    if (may_warm(reader, totals))
+        return COLD;
+    if (!totals->awaits_download && !totals->has_store_failed)
+        return is_enough(reader, totals) ? ENOUGH : TOO_LITTLE;
+    if (has_waited_for_store(reader, totals))
+        return ENOUGH;
+    loop_timer_start(reader->loop, &reader->store_timer, REMOTE_RETRY_MS);
+    return TOO_LITTLE;
 }
 
 /* Keeps the records only if the outcome is ENOUGH. */
@@ -190,10 +190,10 @@ static enum outcome read_parts(struct partition_reader *reader)
         totals.bytes += part->read.fetch.slice.length_bytes;
         totals.readable_bytes += count_readable(part);
         totals.cold |= part->cold;
-if (part->read.fetch.is_remote) {
-totals.awaits_download |= part->status == PST_AGAIN;
-totals.has_store_failed |= part->status == PST_IO;
-}
+        if (part->read.fetch.is_remote) {
+            totals.awaits_download |= part->status == PST_AGAIN;
+            totals.has_store_failed |= part->status == PST_IO;
+        }
     }
     outcome = outcome_of_parts(reader, &totals);
     if (outcome != ENOUGH)
@@ -220,7 +220,7 @@ static void end_reader(struct partition_reader *reader)
             if (part->partition != NULL) /* a partition that the change set has lost is NULL */
                 partition_wait_end(part->partition, &part->waiter);
         loop_timer_stop(reader->loop, &reader->timer);
-loop_timer_stop(reader->loop, &reader->store_timer);
+        loop_timer_stop(reader->loop, &reader->store_timer);
     }
     if (!list_is_empty(&reader->woken_link)) {
         list_remove(&reader->woken_link);
@@ -294,7 +294,7 @@ static void reader_timed_out(struct loop_timer *timer)
 
 static void retry_remote_parts(struct loop_timer *timer)
 {
-wake_reader(CONTAINER_OF(timer, struct partition_reader, store_timer));
+    wake_reader(CONTAINER_OF(timer, struct partition_reader, store_timer));
 }
 
 /* The parts need their own waiters, because a change set covers a partition only after its first response. */
@@ -435,7 +435,7 @@ void partition_reader_start(struct partition_reader *reader)
     reader->set_waiter.wake = change_set_woke_reader;
     list_init(&reader->woken_link);
     loop_timer_init(&reader->timer, reader_timed_out);
-loop_timer_init(&reader->store_timer, retry_remote_parts);
+    loop_timer_init(&reader->store_timer, retry_remote_parts);
     reader->timed_out = reader->wait_ms <= 0;
     read_or_park(reader);
 }

@@ -3,9 +3,9 @@
  * A reader reads its partitions in the order in which they were added. If there is too little, it parks on
  * its event loop until an append wakes it. A worker loads cold data, so the loop never blocks. The worker
  * also verifies all batches but those of the last seconds, so that a client gets no damaged batch from the
- * disk. A part below the local start waits for its download, without a worker. The reader ends when it has enough bytes, when a partition cannot be read, when it times out, or when
- * it is cancelled. With a change set it also waits for all partitions of the set, but reads only those that
- * its owner adds.
+ * disk. A part below the local start waits for its download, without a worker. The reader ends when it has
+ * enough bytes, when a partition cannot be read, when it times out, or when it is cancelled. With a change
+ * set it also waits for all partitions of the set, but reads only those that its owner adds.
  *
  * Threads: all functions and callbacks run on the owner's loop. The owner embeds the reader and its parts;
  * the reader allocates nothing. Mail and workers may refer to them until done() is called, but not
@@ -49,12 +49,12 @@ struct partition_reader {
     /* in; unchanged until done() */
     struct loop *loop;
     struct workers *workers;
-    struct list *woken; /* the loop's list for partition_readers_turn_end */
-    int64_t bytes_min;  /* the reader ends once this much is readable */
-    int64_t bytes_max;  /* for all parts together */
-    int64_t wait_ms;    /* how long it may park; never if 0 or less */
+    struct list *woken;       /* the loop's list for partition_readers_turn_end */
+    int64_t bytes_min;        /* the reader ends once this much is readable */
+    int64_t bytes_max;        /* for all parts together */
+    int64_t wait_ms;          /* how long it may park; never if 0 or less */
     int64_t download_wait_ms; /* it waits at least this long for a download, if it has no records */
-enum partition_view view;
+    enum partition_view view;
     /* Called before each read of a partition. Returns false if the partition cannot be read; the owner
      * records why. If NULL, all can be read. */
     bool (*may_read)(struct reader_part *part);
@@ -74,8 +74,8 @@ enum partition_view view;
     struct reader_part *last;
     struct change_set_waiter set_waiter;
     struct loop_timer timer;
-struct loop_timer store_timer; /* runs while a part lacks its chunk */
-int64_t store_since_us; /* since when one has; 0: none has yet */
+    struct loop_timer store_timer; /* runs while a part lacks its chunk */
+    int64_t store_since_us;        /* since when one has; 0: none has yet */
     struct worker_job job;
     struct mail warmed;     /* posted by the worker */
     struct mail wake;       /* posted by another thread */

@@ -16,7 +16,8 @@
 /* Its `log` is NULL on a broker without a store. */
 static struct remote_range remote_range_of(struct partition *partition, const struct log_offsets *offsets)
 {
-    return (struct remote_range){partition->remote, partition->topic_id, partition->index, offsets->start, offsets->local_start};
+    return (struct remote_range){partition->remote, partition->topic_id, partition->index, offsets->start,
+                                 offsets->local_start};
 }
 
 void partition_wake_for_chunk(void *registry, const struct uuid *topic_id, int32_t index)
@@ -31,7 +32,8 @@ void partition_wake_for_chunk(void *registry, const struct uuid *topic_id, int32
 
 /* ---- by offset ---- */
 
-enum pst_status partition_skip_expired_remote(struct partition *partition, const struct log *log, const struct log_offsets *offsets, struct log_fetch *fetch)
+enum pst_status partition_skip_expired_remote(struct partition *partition, const struct log *log,
+                                              const struct log_offsets *offsets, struct log_fetch *fetch)
 {
     struct remote_range range = remote_range_of(partition, offsets);
     int64_t oldest_ms;
@@ -47,12 +49,14 @@ enum pst_status partition_skip_expired_remote(struct partition *partition, const
     return status;
 }
 
-enum pst_status partition_read_remote(struct partition *partition, const struct log *log, bool hides_expired, struct partition_read *read)
+enum pst_status partition_read_remote(struct partition *partition, const struct log *log, bool hides_expired,
+                                      struct partition_read *read)
 {
     struct remote_range range = remote_range_of(partition, &read->offsets);
     enum pst_status status = PST_OK;
 
-    if (range.log == NULL || read->view == VIEW_END) /* a follower's next Fetch learns that the offset has moved */
+    if (range.log == NULL ||
+        read->view == VIEW_END) /* a follower's next Fetch learns that the offset has moved */
         return PST_IO;
     if (hides_expired)
         status = partition_skip_expired_remote(partition, log, &read->offsets, &read->fetch);
@@ -61,8 +65,9 @@ enum pst_status partition_read_remote(struct partition *partition, const struct 
 
 void partition_warm_remote(struct partition *partition, int64_t offset, enum partition_view view)
 {
-    struct partition_read read = {.view = view == VIEW_END ? VIEW_WITH_EXPIRED : view,
-                                  .fetch = {.offset = offset, .length_max = WARMED_CHUNK_BYTES, .first_whole = true}};
+    struct partition_read read = {
+        .view = view == VIEW_END ? VIEW_WITH_EXPIRED : view,
+        .fetch = {.offset = offset, .length_max = WARMED_CHUNK_BYTES, .first_whole = true}};
     const struct log_slice *slice = &read.fetch.slice;
     enum pst_status status = partition_read(partition, &read);
     uint8_t byte;
@@ -79,7 +84,8 @@ void partition_warm_remote(struct partition *partition, int64_t offset, enum par
 
 /* ---- by time ---- */
 
-static enum pst_status search_remote_time(const struct remote_range *range, int64_t timestamp_ms, bool wants_max, struct listed_offset *ret)
+static enum pst_status search_remote_time(const struct remote_range *range, int64_t timestamp_ms,
+                                          bool wants_max, struct listed_offset *ret)
 {
     struct timed_record found;
     enum pst_status status;
@@ -88,13 +94,15 @@ static enum pst_status search_remote_time(const struct remote_range *range, int6
         return PST_NOT_FOUND;
     if (range->log == NULL)
         return PST_IO;
-    status = wants_max ? remote_find_max_time(range, timestamp_ms, &found) : remote_find_time(range, timestamp_ms, &found);
+    status = wants_max ? remote_find_max_time(range, timestamp_ms, &found)
+                       : remote_find_time(range, timestamp_ms, &found);
     if (status == PST_OK)
         *ret = (struct listed_offset){found.offset, found.timestamp_ms, found.leader_epoch};
     return status == PST_AGAIN ? PST_BUSY : status;
 }
 
-static enum pst_status search_whole_log(const struct remote_range *range, struct log *log, int64_t timestamp, struct listed_offset *ret)
+static enum pst_status search_whole_log(const struct remote_range *range, struct log *log, int64_t timestamp,
+                                        struct listed_offset *ret)
 {
     enum pst_status local;
     enum pst_status remote;
@@ -112,7 +120,8 @@ static enum pst_status search_whole_log(const struct remote_range *range, struct
     return remote == PST_NOT_FOUND ? local : remote;
 }
 
-enum pst_status partition_search_time(struct partition *partition, struct log *log, int64_t timestamp, int64_t end_offset, struct listed_offset *ret)
+enum pst_status partition_search_time(struct partition *partition, struct log *log, int64_t timestamp,
+                                      int64_t end_offset, struct listed_offset *ret)
 {
     struct log_offsets offsets = log_offsets(log);
     struct remote_range range;

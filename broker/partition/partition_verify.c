@@ -1,8 +1,8 @@
 #include "broker/partition/partition_verify.h"
 
-#include "broker/partition/partition_remote.h"
 #include "broker/log/damage.h"
 #include "broker/log/verify.h"
+#include "broker/partition/partition_remote.h"
 
 #include <stdlib.h>
 
@@ -61,13 +61,16 @@ enum pst_status partition_skip_expired(struct partition *partition, int64_t end_
     unsigned pin;
     struct log *log = partition_pin_log(partition, &pin);
     struct log_offsets offsets;
-enum pst_status status;
+    enum pst_status status;
 
-if (log == NULL) return PST_OFFLINE;
-offsets = log_offsets(log);
-status = partition_skip_expired_remote(partition, log, &offsets, &fetch);
-if (status == PST_OK) status = log_skip_expired(log, &fetch);
-else status = PST_BUSY;
+    if (log == NULL)
+        return PST_OFFLINE;
+    offsets = log_offsets(log);
+    status = partition_skip_expired_remote(partition, log, &offsets, &fetch);
+    if (status == PST_OK)
+        status = log_skip_expired(log, &fetch);
+    else
+        status = PST_BUSY;
     partition_unpin_log(partition, pin);
     *offset = fetch.offset;
     return status;

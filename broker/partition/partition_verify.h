@@ -12,7 +12,8 @@ MUST_CHECK enum pst_status partition_verify(struct partition *partition, struct 
 bool partition_awaits_repair(struct partition *partition, int64_t offset);
 
 /* Raises *offset past the records that penstock.ttl.ms hides, but not beyond end_offset. Never blocks. After
- * PST_AGAIN, call partition_warm_expiry on a worker and retry. Also fails with PST_OFFLINE, and with PST_BUSY until the object store has supplied a chunk. */
+ * PST_AGAIN, call partition_warm_expiry on a worker and retry. Also fails with PST_OFFLINE, and with PST_BUSY
+ * until the object store has supplied a chunk. */
 MUST_CHECK enum pst_status partition_skip_expired(struct partition *partition, int64_t end_offset,
                                                   int64_t *offset);
 void partition_warm_expiry(struct partition *partition); /* blocks */

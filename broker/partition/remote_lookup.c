@@ -20,9 +20,11 @@ static enum pst_status look_up_in_remote_batch(struct batch_reader *reader, stru
     return status == PST_EOF ? PST_OK : status;
 }
 
-enum pst_status remote_lookup(struct partition *partition, const struct clock *clock, int64_t local_start, struct log_lookup *lookup)
+enum pst_status remote_lookup(struct partition *partition, const struct clock *clock, int64_t local_start,
+                              struct log_lookup *lookup)
 {
-    struct batch_reader reader = BATCH_READER(.partition = partition, .view = VIEW_WITH_EXPIRED, .may_block = true, .offset = lookup->offset);
+    struct batch_reader reader = BATCH_READER(.partition = partition, .view = VIEW_WITH_EXPIRED,
+                                              .may_block = true, .offset = lookup->offset);
     enum pst_status status = PST_OK;
 
     reader.end_offset = min_i64(local_start, lookup->end_offset);

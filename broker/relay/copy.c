@@ -2,11 +2,11 @@
  * producer state is therefore the progress, and cannot differ from the target's records (README.md). */
 #include "broker/relay/copy.h"
 
-#include "broker/partition/partition_remote.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/partition_log.h"
+#include "broker/partition/partition_remote.h"
 #include "broker/partition/registry.h"
 #include "broker/quota/work_accounts.h"
 #include "broker/relay/copied_batch.h"
@@ -268,8 +268,9 @@ static int64_t copy_local_source(struct topic_copy *copy)
         return wait_ms;
     if (status == PST_OUT_OF_RANGE)
         return skip_deleted_source(copy, reader->read.offsets.start);
-if (status == PST_IO && partition_read_lacks_chunk(&reader->read))
-return relay_task_retry(task, "the object store cannot supply the source's records; see the broker's health");
+    if (status == PST_IO && partition_read_lacks_chunk(&reader->read))
+        return relay_task_retry(
+            task, "the object store cannot supply the source's records; see the broker's health");
     if (status != PST_OK)
         return relay_task_retry(task, relay_read_problem(status));
     if (!batch_reader_has_more(reader)) /* the rest may be past the TTL */

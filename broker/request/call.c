@@ -402,7 +402,7 @@ static struct str user_of_call_steps(const struct call *call)
 
 void call_on_user_worker(struct call *call, api_handler handler)
 {
-call_on_user_worker_after(call, 0, handler);
+    call_on_user_worker_after(call, 0, handler);
 }
 
 void call_on_user_worker_after(struct call *call, int32_t pause_ms, api_handler handler)
@@ -415,7 +415,8 @@ void call_on_user_worker_after(struct call *call, int32_t pause_ms, api_handler 
     }
     call->offloaded = handler;
     call->step.run = run_call_step;
-    user_workers_submit(call->env->user_workers, user_of_call_steps(call), delay_ms > pause_ms ? delay_ms : pause_ms, &call->step);
+    user_workers_submit(call->env->user_workers, user_of_call_steps(call),
+                        delay_ms > pause_ms ? delay_ms : pause_ms, &call->step);
 }
 
 bool call_step_is_over(const struct call *call)

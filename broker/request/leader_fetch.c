@@ -30,9 +30,10 @@ static int32_t find_other_leader(const struct api_env *api, const struct leader_
 }
 
 /* A leader that is still downloading the records responds without any, although its log goes on. */
-static bool is_leader_downloading(const struct batch_reader *reader, const struct fetch_response_partition_data *data)
+static bool is_leader_downloading(const struct batch_reader *reader,
+                                  const struct fetch_response_partition_data *data)
 {
-return data->records.length == 0 && reader->offset < data->last_stable_offset;
+    return data->records.length == 0 && reader->offset < data->last_stable_offset;
 }
 
 static enum pst_status take_fetched_batches(const struct api_env *api, struct batch_reader *reader,
@@ -41,11 +42,11 @@ static enum pst_status take_fetched_batches(const struct api_env *api, struct ba
     if (data->error_code != KAFKA_NONE)
         return data->error_code == KAFKA_OFFSET_OUT_OF_RANGE ? PST_OUT_OF_RANGE : PST_OFFLINE;
     if (api->tier != NULL && is_leader_downloading(reader, data)) {
-batch_reader_close(reader);
-reader->read.fetch.is_remote = true;
-return PST_BUSY;
-}
-return batch_reader_open_fetched(reader, data);
+        batch_reader_close(reader);
+        reader->read.fetch.is_remote = true;
+        return PST_BUSY;
+    }
+    return batch_reader_open_fetched(reader, data);
 }
 
 enum pst_status leader_fetch(const struct api_env *api, const struct leader_fetch *fetch,

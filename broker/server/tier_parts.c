@@ -1,9 +1,9 @@
 #include "broker/server/tier_parts.h"
 
-#include "broker/tier/remote/chunk_cache.h"
-#include "broker/partition/partition_remote.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_remote.h"
+#include "broker/tier/remote/chunk_cache.h"
 #include "broker/tier/store/store.h"
 #include "broker/tier/tier.h"
 
@@ -41,11 +41,11 @@ enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api, c
         return status;
     settings.store = parts->store;
     status = chunk_cache_new(api->options, files, parts->store, metadata_dir, &parts->cache);
-if (status == PST_OK) {
-chunk_cache_set_waker(parts->cache, partition_wake_for_chunk, api->registry);
-settings.cache = parts->cache;
-    status = tier_new(&settings, &parts->tier);
-}
+    if (status == PST_OK) {
+        chunk_cache_set_waker(parts->cache, partition_wake_for_chunk, api->registry);
+        settings.cache = parts->cache;
+        status = tier_new(&settings, &parts->tier);
+    }
     if (status != PST_OK)
         buf_printf(messages, "error: starting tiered storage: %s\n", pst_status_text(status));
     api->tier = parts->tier;
@@ -76,12 +76,12 @@ void tier_parts_stop(struct tier_parts *parts)
 {
     ticker_stop(&parts->ticker);
     chunk_cache_stop(parts->cache);
-tier_stop(parts->tier);
+    tier_stop(parts->tier);
 }
 
 void tier_parts_free(struct tier_parts *parts)
 {
     tier_free(parts->tier);
     chunk_cache_free(parts->cache);
-store_close(parts->store);
+    store_close(parts->store);
 }

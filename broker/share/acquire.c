@@ -451,8 +451,8 @@ static enum pst_status acquire_records(struct acquiring *acquiring)
         if (status == PST_OK)
             wanted = acquire_from_slice(acquiring, wanted, &status);
         if (status == PST_IO && partition_read_lacks_chunk(&acquiring->scan->read))
-status = PST_BUSY; /* after an error, the client would fetch again at once */
-batch_reader_close(acquiring->scan);
+            status = PST_BUSY; /* after an error, the client would fetch again at once */
+        batch_reader_close(acquiring->scan);
         if (status == PST_EOF && acquiring->offset > before)
             status = PST_OK;
     }
@@ -567,9 +567,9 @@ static int16_t error_of_acquisition(struct acquiring *acquiring, enum pst_status
             start_share_warming(acquiring);
         return KAFKA_NONE;
     case PST_BUSY:
-acquiring->share->notes_retry_ms = acquiring->now_ms + REMOTE_RETRY_MS;
-return KAFKA_NONE;
-case PST_OK:
+        acquiring->share->notes_retry_ms = acquiring->now_ms + REMOTE_RETRY_MS;
+        return KAFKA_NONE;
+    case PST_OK:
     case PST_NOMEM:
         return KAFKA_NONE;
     case PST_OUT_OF_RANGE: /* the log start offset has just moved */

@@ -1,9 +1,9 @@
 #include "broker/share/dead_letters.h"
 
-#include "broker/partition/partition_remote.h"
 #include "broker/metadata/configs/topic_links.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_remote.h"
 #include "broker/quota/work_accounts.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/dead_letter_topic.h"
@@ -46,9 +46,9 @@ struct dead_letter_batch {
     struct memory_claim claim; /* for the first record in the builder, which may be large */
     size_t claimed_bytes;
     struct record_batch_settings settings;
-    size_t bytes_max; /* of the finished batch */
+    size_t bytes_max;  /* of the finished batch */
     bool awaits_chunk; /* from the object store, which is no error */
-bool copies_records;
+    bool copies_records;
     int64_t oversized_offset; /* as in struct share_partition */
     enum dead_letter_form oversized_form;
     int64_t last_added; /* the offset of the last record that has a dead letter in the builder */
@@ -205,19 +205,19 @@ static void build_dead_letters(struct worker_job *job)
                      .may_block = true, .reads_headers = true);
     enum pst_status status;
     struct str bytes = str_null();
-bool awaits_chunk;
+    bool awaits_chunk;
 
-if (!batch->copies_records)
+    if (!batch->copies_records)
         reader.value_max = STREAM_SMALL_VALUE_BYTES;
     status = reader.partition == NULL ? PST_NOT_FOUND : read_dead_letters(batch, &reader);
     awaits_chunk = status == PST_BUSY && partition_read_lacks_chunk(&reader.read);
-batch_reader_free(&reader);
+    batch_reader_free(&reader);
     partition_unref(reader.partition);
     if (record_batch_builder_count(batch->builder) > 0 && status != PST_NOMEM)
         status = record_batch_builder_finish(batch->builder, &bytes);
     if (status != PST_OK) {
         batch->error = KAFKA_OFFSET_NOT_AVAILABLE;
-batch->awaits_chunk = awaits_chunk;
+        batch->awaits_chunk = awaits_chunk;
     } else if (bytes.length > batch->bytes_max) { /* another broker might close the connection instead */
         batch->error = KAFKA_MESSAGE_TOO_LARGE;
     } else if (record_batch_builder_count(batch->builder) > 0) {
@@ -315,8 +315,8 @@ static void apply_dead_letter_result(struct dead_letter_batch *batch)
                       "offset=%" PRId64 " reason=\"%s\"", batch->last_added,
                       "the record is too large for the dead letter topic, so its dead letter has no copy");
     } else if (batch->awaits_chunk) {
-share->dead_letter_retry_ms = shares_time_ms(shares_of(share)) + REMOTE_RETRY_MS;
-} else if (!shrink_dead_letters(batch)) {
+        share->dead_letter_retry_ms = shares_time_ms(shares_of(share)) + REMOTE_RETRY_MS;
+    } else if (!shrink_dead_letters(batch)) {
         note_dead_letter_error(share, batch->error);
     }
     share->is_sending_dead_letters = false;

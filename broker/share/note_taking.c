@@ -55,8 +55,8 @@ static enum pst_status note_next_batch(struct share_partition *share, struct bat
     reader->offset = share->notes.end;
     if (opens)
         status = batch_reader_open(reader, NOTED_SLICE_BYTES);
-if (status == PST_IO && partition_read_lacks_chunk(&reader->read))
-return PST_BUSY;
+    if (status == PST_IO && partition_read_lacks_chunk(&reader->read))
+        return PST_BUSY;
     if (status == PST_OK && !batch_reader_is_in_batch(reader))
         status = batch_reader_next(reader);
     if (status != PST_OK)

@@ -142,8 +142,8 @@ static int16_t find_first_share_offset(struct share_partition *share, struct par
         share->search_us = thread_cpu_us() - began_us;
     }
     if (status == PST_BUSY) /* the next fetch finds the chunk in the cache */
-return KAFKA_OFFSET_NOT_AVAILABLE;
-if (status == PST_OK)
+        return KAFKA_OFFSET_NOT_AVAILABLE;
+    if (status == PST_OK)
         share->item.start_offset = found.offset;
     else if (status == PST_NOT_FOUND)
         share->item.start_offset =

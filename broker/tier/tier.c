@@ -1,7 +1,7 @@
 #include "broker/tier/tier_internal.h"
 
-#include "broker/tier/remote/chunk_cache.h"
 #include "broker/metadata/metadata.h"
+#include "broker/tier/remote/chunk_cache.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
@@ -124,7 +124,7 @@ int64_t tier_tick(struct tier *tier)
     if (wanted != workers_thread_count(tier->uploads) && workers_resize(tier->uploads, wanted) != PST_OK)
         LOG_ERROR("workers.threads", "pool=upload wanted=%u", wanted);
     tier->has_ticked = true;
- chunk_cache_tick(tier->env.cache);
+    chunk_cache_tick(tier->env.cache);
     if (!atomic_exchange(&tier->is_upkeep_queued, true))
         (void)tier_submit(tier, tier->rounds, &tier->upkeep);
     tier->oldest_failed_us = tier_watch_all(tier);

@@ -1,10 +1,10 @@
 /* Asks each partition's leader for the offsets, and then reads those records as a consumer would. */
 #include "broker/admin/rest/api_find.h"
 
-#include "broker/admin/stats/store_wait.h"
 #include "broker/admin/rest/api_topics.h"
 #include "broker/admin/search/record_display.h"
 #include "broker/admin/search/record_json.h"
+#include "broker/admin/stats/store_wait.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/http/local_client.h"
@@ -194,7 +194,7 @@ static bool put_next_finds(struct find *find, const int64_t **next, const int64_
                           *first + 1))
         return false;
     scan.reads_uncommitted = find->reads_uncommitted;
-scan.store_wait_us = STORE_WAIT_US;
+    scan.store_wait_us = STORE_WAIT_US;
     status = record_scan_next(&scan, &batch);
     if (status == PST_OK)
         status = put_batch_finds(find, &scan, &batch, next, end);

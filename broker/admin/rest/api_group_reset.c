@@ -3,11 +3,11 @@
  * A reset takes two requests. The first returns a plan. The second repeats the first with the plan's
  * digest, and changes nothing if the group has committed in between. The digest leaves out the partitions'
  * end offsets, which never stand still on a busy topic. */
-#include "broker/admin/stats/store_wait.h"
 #include "broker/admin/rest/api_groups.h"
 #include "broker/admin/rest/group_offsets.h"
 #include "broker/admin/rest/group_view.h"
 #include "broker/admin/rest/share_offsets.h"
+#include "broker/admin/stats/store_wait.h"
 #include "broker/admin/stats/topic_facts.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
@@ -235,7 +235,7 @@ static void measure_reset(const struct http_call *call, struct reset *reset)
     struct group_lag lags = {.at = reset->lags, .count = reset->count};
     /* negative timestamps are special in ListOffsets */
     int64_t time_ms = max_i64(reset->value, 0);
-int64_t wait_us = STORE_WAIT_US;
+    int64_t wait_us = STORE_WAIT_US;
     struct leader_offsets offsets;
 
     leader_offsets_begin(&offsets, api, call->principal);
@@ -245,10 +245,11 @@ int64_t wait_us = STORE_WAIT_US;
 
         reset->targets[i] = NO_RESPONSE;
         if (leader_offsets_want(&offsets, entry->topic, entry->partition, time_ms, &reset->targets[i]))
-continue;
-reset->targets[i] = topic_offset_at(api->registry, entry->topic, entry->partition, time_ms, entry->offsets.end, &wait_us);
-if (reset->targets[i] < 0)
-reset->targets[i] = NO_RESPONSE;
+            continue;
+        reset->targets[i] = topic_offset_at(api->registry, entry->topic, entry->partition, time_ms,
+                                            entry->offsets.end, &wait_us);
+        if (reset->targets[i] < 0)
+            reset->targets[i] = NO_RESPONSE;
     }
     leader_offsets_end(&offsets);
 }

@@ -1,13 +1,13 @@
 #include "broker/admin/rest/api_record.h"
 
-#include "broker/partition/partition_remote.h"
-#include "broker/admin/stats/store_wait.h"
 #include "broker/admin/search/readable.h"
 #include "broker/admin/search/record_json.h"
 #include "broker/admin/search/record_scan.h"
+#include "broker/admin/stats/store_wait.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_remote.h"
 #include "broker/request/env.h"
 #include "common/minmax.h"
 #include "common/text/json_writer.h"
@@ -101,8 +101,9 @@ static void refuse_unreadable_record(struct http_call *call, enum pst_status sta
 
 static void refuse_remote_record(struct http_call *call)
 {
-http_header(call, "Retry-After", "1");
-http_problem(call, 503, NULL, "offset", "the object store has not supplied the record; try again, or see the broker's health");
+    http_header(call, "Retry-After", "1");
+    http_problem(call, 503, NULL, "offset",
+                 "the object store has not supplied the record; try again, or see the broker's health");
 }
 
 static void explain_missing_record(struct http_call *call, const struct record_scan *scan, int64_t offset,
@@ -197,10 +198,10 @@ static void with_record(struct http_call *call, struct record_display *display, 
         return;
     }
     scan.store_wait_us = STORE_WAIT_US;
-status = find_in_scan(call, &scan, &request);
-if ((status == PST_BUSY || status == PST_IO) && partition_read_lacks_chunk(&scan.reader.read))
-refuse_remote_record(call);
-else if (status != PST_OK)
+    status = find_in_scan(call, &scan, &request);
+    if ((status == PST_BUSY || status == PST_IO) && partition_read_lacks_chunk(&scan.reader.read))
+        refuse_remote_record(call);
+    else if (status != PST_OK)
         explain_missing_record(call, &scan, request.offset, status);
     record_scan_end(&scan);
     while (request.download.is_paused)

@@ -1,10 +1,10 @@
 #include "broker/admin/rest/api_records.h"
 
-#include "broker/admin/stats/store_wait.h"
 #include "broker/admin/rest/api_topics.h"
 #include "broker/admin/search/bookmarks.h"
 #include "broker/admin/search/readable.h"
 #include "broker/admin/search/search.h"
+#include "broker/admin/stats/store_wait.h"
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/metadata/image/image.h"
@@ -144,7 +144,7 @@ static void position_at_time(struct search *search, struct search_source *source
 {
     int64_t wait_us = search->left_out == 0 ? STORE_WAIT_US : 0;
 
-source->low = readable_offset_at(search->call->admin->api, search->call->principal, search->topic,
+    source->low = readable_offset_at(search->call->admin->api, search->call->principal, search->topic,
                                      source->partition, time_ms, source->high, &wait_us);
     if (source->low >= 0)
         return;

@@ -28,11 +28,13 @@ struct rate_grid {
     int64_t step_ms;
 };
 
-static int64_t offset_for_rate(const struct api_env *env, const struct partition_lag *range, int64_t time_ms, int64_t *wait_us)
+static int64_t offset_for_rate(const struct api_env *env, const struct partition_lag *range, int64_t time_ms,
+                               int64_t *wait_us)
 {
-int64_t offset = topic_offset_at(env->registry, range->topic, range->partition, time_ms, range->offsets.end, wait_us);
+    int64_t offset =
+        topic_offset_at(env->registry, range->topic, range->partition, time_ms, range->offsets.end, wait_us);
 
-return offset < 0 ? UNKNOWN_OFFSET : offset;
+    return offset < 0 ? UNKNOWN_OFFSET : offset;
 }
 
 static void look_up_rate_offsets(const struct http_call *call, struct rate_grid *grid)
@@ -40,7 +42,7 @@ static void look_up_rate_offsets(const struct http_call *call, struct rate_grid 
     const struct api_env *env = call->admin->api;
     struct leader_offsets remote;
     int64_t wait_us = RATE_US_MAX;
-int64_t deadline_us;
+    int64_t deadline_us;
 
     leader_offsets_begin(&remote, env, call->principal);
     group_lag_measure(&grid->ranges, &remote);

@@ -1,10 +1,10 @@
 #include "broker/admin/search/record_scan.h"
 
-#include "broker/partition/partition_remote.h"
-#include "broker/admin/stats/store_wait.h"
 #include "broker/admin/search/readable.h"
+#include "broker/admin/stats/store_wait.h"
 #include "broker/http/http_path.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/partition_remote.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "broker/request/leader_fetch.h"
@@ -99,16 +99,17 @@ static enum pst_status read_scan_view(struct record_scan *scan, enum partition_v
                                  .topic = scan->topic,
                                  .partition = scan->index,
                                  .length_max = scan_length_max(scan)};
-enum pst_status status;
+    enum pst_status status;
 
     scan->reader.view = view;
     scan->reader.offset = scan->offset;
     if (scan->partition == NULL)
-return leader_fetch(scan->api, &fetch, &scan->reader);
-do
-status = batch_reader_open(&scan->reader, fetch.length_max);
-while (status == PST_BUSY && partition_read_lacks_chunk(&scan->reader.read) && store_wait(&scan->store_wait_us));
-return status;
+        return leader_fetch(scan->api, &fetch, &scan->reader);
+    do
+        status = batch_reader_open(&scan->reader, fetch.length_max);
+    while (status == PST_BUSY && partition_read_lacks_chunk(&scan->reader.read) &&
+           store_wait(&scan->store_wait_us));
+    return status;
 }
 
 static enum pst_status read_scan_slice(struct record_scan *scan)

@@ -22,8 +22,8 @@ struct record_scan {
     uint64_t read_bytes;         /* total read from the log */
     struct scan_trail trail;
     bool reads_uncommitted; /* may be set after record_scan_begin */
-    int64_t store_wait_us; /* likewise, for store_wait; when it is used up, a download gives PST_BUSY */
-enum batch_state state; /* state of the last data batch, returned or skipped */
+    int64_t store_wait_us;  /* likewise, for store_wait; when it is used up, a download gives PST_BUSY */
+    enum batch_state state; /* state of the last data batch, returned or skipped */
 
     /* private */
     const struct api_env *api; /* set by record_scan_open, whose scan holds a reference to `partition` */

@@ -4,13 +4,13 @@
 #include <unistd.h>
 
 #define WAITING_HANDLERS_MAX 3
-#define STORE_PAUSE_US 10000
+#define STORE_PAUSE_US       10000
 
 static _Atomic int waiting_handlers;
 
 bool store_wait(int64_t *left_us)
 {
-    bool waits = atomic_fetch_add(&waiting_handlers, 1) < WAITING_HANDLERS_MAX && *left_us > 0;
+    bool waits = atomic_fetch_add(&waiting_handlers, 1)<WAITING_HANDLERS_MAX && * left_us> 0;
 
     if (waits) {
         usleep(STORE_PAUSE_US);

@@ -95,10 +95,10 @@ int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t ind
     if (registry_find(registry, topic, index, &partition) != PST_OK)
         return end_offset;
     do
-status = partition_find_time(partition, time_ms, end_offset, &found);
-while (status == PST_BUSY && store_wait(wait_us));
+        status = partition_find_time(partition, time_ms, end_offset, &found);
+    while (status == PST_BUSY && store_wait(wait_us));
     partition_unref(partition);
     if (status == PST_NOT_FOUND)
-return end_offset;
-return status == PST_OK ? found.offset : -1;
+        return end_offset;
+    return status == PST_OK ? found.offset : -1;
 }

@@ -28,6 +28,7 @@ bool topic_log_config(struct registry *registry, const struct metadata_topic *to
 
 /* Returns the offset of the first record at or after time_ms, or end_offset if there is none below that.
  * Returns -1 if the search fails. Reads from disk, and passes wait_us to store_wait. */
-int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t partition, int64_t time_ms, int64_t end_offset, int64_t *wait_us);
+int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t partition, int64_t time_ms,
+                        int64_t end_offset, int64_t *wait_us);
 
 #endif

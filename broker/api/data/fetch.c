@@ -616,7 +616,7 @@ static void prepare_reader(struct fetch *fetch, const struct fetch_request *requ
             min_i64(reader->bytes_max, quota_client_burst(call->throttle.client, QUOTA_FETCH));
     reader->bytes_min = min_i64(request->min_bytes, reader->bytes_max);
     reader->wait_ms = request->max_wait_ms;
-reader->download_wait_ms = OPTION_NOW(call->env->options, remote_fetch_max_wait_ms);
+    reader->download_wait_ms = OPTION_NOW(call->env->options, remote_fetch_max_wait_ms);
     if (fetch->replica_id >= 0)
         reader->view = VIEW_END;
     else if (request->isolation_level == READ_COMMITTED)

@@ -4,14 +4,14 @@
  * FindNext below its Offset, and the client continues there. */
 #include "broker/api/data/find_offsets.h"
 
-#include "common/minmax.h"
-#include "broker/partition/remote_lookup.h"
 #include "broker/log/lookup/lookup.h"
 #include "broker/metadata/configs/extra_configs.h"
 #include "broker/partition/partition_remote.h"
+#include "broker/partition/remote_lookup.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/lookup.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
 
 #include "msg/list_offsets.h"
@@ -21,22 +21,23 @@
 
 /* Owner: the call. */
 struct found_offsets {
-struct list_offsets_response response;
-bool awaits_download;
+    struct list_offsets_response response;
+    bool awaits_download;
 };
 
-static enum pst_status find_in_either_tier(const struct call *call, struct partition *partition, const struct log_offsets *offsets, struct log_lookup *lookup)
+static enum pst_status find_in_either_tier(const struct call *call, struct partition *partition,
+                                           const struct log_offsets *offsets, struct log_lookup *lookup)
 {
-struct found_offsets *found = call->state;
-int64_t from = max_i64(lookup->offset, offsets->start);
-enum pst_status status;
+    struct found_offsets *found = call->state;
+    int64_t from = max_i64(lookup->offset, offsets->start);
+    enum pst_status status;
 
-if (from >= offsets->local_start)
-return partition_lookup(partition, lookup);
-lookup->offset = from;
-status = remote_lookup(partition, call->env->clock, offsets->local_start, lookup);
-found->awaits_download |= status == PST_AGAIN && lookup->offset == from;
-return status == PST_AGAIN ? PST_OK : status;
+    if (from >= offsets->local_start)
+        return partition_lookup(partition, lookup);
+    lookup->offset = from;
+    status = remote_lookup(partition, call->env->clock, offsets->local_start, lookup);
+    found->awaits_download |= status == PST_AGAIN && lookup->offset == from;
+    return status == PST_AGAIN ? PST_OK : status;
 }
 
 /* Uses up a part of lookup->found and lookup->limit. */
@@ -106,9 +107,9 @@ static bool find_in_topic(const struct call *call, const struct list_offsets_req
 
 static void respond_with_found_offsets(struct call *call)
 {
-const struct found_offsets *found = call->state;
+    const struct found_offsets *found = call->state;
 
-call_respond(call, &found->response);
+    call_respond(call, &found->response);
 }
 
 void find_offsets_respond(struct call *call)
@@ -122,24 +123,24 @@ void find_offsets_respond(struct call *call)
                                              ? FOUND_MAX
                                              : request->find_limit};
     struct found_offsets *found = arena_alloc_zero(call->arena, sizeof *found);
-bool fits;
+    bool fits;
 
     CALL_RESPONSE(list_offsets_response, response);
     lookup.found = arena_array(call->arena, (size_t)lookup.limit, sizeof *lookup.found);
     response.topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response.topics);
     call->state = found;
-fits = image != NULL && found != NULL && lookup.found != NULL && response.topics != NULL;
+    fits = image != NULL && found != NULL && lookup.found != NULL && response.topics != NULL;
     for (int32_t i = 0; fits && i < request->topics_count; i++) {
         lookup.fields = extra_config_text(image, EXTRA_TOPIC_INDEX, request->topics[i].name);
         fits = find_in_topic(call, &request->topics[i], &lookup, &response.topics[response.topics_count++]);
     }
     if (!fits) {
-call_fail(call, "out of memory");
-return;
-}
-found->response = response;
-if (found->awaits_download) /* the client asks again at once */
-call_on_user_worker_after(call, REMOTE_RETRY_MS, respond_with_found_offsets);
-else
-respond_with_found_offsets(call);
+        call_fail(call, "out of memory");
+        return;
+    }
+    found->response = response;
+    if (found->awaits_download) /* the client asks again at once */
+        call_on_user_worker_after(call, REMOTE_RETRY_MS, respond_with_found_offsets);
+    else
+        respond_with_found_offsets(call);
 }

@@ -1,8 +1,8 @@
 /* ListOffsets. The earliest and latest offsets are served on the loop; searches by timestamp run in steps on
  * a user worker. */
-#include "broker/options/options.h"
 #include "broker/api/data/find_offsets.h"
 #include "broker/api/data/scheduled_records.h"
+#include "broker/options/options.h"
 #include "broker/partition/partition_remote.h"
 #include "broker/relay/relay.h"
 #include "broker/request/call.h"
@@ -63,8 +63,8 @@ static int16_t find_partition_offset(struct partition *partition, int64_t timest
                                                    request->replica_id == CONSUMER ? view : VIEW_END, &found);
 
     if (status == PST_BUSY) /* unless the download ends in time */
-return KAFKA_REQUEST_TIMED_OUT;
-if (status == PST_AGAIN || status == PST_NOMEM) /* clients retry this error */
+        return KAFKA_REQUEST_TIMED_OUT;
+    if (status == PST_AGAIN || status == PST_NOMEM) /* clients retry this error */
         return KAFKA_OFFSET_NOT_AVAILABLE;
     if (status != PST_OK)
         return error_of_status(status);
@@ -159,10 +159,10 @@ static void fill_partition_offset(struct call *call, const struct list_offsets_r
 
 /* A search that waits for a download. Those of one request wait at the same time. */
 struct pending_search {
-struct list link;
-const struct list_offsets_request_topic *topic;
-int32_t index;
-struct list_offsets_response_partition_response *result;
+    struct list link;
+    const struct list_offsets_request_topic *topic;
+    int32_t index;
+    struct list_offsets_response_partition_response *result;
 };
 
 /* How far the response is filled. Owner: the call. */
@@ -170,48 +170,51 @@ struct offset_listing {
     struct list_offsets_response response; /* counts the complete topics */
     const struct repeated *repeated;       /* for the partitions of the next topic; NULL before it is begun */
     uint32_t next_partition;
-struct list pending; /* struct pending_search */
-struct list *next_pending; /* to try again; the head at the end of a round */
-int64_t began_us;
+    struct list pending;       /* struct pending_search */
+    struct list *next_pending; /* to try again; the head at the end of a round */
+    int64_t began_us;
 };
 
-static bool begin_partition_offset(struct call *call, const struct list_offsets_request_topic *topic, int32_t index, struct list_offsets_response_partition_response *ret)
+static bool begin_partition_offset(struct call *call, const struct list_offsets_request_topic *topic,
+                                   int32_t index, struct list_offsets_response_partition_response *ret)
 {
-struct offset_listing *listing = call->state;
-struct pending_search *search;
+    struct offset_listing *listing = call->state;
+    struct pending_search *search;
 
-fill_partition_offset(call, call->request, topic, index, listing->repeated[index].count > 1, ret);
-if (ret->error_code != KAFKA_REQUEST_TIMED_OUT)
-return true;
-search = arena_alloc(call->arena, sizeof *search);
-if (search == NULL)
-return false;
-*search = (struct pending_search){.topic = topic, .index = index, .result = ret};
-list_push_back(&listing->pending, &search->link);
-return true;
+    fill_partition_offset(call, call->request, topic, index, listing->repeated[index].count > 1, ret);
+    if (ret->error_code != KAFKA_REQUEST_TIMED_OUT)
+        return true;
+    search = arena_alloc(call->arena, sizeof *search);
+    if (search == NULL)
+        return false;
+    *search = (struct pending_search){.topic = topic, .index = index, .result = ret};
+    list_push_back(&listing->pending, &search->link);
+    return true;
 }
 
 static void retry_pending_search(struct call *call)
 {
-struct offset_listing *listing = call->state;
-struct pending_search *search = CONTAINER_OF(listing->next_pending, struct pending_search, link);
+    struct offset_listing *listing = call->state;
+    struct pending_search *search = CONTAINER_OF(listing->next_pending, struct pending_search, link);
 
-listing->next_pending = search->link.next;
-fill_partition_offset(call, call->request, search->topic, search->index, false, search->result);
-if (search->result->error_code != KAFKA_REQUEST_TIMED_OUT)
-list_remove(&search->link);
+    listing->next_pending = search->link.next;
+    fill_partition_offset(call, call->request, search->topic, search->index, false, search->result);
+    if (search->result->error_code != KAFKA_REQUEST_TIMED_OUT)
+        list_remove(&search->link);
 }
 
 static bool may_wait_for_downloads(const struct call *call)
 {
-const struct list_offsets_request *request = call->request;
-struct offset_listing *listing = call->state;
-int64_t now_us = clock_monotonic_us(call->env->clock);
-int64_t timeout_ms = request->timeout_ms > 0 ? request->timeout_ms : OPTION_NOW(call->env->options, remote_list_offsets_request_timeout_ms);
+    const struct list_offsets_request *request = call->request;
+    struct offset_listing *listing = call->state;
+    int64_t now_us = clock_monotonic_us(call->env->clock);
+    int64_t timeout_ms = request->timeout_ms > 0
+                             ? request->timeout_ms
+                             : OPTION_NOW(call->env->options, remote_list_offsets_request_timeout_ms);
 
-if (listing->began_us == 0)
-listing->began_us = now_us;
-return (now_us - listing->began_us) / 1000 < timeout_ms;
+    if (listing->began_us == 0)
+        listing->began_us = now_us;
+    return (now_us - listing->began_us) / 1000 < timeout_ms;
 }
 
 static bool begin_topic_offsets(struct call *call, const struct list_offsets_request_topic *topic,
@@ -246,8 +249,9 @@ static bool fill_next_offset(struct call *call)
     if (listing->repeated == NULL && !begin_topic_offsets(call, topic, ret))
         return false;
     i = listing->next_partition++;
-    if (i < count && listing->repeated[i].first == i && !begin_partition_offset(call, topic, (int32_t)i, &ret->partitions[ret->partitions_count++]))
-return false;
+    if (i < count && listing->repeated[i].first == i &&
+        !begin_partition_offset(call, topic, (int32_t)i, &ret->partitions[ret->partitions_count++]))
+        return false;
     if (listing->next_partition >= count) {
         listing->repeated = NULL;
         listing->response.topics_count++;
@@ -262,23 +266,24 @@ static void respond_offsets(struct call *call)
     const struct list_offsets_request *request = call->request;
     struct offset_listing *listing = call->state;
 
-while (listing->response.topics_count < request->topics_count || listing->next_pending != &listing->pending) {
+    while (listing->response.topics_count < request->topics_count ||
+           listing->next_pending != &listing->pending) {
         if (call_step_is_over(call)) {
             call_on_user_worker(call, respond_offsets_in_steps);
             return;
         }
         if (listing->next_pending != &listing->pending) {
-retry_pending_search(call);
-} else if (!fill_next_offset(call)) {
+            retry_pending_search(call);
+        } else if (!fill_next_offset(call)) {
             call_fail(call, "out of memory");
             return;
         }
     }
     listing->next_pending = listing->pending.next;
-if (!list_is_empty(&listing->pending) && may_wait_for_downloads(call))
-call_on_user_worker_after(call, REMOTE_RETRY_MS, respond_offsets_in_steps);
-else
-call_respond(call, &listing->response);
+    if (!list_is_empty(&listing->pending) && may_wait_for_downloads(call))
+        call_on_user_worker_after(call, REMOTE_RETRY_MS, respond_offsets_in_steps);
+    else
+        call_respond(call, &listing->response);
 }
 
 static void respond_offsets_in_steps(struct call *call)
@@ -297,8 +302,8 @@ static bool begin_offset_listing(struct call *call)
     if (listing == NULL)
         return false;
     call->state = listing;
-list_init(&listing->pending);
-listing->next_pending = &listing->pending;
+    list_init(&listing->pending);
+    listing->next_pending = &listing->pending;
     message_init(&list_offsets_response_schema, &listing->response);
     listing->response.topics =
         arena_array(call->arena, (size_t)request->topics_count, sizeof *listing->response.topics);

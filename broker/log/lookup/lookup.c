@@ -112,11 +112,12 @@ static void pass_offsets_below(struct log_lookup *lookup, int64_t offset)
 
 bool log_lookup_matches(const struct log_lookup *lookup, const struct record *record)
 {
-struct str name = lookup_header_name(lookup->field);
+    struct str name = lookup_header_name(lookup->field);
     struct str rest = record->raw_headers;
     struct record_header header;
 
-    if (str_is_null(name)) return !str_is_null(record->key) && str_equal(record->key, lookup->value);
+    if (str_is_null(name))
+        return !str_is_null(record->key) && str_equal(record->key, lookup->value);
     while (record_header_next(&rest, &header)) {
         if (!str_is_null(header.value) && str_equal(header.key, name) &&
             str_equal(header.value, lookup->value))
@@ -261,10 +262,10 @@ enum pst_status log_lookup(struct log *log, struct log_lookup *lookup)
         if (status != PST_OK)
             break;
         if (lookup->offset < log_offsets(log).local_start) { /* its segment has just left the disk */
-indexed_segment_close(&finder.indexed);
-break;
-}
-segment_reader_init(&finder.reader, CANDIDATE_BYTES);
+            indexed_segment_close(&finder.indexed);
+            break;
+        }
+        segment_reader_init(&finder.reader, CANDIDATE_BYTES);
         status = look_up_in_segment(&finder);
         segment_reader_free(&finder.reader);
         indexed_segment_close(&finder.indexed);

@@ -9,21 +9,22 @@
 
 #include <stdlib.h>
 
-#define TABLE_BYTES_MAX (INT64_C(16) << 20) /* for the tails, and as much for the chunks' lists of batches */
-#define IN_MEMORY_BYTES (INT64_C(32) << 20) /* of chunks while the disk fails */
-#define STALLED_BYTES   (INT64_C(64) << 20) /* beyond the limit, if unsent responses hold all chunks */
-#define PARTS_MAX 4096 /* of each kind */
-#define QUEUED_MAX 1024
+#define TABLE_BYTES_MAX  (INT64_C(16) << 20) /* for the tails, and as much for the chunks' lists of batches  \
+                                              */
+#define IN_MEMORY_BYTES  (INT64_C(32) << 20) /* of chunks while the disk fails */
+#define STALLED_BYTES    (INT64_C(64) << 20) /* beyond the limit, if unsent responses hold all chunks */
+#define PARTS_MAX        4096                /* of each kind */
+#define QUEUED_MAX       1024
 
-#define UNREAD_US 2000000 /* a new part waits this long for its reader */
+#define UNREAD_US        2000000 /* a new part waits this long for its reader */
 #define BETWEEN_READS_US 200000
-#define ABANDONED_US 5000000
-#define ROOM_POLL_US 5000 /* nothing reports that a response was sent */
-#define RETRY_US_MIN 100000
-#define RETRY_US_MAX 5000000
-#define DISK_RETRY_US 30000000
-#define FAILURE_KEPT_US 60000000
-#define PART_AGE_US_MAX 600000000 /* also bounds the effect of damage on the cache's disk */
+#define ABANDONED_US     5000000
+#define ROOM_POLL_US     5000 /* nothing reports that a response was sent */
+#define RETRY_US_MIN     100000
+#define RETRY_US_MAX     5000000
+#define DISK_RETRY_US    30000000
+#define FAILURE_KEPT_US  60000000
+#define PART_AGE_US_MAX  600000000 /* also bounds the effect of damage on the cache's disk */
 
 enum part_state { PART_QUEUED, PART_READY, PART_FAILED };
 
@@ -183,7 +184,8 @@ static bool part_fits_beside_stalled(const struct cached_part *cached, int64_t n
         if (other->state == PART_QUEUED || now_us < other->ended_us + UNREAD_US)
             return false;
     }
-    return pool->count < 2 * part_count_limit(cached) && pool->file_bytes - STALLED_BYTES < chunk_bytes_limit(cached->cache, now_us);
+    return pool->count < 2 * part_count_limit(cached) &&
+           pool->file_bytes - STALLED_BYTES < chunk_bytes_limit(cached->cache, now_us);
 }
 
 /* Takes a part that a reader may still need only if there is no other, and never for reading ahead. */
@@ -247,7 +249,8 @@ static bool admit_part(struct cached_part *cached)
 /* ---- downloads ---- */
 
 /* Returns the status of the chunk's file. error->status is the outcome. */
-static enum pst_status download_cached_part(struct cached_part *cached, bool uses_disk, struct store_error *error)
+static enum pst_status download_cached_part(struct cached_part *cached, bool uses_disk,
+                                            struct store_error *error)
 {
     const struct chunk_cache *cache = cached->cache;
     struct object_part *part = &cached->part;
@@ -256,7 +259,8 @@ static enum pst_status download_cached_part(struct cached_part *cached, bool use
     if (is_cached_chunk(cached))
         file_status = object_part_create_file(part, cache->files, uses_disk ? cache->dir : NULL);
     if (file_status != PST_OK) {
-        store_fail(error, file_status, "give the broker more memory or file descriptors", "cannot make a file for a chunk: %s", pst_status_text(file_status));
+        store_fail(error, file_status, "give the broker more memory or file descriptors",
+                   "cannot make a file for a chunk: %s", pst_status_text(file_status));
     } else {
         error->status = object_part_download(part, cache->store, error);
         if (error->status != PST_OK && is_cached_chunk(cached))
@@ -281,10 +285,12 @@ static bool admit_and_download_part(struct cached_part *cached, struct store_err
         file_status = download_cached_part(cached, uses_disk, error);
         has_disk_failed = uses_disk && file_status != PST_OK;
         if (has_disk_failed)
-            LOG_WARN("tier.cache.failed", "dir=%s reason=\"%s\" effect=\"%s\"", cache->dir, pst_status_text(file_status),
+            LOG_WARN("tier.cache.failed", "dir=%s reason=\"%s\" effect=\"%s\"", cache->dir,
+                     pst_status_text(file_status),
                      "a few chunks are kept in memory; free space, or change penstock.tier.cache.dir");
         else if (error->status != PST_OK && error->status != PST_CLOSED)
-            LOG_WARN("tier.download.failed", "reason=\"%s; %s\" effect=\"its readers wait\"", error->text, error->advice);
+            LOG_WARN("tier.download.failed", "reason=\"%s; %s\" effect=\"its readers wait\"", error->text,
+                     error->advice);
         pthread_mutex_lock(&cache->lock);
         if (!has_disk_failed)
             return true;
@@ -327,7 +333,8 @@ static void run_part_download(struct worker_job *job)
     struct store_error error;
 
     pthread_mutex_lock(&cache->lock);
-    if (!cache->is_stopped && cache->status.downloads == 0) /* a broker that reads no history needs no more threads */
+    if (!cache->is_stopped &&
+        cache->status.downloads == 0) /* a broker that reads no history needs no more threads */
         (void)!workers_resize(cache->workers, cache->threads_max);
     if (admit_and_download_part(cached, &error))
         end_part_download(cached, &error);
@@ -347,7 +354,8 @@ static void queue_part_download(struct cached_part *cached)
 
 /* ---- reading ---- */
 
-static void name_object_part(const struct remote_range *range, const struct tier_object *object, const struct tier_chunk *chunk, struct part_name *ret)
+static void name_object_part(const struct remote_range *range, const struct tier_object *object,
+                             const struct tier_chunk *chunk, struct part_name *ret)
 {
     struct tier_key key = remote_log_key(range->log, object);
 
@@ -365,11 +373,13 @@ static bool may_add_part(const struct chunk_cache *cache, const struct tier_chun
         return false;
     if (need == PART_NOW)
         return cache->queued < QUEUED_MAX;
-    return cache->queued < cache->threads_max && (chunk == NULL || chunk->size_bytes <= cache->status.limit_bytes / 2);
+    return cache->queued < cache->threads_max &&
+           (chunk == NULL || chunk->size_bytes <= cache->status.limit_bytes / 2);
 }
 
 /* Returns NULL if out of memory. */
-static struct cached_part *add_cached_part(const struct remote_range *range, const struct tier_object *object, const struct tier_chunk *chunk, struct str name)
+static struct cached_part *add_cached_part(const struct remote_range *range, const struct tier_object *object,
+                                           const struct tier_chunk *chunk, struct str name)
 {
     struct chunk_cache *cache = remote_log_cache(range->log);
     struct cached_part *cached = calloc(1, sizeof *cached + name.length);
@@ -394,7 +404,8 @@ static struct cached_part *add_cached_part(const struct remote_range *range, con
 
 static void note_part_wanted(struct cached_part *cached, int64_t now_us)
 {
-    int64_t pause_us = clamp_i64((cached->ended_us - cached->failing_since_us) / 2, RETRY_US_MIN, RETRY_US_MAX);
+    int64_t pause_us =
+        clamp_i64((cached->ended_us - cached->failing_since_us) / 2, RETRY_US_MIN, RETRY_US_MAX);
 
     cached->is_wanted = true;
     if (cached->state == PART_FAILED && now_us >= cached->ended_us + pause_us)
@@ -419,7 +430,8 @@ static enum pst_status use_cached_part(struct cached_part *cached, enum part_nee
     return PST_OK;
 }
 
-enum pst_status chunk_cache_get(const struct remote_range *range, const struct tier_object *object, const struct tier_chunk *chunk, enum part_need need, struct object_part **ret)
+enum pst_status chunk_cache_get(const struct remote_range *range, const struct tier_object *object,
+                                const struct tier_chunk *chunk, enum part_need need, struct object_part **ret)
 {
     struct chunk_cache *cache = remote_log_cache(range->log);
     enum pst_status status = PST_IO;
@@ -539,12 +551,14 @@ void chunk_cache_status(struct chunk_cache *cache, struct chunk_cache_status *re
         const struct cached_part *cached = value;
 
         if (cached->failing_since_us != 0 && cached->is_wanted && now_us < cached->used_us + FAILURE_KEPT_US)
-            ret->failing_ms = max_i64(ret->failing_ms, (cached->used_us - cached->failing_since_us) / 1000 + 1);
+            ret->failing_ms =
+                max_i64(ret->failing_ms, (cached->used_us - cached->failing_since_us) / 1000 + 1);
     }
     pthread_mutex_unlock(&cache->lock);
 }
 
-enum pst_status chunk_cache_new(const struct broker_options *options, const struct file_ops *files, struct store *store, const char *default_dir, struct chunk_cache **ret)
+enum pst_status chunk_cache_new(const struct broker_options *options, const struct file_ops *files,
+                                struct store *store, const char *default_dir, struct chunk_cache **ret)
 {
     struct chunk_cache *cache = calloc(1, sizeof *cache);
     bool has_own_dir = options->tier_cache_dir[0] != '\0';

@@ -1,8 +1,8 @@
 /* Keeps downloaded chunks and tails, and downloads each once however many readers want it.
  *
  * The bytes of the chunks, their descriptors and the memory of all tables are bounded. A download waits for
- * room, and a part stays for a moment until its reader has come, so a cache that is too small is only slow. While the
- * cache's disk is full or fails, a few chunks are kept in memory instead.
+ * room, and a part stays for a moment until its reader has come, so a cache that is too small is only slow.
+ * While the cache's disk is full or fails, a few chunks are kept in memory instead.
  *
  * Threads: any. Only chunk_cache_new and chunk_cache_free block. */
 #ifndef PENSTOCK_BROKER_TIER_REMOTE_CHUNK_CACHE_H
@@ -14,8 +14,11 @@
 /* ---- lifecycle ---- */
 
 /* Borrows all but the path, which is the default of penstock.tier.cache.dir. */
-MUST_CHECK enum pst_status chunk_cache_new(const struct broker_options *options, const struct file_ops *files, struct store *store, const char *default_dir, struct chunk_cache **ret);
-/* Runs under the cache's lock when a download for this partition has ended, but not after chunk_cache_stop. */
+MUST_CHECK enum pst_status chunk_cache_new(const struct broker_options *options, const struct file_ops *files,
+                                           struct store *store, const char *default_dir,
+                                           struct chunk_cache **ret);
+/* Runs under the cache's lock when a download for this partition has ended, but not after chunk_cache_stop.
+ */
 typedef void (*chunk_waker)(void *context, const struct uuid *topic_id, int32_t partition);
 void chunk_cache_set_waker(struct chunk_cache *cache, chunk_waker wake, void *context);
 /* Lets old parts go, such as those of deleted topics. Call it from time to time. */
@@ -53,13 +56,16 @@ enum part_need {
     PART_AHEAD, /* download it only if that takes no room from a reader */
 };
 
-/* Gets a chunk, or the tail if `chunk` is NULL, which the caller releases soon. Returns PST_AGAIN while it is being downloaded,
- * and PST_IO in the pause after a failed download. */
-MUST_CHECK enum pst_status chunk_cache_get(const struct remote_range *range, const struct tier_object *object, const struct tier_chunk *chunk, enum part_need need, struct object_part **ret);
+/* Gets a chunk, or the tail if `chunk` is NULL, which the caller releases soon. Returns PST_AGAIN while it is
+ * being downloaded, and PST_IO in the pause after a failed download. */
+MUST_CHECK enum pst_status chunk_cache_get(const struct remote_range *range, const struct tier_object *object,
+                                           const struct tier_chunk *chunk, enum part_need need,
+                                           struct object_part **ret);
 /* `is_finished` says that this reader does not expect to come back. */
 void chunk_cache_release(struct object_part *part, bool is_finished);
 
-/* A tail remembers the largest timestamp from one offset to the end of that offset's chunk. So no search by time needs two chunks at once. */
+/* A tail remembers the largest timestamp from one offset to the end of that offset's chunk. So no search by
+ * time needs two chunks at once. */
 void chunk_cache_note_time(struct object_part *tail, int64_t offset, int64_t max_timestamp_ms);
 bool chunk_cache_recall_time(struct object_part *tail, int64_t offset, int64_t *ret_ms);
 

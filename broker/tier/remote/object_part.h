@@ -31,14 +31,17 @@ struct object_part {
     size_t batch_capacity;
 };
 
-/* Makes the file for a chunk in `dir`, or in memory if that is NULL. Returns PST_NOSPACE if the disk is nearly full. */
-MUST_CHECK enum pst_status object_part_create_file(struct object_part *part, const struct file_ops *files, const char *dir);
+/* Makes the file for a chunk in `dir`, or in memory if that is NULL. Returns PST_NOSPACE if the disk is
+ * nearly full. */
+MUST_CHECK enum pst_status object_part_create_file(struct object_part *part, const struct file_ops *files,
+                                                   const char *dir);
 /* Fails as store_get does, or with PST_CORRUPT. A chunk needs its file first. */
-MUST_CHECK enum pst_status object_part_download(struct object_part *part, struct store *store, struct store_error *error);
+MUST_CHECK enum pst_status object_part_download(struct object_part *part, struct store *store,
+                                                struct store_error *error);
 /* Tells after a failed download whether the file can be written and read. */
 MUST_CHECK enum pst_status object_part_probe_file(const struct object_part *part);
 size_t object_part_table_bytes(const struct object_part *part); /* its memory, without the file */
-void object_part_clear(struct object_part *part); /* frees what is marked "out" */
+void object_part_clear(struct object_part *part);               /* frees what is marked "out" */
 
 /* Returns the index of the chunk's first batch that ends above `offset`, or batch_count. */
 size_t object_part_find_batch(const struct object_part *part, int64_t offset);

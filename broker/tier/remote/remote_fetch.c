@@ -25,7 +25,8 @@ static unsigned first_abort_from(const struct tier_tail *tail, int64_t offset)
 }
 
 /* Counts those that overlap [offset, end_offset), and stores them unless `to` is NULL. */
-static unsigned list_remote_aborts(const struct tier_tail *tail, int64_t offset, int64_t end_offset, struct log_aborted_txn *to)
+static unsigned list_remote_aborts(const struct tier_tail *tail, int64_t offset, int64_t end_offset,
+                                   struct log_aborted_txn *to)
 {
     unsigned count = 0;
 
@@ -44,7 +45,8 @@ static unsigned list_remote_aborts(const struct tier_tail *tail, int64_t offset,
 }
 
 /* Lowers *count if these batches have too many. Returns false if out of memory. */
-static bool name_remote_aborts(const struct tier_tail *tail, const struct chunk_batch *batches, size_t *count, struct log_fetch *fetch)
+static bool name_remote_aborts(const struct tier_tail *tail, const struct chunk_batch *batches, size_t *count,
+                               struct log_fetch *fetch)
 {
     unsigned aborts;
 
@@ -58,13 +60,15 @@ static bool name_remote_aborts(const struct tier_tail *tail, const struct chunk_
     fetch->aborted = malloc(aborts * sizeof *fetch->aborted);
     if (fetch->aborted == NULL)
         return false;
-    fetch->aborted_count = list_remote_aborts(tail, fetch->offset, batches[*count - 1].next_offset, fetch->aborted);
+    fetch->aborted_count =
+        list_remote_aborts(tail, fetch->offset, batches[*count - 1].next_offset, fetch->aborted);
     return true;
 }
 
 /* ---- slices ---- */
 
-static size_t count_fetched_batches(const struct object_part *chunk, size_t first, const struct log_fetch *fetch)
+static size_t count_fetched_batches(const struct object_part *chunk, size_t first,
+                                    const struct log_fetch *fetch)
 {
     size_t end = object_part_find_batch(chunk, fetch->end_offset);
     uint64_t bytes = 0;
@@ -78,7 +82,8 @@ static size_t count_fetched_batches(const struct object_part *chunk, size_t firs
     return count;
 }
 
-static enum pst_status slice_chunk(const struct tier_tail *tail, const struct object_part *chunk, struct log_fetch *fetch)
+static enum pst_status slice_chunk(const struct tier_tail *tail, const struct object_part *chunk,
+                                   struct log_fetch *fetch)
 {
     size_t first = object_part_find_batch(chunk, fetch->offset);
     size_t count = count_fetched_batches(chunk, first, fetch);
@@ -91,23 +96,29 @@ static enum pst_status slice_chunk(const struct tier_tail *tail, const struct ob
         return PST_AGAIN;
     last = &batches[count - 1];
     segment_ref(chunk->file);
-    fetch->slice = (struct log_slice){.segment = chunk->file, .fd = chunk->file->fd, .position_bytes = batches->position,
+    fetch->slice = (struct log_slice){.segment = chunk->file,
+                                      .fd = chunk->file->fd,
+                                      .position_bytes = batches->position,
                                       .length_bytes = last->position + last->size_bytes - batches->position,
-                                      .hot = chunk->is_in_memory, .segment_base_offset = chunk->chunk.first_offset};
+                                      .hot = chunk->is_in_memory,
+                                      .segment_base_offset = chunk->chunk.first_offset};
     fetch->readable_bytes = INT64_MAX;
     fetch->is_recent = true; /* the download has checked it */
     fetch->verified_end = last->next_offset;
     return PST_OK;
 }
 
-/* Asks for up to `count` chunks from *offset on, and moves it past them. Returns how many of `count` it has used. */
-static int read_ahead_in_object(const struct remote_range *range, const struct tier_object *object, int64_t *offset, int count)
+/* Asks for up to `count` chunks from *offset on, and moves it past them. Returns how many of `count` it has
+ * used. */
+static int read_ahead_in_object(const struct remote_range *range, const struct tier_object *object,
+                                int64_t *offset, int count)
 {
     struct object_part *tail;
     int asked = 0;
 
     if (chunk_cache_get(range, object, NULL, PART_AHEAD, &tail) == PST_OK) {
-        for (unsigned i = tier_tail_find(&tail->tail, *offset); i < tail->tail.chunk_count && asked < count; i++) {
+        for (unsigned i = tier_tail_find(&tail->tail, *offset); i < tail->tail.chunk_count && asked < count;
+             i++) {
             struct object_part *chunk;
 
             if (chunk_cache_get(range, object, &tail->tail.chunks[i], PART_AHEAD, &chunk) == PST_OK)
@@ -129,7 +140,8 @@ static void read_chunks_ahead(const struct remote_range *range, int64_t offset)
         left -= read_ahead_in_object(range, &object, &offset, left);
 }
 
-static enum pst_status fetch_from_object(const struct remote_range *range, const struct object_part *tail, struct log_fetch *fetch)
+static enum pst_status fetch_from_object(const struct remote_range *range, const struct object_part *tail,
+                                         struct log_fetch *fetch)
 {
     unsigned index = tier_tail_find(&tail->tail, fetch->offset);
     struct object_part *chunk;
@@ -182,7 +194,9 @@ enum pst_status remote_fetch(const struct remote_range *range, struct log_fetch 
 
 /* ---- penstock.ttl.ms ---- */
 
-static enum pst_status skip_expired_in_object(const struct remote_range *range, const struct object_part *tail, int64_t oldest_ms, int64_t *offset)
+static enum pst_status skip_expired_in_object(const struct remote_range *range,
+                                              const struct object_part *tail, int64_t oldest_ms,
+                                              int64_t *offset)
 {
     const struct tier_chunk *chunks = tail->tail.chunks;
     struct object_part *chunk;

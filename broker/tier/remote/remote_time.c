@@ -15,7 +15,8 @@ struct time_search {
     struct timed_record found;
 };
 
-static enum pst_status search_records_by_time(struct time_search *search, const uint8_t *bytes, uint32_t size_bytes)
+static enum pst_status search_records_by_time(struct time_search *search, const uint8_t *bytes,
+                                              uint32_t size_bytes)
 {
     struct record_batch_info batch;
     struct record_stream records;
@@ -38,11 +39,13 @@ static enum pst_status search_records_by_time(struct time_search *search, const 
     return status == PST_EOF ? PST_NOT_FOUND : status;
 }
 
-static enum pst_status search_batch_by_time(struct time_search *search, int fd, const struct chunk_batch *batch)
+static enum pst_status search_batch_by_time(struct time_search *search, int fd,
+                                            const struct chunk_batch *batch)
 {
     struct memory_claim claim = {.granted_bytes = GRANTED_BATCH_BYTES};
     size_t claimed_bytes = 0;
-    enum pst_status status = memory_claim_set(&claim, &claimed_bytes, min_size(batch->size_bytes, memory_claim_limit()));
+    enum pst_status status =
+        memory_claim_set(&claim, &claimed_bytes, min_size(batch->size_bytes, memory_claim_limit()));
     uint8_t *bytes;
 
     if (status != PST_OK)
@@ -56,7 +59,8 @@ static enum pst_status search_batch_by_time(struct time_search *search, int fd, 
     return status;
 }
 
-static enum pst_status search_chunk_by_time(struct time_search *search, const struct tier_object *object, const struct tier_chunk *wanted)
+static enum pst_status search_chunk_by_time(struct time_search *search, const struct tier_object *object,
+                                            const struct tier_chunk *wanted)
 {
     struct object_part *chunk;
     enum pst_status status = chunk_cache_get(search->range, object, wanted, PART_NOW, &chunk);
@@ -80,11 +84,13 @@ static enum pst_status search_chunk_by_time(struct time_search *search, const st
 }
 
 /* The chunk's own largest timestamp may be that of a record below the log start. */
-static enum pst_status search_chunk_with_start(struct time_search *search, struct object_part *tail, const struct tier_chunk *chunk)
+static enum pst_status search_chunk_with_start(struct time_search *search, struct object_part *tail,
+                                               const struct tier_chunk *chunk)
 {
     enum pst_status status;
 
-    if (chunk_cache_recall_time(tail, search->range->start, &search->passed_ms) && search->passed_ms < search->wanted_ms)
+    if (chunk_cache_recall_time(tail, search->range->start, &search->passed_ms) &&
+        search->passed_ms < search->wanted_ms)
         return PST_NOT_FOUND;
     status = search_chunk_by_time(search, &tail->object, chunk);
     if (status == PST_NOT_FOUND)
@@ -92,7 +98,8 @@ static enum pst_status search_chunk_with_start(struct time_search *search, struc
     return status;
 }
 
-static enum pst_status search_object_by_time(struct time_search *search, const struct tier_object *object, int64_t from)
+static enum pst_status search_object_by_time(struct time_search *search, const struct tier_object *object,
+                                             int64_t from)
 {
     struct object_part *tail;
     enum pst_status status = chunk_cache_get(search->range, object, NULL, PART_NOW, &tail);
@@ -100,7 +107,8 @@ static enum pst_status search_object_by_time(struct time_search *search, const s
     if (status != PST_OK)
         return status;
     status = PST_NOT_FOUND;
-    for (unsigned i = tier_tail_find(&tail->tail, from); status == PST_NOT_FOUND && i < tail->tail.chunk_count; i++) {
+    for (unsigned i = tier_tail_find(&tail->tail, from);
+         status == PST_NOT_FOUND && i < tail->tail.chunk_count; i++) {
         const struct tier_chunk *chunk = &tail->tail.chunks[i];
 
         if (chunk->first_offset < search->range->start)
@@ -121,7 +129,8 @@ static enum pst_status status_of_time_search(enum pst_status status)
     return status == PST_OK || status == PST_NOT_FOUND ? status : PST_IO;
 }
 
-enum pst_status remote_find_time(const struct remote_range *range, int64_t timestamp_ms, struct timed_record *ret)
+enum pst_status remote_find_time(const struct remote_range *range, int64_t timestamp_ms,
+                                 struct timed_record *ret)
 {
     struct time_search search = {.range = range, .wanted_ms = timestamp_ms, .passed_ms = NO_TIMESTAMP};
     int64_t from = range->start;
@@ -157,7 +166,8 @@ static enum pst_status pass_objects_from_time(struct time_search *search, int64_
     return status;
 }
 
-enum pst_status remote_find_max_time(const struct remote_range *range, int64_t least_ms, struct timed_record *ret)
+enum pst_status remote_find_max_time(const struct remote_range *range, int64_t least_ms,
+                                     struct timed_record *ret)
 {
     struct time_search search = {.range = range, .wanted_ms = INT64_MAX, .passed_ms = NO_TIMESTAMP};
     enum pst_status status = pass_objects_from_time(&search, least_ms);
