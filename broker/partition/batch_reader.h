@@ -5,7 +5,7 @@
  * Errors of all functions:
  * - PST_AGAIN: the data is not in memory. Call batch_reader_warm, and open the reader again.
  * - PST_TIMEOUT: the step is over. The same call continues in a later step; see batch_reader_suspend.
- * - PST_BUSY: other readers hold the memory, or a chunk is being downloaded (partition_remote.h). Free the
+ * - PST_BUSY: other readers hold the memory, or a chunk is being downloaded (chunk_wait.h). Free the
  *   reader, and try again later.
  * - PST_FULL: the batch or the record is too large for the budget, or exceeds a limit of record_stream.h.
  * - PST_CORRUPT, PST_IO, PST_NOMEM. Records from the object store fail with PST_IO instead of PST_CORRUPT.

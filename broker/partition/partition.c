@@ -2,7 +2,6 @@
 
 #include "broker/log/files/log_dir.h"
 #include "broker/metadata/image/image.h"
-#include "broker/partition/partition_remote.h"
 #include "broker/tier/remote/catalog.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"

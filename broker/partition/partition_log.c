@@ -4,7 +4,6 @@
 #include "broker/log/log_tier.h"
 #include "broker/log/lookup/lookup.h"
 #include "broker/partition/partition_internal.h"
-#include "broker/partition/partition_remote.h"
 #include "common/minmax.h"
 #include "protocol/offset_times.h"
 

@@ -1,6 +1,6 @@
 #include "broker/partition/partition_reader.h"
 
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/chunk_wait.h"
 #include "broker/partition/partition_verify.h"
 #include "common/minmax.h"
 #include "common/os/clock.h"

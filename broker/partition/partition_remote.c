@@ -1,7 +1,7 @@
-#include "broker/partition/partition_remote.h"
-
+/* Reads and searches the part of a log that only the object store has. */
 #include "broker/log/log_tier.h"
-#include "broker/partition/registry.h"
+#include "broker/partition/partition_internal.h"
+#include "broker/partition/partition_log.h"
 #include "broker/tier/remote/remote_fetch.h"
 #include "broker/tier/remote/remote_time.h"
 #include "common/minmax.h"
@@ -18,16 +18,6 @@ static struct remote_range remote_range_of(struct partition *partition, const st
 {
     return (struct remote_range){partition->remote, partition->topic_id, partition->index, offsets->start,
                                  offsets->local_start};
-}
-
-void partition_wake_for_chunk(void *registry, const struct uuid *topic_id, int32_t index)
-{
-    struct partition *partition;
-
-    if (registry_find_by_id(registry, topic_id, index, &partition) != PST_OK)
-        return;
-    partition_notify(partition);
-    partition_unref(partition);
 }
 
 /* ---- by offset ---- */

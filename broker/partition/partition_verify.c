@@ -2,7 +2,7 @@
 
 #include "broker/log/damage.h"
 #include "broker/log/verify.h"
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/partition_internal.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "broker/share/acquire.h"
 
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/chunk_wait.h"
 #include "broker/partition/partition_verify.h"
 #include "broker/share/batch_cache.h"
 #include "broker/share/losses.h"

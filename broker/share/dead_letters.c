@@ -3,7 +3,7 @@
 #include "broker/metadata/configs/topic_links.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/options/options.h"
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/chunk_wait.h"
 #include "broker/quota/work_accounts.h"
 #include "broker/replication/internal_producer.h"
 #include "broker/share/dead_letter_topic.h"

@@ -1,6 +1,6 @@
 #include "broker/share/note_taking.h"
 
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/chunk_wait.h"
 #include "common/minmax.h"
 
 #include <inttypes.h>

@@ -7,7 +7,7 @@
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/options/options.h"
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/chunk_wait.h"
 #include "broker/request/env.h"
 #include "common/minmax.h"
 #include "common/text/json_writer.h"

@@ -4,7 +4,7 @@
 #include "broker/admin/stats/store_wait.h"
 #include "broker/http/http_path.h"
 #include "broker/metadata/metadata.h"
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/chunk_wait.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
 #include "broker/request/leader_fetch.h"

@@ -6,7 +6,7 @@
 
 #include "broker/log/lookup/lookup.h"
 #include "broker/metadata/configs/extra_configs.h"
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/chunk_wait.h"
 #include "broker/partition/remote_lookup.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"

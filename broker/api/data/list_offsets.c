@@ -3,7 +3,7 @@
 #include "broker/api/data/find_offsets.h"
 #include "broker/api/data/scheduled_records.h"
 #include "broker/options/options.h"
-#include "broker/partition/partition_remote.h"
+#include "broker/partition/chunk_wait.h"
 #include "broker/relay/relay.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
