@@ -1,11 +1,14 @@
-"""Garage and MinIO, with TLS."""
+"""Garage and MinIO, with TLS: the calls of the store, and a broker that tiers and is restored."""
+import shutil
+import subprocess
 import sys
 
 from tests.clients.install import Skip
-from tests.harness.penstock import run
+from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.real_stores import Garage, MinIO, find_nginx, install_servers
 from tests.harness.store_driver import LARGE, Store, check_store, fails
-from tests.harness.stores import KEY_ID, S3Server, isolate
+from tests.harness.stores import KEY_ID, SECRET, S3Server, isolate
+from tests.harness.tiering import EARLIEST_LOCAL, TieredBroker
 
 
 def check_calls(server: S3Server) -> None:
@@ -30,9 +33,30 @@ def check_errors(server: S3Server) -> None:
         fails(store.keys, "penstock.tier.ca.file")
 
 
+def check_broker(server: S3Server) -> None:
+    broker = TieredBroker(type(server).__name__, [*server.settings(), "penstock.tier.backup=true"]).start()
+    broker.create_tiered("history", {"internal.segment.bytes": "300000"})
+    values = broker.fill("history", 700)
+    broker.wait_for_offset("history", EARLIEST_LOCAL, 500)
+    assert broker.client().read_all("history") == values
+    broker.stop()
+
+    shutil.rmtree(broker.dir)
+    for command in (["bucket", "verify", server.url], ["restore", server.url, broker.dir]):
+        subprocess.run([BUILD + "/penstock", *command, "-q"], env=server.environment(), check=True)
+    broker.start()
+    assert broker.client().read_all("history") == values
+    assert any("/topics/history/" in key for key in server.keys())
+    broker.cli("topics", "delete", "history")
+    wait_for(lambda: not any("/topics/history/" in key for key in server.keys()), "the objects are deleted", 60)
+    broker.stop()
+    assert SECRET not in broker.text()
+
+
 def check_server(server: S3Server) -> None:
     check_calls(server)
     check_errors(server)
+    check_broker(server)
 
 
 def garage():
