@@ -62,6 +62,47 @@ groups:
         annotations:
           summary: "{{ $value }} partitions on {{ $labels.instance }} have records that cannot be read"
           action: log.damaged in the broker's log names the file. A cluster repairs it from another replica. On a single node, restore it from a backup, or move the consumers past the damage.
+      - alert: PenstockRemoteRecordsMissing
+        expr: penstock_store_problem{check="remote_missing"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} does not find tiered records, so consumers cannot read them"
+          action: Check penstock.tier.url and the bucket's lifecycle rules. `penstock bucket verify` names the missing offsets.
+      - alert: PenstockBucketTaken
+        expr: penstock_store_problem{check="bucket_taken"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has stopped uploading, because a restored broker owns its bucket"
+          action: Move the clients to the restored broker. This broker's new records reach no backup, and its disk fills.
+      - alert: PenstockStoreFailing
+        expr: penstock_store_problem{check="store_failing"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} gets errors from the object store"
+          action: Run `penstock cluster status`, which shows the store's error and what to do. Segments stay on the disk meanwhile.
+      - alert: PenstockUploadBehind
+        expr: penstock_store_problem{check="upload_behind"} == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} is behind with its uploads"
+          action: Check the store's speed, remote.log.manager.copy.max.bytes.per.second and open transactions. `penstock du` names the topics.
+      - alert: PenstockBackupBehind
+        expr: penstock_store_problem{check="backup_behind"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "The backup of {{ $labels.instance }} is behind, so a restore would lose more than planned"
+          action: Run `penstock cluster status`, which shows the age and the last error. An open transaction also holds back its partition.
+      - alert: PenstockStrayObjects
+        expr: penstock_store_problem{check="stray_objects"} == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The bucket holds records that a partition of {{ $labels.instance }} no longer has"
+          action: List the objects with `penstock bucket verify`, save what you need, then delete them.
       - alert: PenstockDiskFullSoon
         expr: >-
           predict_linear(penstock_log_dir_free_bytes[6h], 86400) < 0

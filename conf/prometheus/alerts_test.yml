@@ -443,3 +443,24 @@ tests:
           - {labels: '{instance="shop"}', value: 9}
           - {labels: '{instance="logs"}', value: 5}
           - {labels: '{instance="single"}', value: 3}
+
+  # The object store. A short outage raises no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'penstock_store_problem{instance="a", check="remote_missing"}', values: 1x20}
+      - {series: 'penstock_store_problem{instance="a", check="bucket_taken"}', values: 1x20}
+      - {series: 'penstock_store_problem{instance="a", check="store_failing"}', values: 1x20}
+      - {series: 'penstock_store_problem{instance="a", check="upload_behind"}', values: 1x20}
+      - {series: 'penstock_store_problem{instance="a", check="backup_behind"}', values: 1x20}
+      - {series: 'penstock_store_problem{instance="a", check="stray_objects"}', values: 1x20}
+      - {series: 'penstock_store_problem{instance="b", check="store_failing"}', values: 0x17 1x3}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="PenstockRemoteRecordsMissing", instance="a"}', value: 1}
+          - {labels: '{alertname="PenstockBucketTaken", instance="a"}', value: 1}
+          - {labels: '{alertname="PenstockStoreFailing", instance="a"}', value: 1}
+          - {labels: '{alertname="PenstockUploadBehind", instance="a"}', value: 1}
+          - {labels: '{alertname="PenstockBackupBehind", instance="a"}', value: 1}
+          - {labels: '{alertname="PenstockStrayObjects", instance="a"}', value: 1}

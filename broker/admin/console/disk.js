@@ -1,8 +1,8 @@
-// The log directories.
+// The log directories and the object store.
 import { html } from './preact.js';
 import { usePolled } from './api.js';
 import { Badge, Heading, Loaded, OneBroker, Table, link } from './parts.js';
-import { bytes, seconds } from './text.js';
+import { NONE, bytes, seconds, span } from './text.js';
 
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>` },
@@ -22,11 +22,31 @@ const Directory = ({ dir }) => html`<section>
   ${dir.topics.length > 0 && html`<${Table} caption=${`Largest topics in ${dir.path}`} columns=${COLUMNS} rows=${dir.topics} id=${(t) => t.name} />`}
 </section>`;
 
+function backupAge(ms) {
+  if (ms == null) return 'not known yet';
+  return ms > 0 ? `${span(ms)} old` : 'none';
+}
+
+const Store = ({ store }) => html`<section>
+  <h2 class="wide">Object store ${store.url} <${Badge} kind=${store.problems.length ? 'warn' : 'ok'}>${store.problems.length ? 'needs attention' : 'working'}<//></h2>
+  ${store.problems.map(({ text, detail }) => html`<p class="note bad wide">${text}.<br />Details: ${detail}</p>`)}
+  <dl class="facts">
+    <div><dt>In the bucket</dt><dd>${bytes(store.remote_bytes)}</dd></div>
+    <div><dt>To upload</dt><dd>${bytes(store.backlog_bytes)}</dd></div>
+    <div><dt>Longest wait</dt><dd>${store.backlog_ms > 0 ? span(store.backlog_ms) : NONE}</dd></div>
+    <div><dt>Download cache</dt><dd>${bytes(store.cache_bytes)}</dd></div>
+    ${store.backup && html`<div><dt>Oldest record not backed up</dt><dd>${backupAge(store.backup_age_ms)}</dd></div>`}
+  </dl>
+</section>`;
+
 export function Disk() {
   const polled = usePolled('dirs');
   return html`
     <${Heading}>Disk<//>
     <${OneBroker}>These log directories<//>
-    <${Loaded} from=${polled}>${({ dirs }) => dirs.map((dir) => html`<${Directory} key=${dir.path} dir=${dir} />`)}<//>
+    <${Loaded} from=${polled}>${({ dirs, store }) => html`
+      ${store && html`<${Store} store=${store} />`}
+      ${dirs.map((dir) => html`<${Directory} key=${dir.path} dir=${dir} />`)}
+    `}<//>
   `;
 }

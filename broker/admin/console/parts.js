@@ -397,6 +397,7 @@ export function TopicHead({ topic, tab, actions }) {
     <${Heading} path=${[['Topics', '#/topics']]} title=${tab === 'Records' ? topic : `${topic}: ${tab}`} actions=${actions}>${topic}<//>
     <dl class="facts key-figures">
       <div><dt>Size</dt><dd>${bytes(facts.bytes)}</dd></div>
+      ${facts.remote_bytes > 0 && html`<div><dt>In the bucket</dt><dd>${bytes(facts.remote_bytes)}</dd></div>`}
       <div><dt>Records</dt><dd><${RecordCount} of=${facts} /></dd></div>
       <div><dt>Rate</dt><dd>${topicRate(facts, at)}</dd></div>
       <div><dt>Retention</dt><dd>${retention(facts)}</dd></div>

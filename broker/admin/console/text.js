@@ -179,3 +179,6 @@ export function hexDump(base64) {
 
 /** Quotes a string as one shell word. */
 export const shellWord = (text) => (/^[\w./:=@%+,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+
+// Whether a topic or partition has data in the object store, or on its way there.
+export const usesStore = (log) => log.remote_bytes > 0 || log.backlog_bytes > 0 || log.local_start > log.start;

@@ -4,16 +4,24 @@ import { api, mayCluster, query, seesCluster, send, useDaemon, usePolled, useTop
 import { Badge, Confirm, Field, FormDialog, Loaded, Pages, Table, TopicHead, go, link } from './parts.js';
 import { Replicas } from './replicas.js';
 import { Settings } from './settings.js';
-import { ago, bytes, count, plural, span } from './text.js';
+import { ago, bytes, count, plural, span, usesStore } from './text.js';
 
-const columns = (alone) => [
+function oldest(p) {
+  if (p.local_start > p.start) return 'in the bucket';
+  return p.oldest_ms == null ? '–' : ago(p.oldest_ms);
+}
+
+const columns = (alone, tiered) => [
   { title: 'Partition', cell: (p) => html`${p.partition}${!p.online && html` <${Badge} kind="bad">offline<//>`}` },
   !alone && { title: 'Leader', number: true, less: 2, cell: (p) => p.leader ?? '–' },
   !alone && { title: 'Replicas', cell: (p) => html`<${Replicas} of=${p} />` },
   { title: 'Start offset', number: true, less: !alone && 2, cell: (p) => count(p.start) },
+  tiered && { title: 'On disk from', number: true, less: 1, cell: (p) => count(p.local_start) },
   { title: 'End offset', number: true, cell: (p) => count(p.end) },
-  { title: 'Size', number: true, cell: (p) => bytes(p.bytes) },
-  { title: 'Oldest record', less: 1, cell: (p) => (p.oldest_ms == null ? '–' : ago(p.oldest_ms)) },
+  { title: tiered ? 'On disk' : 'Size', number: true, cell: (p) => bytes(p.bytes) },
+  tiered && { title: 'In the bucket', number: true, less: 2, cell: (p) => bytes(p.remote_bytes) },
+  tiered && { title: 'To upload', number: true, less: 1, cell: (p) => bytes(p.backlog_bytes) },
+  { title: 'Oldest record', less: 1, cell: oldest },
   { title: 'Newest record', less: 2, cell: (p) => (p.newest_ms == null ? '–' : ago(p.newest_ms)) },
   { title: 'Open transaction', less: 1, cell: (p) => (p.open_transaction_ms == null ? '–' : html`<a href=${link(['transactions'])}>for ${span(p.open_transaction_ms)}</a>`) },
   { title: 'Directory', less: 1, wide: true, cell: (p) => p.dir ?? '–' },
@@ -85,7 +93,7 @@ export function Partitions({ names: [topic], values }) {
   return html`
     <${TopicHead} topic=${topic} tab="Partitions" actions=${actions} />
     <${Loaded} from=${polled}>${({ next }) => html`
-      <${Table} caption="Partitions" columns=${columns(alone)} rows=${partitions} id=${(p) => p.partition} />
+      <${Table} caption="Partitions" columns=${columns(alone, partitions.some(usesStore))} rows=${partitions} id=${(p) => p.partition} />
       <${Pages} what=${plural(total, 'partition')} next=${next} after=${values.after} to=${(changes) => link(['topics', topic, 'partitions'], { ...values, ...changes })} />
       ${partitions.some((p) => p.online && p.last_stable == null) && html`<p class="intro">Broker ${daemon.node_id} knows the oldest record, an open transaction and the directory only where it has a replica.</p>`}
     `}<//>
@@ -107,7 +115,7 @@ export function TopicSettings({ names: [topic], values }) {
     <${TopicHead} topic=${topic} tab="Settings" actions=${may('DELETE') && html`<button type="button" class="danger" onClick=${() => setDeletes(true)}>Delete topic…</button>`} />
     <${Settings} path=${api`topics/${topic}/settings`} values=${values} permitted=${may('ALTER_CONFIGS')} />
     ${deletes && html`<${Confirm} title="Delete topic" button="Delete" word=${topic} act=${remove} onClose=${() => setDeletes(false)}>
-      <p>This permanently deletes the topic${data && ` with ${bytes(data.bytes)} in ${plural(data.partitions, 'partition')}`}.</p>
+      <p>This permanently deletes the topic${data && ` with ${bytes(data.bytes)} in ${plural(data.partitions, 'partition')}`}${data?.remote_bytes > 0 && `, and its ${bytes(data.remote_bytes)} in the bucket`}.</p>
     <//>`}
   `;
 }

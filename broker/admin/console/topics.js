@@ -2,17 +2,18 @@
 import { html, useState } from './preact.js';
 import { query, send, useDaemon, usePolled } from './api.js';
 import { Badge, Empty, Field, Find, FormDialog, Heading, Loaded, Pages, RecordCount, Table, go, link, options, refine, topicRate, useForm } from './parts.js';
-import { NONE, ago, bytes, count, plural, retention } from './text.js';
+import { NONE, ago, bytes, count, plural, retention, usesStore } from './text.js';
 
-const columns = (at) => [
+const columns = (at, tiered) => [
   { title: 'Topic', name: 'name', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>${t.internal && html` <${Badge}>internal<//>`}` },
   { title: 'Partitions', number: true, less: 1, cell: (t) => count(t.partitions) },
-  { title: 'Size', name: '-bytes', number: true, cell: (t) => bytes(t.bytes) },
+  { title: tiered ? 'On disk' : 'Size', name: '-bytes', number: true, cell: (t) => bytes(t.bytes) },
+  tiered && { title: 'In the bucket', number: true, less: 2, cell: (t) => bytes(t.remote_bytes) },
   { title: 'Records', name: '-records', number: true, less: 2, cell: (t) => html`<${RecordCount} of=${t} />` },
   { title: 'Rate', name: '-rate', number: true, less: 1, cell: (t) => topicRate(t, at) },
   { title: 'Retention', less: 1, cell: retention },
   { title: 'Last write', less: 2, cell: (t) => (t.written_ms == null ? NONE : ago(t.written_ms)) },
-];
+].filter(Boolean);
 
 const POLICIES = { '': "The broker's default", delete: 'Delete old records', compact: 'Compact: keep the newest record of each key', 'compact,delete': 'Compact, and delete old records' };
 const AGES = { 3600000: 'hours', 86400000: 'days' };
@@ -74,7 +75,7 @@ export function Topics({ values }) {
     </div>
     <${Loaded} from=${polled}>${({ topics, total, hidden_internal: hidden, next }) =>
       topics.length > 0
-        ? html`<${Table} caption="Topics" columns=${columns(polled.at)} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
+        ? html`<${Table} caption="Topics" columns=${columns(polled.at, topics.some(usesStore))} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
             <${Pages} what=${`${plural(total, 'topic')}${hidden ? `, ${count(hidden)} internal hidden` : ''}`} next=${next} after=${after} to=${to} />`
         : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics to show'}${hidden ? `; ${plural(hidden, 'internal topic')} hidden` : ''}.<//>`}<//>
     ${creates && html`<${Create} onClose=${() => setCreates(false)} />`}

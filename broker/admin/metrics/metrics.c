@@ -8,6 +8,7 @@
 #include "broker/admin/metrics/metrics_relay.h"
 #include "broker/admin/metrics/metrics_replicas.h"
 #include "broker/admin/metrics/metrics_shares.h"
+#include "broker/admin/metrics/metrics_store.h"
 #include "broker/admin/search/search.h"
 #include "broker/admin/stats/health_checks.h"
 #include "broker/admin/stats/series.h"
@@ -313,6 +314,7 @@ void handle_get_metrics(struct http_call *call)
         metrics_write_topics(partitions, to);
         metrics_write_partitions(partitions, to);
     }
+    metrics_write_store(admin->api, to);
     metrics_write_quorum(admin->api, to);
     metrics_write_health(admin->api, call->series, to);
     if (!call->health->has_stalled_dir)

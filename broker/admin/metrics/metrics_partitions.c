@@ -6,6 +6,7 @@
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
+#include "broker/request/store_health.h"
 #include "common/text/prometheus.h"
 
 #include <stdlib.h>
@@ -23,6 +24,7 @@ struct seen_partition {
     int64_t written_records;
     int64_t written_bytes;
     int64_t read_bytes;
+    struct bucket_sizes bucket;
 };
 
 /* The partitions of a topic are adjacent. */
@@ -36,12 +38,12 @@ struct partition_snapshot {
 
 /* ---- taking the snapshot ---- */
 
-static void snapshot_one_partition(struct registry *registry, struct seen_partition *seen)
+static void snapshot_one_partition(const struct api_env *api, struct seen_partition *seen)
 {
     struct partition *partition;
     struct log_summary log;
 
-    if (registry_find(registry, metadata_topic_name(seen->topic), seen->index, &partition) != PST_OK)
+    if (registry_find(api->registry, metadata_topic_name(seen->topic), seen->index, &partition) != PST_OK)
         return;
     seen->written_bytes = (int64_t)atomic_load_explicit(&partition->written_bytes, memory_order_relaxed);
     seen->read_bytes = (int64_t)atomic_load_explicit(&partition->read_bytes, memory_order_relaxed);
@@ -56,6 +58,7 @@ static void snapshot_one_partition(struct registry *registry, struct seen_partit
     }
     /* In a cluster, end offsets would count each record once for every replica. */
     seen->written_records = partition->env == NULL ? seen->end : (int64_t)partition->written_records;
+    seen->bucket = bucket_sizes_of(api, partition);
     partition_unref(partition);
 }
 
@@ -72,7 +75,7 @@ static bool snapshot_topic_partitions(void *arg, const struct metadata_topic *to
             continue;
         snapshot->count++;
         *seen = (struct seen_partition){.topic = topic, .index = i, .offline = true};
-        snapshot_one_partition(snapshot->admin->api->registry, seen);
+        snapshot_one_partition(snapshot->admin->api, seen);
     }
     return true;
 }
@@ -109,6 +112,7 @@ struct topic_sums {
     int64_t written_records;
     int64_t written_bytes;
     int64_t read_bytes;
+    struct bucket_sizes bucket;
 };
 
 /* Sums the topic whose partitions start at *at, and moves *at to the next topic. */
@@ -124,6 +128,7 @@ static struct topic_sums sum_topic(const struct partition_snapshot *snapshot, si
         sums.written_records += snapshot->at[*at].written_records;
         sums.written_bytes += snapshot->at[*at].written_bytes;
         sums.read_bytes += snapshot->at[*at].read_bytes;
+        bucket_sizes_add(&sums.bucket, snapshot->at[*at].bucket);
         complete = complete && snapshot->at[*at].known;
     }
     sums.written_records = complete ? sums.written_records : -1;
@@ -155,6 +160,16 @@ static int64_t topic_read_bytes(const struct topic_sums *sums)
     return sums->read_bytes;
 }
 
+static int64_t topic_remote_bytes(const struct topic_sums *sums)
+{
+    return sums->bucket.remote_bytes;
+}
+
+static int64_t topic_backlog_bytes(const struct topic_sums *sums)
+{
+    return sums->bucket.backlog_bytes;
+}
+
 static void write_topic_family(const struct partition_snapshot *snapshot, struct buf *to, const char *name,
                                int64_t (*value)(const struct topic_sums *sums))
 {
@@ -170,6 +185,20 @@ static void write_topic_family(const struct partition_snapshot *snapshot, struct
         metric_label(to, "topic", topic);
         metric_value(to, value(&sums));
     }
+}
+
+static void write_bucket_sizes(const struct partition_snapshot *snapshot, struct buf *to)
+{
+    bool has_store = snapshot->admin->api->tier != NULL;
+
+    metric_family(to, "penstock_topic_remote_bytes", "gauge",
+                  "Size of the segments in the object store, for the partitions that this broker leads.");
+    if (has_store)
+        write_topic_family(snapshot, to, "penstock_topic_remote_bytes", topic_remote_bytes);
+    metric_family(to, "penstock_topic_upload_backlog_bytes", "gauge",
+                  "Size of the sealed segments that this broker has yet to upload.");
+    if (has_store)
+        write_topic_family(snapshot, to, "penstock_topic_upload_backlog_bytes", topic_backlog_bytes);
 }
 
 void metrics_write_topics(const struct partition_snapshot *snapshot, struct buf *to)
@@ -193,6 +222,7 @@ void metrics_write_topics(const struct partition_snapshot *snapshot, struct buf 
     write_topic_family(snapshot, to, "penstock_topic_partitions", topic_partitions);
     metric_family(to, "penstock_topic_size_bytes", "gauge", "Size of the topic's logs on this broker.");
     write_topic_family(snapshot, to, "penstock_topic_size_bytes", topic_size_bytes);
+    write_bucket_sizes(snapshot, to);
     metric_family(
         to, "penstock_topic_written_records_total", "counter",
         "Offsets that this broker has assigned as the leader, including those of transaction markers.");

@@ -1,4 +1,4 @@
-/* /api/v1/dirs: the log directories and the topics in them. */
+/* /api/v1/dirs: the log directories with their topics, and the object store. */
 #include "broker/admin/rest/api_overview.h"
 #include "broker/admin/stats/topic_facts.h"
 #include "broker/http/api_read.h"
@@ -7,6 +7,7 @@
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/metadata.h"
 #include "broker/request/env.h"
+#include "broker/request/store_health.h"
 #include "common/text/json_writer.h"
 
 #define TOPICS_SHOWN 20
@@ -82,6 +83,47 @@ static bool put_dir(struct http_call *call, const struct metadata_image *image, 
     return true;
 }
 
+static void put_store_problem(struct buf *to, const struct store_check *failed)
+{
+    char text[HEALTH_TEXT_BYTES];
+
+    health_check_describe(failed->check, 1, text);
+    json_open(to, NULL, '{');
+    json_put_text(to, "check", str_of(health_check_name(failed->check)));
+    json_put_text(to, "text", str_of(text));
+    json_put_text(to, "detail", str_of(failed->detail));
+    json_close(to, '}');
+}
+
+static void put_store_health(struct http_call *call)
+{
+    const struct api_env *api = call->admin->api;
+    struct buf *to = &call->response_body;
+    struct store_health store;
+
+    store_health_read(api, &store);
+    if (!store.is_used) {
+        json_put_null(to, "store");
+        return;
+    }
+    json_open(to, "store", '{');
+    json_put_text(to, "url",
+                  api_may_cluster(call, ACL_DESCRIBE_CONFIGS) ? str_of(api->options->tier_url) : str_null());
+    json_put_known(to, "remote_bytes", store.sizes.remote_bytes);
+    json_put_number(to, "backlog_bytes", store.sizes.backlog_bytes);
+    json_put_number(to, "backlog_ms", store.backlog_ms);
+    json_put_number(to, "cache_bytes", store.cache_bytes);
+    json_put_bool(to, "backup", api->backup != NULL);
+    json_put_known(to, "backup_age_ms", api->backup != NULL ? store.backup_age_ms : -1);
+    json_open(to, "problems", '[');
+    for (unsigned i = 0; i < STORE_CHECK_COUNT; i++) {
+        if (store.checks[i].fails)
+            put_store_problem(to, &store.checks[i]);
+    }
+    json_close(to, ']');
+    json_close(to, '}');
+}
+
 void handle_get_dirs(struct http_call *call)
 {
     struct log_manager *logs = call->admin->api->logs;
@@ -101,6 +143,7 @@ void handle_get_dirs(struct http_call *call)
         }
     }
     json_close(&call->response_body, ']');
+    put_store_health(call);
     json_close(&call->response_body, '}');
     api_respond(call);
 }

@@ -65,6 +65,9 @@ static const char *finding_link(enum health_check check, bool standalone)
     if (check == CHECK_DIR_FAILED || check == CHECK_DIR_STALLED || check == CHECK_DISK_FULL ||
         check == CHECK_DISK_LOW || check == CHECK_DISK_FILLING)
         return "#/disk";
+    if (check == CHECK_REMOTE_MISSING || check == CHECK_BUCKET_TAKEN || check == CHECK_STORE_FAILING ||
+        check == CHECK_UPLOAD_BEHIND || check == CHECK_BACKUP_BEHIND || check == CHECK_STRAY_OBJECTS)
+        return "#/disk";
     if (check == CHECK_DAMAGED || check == CHECK_SET_ASIDE || check == CHECK_CLEANUP_PAUSED ||
         check == CHECK_REQUESTS_FAILING)
         return NULL;
@@ -89,7 +92,7 @@ static void put_health(struct http_call *call)
         put_finding(
             call, "warn", standalone ? "#/disk" : "#/cluster",
             standalone
-                ? "the free space of a log directory cannot be read"
+                ? "the free space of a log directory or the age of the backup is not known"
                 : "the disks or replicas of a broker could not be checked: see `penstock cluster status`");
     if (health_report_level(&report) == HEALTH_LEVEL_OK)
         put_finding(call, "ok", NULL,

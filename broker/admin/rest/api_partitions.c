@@ -44,11 +44,12 @@ static int64_t open_transaction_ms(struct partition *partition, const struct log
     return silent_ms;
 }
 
+/* Returns -1 for a record in the object store, because a page that polls must not cause downloads. */
 static int64_t oldest_time(struct partition *partition, const struct log_offsets *offsets)
 {
     struct listed_offset first;
 
-    if (offsets->start == offsets->high_watermark ||
+    if (offsets->start == offsets->high_watermark || offsets->start < offsets->local_start ||
         partition_find_time(partition, 0, offsets->high_watermark, &first) != PST_OK)
         return -1;
     return first.timestamp_ms;
@@ -58,6 +59,7 @@ static void put_log(struct buf *to, struct partition *partition, const struct lo
                     int64_t now_ms, bool shows_dir)
 {
     json_put_number(to, "start", log->offsets.start);
+    json_put_number(to, "local_start", log->offsets.local_start);
     json_put_number(to, "end", log->offsets.end);
     json_put_number(to, "bytes", log->size_bytes);
     json_put_text(to, "dir", shows_dir ? str_of(log_dir_path(log->dir)) : str_null());
@@ -69,12 +71,13 @@ static void put_log(struct buf *to, struct partition *partition, const struct lo
 }
 
 /* For a partition whose log could not be opened or is on other brokers. `remote` may be NULL. */
-static void put_no_log(struct buf *to, const struct remote_log *remote, bool online)
+static void put_no_log(struct buf *to, const struct reported_log *remote, bool online)
 {
-    static const struct remote_log unknown = {.bytes = -1, .start = -1, .end = -1, .newest_ms = -1};
-    const struct remote_log *log = remote != NULL && remote->is_remote ? remote : &unknown;
+    static const struct reported_log unknown = {.bytes = -1, .start = -1, .end = -1, .newest_ms = -1};
+    const struct reported_log *log = remote != NULL && remote->is_remote ? remote : &unknown;
 
     json_put_known(to, "start", log->start);
+    json_put_null(to, "local_start");
     json_put_known(to, "end", log->end);
     json_put_known(to, "bytes", log->bytes);
     json_put_null(to, "dir");
@@ -103,6 +106,8 @@ static void put_partition_facts(struct http_call *call, const struct metadata_im
                    partition == NULL && topic->partitions[index]->leader != METADATA_NO_LEADER);
     }
     partition_unref(partition);
+    json_put_known(&call->response_body, "remote_bytes", remote->bucket[index].remote_bytes);
+    json_put_known(&call->response_body, "backlog_bytes", remote->bucket[index].backlog_bytes);
     put_replicas(call, image, topic, index);
     json_close(&call->response_body, '}');
 }

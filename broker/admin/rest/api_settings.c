@@ -425,8 +425,7 @@ static void change_settings(struct http_call *call, struct owner owner)
                                     : value_without_own(call->arena, known, owner.type));
     }
     if (plan.changes) /* measured before the records are deleted */
-        plan.bytes = retention_plan_bytes(
-            call, owner.type == METADATA_RESOURCE_TOPIC ? owner.name : str_null(), &plan);
+        retention_plan_measure(call, owner.type == METADATA_RESOURCE_TOPIC ? owner.name : str_null(), &plan);
     if (!send_config_changes(call, owner, wanted, &settings))
         return;
     is_visible =

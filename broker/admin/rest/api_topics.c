@@ -30,6 +30,16 @@ static const char *cleanup_policy(const struct log_config *config)
     return config->delete_expired ? "compact,delete" : "compact";
 }
 
+static void put_bucket_sum(struct buf *to, const struct remote_topic *remote)
+{
+    struct bucket_sizes sum = {0};
+
+    for (int32_t i = 0; i < remote->topic->partition_count; i++)
+        bucket_sizes_add(&sum, remote->bucket[i]);
+    json_put_known(to, "remote_bytes", sum.remote_bytes);
+    json_put_known(to, "backlog_bytes", sum.backlog_bytes);
+}
+
 /* Writes the topic's fields into an open JSON object. */
 static void put_topic(struct http_call *call, const struct remote_topic *remote)
 {
@@ -49,6 +59,7 @@ static void put_topic(struct http_call *call, const struct remote_topic *remote)
                     topic->partition_count > 0 ? topic->partitions[0]->replica_count : 0);
     json_put_number(to, "offline_partitions", facts.offline);
     json_put_known(to, "bytes", facts.bytes);
+    put_bucket_sum(to, remote);
     json_put_known(to, "records_at_most", facts.records_at_most);
     json_put_known(to, "end_offsets_total",
                    facts.offline > 0 || facts.records_at_most < 0 ? -1 : facts.end_total);

@@ -24,41 +24,54 @@ void retention_plan_note(struct retention_plan *plan, struct str name, struct st
         plan->retention_bytes = value;
     else if (names_setting(name, "cleanup.policy"))
         plan->cleanup_policy = value;
+    else if (str_equal_text(name, "remote.storage.enable"))
+        plan->remote_storage_enable = value;
     else
         return;
     plan->changes = true;
 }
 
-struct planned_deletion {
-    const struct retention_plan *plan;
-    int64_t bytes;
-};
+/* A negative limit is none. */
+static bool is_limit_lower(int64_t wanted, int64_t current)
+{
+    return wanted >= 0 && (current < 0 || wanted < current);
+}
+
+static bool keeps_less(const struct log_config *wanted, const struct log_config *current)
+{
+    if (current->is_tiered && !wanted->is_tiered)
+        return true;
+    return wanted->delete_expired &&
+           (!current->delete_expired || is_limit_lower(wanted->retention_ms, current->retention_ms) ||
+            is_limit_lower(wanted->retention_bytes, current->retention_bytes));
+}
 
 static void add_expired(void *arg, struct partition *partition, const struct log_summary *log)
 {
-    struct planned_deletion *deletion = arg;
-    const struct retention_plan *plan = deletion->plan;
+    struct retention_plan *plan = arg;
+    struct log_config current;
     struct log_config config;
 
-    if (log->is_offline || !partition_log_config(partition, &config))
+    if (log->is_offline || !partition_log_config(partition, &current))
         return;
+    config = current;
     config.cleanup_paused = false; /* the plan shows what goes once retention runs */
                                    /* a value that is not a number is rejected later */
     (void)str_parse_i64(plan->retention_ms, &config.retention_ms);
     (void)str_parse_i64(plan->retention_bytes, &config.retention_bytes);
     if (!str_is_null(plan->cleanup_policy))
         config.delete_expired = str_list_has(plan->cleanup_policy, STR_LITERAL("delete"));
-    deletion->bytes += partition_expired_bytes(partition, &config);
+    plan->bytes += partition_expired_bytes(partition, &config);
+    if (!str_is_null(plan->remote_storage_enable))
+        config.is_tiered = str_equal_text(plan->remote_storage_enable, "true");
+    plan->reaches_bucket |= log->offsets.start < log->offsets.local_start && keeps_less(&config, &current);
 }
 
-static int64_t expired_bytes(struct registry *registry, const struct metadata_topic *topic,
-                             const struct retention_plan *plan)
+static void measure_expired(struct registry *registry, const struct metadata_topic *topic,
+                            struct retention_plan *plan)
 {
-    struct planned_deletion deletion = {.plan = plan};
-
     if (topic != NULL)
-        topic_each_log(registry, topic, add_expired, &deletion);
-    return deletion.bytes;
+        topic_each_log(registry, topic, add_expired, plan);
 }
 
 static struct str unless_own(const struct metadata_configs *own, const char *setting, struct str value)
@@ -66,36 +79,37 @@ static struct str unless_own(const struct metadata_configs *own, const char *set
     return str_is_null(metadata_config_get(own, str_of(setting))) ? value : str_null();
 }
 
-static int64_t expired_bytes_of_all(struct registry *registry, const struct metadata_image *image,
-                                    const struct retention_plan *plan)
+static void measure_all_expired(struct registry *registry, const struct metadata_image *image,
+                                struct retention_plan *plan)
 {
     size_t count = 0;
     const struct metadata_topic **topics = metadata_topics_sorted(image, &count);
-    int64_t bytes = 0;
 
     for (size_t i = 0; topics != NULL && i < count; i++) {
         const struct metadata_configs *own =
             metadata_configs_find(image, METADATA_RESOURCE_TOPIC, metadata_topic_name(topics[i]));
-        const struct retention_plan inherited = {
+        struct retention_plan inherited = {
             .retention_ms = unless_own(own, "retention.ms", plan->retention_ms),
             .retention_bytes = unless_own(own, "retention.bytes", plan->retention_bytes),
             .cleanup_policy = unless_own(own, "cleanup.policy", plan->cleanup_policy)};
 
-        bytes += expired_bytes(registry, topics[i], &inherited);
+        measure_expired(registry, topics[i], &inherited);
+        plan->bytes += inherited.bytes;
+        plan->reaches_bucket |= inherited.reaches_bucket;
     }
     free(topics);
-    return bytes;
 }
 
-int64_t retention_plan_bytes(struct http_call *call, struct str topic, const struct retention_plan *plan)
+void retention_plan_measure(struct http_call *call, struct str topic, struct retention_plan *plan)
 {
     struct registry *registry = call->admin->api->registry;
     const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
-    int64_t bytes = str_is_null(topic) ? expired_bytes_of_all(registry, image, plan)
-                                       : expired_bytes(registry, metadata_topic_find(image, topic), plan);
 
+    if (str_is_null(topic))
+        measure_all_expired(registry, image, plan);
+    else
+        measure_expired(registry, metadata_topic_find(image, topic), plan);
     metadata_release(image);
-    return bytes;
 }
 
 void retention_plan_warn(const struct retention_plan *plan, struct buf *to)
@@ -105,6 +119,8 @@ void retention_plan_warn(const struct retention_plan *plan, struct buf *to)
     char text[64];
     unsigned unit = 0;
 
+    if (plan->reaches_bucket)
+        json_put_text(to, NULL, STR_LITERAL("may delete records that are only in the object store"));
     if (plan->bytes == 0)
         return;
     while (amount >= 1000 && unit + 1 < sizeof units / sizeof units[0]) {

@@ -6,19 +6,21 @@
 
 /* A zeroed struct means no change. */
 struct retention_plan {
-    bool changes; /* one of the three settings below changes */
+    bool changes; /* one of the four settings below changes */
     struct str retention_ms;
     struct str retention_bytes;
     struct str cleanup_policy;
-    int64_t bytes;
+    struct str remote_storage_enable;
+    int64_t bytes;       /* on this broker's disks */
+    bool reaches_bucket; /* records that are only in the object store may go too */
 };
 
 /* Records the new value of a topic setting, or of the corresponding broker option. Ignores settings that
  * do not affect retention. */
 void retention_plan_note(struct retention_plan *plan, struct str name, struct str value);
-/* Returns the bytes that the change deletes. If `topic` is null, the settings are the broker's, and apply
+/* Sets `bytes` and `reaches_bucket`. If `topic` is null, the settings are the broker's, and apply
  * to all topics that do not override them. */
-int64_t retention_plan_bytes(struct http_call *call, struct str topic, const struct retention_plan *plan);
+void retention_plan_measure(struct http_call *call, struct str topic, struct retention_plan *plan);
 /* Appends a warning to an open JSON array if the change deletes data. */
 void retention_plan_warn(const struct retention_plan *plan, struct buf *to);
 

@@ -10,6 +10,7 @@
 #include "broker/request/env.h"
 #include "broker/request/health.h"
 #include "broker/request/peer_calls.h"
+#include "broker/request/store_health.h"
 #include "common/text/prometheus.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -47,6 +48,16 @@ static void check_own_broker(struct health_scan *scan)
     }
 }
 
+static void check_own_store(struct health_scan *scan)
+{
+    struct store_health store;
+
+    store_health_read(scan->api, &store);
+    for (unsigned i = 0; i < STORE_CHECK_COUNT; i++)
+        scan->report.counts[store.checks[i].check] += store.checks[i].fails;
+    scan->report.is_incomplete |= store.backup_age_ms < 0;
+}
+
 static void take_broker_health(struct health_scan *scan, const struct peer_call *call)
 {
     const struct describe_log_dirs_response *response = call->response;
@@ -59,6 +70,9 @@ static void take_broker_health(struct health_scan *scan, const struct peer_call 
         return;
     scan->report.counts[CHECK_CLEANUP_PAUSED] += response->is_cleanup_paused;
     scan->report.counts[CHECK_NOT_VOTING] += response->is_not_voting;
+    for (int32_t i = 0; i < response->store_problems_count; i++)
+        health_report_add_named(&scan->report, response->store_problems[i].check);
+    scan->report.is_incomplete |= response->backup_age_ms < 0;
     for (int32_t i = 0; i < response->results_count; i++) {
         const struct describe_log_dirs_response_result *dir = &response->results[i];
         const struct disk_facts disk = {.has_failed = dir->error_code != KAFKA_NONE,
@@ -191,6 +205,7 @@ static struct health_scan scan_health(const struct api_env *api, struct series *
         return (struct health_scan){.report.is_incomplete = true, .own_damaged = -1};
     scan.image = metadata_acquire(api->metadata);
     check_own_broker(&scan);
+    check_own_store(&scan);
     if (api->peers != NULL)
         check_other_brokers(&scan);
     health_report_add_replicas(&scan.report, scan.problems.at, scan.problems.count);

@@ -1,6 +1,7 @@
 #include "broker/admin/stats/remote_logs.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/partition/registry.h"
 #include "broker/partition/topic_config.h"
 #include "broker/request/leader_offsets.h"
 #include "protocol/api.h"
@@ -10,7 +11,8 @@
 
 #define DIRS_VERSION 3 /* the first with a top-level error */
 
-typedef void (*replica_size_fn)(void *arg, struct str topic, int32_t index, int64_t bytes);
+typedef void (*replica_size_fn)(void *arg, struct str topic,
+                                const struct describe_log_dirs_response_partition *replica);
 
 /* Returns false if the broker has not described its directories. */
 static bool each_replica_size(const struct peer_call *call, replica_size_fn fn, void *arg)
@@ -25,8 +27,7 @@ static bool each_replica_size(const struct peer_call *call, replica_size_fn fn, 
 
             for (int32_t p = 0; p < topic->partitions_count; p++) {
                 if (!topic->partitions[p].is_future_key)
-                    fn(arg, topic->name, topic->partitions[p].partition_index,
-                       topic->partitions[p].partition_size);
+                    fn(arg, topic->name, &topic->partitions[p]);
             }
         }
     }
@@ -35,10 +36,11 @@ static bool each_replica_size(const struct peer_call *call, replica_size_fn fn, 
 
 /* ---- brokers ---- */
 
-static void add_replica_size(void *arg, struct str topic, int32_t index, int64_t bytes)
+static void add_replica_size(void *arg, struct str topic,
+                             const struct describe_log_dirs_response_partition *replica)
 {
-    (void)topic, (void)index;
-    *(int64_t *)arg += bytes;
+    (void)topic;
+    *(int64_t *)arg += replica->partition_size;
 }
 
 void remote_broker_bytes(const struct api_env *api, const struct principal *user, struct arena *arena,
@@ -79,13 +81,21 @@ static bool build_sizes_request(struct leaders *leaders, const struct leader_req
     return dirs->topics != NULL;
 }
 
-static void note_leader_size(void *request, struct str topic, int32_t index, int64_t bytes)
+static void note_leader_size(void *request, struct str topic,
+                             const struct describe_log_dirs_response_partition *replica)
 {
+    int32_t index = replica->partition_index;
     size_t count;
     const struct leader_item *items = leader_items_of(request, topic, index, &count);
 
-    for (size_t i = 0; i < count; i++)
-        *(int64_t *)items[i].result = bytes;
+    for (size_t i = 0; i < count; i++) {
+        struct remote_topic *remote = items[i].result;
+
+        if (remote->logs != NULL)
+            remote->logs[index].bytes = replica->partition_size;
+        if (remote->bucket != NULL)
+            remote->bucket[index] = (struct bucket_sizes){replica->remote_bytes, replica->backlog_bytes};
+    }
 }
 
 static void take_leader_sizes(struct leaders *leaders, const struct leader_request *request,
@@ -98,12 +108,12 @@ static void take_leader_sizes(struct leaders *leaders, const struct leader_reque
 }
 
 static void want_remote_logs(const struct remote_topic *remote, unsigned details,
-                             struct leader_offsets *offsets, struct leaders *sizes)
+                             struct leader_offsets *offsets)
 {
     struct str name = metadata_topic_name(remote->topic);
 
     for (int32_t i = 0; remote->logs != NULL && i < remote->topic->partition_count; i++) {
-        struct remote_log *log = &remote->logs[i];
+        struct reported_log *log = &remote->logs[i];
 
         if (!log->is_remote)
             continue;
@@ -113,10 +123,41 @@ static void want_remote_logs(const struct remote_topic *remote, unsigned details
         }
         if ((details & REMOTE_TIMES) != 0)
             leader_offsets_want(offsets, name, i, TIME_MAX_TIMESTAMP, &log->newest_ms);
-        if ((details & REMOTE_BYTES) != 0)
-            leaders_add(sizes, &(struct leader_item){remote->topic->partitions[i]->leader, i, name,
-                                                     .result = &log->bytes});
     }
+}
+
+static void want_remote_sizes(const struct api_env *api, struct remote_topic *remote, unsigned details,
+                              struct leaders *sizes)
+{
+    for (int32_t i = 0; i < remote->topic->partition_count; i++) {
+        int32_t leader = remote->topic->partitions[i]->leader;
+        bool lacks_bytes = (details & REMOTE_BYTES) != 0 && remote->logs != NULL && remote->logs[i].is_remote;
+        bool lacks_bucket = remote->bucket != NULL && remote->bucket[i].remote_bytes < 0;
+
+        if ((lacks_bytes || lacks_bucket) && leader != METADATA_NO_LEADER && leader != api->node_id)
+            leaders_add(sizes, &(struct leader_item){leader, i, metadata_topic_name(remote->topic),
+                                                     .result = remote});
+    }
+}
+
+/* Leaves the sizes unknown where another broker leads. Returns false if out of memory. */
+static bool read_own_bucket_sizes(const struct api_env *api, struct arena *arena, struct remote_topic *remote)
+{
+    const struct metadata_topic *topic = remote->topic;
+
+    remote->bucket = arena_array(arena, (size_t)topic->partition_count, sizeof *remote->bucket);
+    for (int32_t i = 0; remote->bucket != NULL && i < topic->partition_count; i++) {
+        struct partition *partition;
+
+        if (topic->partitions[i]->leader == api->node_id &&
+            registry_find(api->registry, metadata_topic_name(topic), i, &partition) == PST_OK) {
+            remote->bucket[i] = bucket_sizes_of(api, partition);
+            partition_unref(partition);
+        } else if (api->tier != NULL) {
+            remote->bucket[i] = (struct bucket_sizes){-1, -1};
+        }
+    }
+    return remote->bucket != NULL;
 }
 
 /* Returns false if out of memory. */
@@ -136,7 +177,7 @@ static bool mark_remote_logs(const struct api_env *api, struct arena *arena, str
         if (remote->logs == NULL)
             return false;
         remote->logs[i] =
-            (struct remote_log){.is_remote = true, .bytes = -1, .start = -1, .end = -1, .newest_ms = -1};
+            (struct reported_log){.is_remote = true, .bytes = -1, .start = -1, .end = -1, .newest_ms = -1};
     }
     return true;
 }
@@ -152,11 +193,16 @@ bool remote_logs_read(const struct api_env *api, const struct principal *user, s
     for (size_t i = 0; i < count; i++) {
         if (!mark_remote_logs(api, arena, &topics[i]))
             return false;
+        topics[i].bucket = NULL;
+        if ((details & REMOTE_BUCKET) != 0 && !read_own_bucket_sizes(api, arena, &topics[i]))
+            return false;
     }
     leader_offsets_begin(&offsets, api, user);
     leaders_begin(&sizes, &work, api, user);
-    for (size_t i = 0; i < count; i++)
-        want_remote_logs(&topics[i], details, &offsets, &sizes);
+    for (size_t i = 0; i < count; i++) {
+        want_remote_logs(&topics[i], details, &offsets);
+        want_remote_sizes(api, &topics[i], details, &sizes);
+    }
     leader_offsets_end(&offsets);
     return leaders_run(&sizes);
 }
@@ -166,7 +212,7 @@ struct topic_facts remote_topic_facts(const struct api_env *api, const struct re
     struct topic_facts facts = topic_facts(api->registry, remote->topic);
 
     for (int32_t i = 0; remote->logs != NULL && i < remote->topic->partition_count; i++) {
-        const struct remote_log *log = &remote->logs[i];
+        const struct reported_log *log = &remote->logs[i];
 
         if (!log->is_remote)
             continue;

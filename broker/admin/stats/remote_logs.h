@@ -1,4 +1,6 @@
 /* The sizes and offsets of partitions that have no replica on this broker, as their leaders report them.
+ * Only a leader knows the sizes in the object store, so it is asked for those even if there is a replica
+ * here.
  *
  * The requests are sent for `user`; see peer_calls.h. Each leader gets the same
  * few requests, whatever the number of partitions. Thread: any that may block. */
@@ -6,13 +8,14 @@
 #define PENSTOCK_BROKER_ADMIN_STATS_REMOTE_LOGS_H
 
 #include "broker/admin/stats/topic_facts.h"
+#include "broker/request/store_health.h"
 #include "common/arena.h"
 
 struct api_env;
 struct principal;
 
 /* The numbers are -1 if they are unknown. */
-struct remote_log {
+struct reported_log {
     bool is_remote; /* another broker leads the partition, and this broker has no replica */
     int64_t bytes;
     int64_t start;
@@ -22,10 +25,17 @@ struct remote_log {
 
 struct remote_topic {
     const struct metadata_topic *topic; /* in; borrowed */
-    struct remote_log *logs; /* out: one for each partition, in the arena; NULL if none is remote */
+    struct reported_log *logs;   /* out: one for each partition, in the arena; NULL if none is remote */
+    struct bucket_sizes *bucket; /* out, with REMOTE_BUCKET: one for each partition, in the arena */
 };
 
-enum remote_details { REMOTE_BYTES = 1, REMOTE_OFFSETS = 2, REMOTE_TIMES = 4, REMOTE_ALL = 7 };
+enum remote_details {
+    REMOTE_BYTES = 1,
+    REMOTE_OFFSETS = 2,
+    REMOTE_TIMES = 4,
+    REMOTE_BUCKET = 8,
+    REMOTE_ALL = 15
+};
 
 /* `details` is a set of enum remote_details. Returns false if out of memory. */
 bool remote_logs_read(const struct api_env *api, const struct principal *user, struct arena *arena,

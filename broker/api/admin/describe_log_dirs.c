@@ -9,6 +9,7 @@
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
 #include "broker/request/health.h"
+#include "broker/request/store_health.h"
 #include "common/array.h"
 #include "protocol/error_codes.h"
 
@@ -24,6 +25,7 @@ struct listed_replica {
     bool is_copy; /* a future replica, being copied to this directory */
     bool is_mapped;
     int64_t end_offset;
+    struct bucket_sizes bucket;
 };
 
 struct replica_list {
@@ -68,6 +70,7 @@ static void add_listed_replica(struct replica_list *list, const struct listed_re
 
 static void list_partition(struct partition *partition, void *arg)
 {
+    struct replica_list *list = arg;
     struct listed_replica replica = {.topic = partition_topic(partition), .partition = partition->index};
     struct log_summary log;
 
@@ -77,7 +80,8 @@ static void list_partition(struct partition *partition, void *arg)
     replica.end_offset = log.offsets.end;
     replica.dir = log.dir;
     replica.is_mapped = log.is_mapped;
-    add_listed_replica(arg, &replica);
+    replica.bucket = bucket_sizes_of(list->call->env, partition);
+    add_listed_replica(list, &replica);
 }
 
 /* Lists the future replica of a moving partition. Its lag is computed later, once both replicas are
@@ -137,6 +141,8 @@ static bool fill_dir_topics(const struct replica_list *list, const struct log_di
         partitions->partition_size = replica->size_bytes;
         partitions->is_future_key = replica->is_copy;
         partitions->is_mapped = replica->is_mapped;
+        partitions->remote_bytes = replica->bucket.remote_bytes;
+        partitions->backlog_bytes = replica->bucket.backlog_bytes;
         if (replica->is_copy && i > 0 && replica[-1].partition == replica->partition &&
             str_equal(replica[-1].topic, replica->topic) && replica[-1].end_offset > replica->end_offset)
             partitions->offset_lag = replica[-1].end_offset - replica->end_offset;
@@ -163,6 +169,31 @@ static void fill_dir_state(struct log_dir *dir, struct describe_log_dirs_respons
 }
 
 /* Returns false if out of memory. */
+static bool fill_store_health(const struct call *call, struct describe_log_dirs_response *response)
+{
+    struct store_health store;
+
+    store_health_read(call->env, &store);
+    response->has_backup = call->env->backup != NULL;
+    response->backup_age_ms = store.backup_age_ms;
+    response->store_problems = arena_array(call->arena, STORE_CHECK_COUNT, sizeof *response->store_problems);
+    if (response->store_problems == NULL)
+        return false;
+    for (unsigned i = 0; i < STORE_CHECK_COUNT; i++) {
+        struct describe_log_dirs_response_store_problem *to;
+
+        if (!store.checks[i].fails)
+            continue;
+        to = &response->store_problems[response->store_problems_count++];
+        to->check = str_of(health_check_name(store.checks[i].check));
+        to->detail = str_of(arena_str_dup(call->arena, str_of(store.checks[i].detail)));
+        if (str_is_null(to->detail))
+            return false;
+    }
+    return true;
+}
+
+/* Returns false if out of memory. */
 static bool fill_broker_health(const struct call *call, struct describe_log_dirs_response *response)
 {
     struct replica_problems found = {.arena = call->arena};
@@ -184,7 +215,7 @@ static bool fill_broker_health(const struct call *call, struct describe_log_dirs
     response->is_not_voting = call->env->health != NULL && call->env->health->voters.is_not_voting;
     response->has_controller =
         quorum_state_of(call->env->metadata).silence_us / 1000 <= HEALTH_SILENCE_MS / 2;
-    return true;
+    return fill_store_health(call, response);
 }
 
 void api_handle_describe_log_dirs(struct call *call)
