@@ -79,16 +79,18 @@ def produce(senders: list[Sender], seconds: float) -> float:
     return now - began
 
 
-def consume(port: int, topic: str, end: int, rate: float = 0, goes_on: Callable[[], bool] = lambda: True) -> None:
-    """Fetches up to the offset `end` in steps of 1 MB, at `rate` records a second or as fast as it can."""
+def consume(port: int, topic: str, end: int, rate: float = 0, goes_on: Callable[[], bool] = lambda: True, max_wait: int = 0) -> None:
+    """Fetches up to the offset `end` in steps of 1 MB, at `rate` records a second or as fast as it can.
+
+    With `max_wait` (ms), a response may be empty, as while the broker downloads the records."""
     with contextlib.closing(Client(port, LOAD_SECONDS_MAX)) as client, client.socket.makefile("rb") as responses:
         buffer, offset, began = memoryview(bytearray(2 << 20)), 0, time.monotonic()
         while offset < end and goes_on():
             if rate:
                 time.sleep(max(began + offset / rate - time.monotonic(), 0))
-            client.send_request("Fetch", FETCH_VERSION, fetch_request(topic, offset))
+            client.send_request("Fetch", FETCH_VERSION, fetch_request(topic, offset, max_wait=max_wait))
             size = responses.readinto(buffer[:int.from_bytes(responses.read(4), "big")])
             ends = [raw.end for raw in raw_batches(buffer[FETCH_RECORDS_AT + len(topic):size])]
-            if not ends:
+            if not ends and (not max_wait or time.monotonic() > began + LOAD_SECONDS_MAX):
                 raise Failed("no records of %s at offset %d" % (topic, offset))
-            offset = ends[-1]
+            offset = ends[-1] if ends else offset

@@ -229,9 +229,19 @@ def install_streams_tests():
         (["javac", "-cp", libs + "/*", "-d", folder] + [os.path.join(HERE, name) for name in programs], None))
 
 
+def install_tiered_plugin():
+    """Kafka's LocalTieredStorage is in the tests' jar of its storage module."""
+    need("mvn")
+    folder = os.path.join(CACHE, "tiered-plugin")
+    installed("tiered-plugin", [], [
+        (["mvn", "-B", "-q", "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy", "-Dartifact=org.apache.kafka:kafka-storage:4.3.1:jar:test",
+          "-DoutputDirectory=" + os.path.join(folder, "libs")], folder)])
+
+
 INSTALL = {name: Once(step) for name, step in (
     ("librdkafka", install_librdkafka), ("python", install_python), ("java", install_java), ("go", install_go),
     ("old-sarama", install_old_sarama), ("ruby-kafka", install_ruby_kafka), ("streams-tests", install_streams_tests),
+    ("tiered-plugin", install_tiered_plugin),
     ("node", install_node), ("platformatic", install_platformatic), ("librdkafka-tests", install_librdkafka_tests))}
 
 
