@@ -11,6 +11,7 @@ from tests.clients.mixed import mixed_groups
 from tests.clients.proxy import ResettingProxy
 from tests.clients.registry_clients import registry_clients
 from tests.clients.streams_tests import streams_tests
+from tests.clients.tiered import tiered
 from tests.harness import penstock
 from tests.harness.batches import batch, raw_batches
 
@@ -557,5 +558,6 @@ LONG_SUITES = {
     "protoc": decoders.protoc,
     "registry-clients": registry_clients,
     "turns": turns.turns,
+    "tiered": tiered,
     **old_clients.NAMED_SUITES,
 }
