@@ -9,9 +9,9 @@ from tests.harness.batches import parse_batches, raw_batches
 from tests.harness.transactions import fetch, read_committed
 
 
-def read_replica(routes: Routes, node_id: int, topic: str, partition: int) -> bytes:
+def read_replica(routes: Routes, node_id: int, topic: str, partition: int, start: int = 0) -> bytes:
     """Returns every batch below the high watermark that the replica has at the first fetch, byte for byte."""
-    data, offset, end = b"", 0, None
+    data, offset, end = b"", start, None
     while True:
         response = routes.ask(node_id, "Fetch", 12, {
             "replicaId": -1, "maxWaitMs": 0, "minBytes": 0, "maxBytes": 16 << 20, "topics": [

@@ -13,9 +13,11 @@ from tests.harness.http_workers import HttpWorker
 from tests.harness.messages import ask
 from tests.harness.relaying import HOUR, RelayBroker, now_ms, scheduled
 from tests.harness.share_client import ACCEPT, GAP, REJECT, RELEASE, Member
+from tests.harness.tiering import EARLIEST_LOCAL, QUICK, listed_offset
 from tests.harness.transactions import Producer, patient
+from tests.harness.unreliable_store import UnreliableStore, drop_cloud_variables
 from tests.model.exclusions import EXCLUSIONS
-from tests.model.histories import Step, half_past
+from tests.model.histories import TIERED, Step, half_past
 from tests.model.logs import ABORT, CANCEL, COMMIT, RESCHEDULE, Difference, Partition, Topic, header, require
 from tests.model.observing import Observer
 from tests.model.queries import is_indexed, require_hits
@@ -30,6 +32,8 @@ SETTINGS = [*share_client.SETTINGS, "share.coordinator.state.topic.num.partition
             "log.retention.ms=-1", "log.cleaner.backoff.ms=20", "log.cleaner.min.cleanable.ratio=0", "log.flush.start.offset.checkpoint.interval.ms=200",
             *("%s=%d" % (name, NEVER_MS) for name in ("transaction.max.timeout.ms", "transactional.id.expiration.ms", "producer.id.expiration.ms",
                                                       "log.cleaner.delete.retention.ms", "log.cleaner.min.compaction.lag.ms"))]
+STORE_SETTINGS = [*QUICK, "penstock.tier.chunk.bytes=128", "penstock.tier.cache.bytes=16384",
+                  "penstock.tier.request.timeout.ms=500", "penstock.tier.backup.interval.ms=500", "penstock.tier.stop.timeout.ms=1000"]
 KINDS = {"accept": ACCEPT, "release": RELEASE, "reject": REJECT}
 
 
@@ -50,6 +54,7 @@ class Comparison:
         self.receipts: dict[str, Receipts] = {}  # of the groups that have HTTP workers instead
         self.keys: dict[Partition, share_client.Partition] = {}
         self.places: dict[int, tuple[Partition, int]] = {}  # of the produced records, by their id
+        self.store: UnreliableStore | None = None
         self.last_ms = 0
         self.counts: Counter[str] = Counter()
         self.position = 0
@@ -68,10 +73,13 @@ class Comparison:
         self.observer.settle(True)
         self.broker.stop()
         self.observer.client.close()
+        self.counts["faults of the store"] += self.store.injected if self.store else 0
 
     def close(self, keeps_files: bool) -> None:
         if self.broker.process is not None:
             self.broker.kill()
+        if self.store:
+            self.store.stop()
         if not keeps_files:
             shutil.rmtree(self.broker.dir, ignore_errors=True)
             for suffix in (".log", ".clock", ".faults"):
@@ -152,7 +160,7 @@ class Comparison:
 
     def is_start_saved(self, log: Partition) -> bool:
         checkpoint = Path(self.broker.dir, "log-start-offset-checkpoint")
-        return int(self.segments(log, ".log")[0].stem) == log.start or \
+        return int(self.segments(log, ".log")[0].stem) >= log.start or \
             (checkpoint.exists() and "%s %d %d" % (log.topic.name, log.index, log.start) in checkpoint.read_text().splitlines())
 
     def segments(self, log: Partition, suffix: str) -> list[Path]:
@@ -173,6 +181,51 @@ class Comparison:
         self.configure(topic, {"min.compaction.lag.ms": "0"})
         self.observer.until(check, lambda: self.observer.compare_log(topic))
         self.configure(topic, {"min.compaction.lag.ms": None})
+        return True
+
+    # ---- tiered storage, which must change nothing that the model sees ----
+
+    def use_store(self, seed: int, backup: bool) -> None:
+        self.store, self.model.has_store = UnreliableStore(seed), True
+        drop_cloud_variables(self.broker.environment)
+        self.broker.settings += [*self.store.settings(), *STORE_SETTINGS, "penstock.tier.backup=" + str(backup).lower()]
+        self.restart(False)
+
+    def store_errors(self, percent: int) -> bool:
+        if self.store:
+            self.store.error_rate = percent / 100
+        return self.model.has_store
+
+    def offload(self, topic: Topic) -> bool:
+        """Switches tiering on, and waits until the disk has only the last segment with stable records and those after it."""
+        if not self.store or topic.is_compacted or DELIVER_TO in topic.settings:
+            return False
+
+        def check() -> None:
+            for log in topic.partitions:
+                bases = [int(path.stem) for path in self.segments(log, ".log")]
+                require(all(base >= min(log.open.values(), default=log.end) for base in bases[1:]), "a segment stays on the disk", log, bases)
+
+        self.configure(topic, TIERED)
+        self.observer.until(check)
+        for log in topic.partitions:
+            local_start = listed_offset(self.client, topic.name, EARLIEST_LOCAL, log.index)
+            require(not log.open or local_start <= log.stable_end, "an open transaction has left the disk", log, local_start)
+            self.counts["remote offsets"] += local_start - log.start
+        self.observer.settle(True)
+        return True
+
+    def find_time(self, topic: Topic, partition: int, percent: int) -> bool:
+        log = topic.partitions[partition % len(topic.partitions)]
+        records = [record for batch in log.batches for record in batch.records if record.offset >= log.start]
+        if not records or topic.is_compacted or DELIVER_TO in topic.settings:
+            return False
+        time_ms = records[(len(records) - 1) * percent // 100].timestamp
+        expected = next((0, record.timestamp, record.offset) for record in records if record.timestamp >= time_ms)
+        found = []
+        self.observer.until(lambda: require(found[-1][0] == 0, "a search by time fails", log, found[-1]),
+                            lambda: found.append(self.client.list_offset(topic.name, time_ms, log.index)))
+        require(found[-1] == expected, "a search by time has the wrong result", log, time_ms, found[-1], "instead of", expected)
         return True
 
     # ---- producers ----

@@ -20,6 +20,8 @@ INDEXES = ["key", "key,header:tag", "key,header:tag", "header:tag,header:penstoc
 WEIGHTS = {"produce": 10, "transaction": 4, "end": 3, "cancel": 5, "clock": 3, "configure": 4, "restart": 2, "recreate": 1, "grow": 1,
            "delete_records": 1, "compact": 1, "work": 6, "configure_group": 2, "lookup": 3, "search": 2, "mistake": 0.5, "stalled_cancel": 1,
            "pause": 2, "list_scheduled": 2}
+TIER_WEIGHTS = {"offload": 8, "store_errors": 2, "find_time": 2}
+TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.ms": "1"}
 
 Step = dict
 
@@ -29,7 +31,8 @@ def half_past(hours: int) -> str:
 
 
 class Generator:
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, is_tiered: bool) -> None:
+        self.is_tiered = is_tiered
         self.random = random.Random(seed)
         self.pick, self.steps = self.random.choice, []
         self.names = self.pick(LAYOUTS)
@@ -72,6 +75,8 @@ class Generator:
                 settings[key] = value
         if "cleanup.policy" in settings:
             settings["segment.ms"] = "1"
+        elif self.is_tiered and name not in TARGETS and self.chance(0.6):
+            settings |= TIERED
         links = {key: settings.pop(key) for key in (DELIVER_TO, COPY_OF) if key in settings and settings[key] not in self.settings}
         self.settings[name], self.counts[name] = settings | links, self.pick([1, 1, 1, 2, 3])
         self.add("create", topic=name, partitions=self.counts[name], settings=settings)
@@ -152,6 +157,8 @@ class Generator:
             self.add("configure", topic=name, settings={key: None})
             self.produce(name if key == DELIVER_TO else other, 0)
             self.pick([self.transaction, self.transaction, self.clock, self.cancel, self.compact, self.delete_records])()
+            if self.is_tiered:
+                self.offload()
             self.add("configure", topic=name, settings={key: other})
 
     def restart(self) -> None:
@@ -178,6 +185,16 @@ class Generator:
     def compact(self) -> None:
         if names := [name for name, settings in self.settings.items() if "cleanup.policy" in settings]:
             self.add("compact", topic=self.pick(names))
+
+    def offload(self) -> None:
+        if names := [name for name, settings in self.settings.items() if name not in TARGETS and "cleanup.policy" not in settings]:
+            self.add("offload", topic=self.pick(names))
+
+    def store_errors(self) -> None:
+        self.add("store_errors", percent=self.pick([0, 5, 20]))
+
+    def find_time(self) -> None:
+        self.add("find_time", topic=self.topic(), partition=self.pick([0, 0, 1]), percent=self.random.randrange(101))
 
     def group_features(self) -> dict[str, str | None]:
         return {"penstock.share.filter": self.pick(FILTERS), "penstock.share.expiry.enable": self.pick(["true", "true", "false"]),
@@ -238,9 +255,12 @@ class Generator:
             created = next(step["settings"] for step in self.steps if step["topic"] == name)
             if links := {key: value for key, value in settings.items() if key not in created}:
                 self.add("configure", topic=name, settings=links)
-        weights = [weight * self.pick([0.2, 1, 1, 3]) for weight in WEIGHTS.values()]  # so that histories differ in their mix
+        if self.is_tiered:
+            self.steps.insert(0, {"do": "use_store", "seed": self.random.randrange(1 << 32), "backup": self.chance(0.3)})
+        kinds = WEIGHTS | (TIER_WEIGHTS if self.is_tiered else {})
+        weights = [weight * self.pick([0.2, 1, 1, 3]) for weight in kinds.values()]  # so that histories differ in their mix
         while len(self.steps) < length:
-            getattr(self, self.random.choices(list(WEIGHTS), weights)[0])()
+            getattr(self, self.random.choices(list(kinds), weights)[0])()
         for producer in "pq":
             self.end(producer)
         self.add("restart", kill=self.chance(0.5), hours=4)
@@ -249,5 +269,5 @@ class Generator:
         return self.steps
 
 
-def generate(seed: int, length: int) -> list[Step]:
-    return Generator(seed).generate(length)
+def generate(seed: int, length: int, is_tiered: bool = False) -> list[Step]:
+    return Generator(seed, is_tiered).generate(length)

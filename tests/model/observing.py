@@ -12,10 +12,11 @@ from tests.harness.transactions import TRANSACTIONAL
 from tests.model.histories import TOPICS
 from tests.model.logs import Difference, Partition, Topic, require
 from tests.model.queries import Hit
-from tests.model.reference import COPY_OF, DELIVER_TO, Model
+from tests.model.reference import COPY_OF, DELIVER_TO, REMOTE, Model
 
 CONSUMER, DEBUGGING_CONSUMER = -1, -2  # replica ids; the TTL does not apply to the second
 NOT_READY = (3, 5, 6, 100)  # errors of a partition that was created a moment ago
+STORAGE_ERROR = 56
 
 
 def bytes_of(field: dict | None) -> bytes | None:
@@ -49,6 +50,16 @@ class Observer:
             pause_s = min(2 * pause_s, 0.1)
 
     def fetch(self, partition: Partition, offset: int, replica: int, committed: bool = False) -> dict:
+        """While the store fails, a fetch from a tiered topic may be empty or have a storage error."""
+        end = time.monotonic() + self.patience_s
+        while True:
+            part = self.fetch_once(partition, offset, replica, committed)
+            is_early = part["errorCode"] == 0 and not part["records"] and offset < part["lastStableOffset" if committed else "highWatermark"]
+            if REMOTE not in partition.topic.settings or not (is_early or part["errorCode"] == STORAGE_ERROR) or time.monotonic() > end:
+                return part
+            time.sleep(0.01)
+
+    def fetch_once(self, partition: Partition, offset: int, replica: int, committed: bool) -> dict:
         return ask(self.client, "Fetch", 12, {"replicaId": replica, "maxBytes": 4 << 20, "isolationLevel": int(committed), "topics": [
             {"topic": partition.topic.name, "partitions": [{"partition": partition.index, "fetchOffset": offset, "partitionMaxBytes": 4 << 20}]}
         ]})["responses"][0]["partitions"][0]

@@ -8,12 +8,14 @@ from tests.model.relays import DELAY, DELIVER_AT, ORIGIN, Copy, Delivery, is_cha
 
 INVALID_PARTITIONS, INVALID_CONFIG, INVALID_RECORD = 37, 40, 87
 DELIVER_TO, COPY_OF = "penstock.deliver.to", "penstock.copy.of"
+REMOTE = "remote.storage.enable"
 
 
 class Model:
     def __init__(self, start_ms: int) -> None:
         self.clock = Clock(start_ms)
         self.topics: dict[str, Topic] = {}
+        self.has_store = False
         self.groups: dict[str, dict[str, str]] = {}
         self.deliveries: dict[Partition, Delivery] = {}
         self.copies: dict[tuple[Partition, Partition], Copy] = {}
@@ -31,6 +33,8 @@ class Model:
 
     def error_of_settings(self, name: str, changes: dict[str, str | None], settings: dict[str, str]) -> int:
         """`settings` are those that the topic would have."""
+        if REMOTE in settings and (not self.has_store or DELIVER_TO in settings):
+            return INVALID_CONFIG
         edges = {(other.name, other.settings.get(DELIVER_TO)) for other in self.topics.values() if other.name != name}
         edges |= {(other.settings.get(COPY_OF), other.name) for other in self.topics.values() if other.name != name}
         edges |= {(name, settings.get(DELIVER_TO)), (settings.get(COPY_OF), name)}
