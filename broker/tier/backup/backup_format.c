@@ -102,13 +102,18 @@ static void end_backup_content(struct buf *to)
         buf_put_be32(to, crc32c(0, to->at, to->length));
 }
 
+bool backup_content_is_intact(struct str bytes)
+{
+    size_t length = bytes.length - sizeof(uint32_t);
+
+    return bytes.length > sizeof(uint32_t) && crc32c(0, bytes.at, length) == load_be32(bytes.at + length);
+}
+
 static struct wire_reader open_backup_content(struct str bytes, enum backup_kind kind)
 {
-    size_t length = bytes.length > sizeof(uint32_t) ? bytes.length - sizeof(uint32_t) : 0;
+    size_t length = backup_content_is_intact(bytes) ? bytes.length - sizeof(uint32_t) : 0;
     struct wire_reader reader = wire_reader_of(bytes.at, length);
 
-    if (length == 0 || crc32c(0, bytes.at, length) != load_be32(bytes.at + length))
-        wire_fail(&reader, PST_INVALID);
     if (wire_read_u8(&reader) != BACKUP_FORMAT)
         wire_fail(&reader, PST_UNSUPPORTED);
     if (wire_read_u8(&reader) != kind)
@@ -324,7 +329,7 @@ enum pst_status copy_list_decode(struct str bytes, struct copy_list *ret)
 {
     struct wire_reader reader = open_backup_content(bytes, BACKUP_LIST);
 
-    *ret = (struct copy_list){.time_ms = read_natural(&reader)};
+    *ret = (struct copy_list){.time_ms = read_number_in(&reader, -1, INT64_MAX)};
     ret->end_offset = read_natural(&reader);
     ret->local_start = read_number_in(&reader, 0, ret->end_offset);
     ret->start_offset = read_number_in(&reader, 0, ret->local_start);
@@ -355,4 +360,10 @@ int64_t copy_list_bytes(const struct copy_list *list)
     for (size_t i = 0; i < list->part_count; i++)
         bytes += list->parts[i].object.size_bytes;
     return bytes;
+}
+
+void stored_copy_free(struct stored_copy *copy)
+{
+    copy_list_free(&copy->list);
+    buf_free(&copy->bytes);
 }
