@@ -1,5 +1,6 @@
 #include "broker/request/store_health.h"
 
+#include "broker/options/options.h"
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"

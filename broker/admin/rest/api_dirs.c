@@ -6,6 +6,7 @@
 #include "broker/log/files/log_dir.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/metadata.h"
+#include "broker/options/options.h"
 #include "broker/request/env.h"
 #include "broker/request/store_health.h"
 #include "common/text/json_writer.h"
