@@ -14,7 +14,7 @@ from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.teams import SECURITY, grant
 from tests.harness.tiering import EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker
 
-SEGMENT_BYTES = 4 * 1070
+SEGMENT_BYTES = 4 * 1071
 
 
 def with_history(name, *settings, **more):
@@ -99,8 +99,9 @@ def failing_downloads_are_reported():
 
 def missing_objects_and_a_missing_store_are_reported():
     broker = with_history("missing")
+    broker.stop()
     os.remove(broker.objects("t")[1])
-    assert "t-0 at offset 4" in await_problem(broker.restart(), "remote_missing")
+    assert "t-0 at offset 4" in await_problem(broker.start(), "remote_missing")
     broker.settings.append("penstock.tier.url=")
     assert "set penstock.tier.url" in await_problem(broker.restart(), "remote_missing")
     assert broker.get("/topics/t")["remote_bytes"] is None
@@ -108,13 +109,14 @@ def missing_objects_and_a_missing_store_are_reported():
 
 
 def stray_objects_and_a_new_owner_are_reported():
-    broker = with_history("stray")
+    broker = with_history("stray", faults=True)
     broker.stop()
     shutil.copytree(broker.dir, broker.dir + ".old")
     broker.start().fill("t", 8)
     broker.wait_for_offset("t", EARLIEST_PENDING, 16)
     broker.stop()
     broker.dir += ".old"
+    broker.shift_clock(60000)  # leader epochs come from the clock
     assert "t-0" in await_problem(broker.start(), "stray_objects")
     (owner,) = glob.glob(broker.bucket + "/*/owner/*")
     Path(owner[:-1] + "2").touch()
