@@ -450,6 +450,8 @@ int main(void)
         cmocka_unit_test(an_error_at_any_step_leaves_a_prefix),
     };
 
+    setenv("CMOCKA_TEST_ABORT", "1", 1); /* a failure inside a file operation leaves the log locked */
+
     char *memory = crash_disk_in_memory();
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
 
