@@ -1,3 +1,4 @@
+#!/usr/bin/env -S PYTHONPATH=. python3
 """Garage and MinIO, with TLS: the calls of the store, and a broker that tiers and is restored."""
 import shutil
 import subprocess

@@ -244,7 +244,7 @@ static enum pst_status publish(struct store *store, const char *temporary, const
         if (!make_parents(store, path) && errno != ENOENT)
             return fail_with_errno(error);
     }
-    /* Whoever made a parent may not have synced it. */
+    /* Another thread may have made a parent and not synced it yet. */
     while (status == PST_OK && go_up(store, path))
         status = file_sync_dir(store->files, path);
     return check_status(status, error);

@@ -37,7 +37,7 @@ struct transfer {
     enum pst_status status; /* of the callbacks */
     int64_t sent_bytes;
     int64_t range_start;  /* of the response */
-    int64_t deadline_ms;  /* is put off whenever enough bytes have moved */
+    int64_t deadline_ms;  /* is extended whenever enough bytes have moved */
     int64_t recent_bytes; /* since then */
     char problem[CURL_ERROR_SIZE];
 };
@@ -141,7 +141,7 @@ void s3_exchange_free(struct s3_exchange *exchange)
 /* --- libcurl's callbacks --- */
 
 /* The time since `entered_ms` went to the local disk and the rate limit, and is not the server's fault. */
-static void put_off_deadline(struct transfer *transfer, size_t bytes, int64_t entered_ms)
+static void extend_transfer_deadline(struct transfer *transfer, size_t bytes, int64_t entered_ms)
 {
     int64_t now_ms = store_now_ms();
 
@@ -166,7 +166,7 @@ static size_t on_read(char *to, size_t size, size_t count, void *context)
     if (transfer->status == PST_OK && transfer->exchange->is_upload)
         transfer->status = store_pace(store, &store->up, length, transfer->error);
     transfer->sent_bytes += (int64_t)length;
-    put_off_deadline(transfer, length, entered_ms);
+    extend_transfer_deadline(transfer, length, entered_ms);
     return transfer->status == PST_OK ? length : CURL_READFUNC_ABORT;
 }
 
@@ -241,7 +241,7 @@ static size_t on_write(char *at, size_t size, size_t count, void *context)
     int64_t entered_ms = store_now_ms();
 
     transfer->status = is_object ? receive_object(transfer, bytes) : receive_text(transfer, bytes);
-    put_off_deadline(transfer, bytes.length, entered_ms);
+    extend_transfer_deadline(transfer, bytes.length, entered_ms);
     return transfer->status == PST_OK ? bytes.length : 0;
 }
 
