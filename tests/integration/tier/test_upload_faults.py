@@ -131,6 +131,20 @@ def a_full_disk_is_freed_when_the_store_returns():
     broker.stop()
 
 
+def a_damaged_segment_is_neither_uploaded_nor_deleted():
+    broker = TieredBroker("damaged").start()
+    create(broker.client(), "t", SMALL_SEGMENTS)
+    broker.fill("t", 13)
+    with open(broker.dir + "/t-0/%020d.log" % 4, "r+b") as segment:
+        segment.seek(1500)
+        segment.write(b"!")
+    assert alter(broker.client(), TOPIC, "t", TIERED)[0] == 0
+    broker.wait_for_event("cannot upload t-0 from offset 4").wait_for_offset("t", EARLIEST_LOCAL, 4)
+    broker.let_rounds_pass()
+    assert len(broker.objects("t")) == 1 and broker.offset("t", EARLIEST_LOCAL) == 4
+    broker.stop()
+
+
 def a_kill_at_any_step_loses_no_record():
     """Each pass lets more file operations succeed in the log or the store, until one passes the upload, the local deletion and the expiry."""
     broker = TieredBroker("killed", faults=True).start()
@@ -162,4 +176,4 @@ def a_kill_at_any_step_loses_no_record():
 
 run(no_fault_of_a_request_loses_a_record, a_silent_store_delays_neither_a_start_nor_a_stop, idle_partitions_send_no_request,
     a_backlog_does_not_hold_up_another_partition, an_upload_that_outlives_its_topic_is_deleted, a_deletion_is_remembered_once_the_disk_has_room,
-    a_full_disk_is_freed_when_the_store_returns, a_kill_at_any_step_loses_no_record)
+    a_full_disk_is_freed_when_the_store_returns, a_damaged_segment_is_neither_uploaded_nor_deleted, a_kill_at_any_step_loses_no_record)
