@@ -31,8 +31,8 @@ static enum entry_state judge_listed_object(const struct tier_round *round, cons
         return ENTRY_COUNTS;
     if (!partition_offsets(round->partition, &now) || object->next_offset <= now.start)
         return ENTRY_UNDECIDED;
-    /* A leader's log has all that earlier leaders have committed. */
-    if (object->next_offset > round->offsets.end && object->uploader_epoch < round->leader_epoch)
+    /* A leader's log has all that it and earlier leaders have committed. */
+    if (object->next_offset > now.end && object->uploader_epoch <= round->leader_epoch)
         return ENTRY_STRAY;
     return object->next_offset > round->offsets.high_watermark ? ENTRY_UNDECIDED : ENTRY_STRAY;
 }

@@ -47,7 +47,7 @@ int64_t tier_tick(struct tier *tier);
  * may wait for the disk. */
 void tier_delete_topic(struct tier *tier, const struct metadata_topic *topic);
 void tier_save_deleted_topics(struct tier *tier);
-/* Cancels the store's calls, ends all waits, and lets the jobs finish. Later requests fail at once. */
+/* Cancels the store's calls, and lets the jobs finish. Later requests fail at once. */
 void tier_stop(struct tier *tier);
 void tier_free(struct tier *tier); /* both accept NULL */
 

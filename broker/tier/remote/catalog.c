@@ -90,7 +90,6 @@ bool remote_log_init(struct remote_log *remote, const char *prefix)
     if (remote->prefix == NULL)
         return false;
     pthread_mutex_init(&remote->lock, NULL);
-    list_init(&remote->waiters);
     return true;
 }
 
@@ -183,15 +182,6 @@ void remote_log_end_listing(struct remote_log *remote, bool has_succeeded)
     remote->is_listing_wanted = false;
     remote->has_listing_failed = !has_succeeded;
     remote->next_listing_us = clock_monotonic_us(&real_clock) + pause_us;
-    /* If a callback asks for another listing, the remaining waiters wait for that one. */
-    while (!list_is_empty(&remote->waiters) && !remote->is_listing_wanted) {
-        struct listing_waiter *waiter = CONTAINER_OF(remote->waiters.next, struct listing_waiter, link);
-
-        list_remove(&waiter->link);
-        pthread_mutex_unlock(&remote->lock);
-        waiter->done(waiter);
-        pthread_mutex_lock(&remote->lock);
-    }
     pthread_mutex_unlock(&remote->lock);
 }
 
@@ -283,28 +273,4 @@ void remote_log_note_missing(struct remote_log *remote)
         remote->next_listing_us = 0; /* the listing drops the object, so this does not repeat */
     (void)ask_for_listing(remote);
     pthread_mutex_unlock(&remote->lock);
-}
-
-bool remote_log_await(struct remote_log *remote, struct listing_waiter *waiter)
-{
-    bool waits;
-
-    list_init(&waiter->link);
-    pthread_mutex_lock(&remote->lock);
-    waits = remote->is_listing_wanted;
-    if (waits)
-        list_push_back(&remote->waiters, &waiter->link);
-    pthread_mutex_unlock(&remote->lock);
-    return waits;
-}
-
-bool remote_log_cancel(struct remote_log *remote, struct listing_waiter *waiter)
-{
-    bool was_waiting;
-
-    pthread_mutex_lock(&remote->lock);
-    was_waiting = !list_is_empty(&waiter->link);
-    list_remove(&waiter->link);
-    pthread_mutex_unlock(&remote->lock);
-    return was_waiting;
 }

@@ -9,7 +9,6 @@
 
 #include "broker/log/files/tier_object.h"
 #include "broker/tier/remote/keys.h"
-#include "common/list.h"
 
 #include <pthread.h>
 
@@ -36,19 +35,6 @@ MUST_CHECK enum pst_status remote_log_find_max_time(struct remote_log *remote, i
                                                     int64_t end_offset, struct tier_object *ret);
 /* Reports that the store lacks an object that a lookup has returned. The partition is listed again. */
 void remote_log_note_missing(struct remote_log *remote);
-
-/* The owner embeds it. */
-struct listing_waiter {
-    /* Runs on a thread of the tier without locks. It must not block, and may free the waiter. */
-    void (*done)(struct listing_waiter *waiter);
-    struct list link; /* private */
-};
-
-/* After PST_AGAIN: calls done() once the listing has succeeded or failed, at the latest in tier_stop. Returns
- * false, and calls nothing, if no listing is pending any more: look up again. */
-MUST_CHECK bool remote_log_await(struct remote_log *remote, struct listing_waiter *waiter);
-/* Ends the wait. Returns false if it is too late, because done() has run or is about to. */
-bool remote_log_cancel(struct remote_log *remote, struct listing_waiter *waiter);
 
 /* ---- only for the tier service ----
  * One thread at a time is a catalog's writer: it calls these functions, and may read `objects` without the
@@ -84,7 +70,6 @@ struct remote_log {
     bool is_listing_wanted;
     bool has_listing_failed;
     int64_t next_listing_us; /* lookups ask for no listing before this monotonic time */
-    struct list waiters;
 };
 
 /* `remote` is zeroed. This and the next two return false if out of memory, and then change nothing. */
@@ -99,7 +84,7 @@ void remote_log_set_state(struct remote_log *remote, size_t index, enum entry_st
 
 bool remote_log_is_listed(struct remote_log *remote);
 bool remote_log_wants_listing(struct remote_log *remote);
-/* Records the outcome of a whole listing, and calls the waiters. */
+/* Records the outcome of a whole listing. */
 void remote_log_end_listing(struct remote_log *remote, bool has_succeeded);
 /* Hides the entries until the next whole listing, because the log's history changes. Any thread. */
 void remote_log_invalidate(struct remote_log *remote);

@@ -9,19 +9,12 @@
 #include <cmocka.h>
 
 static unsigned wake_count;
-static unsigned done_count;
 
 static bool count_wake(struct remote_log *remote)
 {
     (void)remote;
     wake_count++;
     return true;
-}
-
-static void count_done(struct listing_waiter *waiter)
-{
-    (void)waiter;
-    done_count++;
 }
 
 static void add(struct remote_log *remote, int64_t first, int64_t next, int64_t ms, enum entry_state state)
@@ -67,19 +60,14 @@ static void a_lookup_crosses_overlaps_but_no_gap(void **state)
 static void readers_share_one_listing_and_learn_of_its_failure(void **state)
 {
     struct remote_log *remote = catalog_with_gap_from_30_to_40();
-    struct listing_waiter waiters[2] = {{.done = count_done}, {.done = count_done}};
     struct tier_object found;
 
     (void)state;
     for (int i = 0; i < 2; i++) {
         assert_int_equal(remote_log_find(remote, 0, &found), PST_AGAIN);
-        assert_true(remote_log_await(remote, &waiters[i]));
     }
     assert_int_equal(wake_count, 1);
-    assert_true(remote_log_cancel(remote, &waiters[0]));
     remote_log_end_listing(remote, false);
-    assert_int_equal(done_count, 1);
-    assert_false(remote_log_cancel(remote, &waiters[1]));
     assert_int_equal(remote_log_find(remote, 0, &found), PST_IO);
     remote_log_free(remote);
 }
