@@ -264,6 +264,8 @@ static int64_t copy_local_source(struct topic_copy *copy)
         return 1;
     if (has_diverged)
         return rewind_topic_copy(copy, epoch, end_offset);
+    if (status == PST_BUSY && partition_read_lacks_chunk(&reader->read))
+        return POLL_MS_MAX; /* the end of the download wakes the task sooner */
     if (relay_task_defers_read(task, reader, status, &wait_ms))
         return wait_ms;
     if (status == PST_OUT_OF_RANGE)

@@ -29,6 +29,7 @@
 #define TOPIC_PARTITIONS_MAX 1000 /* limits an explicit list of partitions */
 #define PARTITIONS_MAX       100000
 #define NO_RESPONSE          INT64_MIN
+#define SEARCH_FAILED        (INT64_MIN + 1)
 
 struct reset_topic {
     struct str name;
@@ -249,7 +250,7 @@ static void measure_reset(const struct http_call *call, struct reset *reset)
         reset->targets[i] = topic_offset_at(api->registry, entry->topic, entry->partition, time_ms,
                                             entry->offsets.end, &wait_us);
         if (reset->targets[i] < 0)
-            reset->targets[i] = NO_RESPONSE;
+            reset->targets[i] = SEARCH_FAILED;
     }
     leader_offsets_end(&offsets);
 }
@@ -379,6 +380,13 @@ static bool make_plan(struct http_call *call, struct reset *reset)
         int64_t value = reset->kind == RESET_TIME ? reset->targets[i] : reset->value;
         const char *refusal;
 
+        if (reset->targets[i] == SEARCH_FAILED && offsets.end >= 0) {
+            http_problem(
+                call, 503, "KAFKA_STORAGE_ERROR", "topics",
+                "%.*s %d: the disk or the object store has not supplied the records of that time; try again",
+                STR_FORMAT(entry->topic), entry->partition);
+            return false;
+        }
         if (reset->targets[i] == NO_RESPONSE)
             offsets.end = -1;
         refusal = offset_reset_target(reset->kind, value, offsets, &reset->targets[i]);

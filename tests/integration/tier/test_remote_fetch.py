@@ -2,6 +2,7 @@
 import contextlib
 import glob
 import os
+import socket
 import ssl
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -102,6 +103,7 @@ def no_fault_of_the_store_resets_a_consumer():
         assert consume(client, "t", len(values)) == values
     key = min(key for key in list(mock.objects) if key.endswith(".seg"))
     intact = mock.objects[key]
+    wait_for(lambda: not glob.glob("%s/faults/t-0/%020d.log" % (TMP, 0)), "the deletion")
     for damaged in (flip(intact[:1000]) + intact[1000:], intact[:-8] + flip(intact[-8:]), None):
         broker.stop()
         mock.objects[key] = damaged
@@ -126,6 +128,22 @@ def a_cache_of_one_chunk_serves_six_readers():
     broker.stop()
 
 
+def a_client_that_reads_no_response_stops_no_other():
+    _, broker = start_with_mock("stalled", ONE_CHUNK, PATIENT, "socket.send.buffer.bytes=4096")
+    broker.create_tiered("t", {"internal.segment.bytes": "500100"})
+    stalled = broker.client()
+    stalled.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    large = batch([bytes(500000)])
+    for _ in range(3):
+        assert broker.client().produce("t", large)[0] == 0
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 2)
+    stalled.send_request("Fetch", 12, fetch_request("t", 0))
+    stalled.socket.recv(1)
+    assert len(broker.client().fetch("t", 1)[2]) == len(large) and len(chunk_files(broker)) == 2
+    stalled.close()
+    broker.stop()
+
+
 def many_chunks_take_few_descriptors():
     _, broker = start_with_mock("files", wrapper=["prlimit", "--nofile=256"])
     broker.create_tiered("t")
@@ -139,9 +157,11 @@ def a_failing_cache_disk_takes_nothing_offline():
     broker.create_tiered("t")
     values = fill_store(broker, "t", 4)
     for operation, error in (("open", "EIO"), ("pwritev", "ENOSPC"), ("pwritev", "EIO")):
-        broker.restart().fail(operation, "/chunks", error)
+        broker.restart().wait_for_offset("t", EARLIEST_LOCAL, 4)  # the kill may precede the deletion
+        broker.fail(operation, "/chunks", error)
         assert consume(broker.client(), "t", len(values)) == values
-        assert any("memfd" in name for name in chunk_files(broker)) and broker.has_logged("tier.cache.failed")
+        assert any("memfd" in name for name in chunk_files(broker)), (operation, error)
+        broker.wait_for_event("tier.cache.failed")
         values += broker.fill("t", 1)
     broker.kill()
     assert os.listdir(TMP + "/chunks") == []
@@ -186,4 +206,4 @@ def a_silent_store_delays_neither_a_deletion_nor_a_stop():
 run(each_chunk_is_downloaded_once_and_ahead, history_is_read_over_tls, an_abort_three_segments_later_hides_its_records,
     a_session_gets_local_records_while_a_download_waits, no_fault_of_the_store_resets_a_consumer, a_cache_of_one_chunk_serves_six_readers,
     many_chunks_take_few_descriptors, a_failing_cache_disk_takes_nothing_offline, times_are_found_in_both_tiers,
-    a_silent_store_delays_neither_a_deletion_nor_a_stop)
+    a_client_that_reads_no_response_stops_no_other, a_silent_store_delays_neither_a_deletion_nor_a_stop)

@@ -2,6 +2,7 @@
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import Sent, parse_batches
 from tests.harness.http_workers import new_queue
+from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
 from tests.harness.redriving import dead_letter, output_of, start_redrive
 from tests.harness.relaying import now_ms, read_until, send
@@ -46,6 +47,9 @@ def a_share_group_starts_at_a_time():
     broker.fill("since", 5, timestamp=now_ms() - 2 * HOUR_MS)
     fill_store(broker, "since", 3)
     member = queue.member()
+    fail_downloads()
+    wait_for(lambda: member.fetch(wait_ms=50) or mock.count("GET", ".seg") >= 2, "two attempts")
+    mock.release()
     assert offsets(wait_for(lambda: member.fetch(wait_ms=100), "records"))[0] == 5
 
 
@@ -75,27 +79,31 @@ def searches_and_lookups_cover_both_tiers():
     broker.create_tiered("keys", {"penstock.index": "key"})
     wanted = []
     for _ in range(2):
-        wanted.append(send(client, "keys", [Sent(b"x", [], b"other"), Sent(b"x", [], b"k")]) + 1)
+        wanted.append(send(client, "keys", [Sent(b"x", [], b"other"), Sent(b"x", [], b"mine")]) + 1)
         push_to_store(broker, "keys")
-    wanted.append(send(client, "keys", [Sent(b"x", [], b"k")]))
+    wanted.append(send(client, "keys", [Sent(b"x", [], b"mine")]))
     for start in ("oldest", "t0", "newest"):
         lines = broker.get("/topics/keys/records?from=" + start)
         assert sorted(line["record"]["offset"] for line in lines if "record" in line) == list(range(15)), lines[-1]
     found, place = [], "0:0"
     while place:
-        page = broker.get("/topics/keys/find?key=k&from=" + place)
+        page = broker.get("/topics/keys/find?key=mine&from=" + place)
         found, place = found + [one["offset"] for one in page["records"]], page["next"]
-    assert found == wanted, (found, page)
-    assert broker.get("/topics/keys/partitions/0/records/1")["offset"] == 1
+    assert found == wanted
+    assert broker.get("/topics/keys/records/0/1")["offset"] == 1
 
 
 def a_failed_search_moves_no_group():
     broker.create_tiered("reset")
     fill_store(broker, "reset", 4)
-    reset = {"to": "time", "value": 1, "topics": ["reset"]}
+    commit = {"groupId": "g", "generationIdOrMemberEpoch": -1, "topics": [{"name": "reset", "partitions": [{"committedOffset": 2}]}]}
+    wait_for(lambda: ask(client, "FindCoordinator", 0, {"key": "g"})["errorCode"] == 0, "a coordinator")
+    wait_for(lambda: ask(client, "OffsetCommit", 8, commit)["topics"][0]["partitions"][0]["errorCode"] == 0, "the commit")
+    reset = {"to": "time", "value": 1, "topics": {"reset": None}}
     fail_downloads()
-    assert broker.ask("POST", "/groups/g/offsets", reset)[0] == 503
-    status, problem = broker.ask("GET", "/topics/reset/partitions/0/records/1")
+    status, problem = broker.ask("POST", "/groups/g/offsets", reset)
+    assert status == 503, problem
+    status, problem = broker.ask("GET", "/topics/reset/records/0/1")
     assert status == 503 and "object store" in problem["detail"], problem
     mock.release()
     wait_for(lambda: broker.ask("POST", "/groups/g/offsets", reset)[0] == 200, "the reset")
