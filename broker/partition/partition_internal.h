@@ -38,4 +38,23 @@ void partition_fail_acks(struct partition *partition, struct list *ended);
 void partition_run_ack_callbacks(struct list *ended);
 void partition_expire_acks(struct partition *partition, struct list *ended);
 
+/* ---- partition_remote.c; the caller has pinned the log ---- */
+
+struct listed_offset;
+
+/* Continues partition_read below the local start. Returns PST_EOF if the local log continues at
+ * read->fetch.offset. */
+MUST_CHECK enum pst_status partition_read_remote(struct partition *partition, const struct log *log,
+                                                 bool hides_expired, struct partition_read *read);
+/* Like partition_skip_expired, up to the local start. */
+MUST_CHECK enum pst_status partition_skip_expired_remote(struct partition *partition, const struct log *log,
+                                                         const struct log_offsets *offsets,
+                                                         struct log_fetch *fetch);
+/* Brings a cached chunk back into memory. Waits for the cache's disk. */
+void partition_warm_remote(struct partition *partition, int64_t offset, enum partition_view view);
+/* Searches both parts of the log for a time or TIME_MAX_TIMESTAMP. Fails as partition_find_time does. */
+MUST_CHECK enum pst_status partition_search_time(struct partition *partition, struct log *log,
+                                                 int64_t timestamp, int64_t end_offset,
+                                                 struct listed_offset *ret);
+
 #endif

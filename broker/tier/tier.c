@@ -1,7 +1,7 @@
 #include "broker/tier/tier_internal.h"
 
-#include "broker/tier/remote/chunk_cache.h"
 #include "broker/metadata/metadata.h"
+#include "broker/tier/remote/chunk_cache.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
 
