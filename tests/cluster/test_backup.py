@@ -1,8 +1,11 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
-"""A cluster with penstock.tier.backup stops in turn, stops at once, and loses every disk under load. Each time its bucket is restored."""
+"""A cluster with penstock.tier.backup stops in turn, stops at once, and loses every disk under load. Each time its bucket is restored.
+
+With --combined, each node runs its own controller, so the quorum ends during a stop."""
 import os
 import shutil
 import signal
+import sys
 import threading
 
 from tests.cluster.routes import GROUP, Producer, Routes
@@ -155,11 +158,12 @@ def every_disk_is_lost_under_load() -> None:
 
 if __name__ == "__main__":
     os.makedirs(BUCKET)
-    bed = Testbed(1, 120)
+    bed = Testbed(0 if "--combined" in sys.argv else 1, 120)
     bed.settings = ["penstock.tier.url=file://" + BUCKET, "penstock.tier.backup=true", "remote.log.manager.task.interval.ms=200",
                     "log.retention.check.interval.ms=200", "penstock.tier.delete.delay.ms=0"]
     try:
-        bed.cluster.controllers[0].configure(["remote.log.storage.system.enable=true"])
+        for controller in bed.cluster.controllers:
+            controller.configure(["remote.log.storage.system.enable=true"])
         bed.build(1, False, False, False, None)
         for name, settings in TOPICS.items():
             bed.routes.create_topic(name, 3, 3, settings)
