@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_PARTITION_PARTITION_TIER_H
 
 #include "broker/log/log_tier.h"
+#include "broker/log/upload/log_capture.h"
 #include "broker/partition/partition.h"
 
 /* Takes and verifies the segment with this offset, and reports damage to the log. Returns PST_NOT_FOUND if
@@ -22,5 +23,9 @@ void partition_set_tiered_end(struct partition *partition, const struct tier_obj
                               int64_t deletable_end);
 /* Returns how far local retention wants to delete, but at most `limit`; or -1. */
 int64_t partition_local_retention_end(struct partition *partition, int64_t limit);
+
+/* As log_capture. The result does not pin the log. */
+MUST_CHECK enum pst_status partition_capture(struct partition *partition, int64_t from_offset,
+                                             struct log_capture *ret);
 
 #endif

@@ -307,7 +307,7 @@ static bool part_follows(const struct copy_list *list, const struct backup_objec
 
 static void read_copy_part(struct wire_reader *reader, struct copy_list *list)
 {
-    struct copy_part part;
+    struct copy_part part = {0};
     struct backup_object *object = &part.object;
 
     if (!backup_object_parse(read_backup_bytes(reader), object) || !part_follows(list, object)) {

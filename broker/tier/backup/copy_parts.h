@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_TIER_BACKUP_COPY_PARTS_H
 #define PENSTOCK_BROKER_TIER_BACKUP_COPY_PARTS_H
 
-#include "broker/partition/partition_capture.h"
+#include "broker/partition/partition_tier.h"
 #include "broker/tier/backup/backup_task.h"
 
 /* One thread owns it, and zeroes the fields that are not inputs. */

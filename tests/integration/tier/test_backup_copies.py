@@ -7,6 +7,7 @@ from tests.harness.batches import batch, parse_batches
 from tests.harness.copying import COMPACTED, NEVER_CLEANED, SELDOM, CopyingBroker, end_of_copy
 from tests.harness.penstock import run, wait_for
 from tests.harness.relaying import now_ms
+from tests.harness.schemas import Schemas, avro_record
 from tests.harness.tiering import EARLIEST, EARLIEST_PENDING, LATEST, SMALL_SEGMENTS, value_at
 from tests.harness.transactions import Producer, read_committed
 
@@ -177,10 +178,13 @@ def test_idle_partitions_are_reported_as_complete():
     broker.stop()
 
 
-def test_metadata_does_not_wait_for_a_round():
+def test_metadata_and_schemas_do_not_wait_for_a_round():
     broker = CopyingBroker("metadata", [SELDOM]).start()
     first = wait_for(lambda: broker.in_bucket("progress/*/report-*") and broker.in_bucket("metadata/snapshot-*"), "the first round")
     create(broker.client(), "new")
+    for name in "A", "B":
+        Schemas(broker).register(name, avro_record(name, "x"))
+        wait_for(lambda: broker.offset("_schemas", LATEST) in map(end_of_copy, broker.copied("list", "_schemas")), "a copy of the schemas")
     wait_for(lambda: broker.in_bucket("metadata/snapshot-*")[-1] != first[-1], "a snapshot")
     broker.kill()
     assert broker.look("show").partition("new")
@@ -190,4 +194,4 @@ if __name__ == "__main__":
     run(test_unchanged_segments_are_uploaded_once, test_small_parts_are_merged, test_a_crash_during_compaction_leaves_a_consistent_copy,
         test_a_stop_saves_what_lies_behind_an_open_transaction, test_damage_does_not_replace_a_good_copy,
         test_an_old_data_directory_destroys_nothing, test_the_cleanup_policy_changes, test_idle_partitions_are_reported_as_complete,
-        test_an_accepted_loss_keeps_the_good_copy, test_metadata_does_not_wait_for_a_round)
+        test_an_accepted_loss_keeps_the_good_copy, test_metadata_and_schemas_do_not_wait_for_a_round)

@@ -3,7 +3,7 @@ import itertools
 import random
 import time
 
-from tests.harness.admin import create
+from tests.harness.admin import TOPIC, alter, create
 from tests.harness.copying import NEVER_CLEANED, SELDOM, CopyingBroker, end_of_copy
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import Outcome
@@ -23,6 +23,16 @@ class MockedBroker(CopyingBroker):
 
     def restore(self):
         return Outcome(self.offline("restore", "-J", self.store.url, self.dir))
+
+    def write_without_backup(self, count):
+        """Returns the batches, and leaves the broker stopped."""
+        self.settings.append("penstock.tier.backup=false")
+        create(self.start().client(), "table", NEVER_CLEANED)
+        self.update(count)
+        written = self.batches("table")
+        self.stop()
+        self.settings.pop()
+        return written
 
     def update_until(self, fault, method, containing):
         """Appends until a matching request has got the fault."""
@@ -54,16 +64,29 @@ def test_a_kill_at_each_step_leaves_a_whole_copy():
 
 
 def test_an_interrupted_copy_continues():
-    broker = MockedBroker("interrupted", ["penstock.tier.backup=false"]).start()
-    create(broker.client(), "table", NEVER_CLEANED)
-    broker.update(10)
-    broker.stop()
-    broker.settings.pop()
+    broker = MockedBroker("interrupted")
+    broker.write_without_backup(10)
     broker.store.fail(DENIED, "PUT", "/list-")
     broker.start().wait_for_event(" backup.failed ").kill()
     broker.store.release()
     broker.start().wait_for_copy()
     assert broker.store.count("PUT", "/part-") == len(broker.segments()) == 3
+    broker.stop()
+
+
+def test_compaction_during_an_upload_does_not_change_the_copy():
+    broker = MockedBroker("compacted", [SELDOM])
+    written = broker.write_without_backup(22)
+    broker.store.fail(HELD, "PUT", "/part-")
+    broker.start()
+    wait_for(lambda: broker.store.count("PUT", "/part-"), "the first part")
+    broker.update(10)
+    assert alter(broker.client(), TOPIC, "table", {"min.compaction.lag.ms": "0"})[0] == 0
+    wait_for(lambda: len(broker.batches("table")) < 14, "compaction")
+    broker.store.release()
+    wait_for(lambda: broker.copied("list"), "the copy")
+    broker.come_back()
+    assert broker.batches("table") == written
     broker.stop()
 
 
@@ -136,4 +159,5 @@ def test_a_full_disk_does_not_hold_back_the_last_records():
 if __name__ == "__main__":
     run(test_a_kill_at_each_step_leaves_a_whole_copy, test_an_interrupted_copy_continues, test_an_unreliable_store_gets_everything,
         test_the_age_grows_while_the_store_is_silent, test_a_store_that_refuses_deletions_still_gets_copies,
-        test_unsynced_records_are_not_copied, test_a_full_disk_does_not_hold_back_the_last_records)
+        test_unsynced_records_are_not_copied, test_a_full_disk_does_not_hold_back_the_last_records,
+        test_compaction_during_an_upload_does_not_change_the_copy)
