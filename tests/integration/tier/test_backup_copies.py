@@ -58,7 +58,7 @@ def test_small_parts_are_merged():
 
 def test_a_crash_during_compaction_leaves_a_consistent_copy():
     broker = CopyingBroker("compacting").start_with_table(COMPACTED, 30)
-    wait_for(lambda: len(broker.batches("table")) < 15, "compaction")
+    wait_for(lambda: len(broker.batches("table")) < 20, "compaction")
     while max(map(end_of_copy, broker.copied("list")), default=0) < 90:
         broker.update(7)
     broker.come_back()

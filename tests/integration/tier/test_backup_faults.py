@@ -82,7 +82,7 @@ def test_compaction_during_an_upload_does_not_change_the_copy():
     wait_for(lambda: broker.store.count("PUT", "/part-"), "the first part")
     broker.update(10)
     assert alter(broker.client(), TOPIC, "table", {"min.compaction.lag.ms": "0"})[0] == 0
-    wait_for(lambda: len(broker.batches("table")) < 14, "compaction")
+    wait_for(lambda: written[-1] not in broker.batches("table"), "compaction")
     broker.store.release()
     wait_for(lambda: broker.copied("list"), "the copy")
     broker.come_back()
