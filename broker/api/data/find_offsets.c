@@ -4,10 +4,10 @@
  * FindNext below its Offset, and the client continues there. */
 #include "broker/api/data/find_offsets.h"
 
+#include "broker/api/data/remote_lookup.h"
 #include "broker/log/lookup/lookup.h"
 #include "broker/metadata/configs/extra_configs.h"
 #include "broker/partition/chunk_wait.h"
-#include "broker/partition/remote_lookup.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/lookup.h"

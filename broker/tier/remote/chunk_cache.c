@@ -9,8 +9,7 @@
 
 #include <stdlib.h>
 
-#define TABLE_BYTES_MAX  (INT64_C(16) << 20) /* for the tails, and as much for the chunks' lists of batches  \
-                                              */
+#define TABLE_BYTES_MAX  (INT64_C(16) << 20) /* of memory, for each kind of part */
 #define IN_MEMORY_BYTES  (INT64_C(32) << 20) /* of chunks while the disk fails */
 #define STALLED_BYTES    (INT64_C(64) << 20) /* beyond the limit, if unsent responses hold all chunks */
 #define PARTS_MAX        4096                /* of each kind */

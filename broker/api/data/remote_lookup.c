@@ -1,4 +1,4 @@
-#include "broker/partition/remote_lookup.h"
+#include "broker/api/data/remote_lookup.h"
 
 #include "broker/partition/batch_reader.h"
 #include "common/minmax.h"

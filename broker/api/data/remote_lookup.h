@@ -1,7 +1,7 @@
 /* Finds records by key or header below the local start. Objects have no key index, so this reads all records.
  */
-#ifndef PENSTOCK_BROKER_PARTITION_REMOTE_LOOKUP_H
-#define PENSTOCK_BROKER_PARTITION_REMOTE_LOOKUP_H
+#ifndef PENSTOCK_BROKER_API_DATA_REMOTE_LOOKUP_H
+#define PENSTOCK_BROKER_API_DATA_REMOTE_LOOKUP_H
 
 #include "broker/log/lookup/lookup.h"
 #include "broker/partition/partition.h"
