@@ -137,6 +137,7 @@ static void print_restore_json(const struct restore *restore)
     if (!restore->dry_run) {
         json_put_number(json, "committedTransactions", restore->files.committed_count);
         json_put_number(json, "abortedTransactions", restore->files.aborted_count);
+        json_put_number(json, "repeatedDeliveries", restore->files.repeated_count);
     }
     json_line_end(stdout);
 }
@@ -149,6 +150,9 @@ static void print_steps_after_restore(const struct restore *restore)
         printf("transactions that were open at a partition's end: %" PRId64 " committed, %" PRId64
                " aborted\n",
                files->committed_count, files->aborted_count);
+    if (files->repeated_count > 0)
+        printf("%" PRId64 " delayed records will be delivered again, because their targets may lack them\n",
+               files->repeated_count);
     if (files->next_schema_id > 0)
         printf("new schemas get ids from %" PRId64 " on\n", files->next_schema_id);
     puts("\n1. Stop the old brokers and all clients.\n"

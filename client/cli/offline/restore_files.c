@@ -5,6 +5,7 @@
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/restore_marks.h"
 #include "broker/log/log_tier.h"
+#include "broker/metadata/configs/extra_configs.h"
 #include "broker/metadata/export.h"
 #include "broker/metadata/metadata.h"
 #include "broker/registry/schema_state.h"
@@ -12,6 +13,7 @@
 #include "client/cli/core/print.h"
 #include "client/cli/offline/bucket_report.h"
 #include "client/cli/offline/offline_log.h"
+#include "client/cli/offline/restored_deliveries.h"
 #include "client/cli/offline/restored_groups.h"
 #include "common/minmax.h"
 
@@ -21,7 +23,17 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define SKIPPED_SCHEMA_IDS 100000 /* for each generation whose last schemas the backup may lack */
+#define SKIPPED_SCHEMA_IDS 100000  /* for each generation whose last schemas the backup may lack */
+#define DELIVERY_MS_MAX    3600000 /* from a batch's announcement to its arrival */
+
+/* The logs of a stage depend on those of the earlier ones. */
+enum restore_stage { STAGE_SHARE_STATE, STAGE_OTHERS, STAGE_WAITING };
+
+/* The key of the relay's producer in one partition. */
+struct delivering_producer {
+    int64_t history_index;
+    int64_t id;
+};
 
 enum { RECOVERY_POINTS, LOG_STARTS, CLEANED_OFFSETS, CHECKPOINT_COUNT };
 
@@ -36,6 +48,7 @@ struct restore_writer {
     struct restored_groups groups;
     struct hashmap *first_histories; /* that of partition 0, by topic name */
     int64_t generation;              /* of the copy that is being restored */
+    struct hashmap *next_sequences;  /* integers above 0, by struct delivering_producer */
     struct offset_checkpoint *checkpoints[CHECKPOINT_COUNT];
     struct cli_progress progress;
     uint64_t done_count;
@@ -191,7 +204,70 @@ static void print_moved_position(void *arg, struct str group, struct str topic, 
     }
 }
 
+/* ---- delayed records ---- */
+
+static enum pst_status note_delivering_producer(const struct restore_writer *writer,
+                                                const struct partition_history *history,
+                                                const struct log_producer *producer)
+{
+    struct delivering_producer key = {history - writer->files->histories->at, producer->producer_id};
+
+    if ((key.id & ~PRODUCER_ID_OWN_MASK) != PRODUCER_IDS_LASTING || producer->last_sequence < 0)
+        return PST_OK;
+    return hashmap_put(writer->next_sequences, str_of_bytes(&key, sizeof key),
+                       (void *)((uintptr_t)producer->last_sequence + 1));
+}
+
+static bool delivery_may_be_lost(void *arg, const struct relay_progress *progress, int64_t time_ms)
+{
+    const struct restore_writer *writer = arg;
+    const struct metadata_topic *topic =
+        metadata_topic_find_by_id(writer->groups.image, &progress->target_id);
+    const struct partition_history *target;
+    struct delivering_producer key;
+    uintptr_t next_sequence;
+
+    if (topic == NULL || progress->target_partition < 0)
+        return false;
+    if (progress->target_partition >= topic->partition_count)
+        return true;
+    target = hashmap_get(writer->first_histories, metadata_topic_name(topic));
+    target += progress->target_partition;
+    key = (struct delivering_producer){target - writer->files->histories->at, progress->producer_id};
+    next_sequence = (uintptr_t)hashmap_get(writer->next_sequences, str_of_bytes(&key, sizeof key));
+    if (next_sequence > 0)
+        return (int64_t)next_sequence <= progress->base_sequence;
+    /* The target may have forgotten the producer, or be a waiting topic that is restored later. */
+    return time_ms >= target->complete_ms - (target->is_final ? 0 : DELIVERY_MS_MAX);
+}
+
+static enum pst_status repeat_lost_deliveries(struct restore_writer *writer,
+                                              const struct partition_history *history,
+                                              const struct restored_log *log)
+{
+    struct restored_deliveries deliveries = {.may_be_lost = delivery_may_be_lost, .arg = writer};
+    enum pst_status status;
+
+    if (writer->generation > TIER_FIRST_GENERATION)
+        deliveries.first_offset =
+            history_end_of_generation(writer->files->bucket, history, writer->generation - 1);
+    status = restored_deliveries_repeat(&deliveries, log);
+    writer->files->repeated_count += deliveries.repeated_count;
+    return status;
+}
+
 /* ---- one log ---- */
+
+static enum restore_stage stage_of_history(const struct restore_writer *writer,
+                                           const struct partition_history *history)
+{
+    struct str topic = str_of(history->topic->name);
+
+    if (internal_topic_named(topic) == INTERNAL_SHARE_STATE)
+        return STAGE_SHARE_STATE;
+    return extra_config_text(writer->groups.image, EXTRA_TOPIC_DELIVER_TO, topic).length > 0 ? STAGE_WAITING
+                                                                                             : STAGE_OTHERS;
+}
 
 /* An object is uploaded only when all its transactions are decided. A copy does not tell. */
 static bool was_committed_later(const struct partition_history *history, const struct log_producer *producer)
@@ -208,9 +284,9 @@ static bool was_committed_later(const struct partition_history *history, const s
     return true;
 }
 
-static enum pst_status end_open_transactions(struct restore_files *files,
-                                             const struct partition_history *history,
-                                             const struct restored_log *log)
+static enum pst_status settle_restored_producers(const struct restore_writer *writer,
+                                                 const struct partition_history *history,
+                                                 const struct restored_log *log)
 {
     struct log_producer *producers = NULL;
     unsigned count = 0;
@@ -219,11 +295,12 @@ static enum pst_status end_open_transactions(struct restore_files *files,
     for (unsigned i = 0; i < count && status == PST_OK; i++) {
         bool commit;
 
-        if (producers[i].txn_first_offset < 0)
+        status = note_delivering_producer(writer, history, &producers[i]);
+        if (status != PST_OK || producers[i].txn_first_offset < 0)
             continue;
         commit = was_committed_later(history, &producers[i]);
-        files->committed_count += commit;
-        files->aborted_count += !commit;
+        writer->files->committed_count += commit;
+        writer->files->aborted_count += !commit;
         status = restored_log_end_txn(log, &producers[i], commit);
     }
     free(producers);
@@ -243,6 +320,8 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
         return restored_groups_fit_shares(&writer->groups, log);
     if (internal_topic_named(str_of(topic)) == INTERNAL_GROUPS)
         return restored_groups_fit_offsets(&writer->groups, log);
+    if (stage_of_history(writer, history) == STAGE_WAITING)
+        return repeat_lost_deliveries(writer, history, log);
     if (strcmp(topic, SCHEMAS_TOPIC) != 0 || history->index != 0)
         return PST_OK;
     return restored_log_skip_schema_ids(
@@ -285,7 +364,7 @@ static enum pst_status complete_restored_log(struct restore_writer *writer,
     if (status == PST_OK && log_offsets(log).start < history->start)
         status = log_raise_start(log, history->start, &start);
     if (status == PST_OK)
-        status = end_open_transactions(writer->files, history, &restored);
+        status = settle_restored_producers(writer, history, &restored);
     if (status == PST_OK)
         status = fit_restored_state(writer, history, &restored);
     return status == PST_OK ? checkpoint_restored_log(writer, history, log) : status;
@@ -337,14 +416,14 @@ static bool write_restored_log(struct restore_writer *writer, const struct parti
 
 /* ---- the directory ---- */
 
-static bool write_restored_logs(struct restore_writer *writer, bool of_share_state)
+static bool write_restored_logs(struct restore_writer *writer, enum restore_stage stage)
 {
     const struct bucket_histories *histories = writer->files->histories;
 
     for (size_t i = 0; i < histories->count; i++) {
         const struct partition_history *history = &histories->at[i];
 
-        if ((internal_topic_named(str_of(history->topic->name)) == INTERNAL_SHARE_STATE) != of_share_state)
+        if (stage_of_history(writer, history) != stage)
             continue;
         if (!write_restored_log(writer, history))
             return false;
@@ -388,7 +467,9 @@ static enum pst_status prepare_restore_writer(struct restore_writer *writer)
                                               .arg = writer,
                                               .share_keys = hashmap_new()};
     writer->first_histories = hashmap_new();
-    if (writer->groups.share_keys == NULL || writer->first_histories == NULL)
+    writer->next_sequences = hashmap_new();
+    if (writer->next_sequences == NULL || writer->groups.share_keys == NULL ||
+        writer->first_histories == NULL)
         return PST_NOMEM;
     for (int i = 0; i < CHECKPOINT_COUNT; i++) {
         writer->checkpoints[i] = offset_checkpoint_new();
@@ -413,13 +494,14 @@ bool restore_files_write(struct restore_files *files)
     cli_progress_start(&writer.progress, writer.cli);
     writer.progress.unit = "partitions";
     is_written = check_restore_step(&writer, files->path, prepare_restore_writer(&writer), NULL) &&
-                 write_restored_metadata(&writer) && write_restored_logs(&writer, true) &&
-                 write_restored_logs(&writer, false) && write_restored_checkpoints(&writer) &&
-                 require_old_authorizer(&writer);
+                 write_restored_metadata(&writer) && write_restored_logs(&writer, STAGE_SHARE_STATE) &&
+                 write_restored_logs(&writer, STAGE_OTHERS) && write_restored_logs(&writer, STAGE_WAITING) &&
+                 write_restored_checkpoints(&writer) && require_old_authorizer(&writer);
     cli_progress_end(&writer.progress);
     workers_free(writer.env.workers);
     metadata_release(writer.groups.image);
     hashmap_free(writer.groups.share_keys);
+    hashmap_free(writer.next_sequences);
     hashmap_free(writer.first_histories);
     for (int i = 0; i < CHECKPOINT_COUNT; i++)
         offset_checkpoint_free(writer.checkpoints[i]);

@@ -14,6 +14,7 @@ struct restore_files {
     int32_t leader_epoch;
     int64_t committed_count; /* transactions that were open, counted once in each partition */
     int64_t aborted_count;
+    int64_t repeated_count; /* delayed records that are scheduled again */
     int64_t next_schema_id; /* 0: there is no registry */
 };
 

@@ -16,7 +16,8 @@
 /* ---- reading ---- */
 
 struct restored_reading {
-    restored_record_reader read;
+    restored_record_reader read; /* one of the two is NULL */
+    restored_batch_reader read_control;
     void *arg;
     int64_t offset; /* of the next record */
     struct aborted_filter aborted;
@@ -49,7 +50,12 @@ static enum pst_status read_restored_batches(struct restored_reading *reading, c
 
     while (status == PST_OK && record_batch_read_header(at, left, &info) == PST_OK &&
            info.size_bytes <= left) {
-        if (!aborted_filter_hides(&reading->aborted, &info) && (info.attributes & RECORD_BATCH_CONTROL) == 0)
+        bool is_aborted = aborted_filter_hides(&reading->aborted, &info);
+        bool is_control = (info.attributes & RECORD_BATCH_CONTROL) != 0;
+
+        if (is_control && reading->read_control != NULL)
+            status = reading->read_control(reading->arg, at, &info);
+        else if (!is_control && !is_aborted && reading->read != NULL)
             status = read_restored_batch(reading, at, info.size_bytes);
         reading->offset = info.last_offset + 1;
         at += info.size_bytes;
@@ -83,7 +89,7 @@ static enum pst_status fetch_restored_slice(struct log *log, struct restored_rea
                               .names_aborted = true};
     enum pst_status status = log_fetch(log, &fetch);
 
-    if (status == PST_AGAIN && !fetch.is_remote) {
+    if (status == PST_AGAIN) {
         log_read_warm(log, reading->offset, end);
         return PST_OK;
     }
@@ -99,16 +105,28 @@ static enum pst_status fetch_restored_slice(struct log *log, struct restored_rea
     return status;
 }
 
-enum pst_status restored_log_read(const struct restored_log *log, restored_record_reader read, void *arg)
+static enum pst_status read_whole_restored_log(const struct restored_log *log,
+                                               struct restored_reading reading)
 {
     struct log_offsets offsets = log_offsets(log->log);
-    struct restored_reading reading = {.read = read, .arg = arg, .offset = offsets.start};
     enum pst_status status = PST_OK;
 
+    reading.offset = offsets.local_start;
     while (status == PST_OK && reading.offset < offsets.end)
         status = fetch_restored_slice(log->log, &reading, offsets.end);
     aborted_filter_free(&reading.aborted);
     return status;
+}
+
+enum pst_status restored_log_read(const struct restored_log *log, restored_record_reader read, void *arg)
+{
+    return read_whole_restored_log(log, (struct restored_reading){.read = read, .arg = arg});
+}
+
+enum pst_status restored_log_read_control(const struct restored_log *log, restored_batch_reader read,
+                                          void *arg)
+{
+    return read_whole_restored_log(log, (struct restored_reading){.read_control = read, .arg = arg});
 }
 
 /* ---- appending ---- */
@@ -149,7 +167,8 @@ static enum pst_status append_restored_records(const struct restored_log *log,
                             : status;
 }
 
-enum pst_status restored_log_append(const struct restored_log *log, struct str key, struct str value)
+enum pst_status restored_log_append_copy(const struct restored_log *log, const struct record *record,
+                                         const struct header_changes *changes)
 {
     static const struct record_batch_settings settings = {.codec = COMPRESS_NONE,
                                                           .producer_id = NO_PRODUCER_ID,
@@ -162,11 +181,19 @@ enum pst_status restored_log_append(const struct restored_log *log, struct str k
     if (builder == NULL)
         return PST_NOMEM;
     record_batch_builder_reset(builder, &settings);
-    status = record_batch_builder_add(builder, log->now_ms, key, value, NULL, 0);
+    status = record_batch_builder_copy(builder, record, changes);
     if (status == PST_OK)
         status = append_restored_records(log, builder);
     record_batch_builder_free(builder);
     return status;
+}
+
+enum pst_status restored_log_append(const struct restored_log *log, struct str key, struct str value)
+{
+    struct record record = {
+        .timestamp_ms = log->now_ms, .key = key, .value = value, .raw_headers = STR_LITERAL("")};
+
+    return restored_log_append_copy(log, &record, &(struct header_changes){0});
 }
 
 enum pst_status restored_log_end_txn(const struct restored_log *log, const struct log_producer *producer,

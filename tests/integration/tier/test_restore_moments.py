@@ -5,7 +5,7 @@ from tests.harness.admin import create
 from tests.harness.batches import batch
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
-from tests.harness.relaying import at, now_ms, send
+from tests.harness.relaying import at, named, now_ms, read_until, scheduled, send, values
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.share_client import ACCEPT, Member, Queue, offsets, topic_id
@@ -137,6 +137,31 @@ def test_a_share_group_without_its_state_and_a_waiting_record_go_on():
     broker.kill()
 
 
-run(test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
+def test_a_delivery_that_the_target_lacks_is_repeated_once():
+    broker = BackedUpBroker("delivered", http=True).start()
+    create(broker.client(), "jobs", SMALL_SEGMENTS)
+    create(broker.client(), "later", {"penstock.deliver.to": "jobs"})
+    broker.remember_bucket()
+    wanted = [*map(value_at, range(6)), b"id", b"last"]
+    for value in wanted:
+        send(broker.client(), "later", [(named if value == b"id" else at)(value, now_ms())])
+        read_until(broker.client(), "jobs", value)
+    waiting = send(broker.client(), "later", [named(b"id", now_ms() + 3600000)])
+    broker.stop()
+    broker.turn_back()
+    for path in broker.objects("jobs")[1:]:
+        os.unlink(path)
+    for marker in b"first", b"second":
+        broker.come_back()
+        broker.batches("jobs")  # downloads them
+        send(broker.client(), "later", [at(marker, now_ms())])
+        wanted.append(marker)
+        assert sorted(values(read_until(broker.client(), "jobs", marker))) == sorted(wanted)
+        assert waiting in [record["offset"] for record in scheduled(broker, "later")]
+        broker.stop()
+
+
+run(test_a_delivery_that_the_target_lacks_is_repeated_once,
+    test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
     test_open_transactions_end_as_they_did, test_the_metadata_is_older_than_the_topics,
     test_a_share_group_without_its_state_and_a_waiting_record_go_on)
