@@ -45,8 +45,8 @@ jobs:
         with:
           fetch-depth: 0 # some tests build earlier releases
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # Debian 12 has no micromamba, which installs Kubernetes and Helm, and its Go is too old for Testcontainers.
-      - if: matrix.step == 'deploy'
+      # Debian 12 has no micromamba, which installs Kubernetes, Helm and S3 servers, and its Go is too old for Testcontainers.
+      - if: matrix.step == 'deploy' || matrix.step == 'scenarios'
         uses: mamba-org/setup-micromamba@v2
         with: {init-shell: none, generate-run-shell: false}
       - if: matrix.step == 'deploy'
