@@ -73,7 +73,7 @@ struct chunk_cache {
     struct store *store;
     char *dir;
     struct workers *workers;
-    unsigned threads_max;
+    const struct broker_options *options;
     struct worker_job expiry;
     pthread_mutex_t lock; /* guards the rest */
     pthread_cond_t has_changed;
@@ -93,6 +93,11 @@ struct chunk_cache {
 static int64_t cache_now_us(void)
 {
     return clock_monotonic_us(&real_clock);
+}
+
+static unsigned download_thread_count(const struct chunk_cache *cache)
+{
+    return (unsigned)clamp_i64(OPTION_NOW(cache->options, remote_log_reader_threads), 1, WORKERS_MAX);
 }
 
 static bool is_cached_chunk(const struct cached_part *cached)
@@ -334,7 +339,7 @@ static void run_part_download(struct worker_job *job)
     pthread_mutex_lock(&cache->lock);
     if (!cache->is_stopped &&
         cache->status.downloads == 0) /* a broker that reads no history needs no more threads */
-        (void)!workers_resize(cache->workers, cache->threads_max);
+        (void)!workers_resize(cache->workers, download_thread_count(cache));
     if (admit_and_download_part(cached, &error))
         end_part_download(cached, &error);
     else
@@ -372,7 +377,7 @@ static bool may_add_part(const struct chunk_cache *cache, const struct tier_chun
         return false;
     if (need == PART_NOW)
         return cache->queued < QUEUED_MAX;
-    return cache->queued < cache->threads_max &&
+    return cache->queued < download_thread_count(cache) &&
            (chunk == NULL || chunk->size_bytes <= cache->status.limit_bytes / 2);
 }
 
@@ -528,6 +533,9 @@ static void expire_cached_parts(struct worker_job *job)
 void chunk_cache_tick(struct chunk_cache *cache)
 {
     pthread_mutex_lock(&cache->lock);
+    if (!cache->is_stopped && cache->status.downloads > 0 &&
+        workers_thread_count(cache->workers) != download_thread_count(cache))
+        (void)!workers_resize(cache->workers, download_thread_count(cache));
     if (!cache->is_stopped && hashmap_count(cache->by_name) > 0 && cache_now_us() >= cache->expiry_due_us) {
         cache->expiry_due_us = INT64_MAX;
         cache->expiry = (struct worker_job){.run = expire_cached_parts};
@@ -567,7 +575,7 @@ enum pst_status chunk_cache_new(const struct broker_options *options, const stru
         return PST_NOMEM;
     cache->files = files;
     cache->store = store;
-    cache->threads_max = (unsigned)min_i64(options->remote_log_reader_threads, WORKERS_MAX);
+    cache->options = options;
     cache->status.limit_bytes = options->tier_cache_bytes;
     cache->status.error.advice = "";
     pthread_mutex_init(&cache->lock, NULL);
