@@ -39,6 +39,7 @@ struct transfer {
     int64_t range_start;  /* of the response */
     int64_t deadline_ms;  /* is extended whenever enough bytes have moved */
     int64_t recent_bytes; /* since then */
+    struct buf piece;     /* received, and not yet in the download's file */
     char problem[CURL_ERROR_SIZE];
 };
 
@@ -207,12 +208,41 @@ static size_t on_header(char *bytes, size_t size, size_t count, void *context)
     return size * count;
 }
 
+static enum pst_status write_gathered_piece(struct transfer *transfer)
+{
+    enum pst_status status = store_download_append(transfer->http->store, transfer->exchange->download,
+                                                   buf_view(&transfer->piece), transfer->error);
+
+    buf_reset(&transfer->piece);
+    return status;
+}
+
+/* libcurl passes at most 16 KiB at a time. Large aligned writes cost the kernel much less. */
+static enum pst_status gather_piece(struct transfer *transfer, struct str bytes)
+{
+    enum pst_status status = PST_OK;
+
+    while (status == PST_OK && bytes.length > 0) {
+        size_t room = STORE_PIECE_BYTES - transfer->piece.length;
+        size_t length = min_size(bytes.length, room);
+
+        if (buf_reserve(&transfer->piece, room) == NULL)
+            return store_fail_with(transfer->error, PST_NOMEM);
+        buf_append(&transfer->piece, bytes.at, length);
+        bytes = str_of_bytes(bytes.at + length, bytes.length - length);
+        if (length == room)
+            status = write_gathered_piece(transfer);
+    }
+    return status;
+}
+
 static enum pst_status receive_object(struct transfer *transfer, struct str bytes)
 {
     struct store_download *download = transfer->exchange->download;
     struct store *store = transfer->http->store;
-    bool is_too_long = download->length != STORE_TO_END &&
-                       (int64_t)bytes.length > download->length - download->received_bytes;
+    bool is_too_long =
+        download->length != STORE_TO_END &&
+        (int64_t)bytes.length > download->length - download->received_bytes - (int64_t)transfer->piece.length;
     enum pst_status status;
 
     if (transfer->range_start != download->position || is_too_long)
@@ -220,7 +250,11 @@ static enum pst_status receive_object(struct transfer *transfer, struct str byte
                           "check that the endpoint is an S3 server, and that no proxy drops the Range header",
                           "the server sent other bytes than the requested range");
     status = store_pace(store, &store->down, bytes.length, transfer->error);
-    return status == PST_OK ? store_download_append(store, download, bytes, transfer->error) : status;
+    if (status != PST_OK)
+        return status;
+    if (download->buf == NULL && download->fd >= 0)
+        return gather_piece(transfer, bytes);
+    return store_download_append(store, download, bytes, transfer->error);
 }
 
 static enum pst_status receive_text(struct transfer *transfer, struct str bytes)
@@ -378,10 +412,14 @@ enum pst_status s3_http_send(struct s3_http *http, struct s3_exchange *exchange,
     headers = list_headers(&exchange->headers);
     buf_put_u8(&exchange->url, 0);
     transfer.easy = connection->easy;
+    buf_init(&transfer.piece, STORE_PIECE_BYTES);
     if (headers != NULL && exchange->url.status == PST_OK && set_curl_options(&transfer, headers) &&
         libcurl.multi_add_handle(connection->multi, connection->easy) == CURLM_OK)
         result = run_transfer(connection->multi, &transfer);
     keep_connection(http, connection);
     libcurl.slist_free_all(headers);
+    if (result == CURLE_OK && transfer.piece.length > 0)
+        transfer.status = write_gathered_piece(&transfer);
+    buf_free(&transfer.piece);
     return explain_result(&transfer, result);
 }
