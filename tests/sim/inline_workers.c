@@ -76,6 +76,13 @@ void workers_submit(struct workers *workers, struct worker_job *job)
     workers->backlog++;
 }
 
+enum pst_status workers_resize(struct workers *workers, unsigned thread_count)
+{
+    (void)workers;
+    (void)thread_count;
+    return PST_OK;
+}
+
 unsigned workers_thread_count(struct workers *workers)
 {
     (void)workers;
