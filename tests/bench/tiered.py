@@ -147,7 +147,7 @@ class Bench:
             brokers.append(Kafka(self.conditions, [*PROMPT, *PLUGIN, "rsm.config.dir=" + self.folder("kafka-store")]))
             install.INSTALL["tiered-plugin"]()
         with running(*brokers):
-            self.series.warm_up({"tiering": functools.partial(self.costs, kafka) for kafka in brokers[1:]})
+            self.series.warm_up({kafka.name: functools.partial(self.costs, kafka) for kafka in brokers[1:]})
             for _ in self.turns():
                 for broker in self.series.in_order(brokers):
                     self.series.measure(broker.name, "tiering", functools.partial(self.costs, broker))

@@ -3,6 +3,7 @@
 A reader of old offsets gets the right records or an error that it can retry, and is never told to reset its position. In the end every
 replica serves every acknowledged record and committed transaction, retention has deleted no more than it may, a new replica copies only
 the local tail, and no broker reports a problem with the store."""
+import json
 import os
 import random
 import time
@@ -23,7 +24,8 @@ KEPT, TRANSACTED, EXPIRING = "tiered", "tiered-txn", "tiered-expiring"
 PARTITIONS, RETAINED_BYTES = 2, 8000
 SETTINGS = ["remote.log.manager.task.interval.ms=500", "penstock.tier.chunk.bytes=1024", "penstock.tier.cache.bytes=65536",
             "penstock.tier.delete.delay.ms=2000", "penstock.tier.request.timeout.ms=2000",
-            "penstock.tier.backup=true", "penstock.tier.backup.interval.ms=15000", "penstock.tier.stop.timeout.ms=3000"]
+            "penstock.tier.backup=true", "penstock.tier.backup.interval.ms=15000", "penstock.tier.stop.timeout.ms=3000",
+            "penstock.http.listener=http://127.0.0.1:0", "penstock.http.auth.listener=PLAINTEXT"]
 TIERED = {"remote.storage.enable": "true", "segment.ms": "1000", "local.retention.bytes": "1000"}
 OUT_OF_RANGE, NOT_AVAILABLE = 1, 78
 
@@ -144,8 +146,17 @@ class Load:
             assert not problems, "broker %d reports %s" % (node_id, problems)
         return []
 
+    def check_sizes(self) -> list[str]:
+        """Followers report the leader's figure, and `penstock du` does not count it for each replica."""
+        sizes = [daemon.get("/topics/" + KEPT)["remote_bytes"] for daemon in self.bed.daemons.values()]
+        sizes.append(json.loads(self.bed.daemons[BROKERS[0]].cli("du", "-J", KEPT)).get("remote_bytes"))
+        stored = sum(len(data) for key, data in self.store.objects.copy().items() if "/topics/%s/" % KEPT in key)
+        assert len(set(sizes)) == 1 and sizes[0] and sizes[0] < stored, "the store has %d bytes, and the reports are %s" % (stored, sizes)
+        return []
+
     def checks(self) -> list[Callable[[], list[str]]]:
-        return [self.check_local_retention, self.check_records, self.check_new_replica, self.check_records, self.check_expiry, self.check_health]
+        return [self.check_local_retention, self.check_records, self.check_new_replica, self.check_records, self.check_expiry,
+                self.check_health, self.check_sizes]
 
     def summary(self) -> dict[str, int]:
         return {"tiered records": sum(len(writer.acknowledged) for writer in self.writers),
