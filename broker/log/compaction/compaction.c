@@ -37,13 +37,19 @@ static enum pst_status hold_segments(struct log *log, int64_t from, int64_t end,
     return *ret == NULL ? PST_NOMEM : PST_OK;
 }
 
-/* Release segments as soon as they are done, because a referenced segment's files stay open. */
 static void unref_segments(struct segment **segments, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
         segment_unref(segments[i]);
         segments[i] = NULL;
     }
+}
+
+/* Call this as soon as segments are done, because a referenced segment's files stay open. */
+static void finish_with_segments(struct log *log, struct segment **segments, unsigned count)
+{
+    unref_segments(segments, count);
+    log_make_room(log);
 }
 
 static void release_segments(struct segment **segments, unsigned count)
@@ -72,11 +78,6 @@ static void apply_lags(struct log *log, const struct log_config *config, struct 
     if ((config->min_compaction_lag_ms <= 0 && config->max_compaction_lag_ms == INT64_MAX) ||
         hold_segments(log, range->first_dirty, range->end, &segments, &count) != PST_OK)
         return;
-    for (unsigned i = 0; i < count; i++) {
-        int64_t first_ms = first_timestamp(segments[i]);
-
-        range->overdue |= first_ms > 0 && now_ms - first_ms > config->max_compaction_lag_ms;
-    }
     for (unsigned i = 0; i < count && config->min_compaction_lag_ms > 0; i++) {
         int64_t newest_ms = log_largest_timestamp(log, segments[i]);
 
@@ -85,6 +86,12 @@ static void apply_lags(struct log *log, const struct log_config *config, struct 
         range->future = segment_claims_future(segments[i], newest_ms, now_ms, config->min_compaction_lag_ms);
         range->end = segments[i]->base_offset;
         break;
+    }
+    for (unsigned i = 0; i < count && config->max_compaction_lag_ms < INT64_MAX && !range->overdue; i++) {
+        int64_t first_ms = first_timestamp(segments[i]);
+
+        range->overdue = first_ms > 0 && now_ms - first_ms > config->max_compaction_lag_ms;
+        finish_with_segments(log, &segments[i], 1);
     }
     release_segments(segments, count);
 }
@@ -328,7 +335,7 @@ static enum pst_status map_keys(struct round *round)
     for (unsigned i = 0; i < count && status == PST_OK; i++) {
         status = map_segment_keys(round, segments[i],
                                   i + 1 < count ? segments[i + 1]->base_offset : round->range->end);
-        unref_segments(&segments[i], 1);
+        finish_with_segments(round->log, &segments[i], 1);
     }
     release_segments(segments, count);
     if (status == PST_FULL && round->end > round->range->first_dirty)
@@ -433,13 +440,13 @@ static enum pst_status clean_group(struct round *round, struct segment **sources
 }
 
 /* Returns how many segments from sources[0] on are merged: as many as fit into segment.bytes and a 31-bit
- * offset range. */
+ * offset range. They are open together, so they may take only a part of the descriptors. */
 static unsigned group_size(const struct round *round, struct segment **sources, unsigned count, int64_t end)
 {
     int64_t size = sources[0]->size_bytes;
     unsigned n = 1;
 
-    while (n < count) {
+    while (n < count && n <= open_files_max() / 8) {
         int64_t next_base = n + 1 < count ? sources[n + 1]->base_offset : end;
 
         size += sources[n]->size_bytes;
@@ -460,7 +467,7 @@ static enum pst_status clean_segments(struct round *round)
         unsigned n = group_size(round, segments + at, count - at, round->range->end);
 
         status = clean_group(round, segments + at, n);
-        unref_segments(segments + at, n);
+        finish_with_segments(round->log, segments + at, n);
         round->result->segments_before += n;
         round->result->segments_after++;
         at += n;

@@ -1,13 +1,15 @@
 """A broker with far more segments than descriptors: nearly every request finds its file closed, and clients do not notice."""
 import os, random, threading, time
 
+from tests.harness.admin import TOPIC, alter
 from tests.harness.batches import batch, parse_batches
 from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.share_client import records_batch
 
 DESCRIPTORS, PARTITIONS, SEGMENTS = 100, 150, 200
 
 broker = Broker(wrapper=["prlimit", "--nofile=%d:%d" % (DESCRIPTORS, DESCRIPTORS)],
-                settings=["num.io.threads=4", "num.network.threads=2", "log.segment.delete.delay.ms=0"])
+                settings=["num.io.threads=4", "num.network.threads=2", "log.segment.delete.delay.ms=0", "log.cleaner.backoff.ms=100"])
 
 
 def open_files():
@@ -97,7 +99,20 @@ def old_segments_are_given_up():
     everything_is_there(3)
 
 
+def more_segments_than_descriptors_are_compacted():
+    client = broker.client(60)
+    lags = [("min.compaction.lag.ms", "1"), ("max.compaction.lag.ms", "86400000")]
+    assert client.create_topic("table", 1, [("segment.ms", "1000"), *lags])[0] == 0
+    now = int(time.time() * 1000) - SEGMENTS * 2000
+    for i in range(SEGMENTS):
+        assert client.produce("table", records_batch([(b"key", b"%d" % i, {})], timestamp=now + i * 2000)) == (0, i)
+    assert alter(client, TOPIC, "table", {"cleanup.policy": "compact"})[0] == 0
+    wait_for(lambda: "log.compact" in broker.text(), "the compaction", 60)
+    assert "log.compacted" in broker.text(), broker.text()[-1000:]
+    client.close()
+
+
 run(more_partitions_than_descriptors_are_made_and_written, many_read_anywhere_while_others_write,
-    a_clean_stop_and_a_kill_leave_the_same, old_segments_are_given_up)
+    a_clean_stop_and_a_kill_leave_the_same, old_segments_are_given_up, more_segments_than_descriptors_are_compacted)
 broker.stop()
 assert "offline" not in broker.text() and "Too many" not in broker.text(), broker.text()[-3000:]
