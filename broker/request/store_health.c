@@ -124,6 +124,11 @@ static void check_store_calls(const struct api_env *api, struct store_health *he
         fail_store_check(health, CHECK_STORE_FAILING, "%s", tier.error);
     if (cache.failing_ms > patience_ms)
         fail_store_check(health, CHECK_STORE_FAILING, "%s; %s", cache.error.text, cache.error.advice);
+    if (cache.silent_ms > patience_ms)
+        fail_store_check(health, CHECK_STORE_FAILING,
+                         "no download has made progress for %" PRId64 " s; check the store, the disk of "
+                         "penstock.tier.cache.dir, and remote.log.manager.fetch.max.bytes.per.second",
+                         cache.silent_ms / 1000);
 }
 
 static void count_store_calls(struct store *store, struct store_health *health)

@@ -1,6 +1,7 @@
 #include "broker/tier/remote/chunk_cache.h"
 
 #include "broker/options/options.h"
+#include "broker/tier/remote/download_queue.h"
 #include "common/hashmap.h"
 #include "common/minmax.h"
 #include "common/os/logger.h"
@@ -13,7 +14,6 @@
 #define IN_MEMORY_BYTES  (INT64_C(32) << 20) /* of chunks while the disk fails */
 #define STALLED_BYTES    (INT64_C(64) << 20) /* beyond the limit, if unsent responses hold all chunks */
 #define PARTS_MAX        4096                /* of each kind */
-#define QUEUED_MAX       1024
 
 #define UNREAD_US        2000000 /* a new part waits this long for its reader */
 #define BETWEEN_READS_US 200000
@@ -45,6 +45,7 @@ struct cached_part {
     struct worker_job job;
     /* under the cache's lock */
     struct list link; /* in a pool, in `failed`, or nowhere */
+    struct list queue_link;
     enum part_state state;
     bool has_room;
     bool is_wanted; /* by a reader, and not only for reading ahead */
@@ -53,7 +54,8 @@ struct cached_part {
     unsigned users;
     int64_t table_bytes;
     int64_t used_us;
-    int64_t ended_us; /* of the last download */
+    int64_t began_us; /* of the last download */
+    int64_t ended_us;
     int64_t kept_until_us;
     int64_t failing_since_us; /* 0: the last download has not failed */
     int64_t noted_offset;
@@ -83,7 +85,10 @@ struct chunk_cache {
     struct part_pool chunks;
     struct part_pool tails;
     struct list failed; /* oldest failure first */
-    unsigned queued;
+    struct download_queue queue;
+    unsigned running;        /* downloads that have left the queue */
+    uint64_t received_bytes; /* the store's counter, when it was last read */
+    int64_t progress_us;     /* when that had last changed, or nothing was running */
     int64_t disk_retry_us;
     int64_t expiry_due_us; /* INT64_MAX while the job is submitted */
     bool is_stopped;
@@ -177,18 +182,36 @@ static bool part_fits(const struct cached_part *cached, int64_t now_us)
            pool->file_bytes + cached->part.chunk.size_bytes <= chunk_bytes_limit(cached->cache, now_us);
 }
 
-/* Clients that do not read their responses must not stop the others. */
-static bool part_fits_beside_stalled(const struct cached_part *cached, int64_t now_us)
+/* If no part can be evicted, this tells whether unsent responses hold them all. */
+static bool are_all_parts_stalled(const struct part_pool *pool, int64_t now_us)
 {
-    const struct part_pool *pool = pool_of_part(cached);
-
     LIST_FOR_EACH (link, &pool->parts) {
         const struct cached_part *other = CONTAINER_OF(link, struct cached_part, link);
 
         if (other->state == PART_QUEUED || now_us < other->ended_us + UNREAD_US)
             return false;
     }
-    return pool->count < 2 * part_count_limit(cached) &&
+    return true;
+}
+
+static bool topic_has_part_room(const struct part_pool *pool, const struct uuid *topic_id)
+{
+    LIST_FOR_EACH (link, &pool->parts) {
+        if (uuid_equal(&CONTAINER_OF(link, struct cached_part, link)->topic_id, topic_id))
+            return true;
+    }
+    return false;
+}
+
+/* Clients that do not read their responses must not stop the others. They can use up the extra room too, so
+ * some of it is kept for topics that have no part. */
+static bool part_fits_beside_stalled(const struct cached_part *cached, int64_t now_us)
+{
+    const struct part_pool *pool = pool_of_part(cached);
+
+    if (!topic_has_part_room(pool, &cached->topic_id))
+        return pool->count < 2 * part_count_limit(cached);
+    return pool->count < 3 * part_count_limit(cached) / 2 &&
            pool->file_bytes - STALLED_BYTES < chunk_bytes_limit(cached->cache, now_us);
 }
 
@@ -226,8 +249,8 @@ static bool make_room_for_part(const struct cached_part *cached)
             evict_part(other);
         else if (!cached->is_wanted || now_us >= cached->used_us + ABANDONED_US)
             return false;
-        else if (part_fits_beside_stalled(cached, now_us))
-            return true;
+        else if (are_all_parts_stalled(pool_of_part(cached), now_us))
+            return part_fits_beside_stalled(cached, now_us); /* waiting would hold up all later parts */
         else
             monotonic_cond_wait_for(&cache->has_changed, &cache->lock, ROOM_POLL_US);
     }
@@ -285,6 +308,7 @@ static bool admit_and_download_part(struct cached_part *cached, struct store_err
         enum pst_status file_status;
         bool has_disk_failed;
 
+        cached->began_us = cache_now_us();
         pthread_mutex_unlock(&cache->lock);
         file_status = download_cached_part(cached, uses_disk, error);
         has_disk_failed = uses_disk && file_status != PST_OK;
@@ -320,7 +344,7 @@ static void end_part_download(struct cached_part *cached, const struct store_err
         cached->state = PART_FAILED;
         cached->is_missing = error->status == PST_NOT_FOUND;
         if (cached->failing_since_us == 0)
-            cached->failing_since_us = cached->ended_us;
+            cached->failing_since_us = cached->began_us;
         leave_part_room(cached);
         list_push_back(&cache->failed, &cached->link);
         cache->status.failures++;
@@ -329,6 +353,8 @@ static void end_part_download(struct cached_part *cached, const struct store_err
     if (cached->is_wanted && cache->wake != NULL)
         cache->wake(cache->wake_context, &cached->topic_id, cached->partition);
 }
+
+static void start_queued_downloads(struct chunk_cache *cache);
 
 static void run_part_download(struct worker_job *job)
 {
@@ -344,16 +370,42 @@ static void run_part_download(struct worker_job *job)
         end_part_download(cached, &error);
     else
         evict_part(cached);
-    cache->queued--;
+    cache->running--;
+    start_queued_downloads(cache);
     pthread_mutex_unlock(&cache->lock);
 }
 
-static void queue_part_download(struct cached_part *cached)
+static void start_queued_downloads(struct chunk_cache *cache)
 {
+    while (!cache->is_stopped && cache->queue.count > 0 && cache->running < download_thread_count(cache)) {
+        struct cached_part *cached =
+            CONTAINER_OF(download_queue_pop(&cache->queue), struct cached_part, queue_link);
+
+        cached->job = (struct worker_job){.run = run_part_download};
+        cache->running++;
+        workers_submit(cache->workers, &cached->job);
+    }
+}
+
+static void note_download_progress(struct chunk_cache *cache)
+{
+    struct store_counters counters;
+
+    store_counters(cache->store, &counters);
+    if (cache->running == 0 || counters.downloaded_bytes != cache->received_bytes)
+        cache->progress_us = cache_now_us();
+    cache->received_bytes = counters.downloaded_bytes;
+}
+
+/* Returns false if the reader has to ask again. */
+static bool queue_part_download(struct cached_part *cached)
+{
+    if (!download_queue_push(&cached->cache->queue, &cached->topic_id, &cached->queue_link))
+        return false;
     cached->state = PART_QUEUED;
-    cached->job = (struct worker_job){.run = run_part_download};
-    cached->cache->queued++;
-    workers_submit(cached->cache->workers, &cached->job);
+    note_download_progress(cached->cache);
+    start_queued_downloads(cached->cache);
+    return true;
 }
 
 /* ---- reading ---- */
@@ -376,12 +428,12 @@ static bool may_add_part(const struct chunk_cache *cache, const struct tier_chun
     if (hashmap_count(cache->by_name) >= 4 * PARTS_MAX) /* failed parts take no room in a pool */
         return false;
     if (need == PART_NOW)
-        return cache->queued < QUEUED_MAX;
-    return cache->queued < download_thread_count(cache) &&
+        return true;
+    return cache->running < download_thread_count(cache) &&
            (chunk == NULL || chunk->size_bytes <= cache->status.limit_bytes / 2);
 }
 
-/* Returns NULL if out of memory. */
+/* Returns NULL if out of memory, or if the queue is full. */
 static struct cached_part *add_cached_part(const struct remote_range *range, const struct tier_object *object,
                                            const struct tier_chunk *chunk, struct str name)
 {
@@ -402,8 +454,10 @@ static struct cached_part *add_cached_part(const struct remote_range *range, con
     cached->partition = range->partition;
     cached->noted_offset = -1;
     list_init(&cached->link);
-    queue_part_download(cached);
-    return cached;
+    if (queue_part_download(cached))
+        return cached;
+    free(hashmap_remove(cache->by_name, name));
+    return NULL;
 }
 
 static void note_part_wanted(struct cached_part *cached, int64_t now_us)
@@ -413,7 +467,7 @@ static void note_part_wanted(struct cached_part *cached, int64_t now_us)
 
     cached->is_wanted = true;
     if (cached->state == PART_FAILED && now_us >= cached->ended_us + pause_us)
-        queue_part_download(cached);
+        (void)queue_part_download(cached);
     if (cached->state != PART_READY)
         return;
     cached->cache->status.hits += is_cached_chunk(cached);
@@ -536,6 +590,8 @@ void chunk_cache_tick(struct chunk_cache *cache)
     if (!cache->is_stopped && cache->status.downloads > 0 &&
         workers_thread_count(cache->workers) != download_thread_count(cache))
         (void)!workers_resize(cache->workers, download_thread_count(cache));
+    note_download_progress(cache);
+    start_queued_downloads(cache);
     if (!cache->is_stopped && hashmap_count(cache->by_name) > 0 && cache_now_us() >= cache->expiry_due_us) {
         cache->expiry_due_us = INT64_MAX;
         cache->expiry = (struct worker_job){.run = expire_cached_parts};
@@ -554,6 +610,8 @@ void chunk_cache_status(struct chunk_cache *cache, struct chunk_cache_status *re
     pthread_mutex_lock(&cache->lock);
     *ret = cache->status;
     ret->used_bytes = cache->chunks.file_bytes;
+    note_download_progress(cache);
+    ret->silent_ms = max_i64(now_us - cache->progress_us, 0) / 1000;
     while (ret->failures > 0 && hashmap_next(cache->by_name, &cursor, &name, &value)) {
         const struct cached_part *cached = value;
 
@@ -585,7 +643,7 @@ enum pst_status chunk_cache_new(const struct broker_options *options, const stru
     list_init(&cache->failed);
     cache->dir = strdup(has_own_dir ? options->tier_cache_dir : default_dir);
     cache->by_name = hashmap_new();
-    if (cache->dir != NULL && cache->by_name != NULL)
+    if (download_queue_init(&cache->queue) && cache->dir != NULL && cache->by_name != NULL)
         status = workers_new("tier-read", 1, &cache->workers);
     if (status != PST_OK) {
         chunk_cache_free(cache);
@@ -625,6 +683,7 @@ void chunk_cache_free(struct chunk_cache *cache)
         return;
     chunk_cache_stop(cache);
     workers_free(cache->workers);
+    download_queue_free(&cache->queue);
     while (cache->by_name != NULL && hashmap_next(cache->by_name, &cursor, &name, &value)) {
         struct cached_part *cached = value;
 

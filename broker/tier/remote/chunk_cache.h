@@ -35,6 +35,7 @@ struct chunk_cache_status {
     uint64_t downloads; /* of chunks and tails, including the failures */
     uint64_t failures;
     int64_t failing_ms;       /* how long the downloads of a wanted part have failed; 0: none does */
+    int64_t silent_ms;        /* how long downloads have run without receiving a byte */
     struct store_error error; /* the last one */
 };
 
