@@ -4,6 +4,7 @@
 #include "broker/log/log_internal.h"
 #include "broker/log/log_tier.h"
 #include "common/minmax.h"
+#include "common/os/delay_point.h"
 #include "common/os/logger.h"
 
 #include <stdlib.h>
@@ -152,9 +153,14 @@ enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
 
         if (status != PST_OK || !fetch->names_aborted || length == 0)
             return status;
+        delay_point(DELAY_ABORTS);
         end = end_of_slice(log, &fetch->slice);
         status = log_aborted_txns(log, fetch->offset, min_i64(end, fetch->end_offset), &fetch->aborted,
                                   &fetch->aborted_count);
+        if (fetch->offset < atomic_load(&log->start_offset)) { /* retention may have deleted the aborts */
+            drop_slice(fetch);
+            continue;
+        }
         if (status == PST_OK && (fetch->aborted_count <= LOG_FETCH_ABORTED_MAX || length >= refused))
             return PST_OK;
         drop_slice(fetch);

@@ -15,6 +15,7 @@ enum delay_point {
     DELAY_MARKER,        /* the same for a transaction marker in any other topic */
     DELAY_SHARD_LOAD,    /* a coordinator has read its partition and does not serve it yet */
     DELAY_IMAGE,         /* a new metadata image is visible; before each of its subscribers */
+    DELAY_ABORTS,        /* a read has its records, and has yet to look up their aborted transactions */
     DELAY_POINTS
 };
 

@@ -28,9 +28,13 @@ static struct delay {
     uint64_t percent; /* 0: the point is off */
     _Atomic uint64_t passes;
 } delays[DELAY_POINTS] = {
-    [DELAY_BEFORE_APPEND] = {.name = "before-append"}, [DELAY_PRODUCE] = {.name = "produce"},
-    [DELAY_COORDINATOR] = {.name = "coordinator"},     [DELAY_MARKER] = {.name = "marker"},
-    [DELAY_SHARD_LOAD] = {.name = "shard-load"},       [DELAY_IMAGE] = {.name = "image"},
+    [DELAY_BEFORE_APPEND] = {.name = "before-append"},
+    [DELAY_PRODUCE] = {.name = "produce"},
+    [DELAY_COORDINATOR] = {.name = "coordinator"},
+    [DELAY_MARKER] = {.name = "marker"},
+    [DELAY_SHARD_LOAD] = {.name = "shard-load"},
+    [DELAY_IMAGE] = {.name = "image"},
+    [DELAY_ABORTS] = {.name = "aborts"},
 };
 static uint64_t seed;
 

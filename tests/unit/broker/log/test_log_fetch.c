@@ -1,7 +1,9 @@
 /* The aborted transactions and readable bytes that log_fetch returns with a slice. */
 #include "broker/log/log_fetch.h"
+#include "broker/log/log_tier.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
+#include "common/os/delay_point.h"
 #include "tests/support/log_fixture.h"
 
 #include <setjmp.h>
@@ -137,11 +139,43 @@ static void a_new_abort_is_found_after_a_search_that_found_none(void **state)
     log_fixture_free(&fixture);
 }
 
+static struct log *racing_log;
+
+static void delete_all_segments(enum delay_point point)
+{
+    int64_t start;
+
+    assert_int_equal(point, DELAY_ABORTS);
+    assert_int_equal(log_raise_start(racing_log, log_offsets(racing_log).end, &start), PST_OK);
+    log_retain(racing_log);
+}
+
+static void records_are_not_returned_if_retention_has_taken_their_aborts(void **state)
+{
+    struct log_fetch fetch = {.end_offset = 2, .first_whole = true, .names_aborted = true};
+    struct log_fixture fixture;
+    enum pst_status status;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    append_aborted(&fixture, 1, DATA | ABORT);
+    assert_int_equal(log_roll_below(fixture.log, 2), PST_OK);
+    racing_log = fixture.log;
+    delay_point_hook = delete_all_segments;
+    while ((status = log_fetch(fixture.log, &fetch)) == PST_AGAIN)
+        log_read_warm(fixture.log, 0, fetch.end_offset);
+    delay_point_hook = NULL;
+    assert_int_equal(status, PST_OUT_OF_RANGE);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fetch_lists_the_aborted_transactions_of_its_own_records),
         cmocka_unit_test(a_new_abort_is_found_after_a_search_that_found_none),
+        cmocka_unit_test(records_are_not_returned_if_retention_has_taken_their_aborts),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
