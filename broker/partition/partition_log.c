@@ -4,6 +4,7 @@
 #include "broker/log/log_tier.h"
 #include "broker/log/lookup/lookup.h"
 #include "broker/partition/partition_internal.h"
+#include "broker/tier/remote/catalog.h"
 #include "common/minmax.h"
 #include "protocol/offset_times.h"
 
@@ -50,6 +51,18 @@ int32_t partition_latest_epoch(struct partition *partition)
     return epoch;
 }
 
+/* The name of an object has its time, so this needs no download. */
+static int64_t newest_remote_time(struct remote_log *remote, const struct log *log)
+{
+    struct log_offsets offsets = log_offsets(log);
+    struct tier_object last;
+
+    if (remote == NULL || offsets.start == offsets.local_start ||
+        remote_log_find(remote, offsets.local_start - 1, &last) != PST_OK)
+        return -1;
+    return last.max_timestamp_ms;
+}
+
 int64_t partition_newest_time(struct partition *partition)
 {
     unsigned pin;
@@ -59,6 +72,8 @@ int64_t partition_newest_time(struct partition *partition)
     if (log == NULL)
         return -1;
     newest_ms = log_newest_time(log);
+    if (newest_ms < 0)
+        newest_ms = newest_remote_time(partition->remote, log);
     partition_unpin_log(partition, pin);
     return newest_ms;
 }

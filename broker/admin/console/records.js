@@ -157,7 +157,7 @@ function Results({ topic, values, user }) {
       <button type="button" onClick=${() => open(() => ColumnsDialog)}>Columns…</button>
       <button type="button" disabled=${Boolean(problem)} onClick=${() => open(() => ExportDialog)}>Export…</button>
     </div>
-    ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline or damaged.</p>`}
+    ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline, damaged, or in a failing object store.</p>`}
     ${!rows.length && end?.absent_field && html`<p class="note">The records that were just tested have no field <code>${end.absent_field}</code>. Check its spelling.</p>`}
     ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not decoded, not JSON, too large, or too costly for the pattern.</p>`}
     ${end?.held_back_by_transactions > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back_by_transactions, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}

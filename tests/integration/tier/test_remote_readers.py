@@ -122,6 +122,15 @@ def http_workers_and_redrive_read_history():
     assert len(read_until(client, "again", b"8" * 1000)) == 9
 
 
+def a_topic_without_local_records_shows_its_last_write():
+    broker.create_tiered("idle", {"local.retention.bytes": "0"})
+    written_ms = now_ms() - HOUR_MS
+    broker.fill("idle", 1, timestamp=written_ms)
+    broker.wait_for_offset("idle", EARLIEST_LOCAL, 1)
+    wait_for(lambda: broker.get("/topics/idle")["bytes"] == 0, "the deletion")
+    assert broker.get("/topics/idle")["written_ms"] == written_ms
+
+
 def a_stop_ends_all_waits():
     queue = tiered_queue("stop")
     fill_store(broker, "stop", 4)
@@ -133,6 +142,6 @@ def a_stop_ends_all_waits():
 
 run(a_share_group_and_its_dead_letters_wait_for_the_store, a_share_group_starts_at_a_time, expired_records_stay_hidden,
     a_derived_topic_waits_for_the_store, searches_and_lookups_cover_both_tiers, a_failed_search_moves_no_group,
-    http_workers_and_redrive_read_history, a_stop_ends_all_waits)
+    http_workers_and_redrive_read_history, a_topic_without_local_records_shows_its_last_write, a_stop_ends_all_waits)
 assert not broker.has_logged("log.damaged")
 broker.stop()
