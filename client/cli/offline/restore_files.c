@@ -169,6 +169,30 @@ static bool write_restored_metadata(struct restore_writer *writer)
 
 /* ---- the groups ---- */
 
+/* A partition without a time is usually younger than the report that gives the others theirs. */
+static int64_t earliest_complete_ms(const struct bucket_histories *histories)
+{
+    int64_t earliest_ms = INT64_MAX;
+    bool are_all_final = true;
+
+    for (size_t i = 0; i < histories->count; i++) {
+        const struct partition_history *history = &histories->at[i];
+
+        are_all_final &= history->is_final;
+        if (history->complete_ms >= 0 && !metadata_name_is_internal(str_of(history->topic->name)))
+            earliest_ms = min_i64(earliest_ms, history->complete_ms);
+    }
+    return are_all_final ? INT64_MAX : earliest_ms;
+}
+
+static int64_t restored_start_for_groups(void *arg, const struct metadata_topic *topic, int32_t partition)
+{
+    const struct restore_writer *writer = arg;
+    const struct partition_history *first = hashmap_get(writer->first_histories, metadata_topic_name(topic));
+
+    return first[partition].start;
+}
+
 static int64_t restored_end_for_groups(void *arg, const struct metadata_topic *topic, int32_t partition)
 {
     const struct restore_writer *writer = arg;
@@ -462,7 +486,9 @@ static enum pst_status prepare_restore_writer(struct restore_writer *writer)
     enum pst_status status = workers_new("restore", 1, &writer->env.workers);
 
     writer->env.syncers = writer->env.workers;
-    writer->groups = (struct restored_groups){.end_of = restored_end_for_groups,
+    writer->groups = (struct restored_groups){.complete_ms = earliest_complete_ms(histories),
+                                              .start_of = restored_start_for_groups,
+                                              .end_of = restored_end_for_groups,
                                               .moved = print_moved_position,
                                               .arg = writer,
                                               .share_keys = hashmap_new()};

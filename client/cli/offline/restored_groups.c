@@ -14,7 +14,8 @@
 #define SHARE_PARTITIONS_TYPE 15 /* in __consumer_offsets */
 #define SCRATCH_BYTES         (256u << 20)
 
-/* A record that no later one has replaced. Only a share partition has several: a snapshot and its updates. */
+/* A record that no later one has replaced. A share partition has several: a snapshot and its updates. A
+ * committed offset is followed by those of the transactions that may have lost their records. */
 struct live_record {
     struct live_record *next;
     struct live_record *last; /* set in the first one */
@@ -28,6 +29,9 @@ struct group_fitting {
     const struct restored_log *log;
     bool is_share_state;
     struct hashmap *live; /* struct live_record */
+    struct hashmap
+        *whole_txn_ends; /* by producer id: the offset (int64_t) of its last marker up to complete_ms */
+    struct record_batch_info batch; /* that is being read */
     struct arena *scratch;
     struct buf bytes;
     struct buf name;
@@ -66,6 +70,34 @@ static enum pst_status add_live_record(struct hashmap *live, struct str name, co
     return PST_OK;
 }
 
+static enum pst_status note_whole_txn(void *arg, const uint8_t *batch, const struct record_batch_info *info)
+{
+    const struct group_fitting *fitting = arg;
+    struct str producer = str_of_bytes(&info->producer_id, sizeof info->producer_id);
+    int64_t *end = hashmap_get(fitting->whole_txn_ends, producer);
+
+    (void)batch;
+    if (info->max_timestamp_ms > fitting->groups->complete_ms)
+        return PST_OK;
+    if (end == NULL)
+        end = arena_alloc(fitting->scratch, sizeof *end);
+    if (end == NULL)
+        return PST_NOMEM;
+    *end = info->base_offset;
+    return hashmap_put(fitting->whole_txn_ends, producer, end);
+}
+
+static bool may_have_lost_output(const struct group_fitting *fitting)
+{
+    const struct record_batch_info *batch = &fitting->batch;
+    const int64_t *end;
+
+    if ((batch->attributes & RECORD_BATCH_TRANSACTIONAL) == 0)
+        return false;
+    end = hashmap_get(fitting->whole_txn_ends, str_of_bytes(&batch->producer_id, sizeof batch->producer_id));
+    return end == NULL || *end < batch->base_offset;
+}
+
 /* In both topics, the types 0 and 1 have the same key and describe the same thing. */
 static enum pst_status note_live_record(void *arg, const struct record *record)
 {
@@ -73,7 +105,7 @@ static enum pst_status note_live_record(void *arg, const struct record *record)
     struct buf *name = &fitting->bytes;
     uint16_t type = record->key.length < TYPE_BYTES ? UINT16_MAX : load_be16(record->key.at);
     bool is_list = !fitting->is_share_state && type == SHARE_PARTITIONS_TYPE;
-    bool is_update = fitting->is_share_state && type == SHARE_UPDATE_TYPE;
+    bool is_update = fitting->is_share_state ? type == SHARE_UPDATE_TYPE : may_have_lost_output(fitting);
 
     if (type > 1 && !is_list)
         return PST_OK;
@@ -85,6 +117,21 @@ static enum pst_status note_live_record(void *arg, const struct record *record)
     if (!is_update || str_is_null(record->value))
         free_live_records(hashmap_remove(fitting->live, buf_view(name)));
     return str_is_null(record->value) ? PST_OK : add_live_record(fitting->live, buf_view(name), record);
+}
+
+static enum pst_status find_live_records(struct group_fitting *fitting)
+{
+    enum pst_status status = PST_OK;
+
+    fitting->whole_txn_ends = hashmap_new();
+    if (fitting->whole_txn_ends == NULL)
+        return PST_NOMEM;
+    if (!fitting->is_share_state)
+        status = restored_log_read_control(fitting->log, note_whole_txn, fitting);
+    if (status == PST_OK)
+        status = restored_log_read_in_batches(fitting->log, note_live_record, fitting, &fitting->batch);
+    hashmap_free(fitting->whole_txn_ends);
+    return status;
 }
 
 /* ---- decoding and encoding them ---- */
@@ -132,8 +179,25 @@ static int64_t highest_position(const struct restored_groups *groups, const stru
 
 /* ---- committed offsets ---- */
 
-static enum pst_status fit_committed_offset(struct group_fitting *fitting, const struct live_record *record)
+/* Returns the position from which the group writes again what its last transactions may have lost, or
+ * INT64_MAX. */
+static int64_t position_before_lost_output(const struct group_fitting *fitting,
+                                           const struct live_record *first)
 {
+    int64_t lowest = INT64_MAX;
+
+    for (const struct live_record *record = first; record != first->last; record = record->next) {
+        struct offset_commit_value value;
+
+        if (decode_live_value(fitting, record, &offset_commit_value_schema, &value))
+            lowest = min_i64(lowest, value.offset);
+    }
+    return lowest;
+}
+
+static enum pst_status fit_committed_offset(struct group_fitting *fitting, const struct live_record *first)
+{
+    const struct live_record *record = first->last;
     const struct restored_groups *groups = fitting->groups;
     const struct metadata_topic *topic;
     struct offset_commit_key key;
@@ -147,6 +211,11 @@ static enum pst_status fit_committed_offset(struct group_fitting *fitting, const
     if (topic != NULL && !uuid_is_zero(&value.topic_id) && !uuid_equal(&value.topic_id, &topic->id))
         topic = NULL;
     end = highest_position(groups, topic, key.partition);
+    if (end >= 0) {
+        int64_t start = groups->start_of(groups->arg, topic, key.partition);
+
+        end = min_i64(end, max_i64(start, position_before_lost_output(fitting, first)));
+    }
     if (value.offset <= end)
         return PST_OK;
     groups->moved(groups->arg, key.group, key.topic, key.partition, end);
@@ -324,7 +393,7 @@ static enum pst_status fit_coordinator_log(struct group_fitting *fitting)
     buf_init(&fitting->name, SCRATCH_BYTES);
     buf_init(&fitting->bytes, SCRATCH_BYTES);
     if (fitting->scratch != NULL)
-        status = restored_log_read(fitting->log, note_live_record, fitting);
+        status = find_live_records(fitting);
     while (hashmap_next(fitting->live, &cursor, &name, &record)) {
         if (status == PST_OK)
             status = fit_live_record(fitting, record);

@@ -10,6 +10,9 @@
 /* All pointers are borrowed. */
 struct restored_groups {
     const struct metadata_image *image; /* has the restored topics */
+    int64_t complete_ms;                /* a transaction that has ended later may have lost its records */
+    /* Returns the first offset of an existing partition. */
+    int64_t (*start_of)(void *arg, const struct metadata_topic *topic, int32_t partition);
     /* Returns the highest position that a group may have in an existing partition. */
     int64_t (*end_of)(void *arg, const struct metadata_topic *topic, int32_t partition);
     /* Reports a position that was lowered to `offset`, or removed if that is -1. */

@@ -19,7 +19,8 @@ struct restored_reading {
     restored_record_reader read; /* one of the two is NULL */
     restored_batch_reader read_control;
     void *arg;
-    int64_t offset; /* of the next record */
+    struct record_batch_info *batch; /* gets each header; may be NULL */
+    int64_t offset;                  /* of the next record */
     struct aborted_filter aborted;
 };
 
@@ -53,6 +54,8 @@ static enum pst_status read_restored_batches(struct restored_reading *reading, c
         bool is_aborted = aborted_filter_hides(&reading->aborted, &info);
         bool is_control = (info.attributes & RECORD_BATCH_CONTROL) != 0;
 
+        if (reading->batch != NULL)
+            *reading->batch = info;
         if (is_control && reading->read_control != NULL)
             status = reading->read_control(reading->arg, at, &info);
         else if (!is_control && !is_aborted && reading->read != NULL)
@@ -127,6 +130,13 @@ enum pst_status restored_log_read_control(const struct restored_log *log, restor
                                           void *arg)
 {
     return read_whole_restored_log(log, (struct restored_reading){.read_control = read, .arg = arg});
+}
+
+enum pst_status restored_log_read_in_batches(const struct restored_log *log, restored_record_reader read,
+                                             void *arg, struct record_batch_info *ret_batch)
+{
+    return read_whole_restored_log(log,
+                                   (struct restored_reading){.read = read, .arg = arg, .batch = ret_batch});
 }
 
 /* ---- appending ---- */

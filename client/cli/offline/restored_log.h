@@ -23,6 +23,10 @@ typedef enum pst_status (*restored_batch_reader)(void *arg, const uint8_t *batch
                                                  const struct record_batch_info *info);
 MUST_CHECK enum pst_status restored_log_read_control(const struct restored_log *log,
                                                      restored_batch_reader read, void *arg);
+/* As restored_log_read. During each call, *ret_batch describes the record's batch. */
+MUST_CHECK enum pst_status restored_log_read_in_batches(const struct restored_log *log,
+                                                        restored_record_reader read, void *arg,
+                                                        struct record_batch_info *ret_batch);
 
 /* These fail with PST_NOSPACE, PST_NOMEM, PST_IO, or PST_INVALID if the log refuses the batch. */
 MUST_CHECK enum pst_status restored_log_append(const struct restored_log *log, struct str key,

@@ -10,7 +10,7 @@ from tests.harness.restoring import BackedUpBroker
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.share_client import ACCEPT, Member, Queue, offsets, topic_id
 from tests.harness.tiering import LATEST, SMALL_SEGMENTS, value_at
-from tests.harness.transactions import Producer, read_committed
+from tests.harness.transactions import Producer, patient, read_committed
 
 
 def test_readers_that_were_ahead_skip_no_new_record():
@@ -83,6 +83,37 @@ def test_open_transactions_end_as_they_did():
     for topic, wanted in ("cut", [value_at(0), value_at(1), b"new"]), ("open", behind):
         broker.batches(topic)  # downloads them
         assert read_committed(client, topic) == wanted
+    broker.kill()
+
+
+def test_input_is_read_again_if_its_output_may_be_lost():
+    broker = BackedUpBroker("pipeline").start()
+    for topic in "input", "purged", "output":
+        create(broker.client(), topic)
+        broker.fill(topic, 9)
+    assert broker.groups().commit("plain", {("input", 0): 1}) == 0
+
+    def process(offset):
+        producer = Producer(broker.groups(), "job")
+        request = {**producer.who(), "groupId": "job", "topics": [
+            {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in ("input", "purged")]}
+        assert producer.send("output", [b"result"])[0] == 0
+        assert patient(lambda: (ask(producer.client, "TxnOffsetCommit", 5, request)["topics"][0]["partitions"][0]["errorCode"],), "a commit")[0] == 0
+        assert producer.end() == 0
+        wait_for(lambda: broker.positions("job").get(("input", 0)) == offset, "the marker")
+
+    process(2)
+    process(3)
+    broker.stop()
+    assert not broker.come_back().of("position")
+    broker.remember_bucket()
+    process(6)
+    process(9)
+    assert broker.groups().commit("plain", {("input", 0): 9}) == broker.client().delete_records("purged", 5)[0] == 0
+    broker.stop()
+    broker.turn_back("topics/output")
+    assert len(broker.come_back().of("position")) == 2
+    assert broker.positions("job") == {("input", 0): 3, ("purged", 0): 5} and broker.positions("plain") == {("input", 0): 9}
     broker.kill()
 
 
@@ -161,7 +192,7 @@ def test_a_delivery_that_the_target_lacks_is_repeated_once():
         broker.stop()
 
 
-run(test_a_delivery_that_the_target_lacks_is_repeated_once,
+run(test_a_delivery_that_the_target_lacks_is_repeated_once, test_input_is_read_again_if_its_output_may_be_lost,
     test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
     test_open_transactions_end_as_they_did, test_the_metadata_is_older_than_the_topics,
     test_a_share_group_without_its_state_and_a_waiting_record_go_on)
