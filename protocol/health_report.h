@@ -66,7 +66,7 @@ struct health_report {
 #define CLEANUP_PAUSED_KEY     "penstock.log.cleanup.paused"
 #define CLEANUP_RESUME_COMMAND "penstock cluster defaults " CLEANUP_PAUSED_KEY "= --execute"
 #define CLEANUP_PAUSED_TEXT                                                                                  \
-    "retention and compaction are paused, as after the founding of a new quorum: check the settings of "     \
+    "retention and compaction are paused, as after a restore or a new quorum: check the settings of "        \
     "the topics and the cluster, look for folders DIR/*-stray, and then run `" CLEANUP_RESUME_COMMAND "`"
 
 /* CHECK_PASSED is not counted. */

@@ -13,8 +13,12 @@
 
 #include <stdlib.h>
 
-#define CONTROLLER_KEY "controller:"
-#define EPOCH_MARGIN   1000000 /* more elections than can lie between a backup and its restore */
+#define CONTROLLER_KEY      "controller:"
+#define EPOCH_MARGIN        1000000 /* more elections than can lie between a backup and its restore */
+
+/* A bucket learns of each election. The clock must soon pass the restored epochs again, because only then
+ * does an old copy of the restored data begin an unused one. */
+#define BUCKET_EPOCH_MARGIN 1000
 
 struct export
 {
@@ -143,13 +147,13 @@ enum pst_status metadata_export(const struct metadata_image *image, int32_t node
 /* ---- the survivor of a quorum ---- */
 
 /* The clock counts too, because the same backup may be restored twice. */
-static int32_t unused_epoch(struct export *export, int32_t epoch)
+static int32_t unused_epoch(struct export *export, int32_t epoch, int32_t margin)
 {
     if (epoch > INT32_MAX - 2 * EPOCH_MARGIN) {
         export->status = PST_FULL;
         return epoch;
     }
-    return metadata_clock_epoch(epoch + EPOCH_MARGIN, export->now_ms);
+    return metadata_clock_epoch(epoch + margin, export->now_ms);
 }
 
 /* A broker's epoch is the offset of its registration. */
@@ -175,8 +179,8 @@ static bool export_survivor_topic(void *arg, const struct metadata_topic *topic)
         int16_t version;
 
         partition.leader = METADATA_NO_LEADER;
-        partition.leader_epoch = unused_epoch(export, partition.leader_epoch);
-        partition.partition_epoch = unused_epoch(export, partition.partition_epoch);
+        partition.leader_epoch = unused_epoch(export, partition.leader_epoch, EPOCH_MARGIN);
+        partition.partition_epoch = unused_epoch(export, partition.partition_epoch, EPOCH_MARGIN);
         partition.recovery_state = 0;
         partition.eligible_count = 0;
         /* After an unclean shutdown a sole replica leaves the ISR, and is elected as the last known leader.
@@ -221,7 +225,7 @@ enum pst_status metadata_export_survivor(const struct metadata_image *image, int
     export_producer_ids(&export);
     pause_cleanup(&export);
     ret_id->offset = unused_offset(&export, metadata_image_offset(image));
-    ret_id->epoch = unused_epoch(&export, metadata_image_epoch(image));
+    ret_id->epoch = unused_epoch(&export, metadata_image_epoch(image), EPOCH_MARGIN);
     return finish_export(&export, ret_id->epoch, out, reason);
 }
 
@@ -261,7 +265,7 @@ enum pst_status metadata_export_restored(const struct metadata_image *image,
 
     begin_export(&export, image);
     ret_id->offset = unused_offset(&export, metadata_image_offset(image));
-    ret_id->epoch = unused_epoch(&export, restoration->highest_epoch);
+    ret_id->epoch = unused_epoch(&export, restoration->highest_epoch, BUCKET_EPOCH_MARGIN);
     partition.leader_epoch = partition.partition_epoch = ret_id->epoch;
     for (unsigned i = 0; i < metadata_broker_count(image) && export.status == PST_OK; i++)
         change_remove_broker(&export.change, metadata_broker_at(image, i)->id);

@@ -61,12 +61,22 @@ static void note_remote_part(struct partition *partition, void *arg)
 }
 
 /* A wrong URL or an empty mount point looks like a new store, and records must not move there. */
-static enum pst_status claim_bucket(struct tier *tier, struct store_error *error)
+static enum pst_status claim_bucket(struct tier *tier, bool has_earlier_owner, bool was_owner,
+                                    struct store_error *error)
 {
     struct tier_key own = tier_owner_key(tier->env.cluster_id, tier->generation);
     bool has_remote_part = false;
 
+    if (has_earlier_owner)
+        return store_fail(
+            error, PST_INVALID, "set penstock.tier.url to the URL that penstock restore was given",
+            "this broker was restored from another store: %s lacks %s, and earlier brokers may still use it",
+            store_url(tier->env.store), own.text);
     registry_each(tier->env.registry, note_remote_part, &has_remote_part);
+    if (!has_remote_part && was_owner)
+        return store_fail(
+            error, PST_INVALID, "mount the store, or restart the broker to upload everything again",
+            "%s has lost %s, and perhaps all other objects", store_url(tier->env.store), own.text);
     if (!has_remote_part)
         return store_put_bytes(tier->env.store, own.text, STR_LITERAL(""), error);
     return store_fail(error, PST_INVALID,
@@ -80,6 +90,7 @@ static enum pst_status read_bucket_owner(struct tier *tier, struct store_error *
 {
     struct tier_key prefix = tier_owner_prefix(tier->env.cluster_id);
     int64_t began_us = tier_now_us();
+    bool was_owner = tier->owner_checked_us != 0; /* another thread may claim during the listing */
     int64_t highest = 0;
     enum pst_status status = bucket_list(tier, prefix.text, "", note_highest_owner, &highest, error);
 
@@ -90,7 +101,7 @@ static enum pst_status read_bucket_owner(struct tier *tier, struct store_error *
                   "changes the bucket, and keeps new records on its disk\" help=\"" SUPERSEDED_ADVICE "\"",
                   tier->generation, highest);
     if (status == PST_OK && highest < tier->generation)
-        status = claim_bucket(tier, error);
+        status = claim_bucket(tier, highest > 0, was_owner, error);
     if (status == PST_OK)
         tier->owner_checked_us = began_us;
     return status;

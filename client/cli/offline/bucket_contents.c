@@ -258,10 +258,12 @@ static enum pst_status note_partition_object(struct bucket_contents *bucket,
     struct backup_object copied;
     struct start_marker start;
     struct tier_object object;
+    struct str name = key->name;
 
     if (key->is_of_copy) {
         if (backup_object_parse(key->name, &copied)) {
             partition->has_copy |= copied.kind == BACKUP_LIST;
+            partition->kept_count += copied.kind == BACKUP_KEEP;
             note_used_epoch(bucket, copied.version.epoch);
         }
     } else if (tier_parse_start(key->name, &start)) {
@@ -276,6 +278,10 @@ static enum pst_status note_partition_object(struct bucket_contents *bucket,
         if (!ARRAY_RESERVE(partition->objects, partition->object_capacity, partition->object_count + 1))
             return PST_NOMEM;
         partition->objects[partition->object_count++] = object;
+    } else if (str_take_prefix(&name, TIER_STRAY_PREFIX) && tier_object_parse(name, &object)) {
+        if (!ARRAY_RESERVE(partition->strays, partition->stray_capacity, partition->stray_count + 1))
+            return PST_NOMEM;
+        partition->strays[partition->stray_count++] = object;
     }
     return PST_OK;
 }
@@ -319,6 +325,52 @@ static enum pst_status note_deletion_mark(void *context, const struct store_entr
 static int compare_bucket_topics(const void *a, const void *b)
 {
     return strcmp((*(struct bucket_topic *const *)a)->name, (*(struct bucket_topic *const *)b)->name);
+}
+
+/* ---- leader epochs that were used twice ---- */
+
+static bool has_stray_marker(const struct bucket_partition *partition, const struct tier_object *object)
+{
+    for (size_t i = 0; i < partition->stray_count; i++) {
+        const struct tier_object *stray = &partition->strays[i];
+
+        if (stray->next_offset == object->next_offset && stray->uploader_epoch == object->uploader_epoch &&
+            stray->last_crc == object->last_crc)
+            return true;
+    }
+    return false;
+}
+
+/* The objects of one leader do not overlap. */
+static bool was_stray_epoch_reused(const struct bucket_partition *partition, const struct tier_object *stray)
+{
+    for (size_t i = 0; i < partition->object_count; i++) {
+        const struct tier_object *object = &partition->objects[i];
+        bool overlaps =
+            object->first_offset < stray->next_offset && stray->first_offset < object->next_offset;
+
+        if (overlaps && object->uploader_epoch == stray->uploader_epoch &&
+            object->last_epoch == stray->last_epoch && !has_stray_marker(partition, object))
+            return true;
+    }
+    return false;
+}
+
+/* Such an epoch does not tell two histories apart, so the leader's markers decide. */
+static void drop_ambiguous_strays(struct bucket_partition *partition)
+{
+    bool is_ambiguous = false;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < partition->stray_count && !is_ambiguous; i++)
+        is_ambiguous = was_stray_epoch_reused(partition, &partition->strays[i]);
+    if (!is_ambiguous)
+        return;
+    for (size_t i = 0; i < partition->object_count; i++)
+        if (!has_stray_marker(partition, &partition->objects[i]))
+            partition->objects[kept++] = partition->objects[i];
+    partition->dropped_count = partition->object_count - kept;
+    partition->object_count = kept;
 }
 
 /* ---- the metadata ---- */
@@ -447,6 +499,9 @@ bool bucket_contents_read(const struct cli *cli, struct store *store, const char
         !list_bucket_folder(ret, tier_key_of("%s/topics/", id).text, note_topic_object) ||
         !list_bucket_folder(ret, tier_deleted_prefix(id).text, note_deletion_mark))
         return false;
+    for (size_t i = 0; i < ret->topic_count; i++)
+        for (int32_t index = 0; index < ret->topics[i]->partition_count; index++)
+            drop_ambiguous_strays(&ret->topics[i]->partitions[index]);
     if (ret->topic_count > 0)
         qsort(ret->topics, ret->topic_count, sizeof ret->topics[0], compare_bucket_topics);
     return true;
@@ -457,8 +512,10 @@ void bucket_contents_free(struct bucket_contents *bucket)
     for (size_t i = 0; i < bucket->topic_count; i++) {
         struct bucket_topic *topic = bucket->topics[i];
 
-        for (int32_t index = 0; index < topic->partition_count; index++)
+        for (int32_t index = 0; index < topic->partition_count; index++) {
             free(topic->partitions[index].objects);
+            free(topic->partitions[index].strays);
+        }
         free(topic->partitions);
         free(topic);
     }

@@ -15,6 +15,11 @@ struct bucket_partition {
     struct tier_object *objects; /* in the order of their ends */
     size_t object_count;
     size_t object_capacity;
+    struct tier_object *strays; /* those that a leader has marked as not in its log; in the same order */
+    size_t stray_count;
+    size_t stray_capacity;
+    size_t dropped_count;      /* strays that are left out of `objects` */
+    size_t kept_count;         /* copies with a keep- object */
     struct start_marker start; /* zero: there is none */
     int64_t wrong_size_end;    /* of the last object that is left out because of its size; 0: none */
     bool has_copy;

@@ -290,6 +290,7 @@ static bool read_partition_history(struct history_reader *reader)
     struct partition_history *history = reader->history;
 
     history->complete_ms = -1;
+    history->diverged_count = reader->partition->dropped_count;
     buf_init(&history->problems, PROBLEMS_BYTES_MAX);
     history->epochs = epoch_cache_new();
     if (history->epochs == NULL)

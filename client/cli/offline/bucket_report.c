@@ -31,6 +31,11 @@ static int64_t backed_up_metadata_ms(const struct bucket_contents *bucket)
     return bucket->image == NULL ? -1 : bucket->metadata.version.time_ms;
 }
 
+static size_t kept_copies_of(const struct partition_history *history)
+{
+    return history->topic->partitions[history->index].kept_count;
+}
+
 static void print_history_json(const struct partition_history *history)
 {
     const char *problems = (const char *)history->problems.at;
@@ -45,6 +50,7 @@ static void print_history_json(const struct partition_history *history)
     put_bucket_time(json, "completeUpTo", history->complete_ms);
     json_put_bool(json, "isFinal", history->is_final);
     json_put_number(json, "divergedObjects", (int64_t)history->diverged_count);
+    json_put_number(json, "keptCopies", (int64_t)kept_copies_of(history));
     json_open(json, "problems", '[');
     for (size_t at = 0; at < history->problems.length; at += strlen(problems + at) + 1)
         json_put_text(json, NULL, str_of(problems + at));
@@ -88,6 +94,10 @@ static void print_history_problems(const struct partition_history *history)
     if (history->diverged_count > 0)
         cli_printf(stdout, "%s-%d: %zu objects are from another history, and are not used\n",
                    history->topic->name, history->index, history->diverged_count);
+    if (kept_copies_of(history) > 0)
+        cli_printf(stdout,
+                   "%s-%d: %zu copies are kept, because they may have records that a broker had lost\n",
+                   history->topic->name, history->index, kept_copies_of(history));
 }
 
 void bucket_report_partitions(const struct bucket_contents *bucket, const struct bucket_histories *histories)

@@ -106,7 +106,7 @@ def test_the_disk_is_lost_twice_under_load():
         assert broker.client().init_producer_id() not in used_ids
         kept = found
     first, *_, last = raw_batches(b"".join(kept))
-    assert last.epoch >= first.epoch + 1000000
+    assert last.epoch >= first.epoch + 1000
     broker.stop()
     broker.look("verify")
 
