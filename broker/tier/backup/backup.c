@@ -351,10 +351,10 @@ static void log_final_round(const struct backup *backup, int64_t took_ms)
         reason = backup->error;
     else if (tier.error[0] != '\0')
         reason = tier.error;
-    LOG_ERROR("backup.incomplete",
-              "partitions=%u reason=\"%s\" help=\"keep the data directory: the backup continues at the next "
-              "start\"",
-              pass->incomplete, reason);
+    LOG_ERROR("backup.incomplete", "partitions=%u reason=\"%s\" help=\"keep the data directory: %s\"",
+              pass->incomplete, reason,
+              tier.is_superseded ? "the restored broker lacks its last records"
+                                 : "the backup continues at the next start");
 }
 
 void backup_finish(struct backup *backup)

@@ -6,10 +6,6 @@
 #include <stdlib.h>
 
 #define DOWNLOAD_ATTEMPTS 3 /* damage may have happened on the way */
-#define DAMAGE_ADVICE                                                                                        \
-    "put the object back from another copy of the bucket, or delete the newest list or snapshot in its "     \
-    "folder so "                                                                                             \
-    "that the one before it applies"
 
 void backup_folder_free(struct backup_folder *folder)
 {
@@ -84,12 +80,23 @@ bool backup_folder_has(const struct backup_folder *folder, const struct backup_o
     return listed != NULL && listed->size_bytes == object->size_bytes;
 }
 
+static const char *advice_for_damage(enum backup_kind kind)
+{
+    if (kind == BACKUP_REPORT)
+        return "delete that object, which only says up to when the partitions are complete";
+    if (kind == BACKUP_SNAPSHOT)
+        return "put back an intact object; or move it out of the bucket if its folder has an earlier one, "
+               "whose users and ACLs then apply";
+    return "put back an intact object from another copy of the bucket";
+}
+
 static enum pst_status fail_backup_object(const struct backup_folder *folder,
                                           const struct backup_object *object, const char *problem)
 {
     struct tier_key key = backup_object_key(folder->prefix.text, object);
 
-    return store_fail(folder->error, PST_CORRUPT, DAMAGE_ADVICE, "%s %s", key.text, problem);
+    return store_fail(folder->error, PST_CORRUPT, advice_for_damage(object->kind), "%s %s", key.text,
+                      problem);
 }
 
 enum pst_status backup_folder_check_parts(const struct backup_folder *folder, const struct copy_list *list)

@@ -53,6 +53,10 @@ def test_verify_finds_each_missing_or_changed_object():
             for path in broker.in_bucket("metadata/*"):
                 stack.enter_context(changed(path, change))
             assert "metadata" in broker.look("verify", code=1).errors and "metadata" in broker.restore(code=1).errors
+    report = Path(broker.in_bucket("progress/*/*")[-1])
+    report.write_bytes(b"damaged")
+    assert "delete that object" in broker.restore(code=1).errors
+    report.unlink()
     assert broker.offline("bucket", "verify", "-q", broker.url).stdout == ""
 
 

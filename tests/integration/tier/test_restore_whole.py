@@ -123,7 +123,7 @@ def test_the_old_broker_is_fenced():
     objects = old.objects("orders")
     old.fill("orders", 20, tag=b"old")
     old.stop()
-    assert old.objects("orders") == objects
+    assert old.objects("orders") == objects and "continues at the next start" not in old.logged_lines(" backup.incomplete ")[0]
     values += new.start().fill("orders", 3, tag=b"new")
     new.stop()
     new.come_back()
