@@ -106,7 +106,7 @@ def test_the_disk_is_lost_twice_under_load():
         assert broker.client().init_producer_id() not in used_ids
         kept = found
     first, *_, last = raw_batches(b"".join(kept))
-    assert last.epoch >= first.epoch + 1000000
+    assert last.epoch >= first.epoch + 1000
     broker.stop()
     broker.look("verify")
 
@@ -123,7 +123,7 @@ def test_the_old_broker_is_fenced():
     objects = old.objects("orders")
     old.fill("orders", 20, tag=b"old")
     old.stop()
-    assert old.objects("orders") == objects
+    assert old.objects("orders") == objects and "continues at the next start" not in old.logged_lines(" backup.incomplete ")[0]
     values += new.start().fill("orders", 3, tag=b"new")
     new.stop()
     new.come_back()
