@@ -409,6 +409,8 @@ enum pst_status log_apply_manifest(struct log *log, struct log_opening *opening,
     enum pst_status status = manifest_load(log->path, &manifest);
 
     *ret_sealed_end = -1;
+    if (status != PST_OK)
+        log_assume_remote_start(log, opening->log_start_checkpoint);
     atomic_store(&log->manifest.is_stale,
                  log->segment_count > 1 || log->remote.start >= 0 || status != PST_NOT_FOUND);
     if (status == PST_NOT_FOUND)

@@ -109,6 +109,11 @@ static enum pst_status apply_remote_checkpoint(struct log *log, struct str text,
     return PST_OK;
 }
 
+static int64_t start_by_epochs(const struct log *log)
+{
+    return epoch_cache_count(log->epochs) > 0 ? epoch_cache_entry(log->epochs, 0).start_offset : 0;
+}
+
 enum pst_status log_load_remote_start(struct log *log, bool *epochs_lost)
 {
     char *text = NULL;
@@ -125,7 +130,21 @@ enum pst_status log_load_remote_start(struct log *log, bool *epochs_lost)
     LOG_WARN("log.remote.checkpoint.corrupt",
              "path=%s effect=\"the broker takes the log start from the manifest and the leader epochs\"",
              log->path);
-    atomic_store(&log->remote.start,
-                 epoch_cache_count(log->epochs) > 0 ? epoch_cache_entry(log->epochs, 0).start_offset : 0);
+    atomic_store(&log->remote.start, start_by_epochs(log));
     return PST_OK;
+}
+
+void log_assume_remote_start(struct log *log, int64_t checkpoint_offset)
+{
+    bool has_segments = log->segment_count > 0;
+    int64_t local_start = has_segments ? log->segments[0]->base_offset : checkpoint_offset;
+    /* A log that is only backed up may come from Kafka or an earlier release, which keep no manifest. */
+    bool may_have_objects = has_segments ? log->config.is_tiered : log->config.uploads;
+
+    if (!may_have_objects || log->remote.start >= 0 || start_by_epochs(log) >= local_start)
+        return;
+    LOG_WARN("log.remote.checkpoint.missing",
+             "path=%s effect=\"the broker takes the log start from the leader epochs and the store\"",
+             log->path);
+    atomic_store(&log->remote.start, start_by_epochs(log));
 }
