@@ -6,6 +6,7 @@
 
 #include "broker/log/files/checkpoint.h"
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/quorum_state.h"
 #include "common/os/logger.h"
 
 #include <stdlib.h>
@@ -28,6 +29,7 @@ struct deleted_topics {
     struct list topics;
     _Atomic unsigned count;
     _Atomic bool is_unsaved;
+    bool has_checked_markers; /* owner: the purge */
 };
 
 /* ---- the list ---- */
@@ -210,10 +212,10 @@ static enum pst_status delete_next_keys(struct tier *tier, const char *prefix, s
     return status == PST_OK && keys.count == 0 ? PST_EOF : status;
 }
 
-static bool is_topic_back(const struct tier *tier, const struct deleted_topic *topic)
+static bool is_topic_back(const struct tier *tier, const struct uuid *id)
 {
     const struct metadata_image *image = metadata_acquire(tier->env.metadata);
-    bool is_known = metadata_topic_find_by_id(image, &topic->id) != NULL;
+    bool is_known = metadata_topic_find_by_id(image, id) != NULL;
 
     metadata_release(image);
     return is_known;
@@ -229,7 +231,7 @@ static enum pst_status purge_deleted_topic(struct tier *tier, struct deleted_top
     struct tier_key last = {""};
     enum pst_status status = PST_OK;
 
-    if (is_topic_back(tier, topic))
+    if (is_topic_back(tier, &topic->id))
         return PST_EOF;
     if (!topic->is_marked)
         status = bucket_put_marker(tier, tier_deleted_key(tier->env.cluster_id, tier->generation, &topic->id),
@@ -241,6 +243,45 @@ static enum pst_status purge_deleted_topic(struct tier *tier, struct deleted_top
         status = delete_next_keys(tier, prefix.text, &last, error);
     if (status == PST_EOF && last.text[0] != '\0')
         LOG_INFO("tier.topic.deleted", "topic=%s prefix=%s", topic->name, prefix.text);
+    return status;
+}
+
+struct marker_search {
+    const struct tier *tier;
+    struct uuid id;
+    bool is_found;
+};
+
+static bool find_outdated_marker(void *arg, struct str name, int64_t size_bytes)
+{
+    struct marker_search *search = arg;
+    int64_t generation;
+
+    (void)size_bytes;
+    search->is_found = tier_parse_deleted(name, &generation, &search->id) &&
+                       generation == search->tier->generation && is_topic_back(search->tier, &search->id);
+    return !search->is_found;
+}
+
+/* An old copy of the data brings a deleted topic back, and a restore must then no longer leave it out. A
+ * broker that has yet to see a deletion writes the marker again when it does. */
+static enum pst_status delete_outdated_markers(struct tier *tier, struct store_error *error)
+{
+    struct tier_key prefix = tier_deleted_prefix(tier->env.cluster_id);
+    struct tier_key key = prefix;
+    enum pst_status status = PST_OK;
+
+    while (status == PST_OK) {
+        struct marker_search search = {.tier = tier};
+
+        status = bucket_list(tier, prefix.text, key.text + strlen(prefix.text), find_outdated_marker, &search,
+                             error);
+        if (status != PST_OK || !search.is_found)
+            break;
+        key = tier_deleted_key(tier->env.cluster_id, tier->generation, &search.id);
+        status = bucket_delete(tier, key, error);
+    }
+    tier->deleted->has_checked_markers = status == PST_OK;
     return status;
 }
 
@@ -258,5 +299,7 @@ enum pst_status deleted_topics_purge(struct tier *tier, struct store_error *erro
         else if (status != PST_OK)
             return status;
     }
-    return PST_OK;
+    if (tier->deleted->has_checked_markers || tier->is_superseded || quorum_may_be_stale(tier->env.metadata))
+        return PST_OK;
+    return delete_outdated_markers(tier, error);
 }

@@ -215,7 +215,8 @@ static bool is_object_due(const struct tier_round *round, const struct catalog_e
 {
     if (entry->state != ENTRY_STRAY)
         return entry->object.next_offset <= due_end;
-    return entry->object.uploader_epoch < round->leader_epoch && is_past_retention(round, &entry->object);
+    return tier_now_us() >= round->task->strays_due_us &&
+           entry->object.uploader_epoch < round->leader_epoch && is_past_retention(round, &entry->object);
 }
 
 static enum pst_status delete_listed_object(struct tier_round *round, size_t index)

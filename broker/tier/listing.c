@@ -170,6 +170,8 @@ static enum pst_status list_all_objects(struct tier_round *round)
     enum pst_status status = list_objects_above(round, 0);
 
     if (status == PST_OK) {
+        if (task->listed_epoch != round->leader_epoch)
+            task->strays_due_us = tier_now_us() + round->tier->env.options->tier_delete_delay_ms * 1000;
         task->listed_epoch = round->leader_epoch;
         task->listed_us = tier_now_us();
     }
@@ -186,7 +188,8 @@ static bool needs_whole_listing(const struct tier_round *round)
     if (task->listed.has_gap &&
         tier_now_us() - task->listed_us >= GAP_LISTING_TICKS * round->tier->interval_us)
         return true;
-    if (round->leader_epoch < 0 || round->offsets.end == 0)
+    /* In a later epoch, a log may be empty because its disk or folder was lost. */
+    if (round->leader_epoch < 0 || (round->leader_epoch == 0 && round->offsets.end == 0))
         return false;
     return task->listed_epoch != round->leader_epoch || !remote_log_is_listed(&task->remote);
 }

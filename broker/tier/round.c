@@ -88,6 +88,13 @@ static enum pst_status lead_tier_round(struct tier_round *round)
     return tier_delete_expired(round);
 }
 
+/* A log that has lost everything leaves the bucket as it is until its first record. */
+static bool may_change_bucket(const struct tier_round *round)
+{
+    return round->leader_epoch >= 0 && round->task->listed_epoch == round->leader_epoch &&
+           round->offsets.end > 0 && !round->tier->is_superseded;
+}
+
 static enum pst_status do_tier_round(struct tier_round *round)
 {
     struct tier_task *task = round->task;
@@ -99,7 +106,7 @@ static enum pst_status do_tier_round(struct tier_round *round)
         status = tier_release_segments(round);
     if (status != PST_OK || !remote_log_is_listed(&task->remote))
         return status;
-    if (round->leader_epoch >= 0 && task->listed_epoch == round->leader_epoch && !round->tier->is_superseded)
+    if (may_change_bucket(round))
         return lead_tier_round(round);
     publish_catalog_summary(round);
     return PST_OK;

@@ -59,6 +59,7 @@ struct tier_task {
     struct start_marker old_marker; /* one that has yet to be deleted; likewise */
     int64_t doomed_end;             /* the objects up to it are deleted at doomed_us */
     int64_t doomed_us;
+    int64_t strays_due_us; /* a new leader deletes no stray object before this */
 
     /* Owner: the upload while it is UPLOAD_BUSY, and otherwise the round. */
     struct worker_job upload;

@@ -77,8 +77,8 @@ bool tier_partition_status(struct partition *partition, struct tier_partition_st
     }
     pthread_mutex_lock(&task->remote.lock);
     *ret = task->listed;
-    if (offsets.end == 0) /* such a log is not listed */
-        *ret = (struct tier_partition_status){0};
+    if (offsets.end == 0) /* such a log may never be listed */
+        *ret = (struct tier_partition_status){.stray_bytes = task->listed.stray_bytes};
     ret->uploaded_end = 0;
     if (task->uploads && partition_is_led(partition))
         describe_uploads(task, &offsets, now_ms, ret);
@@ -96,7 +96,8 @@ static void note_tier_settings(struct tier_task *task, const struct log_config *
     bool may_be_restored = task->tier->generation > TIER_FIRST_GENERATION;
 
     task->was_tiered |= config->is_tiered;
-    task->is_turned_off = config->deletes_on_disable && (task->was_tiered || !may_be_restored);
+    task->is_turned_off =
+        config->deletes_on_disable && !config->cleanup_paused && (task->was_tiered || !may_be_restored);
     task->uploads = config->uploads && !config->copy_disabled;
     pthread_mutex_lock(&task->remote.lock);
     task->is_in_use = config->uploads || task->is_turned_off || offsets->start < offsets->local_start ||
