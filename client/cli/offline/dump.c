@@ -143,7 +143,7 @@ static bool is_segment_name(const char *name)
 {
     const char *dot = strrchr(name, '.');
 
-    return dot != NULL && strcmp(dot, ".log") == 0;
+    return dot != NULL && (strcmp(dot, ".log") == 0 || strcmp(dot, ".seg") == 0);
 }
 
 /* An export does not descend, because it would mix the records of different partitions. */
@@ -196,7 +196,7 @@ static bool dump_path(struct dump *dump, const char *path, unsigned depth)
     if (S_ISDIR(info.st_mode))
         return dump_directory(dump, path, depth + 1);
     if (dump->export.is_on && !is_segment_name(path)) {
-        cli_error(&dump->cli, "%s: --export needs a segment (.log) or a folder with segments", path);
+        cli_error(&dump->cli, "%s: --export needs a segment (.log, .seg) or a folder with segments", path);
         return false;
     }
     if (show == NULL) {
