@@ -93,6 +93,7 @@ struct log_config {
     bool is_tiered;                /* remote.storage.enable: local retention applies to uploaded segments */
     bool copy_disabled;            /* remote.log.copy.disable */
     bool deletes_on_disable;       /* remote.log.delete.on.disable */
+    bool may_be_restored;          /* it may have a remote part, even without `uploads` */
     int64_t local_retention_ms;    /* -1: unlimited; Kafka's -2 is resolved */
     int64_t local_retention_bytes; /* likewise */
 };

@@ -136,10 +136,8 @@ enum pst_status log_load_remote_start(struct log *log, bool *epochs_lost)
 
 void log_assume_remote_start(struct log *log, int64_t checkpoint_offset)
 {
-    bool has_segments = log->segment_count > 0;
-    int64_t local_start = has_segments ? log->segments[0]->base_offset : checkpoint_offset;
-    /* A log that is only backed up may come from Kafka or an earlier release, which keep no manifest. */
-    bool may_have_objects = has_segments ? log->config.is_tiered : log->config.uploads;
+    int64_t local_start = log->segment_count > 0 ? log->segments[0]->base_offset : checkpoint_offset;
+    bool may_have_objects = log->config.uploads || log->config.may_be_restored;
 
     if (!may_have_objects || log->remote.start >= 0 || start_by_epochs(log) >= local_start)
         return;

@@ -14,6 +14,7 @@
 #include "broker/replication/fetchers.h"
 #include "broker/request/health.h"
 #include "broker/server/tiered_storage.h"
+#include "broker/tier/remote/keys.h"
 #include "broker/tier/tier.h"
 #include "common/bug.h"
 #include "common/hashmap.h"
@@ -73,6 +74,11 @@ static bool must_stay_local(struct str topic, const struct log_config *config)
     return metadata_name_is_internal(topic) || str_equal_text(topic, SCHEMAS_TOPIC) || config->schedules;
 }
 
+static bool is_restored_broker(const struct api_env *env)
+{
+    return env->tier != NULL && tier_generation(env->tier) > TIER_FIRST_GENERATION;
+}
+
 static void resolve_topic(struct replica_manager *replicas, const struct metadata_image *image,
                           struct str topic, struct log_config *ret, int32_t *ret_min_in_sync)
 {
@@ -82,6 +88,7 @@ static void resolve_topic(struct replica_manager *replicas, const struct metadat
         ret->ttl_ms = ret->cleanup_paused ? 0 : extra_config_number(image, EXTRA_TOPIC_TTL_MS, topic);
         resolve_delivery(replicas, image, topic, ret);
     }
+    ret->may_be_restored = is_restored_broker(replicas->env) && !ret->compact && !must_stay_local(topic, ret);
     if (ret->uploads &&
         (must_stay_local(topic, ret) || tiered_storage_is_foreign(replicas->env, image, topic))) {
         ret->uploads = false;
