@@ -324,11 +324,12 @@ static int64_t locally_expired_end(struct log *log)
     int64_t end = -1;
     unsigned count;
 
-    if (!config.is_tiered || config.cleanup_paused)
+    if (!config.is_tiered)
         return -1;
     if (config.local_retention_ms >= 0)
         unexpired_from = first_unexpired(log, config.local_retention_ms, clock_wall_ms(log->env.clock), true);
     config.delete_expired = true;
+    config.cleanup_paused = false; /* the store keeps these records, and the disk is not sized for them */
     config.retention_bytes = config.local_retention_bytes;
     pthread_mutex_lock(&log->append_lock);
     count = count_expired(log, &config, unexpired_from, log_offsets(log).high_watermark);

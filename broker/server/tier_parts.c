@@ -40,6 +40,7 @@ enum pst_status tier_parts_open(struct tier_parts *parts, struct api_env *api, c
                                      .files = files,
                                      .registry = api->registry,
                                      .metadata = api->metadata,
+                                     .control = api->control,
                                      .cluster_id = log_manager_cluster_id(api->logs),
                                      .dir = metadata_dir};
     enum pst_status status;

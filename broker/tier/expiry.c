@@ -102,11 +102,12 @@ static int64_t start_after_deleted_objects(const struct tier_round *round)
 void tier_apply_retention(struct tier_round *round)
 {
     int64_t before = round->offsets.start;
+    bool may_expire = tier_may_expire(round->tier);
     int64_t start;
 
     if (!partition_log_config(round->partition, &round->config)) /* it may have changed during a listing */
         return;
-    start = max_i64(first_retained_offset(round), start_after_deleted_objects(round));
+    start = max_i64(may_expire ? first_retained_offset(round) : before, start_after_deleted_objects(round));
     if (start <= before || !still_leads_round(round) ||
         partition_raise_start(round->partition, start, &start) != PST_OK)
         return;
@@ -240,9 +241,11 @@ enum pst_status tier_delete_expired(struct tier_round *round)
     enum pst_status status = delete_old_start_marker(round);
     unsigned requests = 0;
 
+    if (tier_is_pause_pending(round->tier)) /* after a crash, only strays without markers cause the pause */
+        return status;
     for (size_t i = 0; status == PST_OK && i < round->objects->count;) {
         struct catalog_entry *entry = &round->objects->at[i];
-        bool is_due = is_object_due(round, entry, due_end);
+        bool is_due = is_object_due(round, entry, due_end) && tier_may_expire(round->tier);
 
         if (!is_due && (entry->state != ENTRY_STRAY || entry->has_stray_marker)) {
             i++;

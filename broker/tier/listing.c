@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #define WHOLE_LISTING_US    INT64_C(3600000000) /* how long local retention trusts that older objects exist */
+#define IDLE_LISTING_MS     (6 * 3600000) /* how long a leader trusts that, if nothing else makes it list */
 #define GAP_LISTING_TICKS   20
 #define FUTILE_LISTINGS_MAX 5 /* a follower doubles its pause that many times */
 
@@ -174,6 +175,7 @@ static enum pst_status list_all_objects(struct tier_round *round)
             task->strays_due_us = tier_now_us() + round->tier->env.options->tier_delete_delay_ms * 1000;
         task->listed_epoch = round->leader_epoch;
         task->listed_us = tier_now_us();
+        task->listed_ms = clock_wall_ms(round->tier->env.clock);
     }
     remote_log_end_listing(&task->remote, status == PST_OK);
     return status;
@@ -191,6 +193,9 @@ static bool needs_whole_listing(const struct tier_round *round)
     /* In a later epoch, a log may be empty because its disk or folder was lost. */
     if (round->leader_epoch < 0 || (round->leader_epoch == 0 && round->offsets.end == 0))
         return false;
+    if (round->objects->count > 0 &&
+        llabs(clock_wall_ms(round->tier->env.clock) - task->listed_ms) >= IDLE_LISTING_MS)
+        return true;
     return task->listed_epoch != round->leader_epoch || !remote_log_is_listed(&task->remote);
 }
 
@@ -256,6 +261,8 @@ static enum pst_status confirm_objects(struct tier_round *round)
     if (status == PST_OK)
         status = is_recent ? list_objects_above(round, max_i64(round->offsets.local_start - 1, 0))
                            : list_all_objects(round);
+    if (status == PST_OK)
+        status = store_sync(round->tier->env.store, task->remote.prefix, &round->error);
     if (status != PST_OK)
         return status;
     end = partition_local_retention_end(round->partition, gapless_end_of(round));

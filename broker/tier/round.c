@@ -102,8 +102,10 @@ static enum pst_status do_tier_round(struct tier_round *round)
 
     tier_collect_upload(round);
     status = tier_update_catalog(round);
-    if (status == PST_OK)
-        status = tier_release_segments(round);
+    if (status != PST_OK)
+        return status;
+    tier_compare_history(round);
+    status = tier_release_segments(round);
     if (status != PST_OK || !remote_log_is_listed(&task->remote))
         return status;
     if (may_change_bucket(round))

@@ -88,6 +88,19 @@ static bool queue_round_for_readers(struct remote_log *remote)
     return tier_queue_round(CONTAINER_OF(remote, struct tier_task, remote));
 }
 
+/* A new partition does not know its epoch yet. */
+static int32_t stored_leader_epoch(struct metadata *metadata, const struct partition *partition)
+{
+    const struct metadata_image *image = metadata_acquire(metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &partition->topic_id);
+    int32_t epoch = INT32_MAX;
+
+    if (topic != NULL && partition->index < topic->partition_count)
+        epoch = topic->partitions[partition->index]->leader_epoch;
+    metadata_release(image);
+    return epoch;
+}
+
 bool tier_attach(struct tier *tier, struct partition *partition)
 {
     struct tier_key prefix = tier_partition_prefix(tier->env.cluster_id, partition_topic(partition),
@@ -104,6 +117,7 @@ bool tier_attach(struct tier *tier, struct partition *partition)
     task->partition = partition;
     task->round = (struct worker_job){.run = tier_run_round, .ordering_key = (uintptr_t)task};
     task->listed_epoch = -1;
+    task->opened_epoch = stored_leader_epoch(tier->env.metadata, partition);
     tier_begin_watching(task);
     partition->remote = &task->remote;
     return true;
@@ -124,6 +138,7 @@ int64_t tier_tick(struct tier *tier)
     if (wanted != workers_thread_count(tier->uploads) && workers_resize(tier->uploads, wanted) != PST_OK)
         LOG_ERROR("workers.threads", "pool=upload wanted=%u", wanted);
     tier->has_ticked = true;
+    tier_submit_pause(tier);
     chunk_cache_tick(tier->env.cache);
     if (!atomic_exchange(&tier->is_maintenance_queued, true))
         (void)tier_submit(tier, tier->rounds, &tier->maintenance);

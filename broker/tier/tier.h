@@ -30,6 +30,7 @@ struct tier_settings {
     struct chunk_cache *cache;
     struct registry *registry;
     struct metadata *metadata; /* must be current */
+    struct workers *control;
     const char *cluster_id;
     const char *dir; /* holds the list of deleted topics */
 };

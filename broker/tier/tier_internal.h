@@ -11,6 +11,8 @@
 
 #define TIER_DELETIONS_PER_STEP 64 /* other partitions have their turn in between */
 
+enum pause_state { PAUSE_NONE, PAUSE_WANTED, PAUSE_SUBMITTED, PAUSE_STORED };
+
 /* All times in microseconds are those of tier_now_us. */
 struct tier {
     struct tier_settings env;
@@ -22,6 +24,9 @@ struct tier {
     _Atomic bool has_ticked;
     _Atomic bool is_stopping; /* written under `lock` */
     _Atomic bool is_superseded;
+    _Atomic bool are_all_compared; /* see tier_compare_history */
+    _Atomic int pause_state;
+    struct worker_job pause_job;
     _Atomic int64_t owner_checked_us; /* 0: never */
     struct worker_job maintenance;    /* checks the owner, and deletes the objects of deleted topics */
     _Atomic bool is_maintenance_queued;
@@ -41,6 +46,7 @@ struct tier_task {
     struct remote_log remote;
     struct tier *tier;
     struct partition *partition;
+    int32_t opened_epoch;       /* the leader epoch before this run began its own */
     _Atomic bool is_in_use;     /* the partition uploads, or may have objects */
     _Atomic bool uploads;       /* the settings ask the leader to upload */
     _Atomic bool is_turned_off; /* remote.log.delete.on.disable applies */
@@ -50,8 +56,10 @@ struct tier_task {
     _Atomic bool is_round_queued;
     _Atomic int64_t round_failed_us;
     _Atomic int64_t published_start;
+    _Atomic bool is_compared;
     int32_t listed_epoch;  /* in which this broker has listed as the leader, or -1 */
     int64_t listed_us;     /* of the last whole listing */
+    int64_t listed_ms;     /* the same by the wall clock */
     int64_t deletable_end; /* local retention may delete below it */
     int64_t confirm_us;    /* of the next listing for local retention */
     unsigned futile_listings;
@@ -138,6 +146,16 @@ void tier_note_outcome(struct tier *tier, _Atomic int64_t *failed_us, enum pst_s
 enum pst_status tier_update_catalog(struct tier_round *round);
 /* Tells the log how far the store has it, and what local retention may delete. */
 enum pst_status tier_release_segments(struct tier_round *round);
+
+/* ---- old_copy.c ---- */
+
+/* Once for each partition, looks in the catalog for signs that the data directory has gone back in time. */
+void tier_compare_history(struct tier_round *round);
+/* Begins to store the pause, if one is wanted. */
+void tier_submit_pause(struct tier *tier);
+bool tier_is_pause_pending(const struct tier *tier);
+/* While this is false, the tier applies no retention and deletes no object of an existing topic. */
+bool tier_may_expire(const struct tier *tier);
 
 /* ---- expiry.c: only for a leader that has listed ---- */
 

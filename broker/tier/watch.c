@@ -235,15 +235,25 @@ static void release_watched_tasks(struct watched_tasks *tasks)
     free(tasks->at);
 }
 
+static bool awaits_comparison(const struct tier_task *task)
+{
+    struct log_offsets offsets;
+
+    return !task->is_compared && task->is_in_use && partition_is_led(task->partition) &&
+           partition_offsets(task->partition, &offsets);
+}
+
 int64_t tier_watch_all(struct tier *tier)
 {
     struct watched_tasks tasks;
     int64_t failed_us = 0;
+    bool are_all_compared = true;
 
     watch_partitions(tier, false, &tasks);
     for (size_t i = 0; i < tasks.count; i++) {
         struct tier_task *task = tasks.at[i].task;
 
+        are_all_compared = are_all_compared && !awaits_comparison(task);
         if (!task->is_in_use)
             task->round_failed_us = 0;
         if (!task->uploads || !partition_is_led(task->partition))
@@ -251,6 +261,8 @@ int64_t tier_watch_all(struct tier *tier)
         failed_us = tier_earlier_failure(failed_us, task->round_failed_us);
         failed_us = tier_earlier_failure(failed_us, task->upload_failed_us);
     }
+    if (are_all_compared)
+        tier->are_all_compared = true;
     release_watched_tasks(&tasks);
     return failed_us;
 }

@@ -2,7 +2,7 @@
 import glob
 import os
 
-from tests.harness.admin import create
+from tests.harness.admin import BROKER, alter, create
 from tests.harness.batches import batch, parse_batches
 from tests.harness.messages import ask
 from tests.harness.penstock import TMP, Broker, wait_for
@@ -76,6 +76,10 @@ class TieredBroker(Broker):
     def objects(self, topic: str, partition: int = 0, pattern: str = "[0-9]*.seg") -> list[str]:
         """Returns the paths in `bucket`, oldest first."""
         return sorted(glob.glob(os.path.join(self.bucket, "*", "topics", topic, "*", str(partition), pattern)))
+
+    def resume_cleanup(self) -> None:
+        self.wait_for_event(" log.cleanup.paused ")
+        assert alter(self.client(), BROKER, "", {"penstock.log.cleanup.paused": None})[0] == 0
 
     def let_rounds_pass(self) -> None:
         """Waits until the topic "witness" has moved two segments to the store, so that the broker has had its chance with the others."""

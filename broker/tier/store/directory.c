@@ -230,10 +230,29 @@ static enum pst_status write_file(struct store *store, char *path, const struct 
     return status;
 }
 
+/* Another thread may have made a parent and not synced it yet. */
+static enum pst_status sync_parents(const struct store *store, char *path)
+{
+    enum pst_status status = PST_OK;
+
+    while (status == PST_OK && go_up(store, path))
+        status = file_sync_dir(store->files, path);
+    return status;
+}
+
+static enum pst_status directory_sync(struct store *store, const char *prefix, struct store_error *error)
+{
+    enum pst_status status;
+    char path[PATH_MAX];
+
+    path_of(store, prefix, path);
+    status = sync_parents(store, path);
+    return status == PST_NOT_FOUND ? check_root(store, error) : check_status(status, error);
+}
+
 static enum pst_status publish(struct store *store, const char *temporary, const char *key,
                                struct store_error *error)
 {
-    enum pst_status status = PST_OK;
     char path[PATH_MAX];
 
     path_of(store, key, path);
@@ -244,10 +263,7 @@ static enum pst_status publish(struct store *store, const char *temporary, const
         if (!make_parents(store, path) && errno != ENOENT)
             return fail_with_errno(error);
     }
-    /* Another thread may have made a parent and not synced it yet. */
-    while (status == PST_OK && go_up(store, path))
-        status = file_sync_dir(store->files, path);
-    return check_status(status, error);
+    return check_status(sync_parents(store, path), error);
 }
 
 static enum pst_status directory_put(struct store *store, const char *key, const struct store_body *body,
@@ -508,5 +524,6 @@ const struct store_driver directory_driver = {
     .put = directory_put,
     .get = directory_get,
     .list = directory_list,
+    .sync = directory_sync,
     .remove = directory_remove,
 };

@@ -248,6 +248,13 @@ enum pst_status store_list(struct store *store, const struct store_listing *list
     return end_store_call(store, STORE_LIST, listing->prefix, status == PST_EOF ? PST_OK : status, error);
 }
 
+enum pst_status store_sync(struct store *store, const char *prefix, struct store_error *error)
+{
+    if (store->driver->sync == NULL)
+        return PST_OK;
+    return end_store_call(store, STORE_PUT, prefix, store->driver->sync(store, prefix, error), error);
+}
+
 enum pst_status store_delete(struct store *store, const char *key, struct store_error *error)
 {
     enum pst_status status = begin_store_call(store, STORE_DELETE, key, error);

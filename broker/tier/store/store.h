@@ -116,6 +116,10 @@ struct store_listing {
 MUST_CHECK enum pst_status store_list(struct store *store, const struct store_listing *listing,
                                       struct store_error *error);
 
+/* Makes the objects that a listing of this folder has shown durable. A directory shows an object before its
+ * put has synced it, and also if that fails. The prefix ends with a slash. Sends no request to S3. */
+MUST_CHECK enum pst_status store_sync(struct store *store, const char *prefix, struct store_error *error);
+
 /* Also succeeds if there is no such object. */
 MUST_CHECK enum pst_status store_delete(struct store *store, const char *key, struct store_error *error);
 

@@ -27,6 +27,7 @@ struct store_driver {
                            struct store_error *error);
     enum pst_status (*list)(struct store *store, const struct store_listing *listing,
                             struct store_error *error);
+    enum pst_status (*sync)(struct store *store, const char *prefix, struct store_error *error); /* or NULL */
     enum pst_status (*remove)(struct store *store, const char *key, struct store_error *error);
 };
 

@@ -1,11 +1,14 @@
 """A broker whose own files are old or lost leaves the only copy of the records in the store."""
+import json
 import os
 import shutil
+import subprocess
+from pathlib import Path
 
 from tests.harness.admin import BROKER, TOPIC, alter, create
-from tests.harness.penstock import run, wait_for
+from tests.harness.penstock import BUILD, run, wait_for
 from tests.harness.restoring import BackedUpBroker
-from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, TieredBroker
+from tests.harness.tiering import EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING, SMALL_SEGMENTS, TieredBroker
 
 HOUR_MS = 3600000
 
@@ -29,10 +32,14 @@ def put_copy_back(broker):
     os.rename(broker.dir + ".copy", broker.dir)
 
 
+def lose_saved_starts(broker):
+    for name in "remote-log-checkpoint", ".manifest.deleted":
+        Path(broker.dir, "t-0", name).unlink(missing_ok=True)
+
+
 def a_log_without_checkpoint_and_manifest_keeps_its_start():
     broker, values = with_history("files")
-    for name in "remote-log-checkpoint", ".manifest.deleted":
-        os.remove(broker.dir + "/t-0/" + name)
+    lose_saved_starts(broker)
     assert broker.start().offset("t", EARLIEST) == 0
     broker.let_rounds_pass()
     assert broker.restart().values("t") == values
@@ -61,29 +68,64 @@ def a_lost_folder_is_reported_and_changes_nothing():
     broker.stop()
 
 
-def an_outdated_retention_can_be_undone_within_the_delay():
+def an_outdated_retention_waits_for_the_operator():
+    """Only another topic shows that the copy is old."""
     broker, values = with_history("retention", {"retention.ms": str(HOUR_MS)})
-    take_copy(broker)
-    broker.start().fill("t", 4)
-    broker.wait_for_offset("t", EARLIEST_LOCAL, 16)
+    broker.start().create_tiered("busy")
     broker.stop()
-    put_copy_back(broker)
     take_copy(broker)
+    lost = broker.start().fill("busy", 5)
+    broker.wait_for_offset("busy", EARLIEST_LOCAL, 4)
+    broker.stop()
+    assert " tier.data.old " not in broker.text()
+    put_copy_back(broker)
     broker.shift_clock(2 * HOUR_MS)
-    broker.settings.append("penstock.tier.delete.delay.ms=%d" % HOUR_MS)
-    before = set(broker.objects("t"))
-    broker.start().wait_for_offset("t", EARLIEST, 12)
-    broker.let_rounds_pass()
+    broker.start().let_rounds_pass()
+    assert broker.offset("t", EARLIEST) == 0
+    broker.fill("busy", 1)
+    wait_for(lambda: broker.objects("busy", pattern="stray-*"), "the marker")
+    broker.restart().wait_for_event(" log.cleanup.paused ").let_rounds_pass()
+    assert broker.values("t") == values
+    exported = subprocess.check_output([BUILD + "/penstock", "dump", "--export", broker.objects("busy")[0]])
+    assert [json.loads(line)["payload"].encode() for line in exported.splitlines()] == lost[:4]
+    broker.resume_cleanup()
+    broker.restart()
+    wait_for(lambda: not broker.objects("t"), "the expiry")
     broker.stop()
-    assert before <= set(broker.objects("t"))
+
+
+def a_later_start_marker_pauses_retention():
+    broker, _ = with_history("marker")
+    take_copy(broker)
+    assert broker.start().client().delete_records("t", 1) == (0, 1)
+    wait_for(lambda: broker.objects("t", pattern="start-*"), "the marker")
+    broker.stop()
     put_copy_back(broker)
-    broker.shift_clock(3 * HOUR_MS)
-    broker.settings[-1] = "penstock.log.cleanup.paused=true"
-    assert broker.start().values("t") == values
-    assert alter(broker.client(), TOPIC, "t", {"retention.ms": -1})[0] == 0
-    broker.settings.pop()
-    broker.restart().let_rounds_pass()
-    assert before <= set(broker.objects("t")) and broker.values("t") == values
+    broker.start().wait_for_event(" log.cleanup.paused ").stop()
+
+
+def a_restored_log_that_is_not_tiered_keeps_its_start():
+    broker = BackedUpBroker("restored").start()
+    create(broker.client(), "t", {})
+    values = broker.fill("t", 3)
+    broker.stop()
+    broker.come_back()
+    for backs_up in "true", "false":
+        broker.stop()
+        lose_saved_starts(broker)
+        broker.settings.append("penstock.tier.backup=" + backs_up)
+        assert broker.start().offset("t", EARLIEST) == 0 and broker.values("t") == values
+    broker.stop()
+
+
+def a_backup_outlives_the_first_segment_and_the_manifest():
+    broker = BackedUpBroker("front").start()
+    create(broker.client(), "t", SMALL_SEGMENTS)
+    values = broker.fill("t", 5)
+    broker.stop()
+    lose_saved_starts(broker)
+    os.remove(broker.dir + "/t-0/%020d.log" % 0)
+    assert broker.start().offset("t", EARLIEST) == 0 and broker.values("t") == values
     broker.stop()
 
 
@@ -124,5 +166,6 @@ def deleted_topics_that_an_old_copy_brings_back_are_restored():
 
 
 run(a_log_without_checkpoint_and_manifest_keeps_its_start, an_emptied_folder_deletes_no_object, a_lost_folder_is_reported_and_changes_nothing,
-    an_outdated_retention_can_be_undone_within_the_delay, a_pause_also_holds_back_delete_on_disable,
+    an_outdated_retention_waits_for_the_operator, a_later_start_marker_pauses_retention, a_restored_log_that_is_not_tiered_keeps_its_start,
+    a_backup_outlives_the_first_segment_and_the_manifest, a_pause_also_holds_back_delete_on_disable,
     deleted_topics_that_an_old_copy_brings_back_are_restored)

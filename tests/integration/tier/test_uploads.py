@@ -120,6 +120,30 @@ def a_vanished_object_is_uploaded_again_before_its_segment_goes():
     broker.stop()
 
 
+def a_vanished_object_of_a_backup_is_uploaded_again():
+    broker = TieredBroker("relisted", ["penstock.tier.backup=true"], faults=True).start()
+    create(broker.client(), "t", SMALL_SEGMENTS)
+    broker.fill("t", 9)
+    first = wait_for(lambda: len(broker.objects("t")) >= 2 and broker.objects("t")[0], "two objects")
+    os.remove(first)
+    broker.shift_clock(7 * HOUR_MS)
+    wait_for(lambda: os.path.exists(first), "the second upload")
+    broker.stop()
+
+
+def an_unsynced_object_releases_no_segment():
+    broker = TieredBroker("unsynced", faults=True).start()
+    broker.create_tiered("t")
+    broker.fail("fsync", "/topics/t/", "EIO")
+    broker.fill("t", 5)
+    wait_for_objects(broker, 1)
+    broker.restart().let_rounds_pass()
+    assert broker.offset("t", EARLIEST_LOCAL) == 0
+    broker.work()
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 4)
+    broker.stop()
+
+
 def a_lost_object_stops_local_deletion_until_its_records_are_given_up():
     broker = tiered("lost")
     os.remove(broker.objects("t")[1])
@@ -171,6 +195,7 @@ def an_old_copy_of_the_data_deletes_and_serves_no_later_object():
     broker.wait_for_offset("t", EARLIEST_LOCAL, 20)
     assert broker.offset("t", EARLIEST) == 4 and broker.values("t", offset=9) == values
     assert broker.has_logged("tier.objects.stray")
+    broker.resume_cleanup()
     assert broker.client().delete_records("t", 20) == (0, 20)
     wait_for_objects(broker, 2)
     broker.restart().let_rounds_pass()
@@ -222,6 +247,6 @@ def a_backup_rolls_and_keeps_the_local_segments():
 run(an_object_begins_with_its_segment, objects_expire_by_request_size_and_time, expired_objects_stay_for_the_delay,
     tiering_is_paused_turned_off_and_turned_on, a_deleted_topic_leaves_the_store_after_a_kill,
     a_vanished_object_is_uploaded_again_before_its_segment_goes, a_lost_object_stops_local_deletion_until_its_records_are_given_up,
-    another_store_gets_nothing,
+    another_store_gets_nothing, a_vanished_object_of_a_backup_is_uploaded_again, an_unsynced_object_releases_no_segment,
     an_old_copy_of_the_data_deletes_and_serves_no_later_object, an_object_with_another_last_batch_never_counts,
     a_superseded_broker_changes_nothing, a_backup_rolls_and_keeps_the_local_segments)
