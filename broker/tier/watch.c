@@ -235,7 +235,7 @@ static void release_watched_tasks(struct watched_tasks *tasks)
     free(tasks->at);
 }
 
-static bool awaits_comparison(const struct tier_task *task)
+static bool awaits_first_listing(const struct tier_task *task)
 {
     struct log_offsets offsets;
 
@@ -253,7 +253,7 @@ int64_t tier_watch_all(struct tier *tier)
     for (size_t i = 0; i < tasks.count; i++) {
         struct tier_task *task = tasks.at[i].task;
 
-        are_all_compared = are_all_compared && !awaits_comparison(task);
+        are_all_compared = are_all_compared && !awaits_first_listing(task);
         if (!task->is_in_use)
             task->round_failed_us = 0;
         if (!task->uploads || !partition_is_led(task->partition))

@@ -231,7 +231,7 @@ static enum pst_status write_file(struct store *store, char *path, const struct 
 }
 
 /* Another thread may have made a parent and not synced it yet. */
-static enum pst_status sync_parents(const struct store *store, char *path)
+static enum pst_status sync_folders_of_key(const struct store *store, char *path)
 {
     enum pst_status status = PST_OK;
 
@@ -246,7 +246,7 @@ static enum pst_status directory_sync(struct store *store, const char *prefix, s
     char path[PATH_MAX];
 
     path_of(store, prefix, path);
-    status = sync_parents(store, path);
+    status = sync_folders_of_key(store, path);
     return status == PST_NOT_FOUND ? check_root(store, error) : check_status(status, error);
 }
 
@@ -263,7 +263,7 @@ static enum pst_status publish(struct store *store, const char *temporary, const
         if (!make_parents(store, path) && errno != ENOENT)
             return fail_with_errno(error);
     }
-    return check_status(sync_parents(store, path), error);
+    return check_status(sync_folders_of_key(store, path), error);
 }
 
 static enum pst_status directory_put(struct store *store, const char *key, const struct store_body *body,
