@@ -37,6 +37,7 @@ static bool build_offsets_request(struct leaders *leaders, const struct leader_r
     struct list_offsets_request *list = body;
 
     list->isolation_level = CONTAINER_OF(leaders, struct leader_offsets, leaders)->reads_committed;
+    list->wants_last_write = request->items->variant == TIME_MAX_TIMESTAMP;
     return leader_offsets_fill(leaders->arena, request, list);
 }
 

@@ -21,6 +21,7 @@ message ListOffsetsRequest request 2 0-11 flexible 6+ {
     ScheduledMode int8 6+ tag 1004 ignorable
     ScheduledOffset int64 6+ tag 1005 ignorable
     ScheduledCursor []int64 6+ tag 1006 ignorable
+    WantsLastWrite bool 6+ tag 1007 ignorable # for timestamp -3, a tiered log reports only the time of its last segment
 }
 
 message ListOffsetsResponse response 2 0-11 flexible 6+ {

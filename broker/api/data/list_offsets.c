@@ -52,16 +52,30 @@ static bool needs_disk(const struct list_offsets_request *request)
     return false;
 }
 
+/* A page that polls must neither cause downloads nor wait for them. */
+static bool is_last_write_enough(struct partition *partition, int64_t timestamp,
+                                 const struct list_offsets_request *request)
+{
+    struct log_offsets offsets;
+
+    return request->wants_last_write && timestamp == TIME_MAX_TIMESTAMP &&
+           partition_offsets(partition, &offsets) && offsets.start < offsets.local_start;
+}
+
 static int16_t find_partition_offset(struct partition *partition, int64_t timestamp,
                                      const struct list_offsets_request *request,
                                      struct list_offsets_response_partition_response *ret)
 {
     enum partition_view view =
         request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE : VIEW_HIGH_WATERMARK;
-    struct listed_offset found;
-    enum pst_status status = partition_list_offset(partition, timestamp,
-                                                   request->replica_id == CONSUMER ? view : VIEW_END, &found);
+    struct listed_offset found = {-1, -1, -1};
+    enum pst_status status = PST_OK;
 
+    if (is_last_write_enough(partition, timestamp, request))
+        found.timestamp_ms = partition_newest_time(partition);
+    else
+        status = partition_list_offset(partition, timestamp,
+                                       request->replica_id == CONSUMER ? view : VIEW_END, &found);
     if (status == PST_BUSY) /* unless the download ends in time */
         return KAFKA_REQUEST_TIMED_OUT;
     if (status == PST_AGAIN || status == PST_NOMEM) /* clients retry this error */

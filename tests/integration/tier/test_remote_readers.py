@@ -129,6 +129,9 @@ def a_topic_without_local_records_shows_its_last_write():
     broker.wait_for_offset("idle", EARLIEST_LOCAL, 1)
     wait_for(lambda: broker.get("/topics/idle")["bytes"] == 0, "the deletion")
     assert broker.get("/topics/idle")["written_ms"] == written_ms
+    from_peer = {"replicaId": -1, "wantsLastWrite": True, "topics": [{"name": "idle", "partitions": [{"currentLeaderEpoch": -1, "timestamp": -3}]}]}
+    assert ask(client, "ListOffsets", 7, from_peer)["topics"][0]["partitions"][0]["timestamp"] == written_ms
+    assert mock.count("GET", "/idle/") == 0
 
 
 def a_stop_ends_all_waits():
