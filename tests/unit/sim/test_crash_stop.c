@@ -37,14 +37,6 @@ struct run {
     bool stopped;
 };
 
-/* A stub for the cleaner, which links against it but does not run here. */
-enum pst_status workers_resize(struct workers *workers, unsigned thread_count)
-{
-    (void)workers;
-    (void)thread_count;
-    return PST_OK;
-}
-
 static struct log *open_log(const struct log_fixture *fixture, struct log_manager *manager, int32_t partition)
 {
     struct log_wanted wanted = {.partition = partition};
