@@ -5,6 +5,7 @@
 #include "broker/tier/store/store_internal.h"
 #include "common/array.h"
 #include "common/crc32c.h"
+#include "common/minmax.h"
 #include "common/os/file_ops.h"
 #include "common/uuid.h"
 
@@ -22,6 +23,8 @@
 #define ABANDONED_SECONDS                                                                                    \
     3600 /* other brokers write here too, so only its age shows that a file is abandoned */
 #define RENAME_ATTEMPTS 100
+#define BLOCK_BYTES     (2u << 20)
+#define BLOCK_ALIGNMENT 4096
 
 struct directory {
     char root[ROOT_MAX + 2]; /* ends with a slash */
@@ -185,30 +188,53 @@ static int64_t copy_in_kernel(struct store *store, const struct store_body *body
     return to;
 }
 
+/* Whole blocks bypass the page cache where the file system allows it, which saves a copy and new pages. */
+static enum pst_status write_object_block(const struct store *store, int fd, const char *block, size_t length,
+                                          int64_t position)
+{
+    if (length == BLOCK_BYTES && position % BLOCK_BYTES == 0 && fcntl(fd, F_SETFL, O_DIRECT) == 0) {
+        enum pst_status status = file_write_all(store->files, fd, block, length, position);
+        bool is_refused = status != PST_OK && errno == EINVAL;
+
+        if (fcntl(fd, F_SETFL, 0) != 0)
+            return PST_IO;
+        if (!is_refused)
+            return status;
+    }
+    return file_write_all(store->files, fd, block, length, position);
+}
+
 static enum pst_status write_body(struct store *store, const struct store_body *body, int fd,
                                   struct store_error *error)
 {
     bool must_see_bytes = body->has_crc || store->files != &posix_files;
     int64_t position = must_see_bytes ? 0 : copy_in_kernel(store, body, fd, error);
+    int64_t end = store_body_bytes(body);
     enum pst_status status = PST_OK;
-    char *piece = malloc(STORE_PIECE_BYTES);
+    char *block = aligned_alloc(BLOCK_ALIGNMENT, BLOCK_BYTES);
+    size_t filled = 0;
     uint32_t crc = 0;
 
-    if (piece == NULL)
+    if (block == NULL)
         return store_fail_with(error, PST_NOMEM);
-    while (status == PST_OK && position < store_body_bytes(body)) {
-        size_t length = store_piece_bytes(&store->up, store_body_bytes(body) - position);
+    while (status == PST_OK && position < end) {
+        size_t length = min_size(store_piece_bytes(&store->up, end - position), BLOCK_BYTES - filled);
 
         status = store_pace(store, &store->up, length, error);
         if (status == PST_OK)
-            status = store_body_read(body, position, piece, length, error);
+            status = store_body_read(body, position, block + filled, length, error);
         if (status != PST_OK)
             break;
-        crc = crc32c(crc, piece, length);
-        status = check_status(file_write_all(store->files, fd, piece, length, position), error);
+        crc = crc32c(crc, block + filled, length);
         position += (int64_t)length;
+        filled += length;
+        if (filled == BLOCK_BYTES || position == end) {
+            status =
+                check_status(write_object_block(store, fd, block, filled, position - (int64_t)filled), error);
+            filled = 0;
+        }
     }
-    free(piece);
+    free(block);
     return status == PST_OK ? store_body_check(body, crc, error) : status;
 }
 

@@ -3,6 +3,7 @@ import os
 import tempfile
 from pathlib import Path
 
+from tests.harness.batches import crc32c
 from tests.harness.penstock import TMP, run, wait_for
 from tests.harness.store_driver import LARGE, Store, check_store, fails
 
@@ -18,6 +19,13 @@ def a_directory_is_a_store():
     assert list(root.rglob("*")) == [root / ".uploads"]
     for url in ("file://relative", "file:///", "file:/path"):
         fails(lambda url=url: Store(url), "PST_INVALID", "file:///")
+
+
+def a_large_object_is_written_in_blocks():
+    content, root = (LARGE * 7)[:(2 << 20) - 2], new_root()
+    with Store("file://%s" % root) as store:
+        store.put("large", content, "tail", crc32c(content + b"tail"))
+    assert (root / "large").read_bytes() == content + b"tail"
 
 
 def only_the_owner_of_the_root_can_read():
@@ -64,4 +72,4 @@ def a_killed_upload_leaves_no_object_and_is_removed_later():
 
 
 run(a_directory_is_a_store, only_the_owner_of_the_root_can_read, a_missing_or_unmounted_root_is_not_an_empty_store,
-    a_killed_upload_leaves_no_object_and_is_removed_later)
+    a_large_object_is_written_in_blocks, a_killed_upload_leaves_no_object_and_is_removed_later)
