@@ -161,4 +161,5 @@ class Host:
 
     def install_command(self):
         """Copies `penstock` out of the image, for clients outside the containers."""
-        self.run("id=$(docker create penstock); docker cp $id:/usr/bin/penstock /usr/local/bin; docker rm --volumes $id")
+        self.run("id=$(docker create penstock); docker cp $id:/usr/bin/penstock /usr/local/bin; docker cp $id:/usr/share/penstock /usr/share; "
+                 "docker rm --volumes $id")
