@@ -3,7 +3,7 @@
 cd "$(dirname "$0")/../.." || exit 1
 failed=0
 for header in $(git ls-files 'common/*.h' 'protocol/*.h' 'broker/*.h' 'client/*.h' 'tests/support/*.h'); do
-    printf '#include "%s"\n' "$header" |
+    printf '#include "%s"\nextern int not_empty;\n' "$header" |
         $1 -std=c11 -D_GNU_SOURCE -I. -I"$2" -Wall -Wextra -Wpedantic -Werror -Wno-unused-variable -fsyntax-only \
             -x c - || { echo "$header is not self-contained: add the includes that it needs"; failed=1; }
 done
