@@ -104,6 +104,15 @@ static enum pst_status keep_previous_copy(const struct copy_run *run)
     return status;
 }
 
+/* The error still names the damage afterwards. The next attempt repeats this if it fails. */
+static void keep_copy_after_damage(const struct copy_run *run)
+{
+    struct store_error damage = *run->folder->error;
+
+    (void)keep_previous_copy(run);
+    *run->folder->error = damage;
+}
+
 /* ---- writing ---- */
 
 /* A later copy usually comes from this broker's successor. If there is none, the log has gone back in time.
@@ -187,8 +196,8 @@ static enum pst_status write_captured(const struct copy_run *run, struct log_cap
         status = keep_previous_copy(run);
     if (status == PST_OK)
         status = copy_upload_parts(&upload);
-    if (status == PST_CORRUPT && run->has_previous) /* the next attempt repeats this if it fails */
-        (void)keep_previous_copy(run);
+    if (status == PST_CORRUPT && run->has_previous)
+        keep_copy_after_damage(run);
     upload.list.time_ms = copy->led_ms;
     if (status == PST_OK && !repeats_previous(&upload))
         status = put_copy_list(run, &upload);
