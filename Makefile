@@ -332,7 +332,8 @@ check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the 
 # The simulations run their workers inline, so TSan has nothing to find in them.
 THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture|http_server_start' $(filter-out tests/unit/sim/%,$(UNIT_SRC)))
 # Scripts whose requests pass between many threads of the daemon.
-THREADED_SCRIPTS := http/test_http_queue http/test_http_queue_access relay/test_scheduled security/test_heavy_requests
+THREADED_SCRIPTS := http/test_http_queue http/test_http_queue_access relay/test_scheduled security/test_heavy_requests \
+                    tier/test_tiered_logs tier/test_remote_readers tier/test_restore_s3
 check-threads: ## run the threaded tests under TSan
 	$(MAKE) CONFIG=tsan build/tsan/penstockd build/tsan/penstockd-faults build/tsan/penstock $(THREADED_SRC:%.c=build/tsan/%)
 	tests/run --jobs $(JOBS) --build build/tsan --exact $(THREADED_SCRIPTS) $(basename $(patsubst tests/integration/%,%,$(THREADED_SRC:tests/unit/%=%)))

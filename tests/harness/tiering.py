@@ -71,7 +71,17 @@ class TieredBroker(Broker):
     def wait_for_offset(self, topic: str, timestamp: int, at_least: int, partition: int = 0) -> None:
         """With EARLIEST_PENDING, this waits until all below `at_least` is uploaded; with EARLIEST_LOCAL, until it is only in the store."""
         client = self.client()
-        wait_for(lambda: listed_offset(client, topic, timestamp, partition) >= at_least, "offset %d of %s reaches %d" % (timestamp, topic, at_least))
+
+        def is_reached() -> bool:
+            if listed_offset(client, topic, timestamp, partition) < at_least:
+                return False
+            # The local start moves before the files go, and a kill in between would bring them back.
+            return timestamp != EARLIEST_LOCAL or all(base > at_least for base in self.segment_bases(topic, partition)[1:])
+
+        wait_for(is_reached, "offset %d of %s reaches %d" % (timestamp, topic, at_least))
+
+    def segment_bases(self, topic: str, partition: int = 0) -> list[int]:
+        return sorted(int(os.path.basename(path)[:20]) for path in glob.glob("%s/%s-%d/*.log" % (self.dir, topic, partition)))
 
     def objects(self, topic: str, partition: int = 0, pattern: str = "[0-9]*.seg") -> list[str]:
         """Returns the paths in `bucket`, oldest first."""

@@ -152,7 +152,7 @@ def test_a_full_disk_does_not_hold_back_the_last_records():
     assert broker.has_logged("backup.complete"), broker.text()
     broker.work()
     broker.come_back()
-    assert broker.client().read_all("plain") == values
+    assert broker.values("plain") == values
     broker.stop()
 
 

@@ -103,7 +103,6 @@ def no_fault_of_the_store_resets_a_consumer():
         assert consume(client, "t", len(values)) == values
     key = min(key for key in list(mock.objects) if key.endswith(".seg"))
     intact = mock.objects[key]
-    wait_for(lambda: not glob.glob("%s/faults/t-0/%020d.log" % (TMP, 0)), "the deletion")
     for damaged in (flip(intact[:1000]) + intact[1000:], intact[:-8] + flip(intact[-8:]), None):
         broker.stop()
         mock.objects[key] = damaged
@@ -157,8 +156,7 @@ def a_failing_cache_disk_takes_nothing_offline():
     broker.create_tiered("t")
     values = fill_store(broker, "t", 4)
     for operation, error in (("open", "EIO"), ("pwritev", "ENOSPC"), ("pwritev", "EIO")):
-        broker.restart().wait_for_offset("t", EARLIEST_LOCAL, 4)  # the kill may precede the deletion
-        broker.fail(operation, "/chunks", error)
+        broker.restart().fail(operation, "/chunks", error)
         assert consume(broker.client(), "t", len(values)) == values
         assert any("memfd" in name for name in chunk_files(broker)), (operation, error)
         broker.wait_for_event("tier.cache.failed")

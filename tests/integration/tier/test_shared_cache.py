@@ -22,8 +22,8 @@ def topics_take_turns_to_download():
     client = broker.client()
     for offset in range(0, 24, 4):
         client.fetch("many", offset)
+        wait_for_faults(mock)  # the first download has begun before the others are queued
     client.fetch("few", 0)
-    wait_for_faults(mock)
     mock.release()
     wait_for(lambda: mock.count("GET", ".seg") == 7, "the downloads")
     order = ["/few/" in request.key for request in mock.requests if request.method == "GET" and ".seg" in request.key]

@@ -47,7 +47,7 @@ def a_moved_log_keeps_its_remote_part_and_passes_the_offline_checks():
     for command in ["dump", "--verify", target, *broker.objects("t")], ["recover", "--dry-run", target]:
         result = subprocess.run([os.path.join(BUILD, "penstock"), *command], capture_output=True, check=False)
         assert result.returncode == 0, result
-    assert broker.start().client().read_all("t", offset=2) == values[2:]
+    assert broker.start().values("t", offset=2) == values[2:]
     broker.stop()
 
 
