@@ -253,7 +253,7 @@ static void dirs_assigned(struct metadata_op *op)
     /* A request from before replica_dirs_settle may have carried the epoch of an earlier registration. */
     if (op->error != KAFKA_NONE && dirs->is_settling)
         report_dirs_settled(dirs, op->error_text != NULL ? op->error_text : kafka_error_text(op->error));
-    else if (op->error == KAFKA_NONE && (has_more || dirs->env->peers != NULL))
+    else if (dirs->settled != NULL || (op->error == KAFKA_NONE && (has_more || dirs->env->peers != NULL)))
         queue_dirs_pass(dirs);
 }
 
