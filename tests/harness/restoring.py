@@ -1,9 +1,11 @@
 """A broker that backs itself up into a directory, and the commands that read that directory."""
+import contextlib
 import glob
 import json
 import os
 import shutil
 import subprocess
+from collections.abc import Iterator
 
 from tests.harness.batches import raw_batches
 from tests.harness.groups import GroupClient
@@ -56,6 +58,16 @@ class BackedUpBroker(TieredBroker):
         outcome = self.restore(*flags)
         self.start()
         return outcome
+
+    @contextlib.contextmanager
+    def running_without_rolls(self) -> Iterator[None]:
+        """Runs the broker, and makes the backup afterwards. Otherwise its first round would cut a segment at a random offset."""
+        self.settings.append("penstock.tier.backup=false")
+        self.start()
+        yield
+        self.stop()
+        self.settings.pop()
+        self.start().stop()
 
     def in_bucket(self, pattern: str) -> list[str]:
         return sorted(glob.glob(os.path.join(self.bucket, "*", pattern)))

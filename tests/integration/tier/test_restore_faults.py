@@ -11,13 +11,13 @@ from tests.harness.penstock import TMP, run
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.tiering import SMALL_SEGMENTS
 
-original = BackedUpBroker("original").start()
-create(original.client(), "orders", SMALL_SEGMENTS)
-create(original.client(), "table", {"cleanup.policy": "compact"})
-original.fill("orders", 16)
-assert original.client().produce("table", batch([b"v" * 50000], keys=[b"k"]))[0] == 0
-ORDERS = original.batches("orders")
-original.stop()
+original = BackedUpBroker("original")
+with original.running_without_rolls():
+    create(original.client(), "orders", SMALL_SEGMENTS)
+    create(original.client(), "table", {"cleanup.policy": "compact"})
+    original.fill("orders", 16)
+    assert original.client().produce("table", batch([b"v" * 50000], keys=[b"k"]))[0] == 0
+    ORDERS = original.batches("orders")
 
 
 def with_that_backup(name):

@@ -3,6 +3,7 @@ import os
 import shutil
 
 from tests.harness.admin import create
+from tests.harness.batches import batch
 from tests.harness.copying import NEVER_CLEANED
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import BackedUpBroker
@@ -22,7 +23,7 @@ def put_back_an_old_copy(name, restarts, later_ms):
     shutil.copytree(broker.dir, broker.dir + ".old")
     for _ in range(restarts):
         broker.start().stop()
-    broker.start().fill("orders", 5, tag=b"undone")
+    assert broker.start().client().produce("orders", batch([b"undone"] * 5))[0] == 0  # no roll can split one batch
     broker.stop()
     broker.lose_disk()
     os.rename(broker.dir + ".old", broker.dir)
@@ -49,15 +50,16 @@ def test_the_manual_brings_back_what_a_lost_folder_held():
     create(broker.client(), "table", NEVER_CLEANED)
     wanted = {topic: broker.fill(topic, 9) for topic in ("orders", "table")}
     broker.stop()
+    uploaded = len(broker.objects("orders"))
     for topic in wanted:
         shutil.rmtree("%s/%s-0" % (broker.dir, topic))
     broker.start()
     for topic in wanted:
         broker.fill(topic, 1, tag=b"new")
-    wait_for(lambda: broker.objects("orders", pattern="stray-*"), "the marker")
+    wait_for(lambda: len(broker.objects("orders", pattern="stray-*")) == uploaded, "the markers")
     broker.stop()
     shown = broker.look("show")
-    assert shown.partition("orders")["divergedObjects"] == shown.partition("table")["keptCopies"] == 1
+    assert shown.partition("orders")["divergedObjects"] == uploaded > 0 and shown.partition("table")["keptCopies"] == 1
 
     def epoch_of(path):
         return int(os.path.basename(path).removeprefix("stray-").split("-")[2])

@@ -65,12 +65,13 @@ def test_open_transactions_end_as_they_did():
     create(broker.client(), "cut", SMALL_SEGMENTS)
     create(broker.client(), "open")
     broker.remember_bucket()
-    committing, aborting, undecided = (Producer(broker.client(), name) for name in "abc")
-    for index in range(3):
-        assert committing.send("cut", [value_at(index)])[0] == aborting.send("cut", [value_at(index, b"no")])[0] == 0
-    assert committing.end() == aborting.end(commit=False) == undecided.send("open", [b"undecided"])[0] == 0
-    behind = broker.fill("open", 1)
     broker.stop()
+    with broker.running_without_rolls():
+        committing, aborting, undecided = (Producer(broker.client(), name) for name in "abc")
+        for index in range(3):
+            assert committing.send("cut", [value_at(index)])[0] == aborting.send("cut", [value_at(index, b"no")])[0] == 0
+        assert committing.end() == aborting.end(commit=False) == undecided.send("open", [b"undecided"])[0] == 0
+        behind = broker.fill("open", 1)
     broker.turn_back()
     for path in broker.objects("cut")[1:]:
         os.unlink(path)

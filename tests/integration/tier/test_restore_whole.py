@@ -2,6 +2,7 @@
 import glob
 import os
 import threading
+import time
 
 from tests.harness.admin import BROKER, create, own_settings
 from tests.harness.batches import batch, raw_batches
@@ -120,6 +121,7 @@ def test_the_old_broker_is_fenced():
     assert new.restore("--dry-run").partition("orders")["endOffset"] == 6
     assert not os.path.exists(new.dir) and len(old.in_bucket("owner/*")) == 1
     new.restore("--node-id", "7")
+    time.sleep(0.02)  # a broker trusts its last check of the owner for remote.log.manager.task.interval.ms
     objects = old.objects("orders")
     old.fill("orders", 20, tag=b"old")
     old.stop()
