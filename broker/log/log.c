@@ -426,7 +426,7 @@ void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
         discard_key_index(log, base_offset);
     if (log->env.files->rename(from, to) == 0) {
         if (log->env.trash == NULL ||
-            trash_add(log->env.trash, log->dir, to, log->config.file_delete_delay_ms) != PST_OK)
+            trash_add(log->env.trash, log->dir, to, log_config_of(log).file_delete_delay_ms) != PST_OK)
             log->env.files->unlink(to);
     } else if (errno == ENOSPC) {
         if (log->env.files->unlink(from) != 0 && errno != ENOENT)
