@@ -5,6 +5,7 @@ import time
 
 from tests.harness.admin import TOPIC, alter, create
 from tests.harness.copying import NEVER_CLEANED, SELDOM, CopyingBroker, end_of_copy
+from tests.harness.client import Closed
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import Outcome
 from tests.harness.stores import FAULTS, HELD, SILENCE, S3Mock
@@ -136,7 +137,10 @@ def test_a_store_that_refuses_deletions_still_gets_copies():
 def test_unsynced_records_are_not_copied():
     broker = CopyingBroker("unsynced", faults=True).start_with_table(NEVER_CLEANED, 1)
     broker.fail("fdatasync", "table-0", "EIO")
-    broker.update(1)
+    try:
+        broker.update(1)
+    except (Closed, ConnectionError):
+        pass  # the failed sync may end the broker before it responds
     broker.process.wait(60)
     assert not broker.has_logged("backup.complete") and list(map(end_of_copy, broker.copied("list"))) == [1]
 
