@@ -9,6 +9,12 @@ AREAS["acl"] = ["broker/security/acl", "broker/security/authorizer.c", "broker/r
 # The area "acl" also has the mutants in request handlers that change one of these calls.
 HANDLERS = "broker/api"
 ACL_CALL = re.compile(r"\b(call_may|call_authorize\w*|call_sort_topics|may_see_group_members|acls_lock_out|acls_may_be_stale)\(")
+# The code that decides what the store and the disk keep. The S3 client stays out, because a mutant could send a request to another host.
+AREAS["tier"] = ["broker/%s.c" % name for name in """tier/bucket tier/deleted_topics tier/expiry tier/listing tier/old_copy tier/round tier/tail_request
+    tier/tier tier/upload tier/watch tier/remote/catalog tier/remote/keys tier/store/directory log/log_tier log/remote_checkpoint log/remote_start
+    log/upload/log_upload partition/partition_tier""".split()]
+# The area "tier" also has the log's other mutants whose function or change matches this.
+REMOTE_PART = re.compile(r"remote|local_retention|locally_expired|local_excess|uploaded_segments")
 
 # Patterns below tests/.
 TESTS = """unit/broker/log/**/test_* unit/broker/partition/test_* unit/broker/txn/test_*
@@ -20,10 +26,11 @@ TESTS = """unit/broker/log/**/test_* unit/broker/partition/test_* unit/broker/tx
     integration/protocol/test_pipelining.py integration/security/test_acl* integration/security/test_audit.py
     integration/security/test_permissions.py integration/security/test_repair_access.py integration/security/test_copied_records.py
     integration/http/test_share_lag.py integration/http/test_record_search.py integration/http/test_api_access.py
-    integration/cli/test_offline.py integration/cli/test_cli_share.py integration/http/test_api_security.py integration/http/test_metrics.py""".split()
-# These need root, or measure time or memory under load.
+    integration/cli/test_offline.py integration/cli/test_cli_share.py integration/http/test_api_security.py integration/http/test_metrics.py
+    unit/broker/tier/**/test_* fuzz/fuzz_tier_* integration/tier/test_*""".split()
+# These need root or a network namespace, or measure time or memory under load.
 LEFT_OUT = """test_charged_work test_crash_metadata test_full_disk test_kill test_many_headers test_many_links test_mapped_bounds test_mapped_file_systems
-    test_memory_limit test_open_files test_settings_room test_stall test_stalled_disk test_turns""".split()
+    test_memory_limit test_open_files test_settings_room test_stall test_stalled_disk test_turns test_power_loss test_s3 test_s3_credentials""".split()
 
 
 def mutants_below(paths):
@@ -36,6 +43,8 @@ def mutants_of(name):
     found = mutants_below(AREAS.get(name, [name]))
     if name == "acl":
         found += [mutant for mutant in mutants_below([HANDLERS]) if ACL_CALL.search(mutant.change)]
+    if name == "tier":
+        found += [mutant for mutant in mutants_of("log") if mutant.path not in AREAS[name] and REMOTE_PART.search(mutant.function + mutant.change)]
     return found
 
 

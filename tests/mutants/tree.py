@@ -13,7 +13,7 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 COPIED = ("Makefile", "broker", "client", "common", "conf", "protocol", "tests")
 BUILD = "build/release"
-PROGRAMS = [BUILD + "/penstockd", BUILD + "/penstockd-faults", BUILD + "/penstock"]
+PROGRAMS = [BUILD + "/penstockd", BUILD + "/penstockd-faults", BUILD + "/penstock", BUILD + "/store-driver"]
 MEMORY_DISK = "/dev/shm"
 NOBODY = 65534
 BYTES_MAX = 4 << 30  # of one file, and of one process's memory
