@@ -57,8 +57,8 @@ def objects_expire_by_request_size_and_time():
     change(broker, {"retention.ms": HOUR_MS})
     broker.shift_clock(2 * HOUR_MS)
     broker.fill("t", 4)
-    wait_for_objects(broker, 3)
-    assert broker.offset("t", EARLIEST) == 12
+    broker.wait_for_offset("t", EARLIEST_LOCAL, 25)  # local retention closes segments at any offset
+    assert broker.offset("t", EARLIEST) == 12 and len(broker.values("t", offset=12)) == 13
     assert alter(broker.client(), BROKER, "", {"penstock.log.cleanup.paused": None})[0] == 0
     broker.wait_for_offset("t", EARLIEST, 25)
     wait_for_objects(broker, 0)
