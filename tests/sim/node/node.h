@@ -35,6 +35,8 @@ extern struct sim_node {
     struct arena *arena; /* holds all that the fixture returns */
     bool holds_workers;  /* their jobs stay queued */
     int64_t reading_us;  /* passes with each reading of the monotonic clock, so that work takes time */
+    bool is_behind;      /* the controllers */
+    int64_t silence_ms;  /* of the controllers */
 } node;
 
 void node_open(void);
@@ -65,7 +67,8 @@ void node_assign(const char *topic, int32_t index, const char *replicas, const c
 /* These accept extra settings too. A NULL value removes the setting. */
 void node_set_topic(const char *topic, const char *name, const char *value);
 void node_set_group(const char *group, const char *name, const char *value);
-void node_set_broker(int32_t id, bool is_fenced); /* brokers 1 to 4 begin unfenced */
+void node_set_default(const char *name, const char *value); /* for all brokers; node.options stays as it is */
+void node_set_broker(int32_t id, bool is_fenced);           /* brokers 1 to 4 begin unfenced */
 void node_set_feature(const char *name, int16_t level);
 /* Adds the ACL with this id, or removes it if `acl` is NULL. */
 void node_set_acl(uint8_t id, const struct acl *acl);

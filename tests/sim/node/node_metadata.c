@@ -5,6 +5,7 @@
 #include "broker/metadata/image/image_internal.h"
 #include "broker/metadata/image/record.h"
 #include "broker/metadata/own_topics.h"
+#include "broker/metadata/quorum_state.h"
 #include "broker/partition/topic_config.h"
 #include "tests/sim/node/node.h"
 
@@ -50,6 +51,18 @@ enum pst_status metadata_subscribe(struct metadata *md, metadata_subscriber subs
 enum pst_status metadata_subscribe_early(struct metadata *md, metadata_subscriber subscriber, void *arg)
 {
     return metadata_subscribe(md, subscriber, arg);
+}
+
+bool quorum_is_behind(struct metadata *md)
+{
+    (void)md;
+    return node.is_behind;
+}
+
+struct quorum_state quorum_state_of(struct metadata *md)
+{
+    (void)md;
+    return (struct quorum_state){.silence_us = node.silence_ms * 1000};
 }
 
 bool own_topic_create(const struct own_topic *wanted)
@@ -262,6 +275,11 @@ void node_set_topic(const char *topic, const char *name, const char *value)
 void node_set_group(const char *group, const char *name, const char *value)
 {
     set_node_config(METADATA_RESOURCE_GROUP, str_of(group), (struct uuid){{0}}, str_of(name), value);
+}
+
+void node_set_default(const char *name, const char *value)
+{
+    set_node_config(METADATA_RESOURCE_BROKER, STR_LITERAL(""), (struct uuid){{0}}, str_of(name), value);
 }
 
 void node_set_broker(int32_t id, bool is_fenced)

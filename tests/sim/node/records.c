@@ -184,11 +184,16 @@ static struct log_slice slice_of_batch(struct log *log, int64_t offset)
 
 struct wire_records node_read(const char *topic, int32_t index)
 {
+    return node_read_from(topic, index, node_offsets(topic, index).start);
+}
+
+struct wire_records node_read_from(const char *topic, int32_t index, int64_t offset)
+{
     struct log *log = partition_log(node_partition(topic, index));
     struct buf bytes;
 
     buf_init(&bytes, RECORDS_BYTES_MAX);
-    for (int64_t offset = log_offsets(log).start; offset < log_offsets(log).end;) {
+    while (offset < log_offsets(log).end) {
         struct log_slice slice = slice_of_batch(log, offset);
         uint8_t *batch = malloc(slice.length_bytes);
 

@@ -22,6 +22,7 @@ void node_produce(const char *topic, int32_t index, const char *text);
 void node_end_txn(const char *topic, int32_t index, int64_t producer_id, bool commit);
 
 struct wire_records node_read(const char *topic, int32_t index); /* the whole log */
+struct wire_records node_read_from(const char *topic, int32_t index, int64_t offset);
 /* Changes the last byte of the batch with this offset, in its file. A second call undoes that. */
 void node_damage(const char *topic, int32_t index, int64_t offset);
 void node_delete_records(const char *topic, int32_t index, int64_t start_offset);

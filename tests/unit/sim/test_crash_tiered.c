@@ -1,6 +1,7 @@
 /* A log with a remote part keeps its start, its epochs and its producers through crashes and lost files. */
 #include "broker/log/log_tier.h"
 
+#include "broker/log/compaction/compaction.h"
 #include "broker/log/files/manifest.h"
 #include "broker/log/log_fetch.h"
 #include "broker/log/remote_checkpoint.h"
@@ -16,6 +17,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -192,6 +194,75 @@ static void a_wrong_epoch_in_the_last_batch_is_not_uploaded(void **state)
     log_upload_free(&upload);
 }
 
+static enum pst_status try_upload(int64_t offset)
+{
+    struct log_upload upload;
+    enum pst_status status = log_next_upload(fixture.log, offset, 9, &upload);
+
+    if (status == PST_OK)
+        status = log_upload_verify(&upload, 1000);
+    log_upload_free(&upload);
+    return status;
+}
+
+static void only_a_closed_and_synced_segment_is_uploaded(void **state)
+{
+    (void)state;
+    assert_int_equal(try_upload(MARKER), PST_NOT_FOUND);
+    append_plain(4, 10);
+    log_set_high_watermark(fixture.log, INT64_MAX);
+    assert_int_equal(log_roll_below(fixture.log, MARKER), PST_OK);
+    assert_int_equal(log_backlog(fixture.log, 0).active_offset, MARKER);
+    assert_int_equal(log_roll_below(fixture.log, END), PST_OK);
+    assert_int_equal(try_upload(MARKER), PST_NOT_FOUND);
+    workers_drain(fixture.workers);
+    assert_int_equal(try_upload(MARKER), PST_OK);
+}
+
+static void an_upload_keeps_its_bytes_through_a_truncation(void **state)
+{
+    struct log_upload upload;
+
+    (void)state;
+    assert_int_equal(log_next_upload(fixture.log, 12, 9, &upload), PST_OK);
+    assert_int_equal(log_truncate(fixture.log, 15), PST_OK);
+    append_plain(7, 10);
+    assert_int_equal(log_upload_verify(&upload, 1000), PST_OK);
+    log_upload_free(&upload);
+}
+
+static void an_object_without_timestamps_has_the_age_of_its_file(void **state)
+{
+    struct batch_spec spec = {.count = 1, .timestamp_ms = NO_TIMESTAMP};
+    const struct timespec times[] = {{.tv_sec = 77}, {.tv_sec = 77}};
+    struct log_upload upload;
+    uint32_t size;
+    uint8_t *bytes = batch_make(&spec, &size);
+
+    (void)state;
+    assert_int_equal(log_roll_below(fixture.log, INT64_MAX), PST_OK);
+    append_in_epoch(bytes, size, APPEND_FROM_CLIENT, 4);
+    assert_int_equal(log_roll_below(fixture.log, INT64_MAX), PST_OK);
+    workers_drain(fixture.workers);
+    log_set_high_watermark(fixture.log, INT64_MAX);
+    assert_int_equal(utimensat(AT_FDCWD, path_in(fixture.path, "00000000000000000025.log"), times, 0), 0);
+    upload = upload_at(END, 1000);
+    assert_int_equal(upload.object.max_timestamp_ms, 77000);
+    log_upload_free(&upload);
+}
+
+static void a_wrong_offset_in_the_last_batch_is_not_uploaded(void **state)
+{
+    struct log_upload upload = upload_at(12, 1000);
+
+    (void)state;
+    for (uint8_t offset = 14; offset <= 16; offset++) {
+        assert_int_equal(pwrite(upload.fd, &offset, 1, upload.object.log_bytes / 2 + 7), 1);
+        assert_int_equal(try_upload(12), offset == 15 ? PST_OK : PST_CORRUPT);
+    }
+    log_upload_free(&upload);
+}
+
 /* ---- the two starts ---- */
 
 static void only_uploaded_segments_leave_the_disk(void **state)
@@ -244,6 +315,107 @@ static void no_single_file_holds_the_start_or_the_epochs(void **state)
         reopen((i & 2) != 0);
         expect_starts(2, 18);
     }
+}
+
+static void remove_log_file(const char *name)
+{
+    assert_int_equal(unlink(path_in(fixture.path, name)), 0);
+}
+
+static void open_with_checkpoint(int64_t log_start)
+{
+    struct log_opening opening = {.path = fixture.path, .log_start_checkpoint = log_start};
+    char *text;
+
+    assert_int_equal(log_open(&fixture.env, NULL, &opening, &fixture.config, &fixture.log, &text), PST_OK);
+}
+
+static void the_directorys_checkpoint_moves_neither_start(void **state)
+{
+    (void)state;
+    tier_up_to(6);
+    log_fixture_close(&fixture);
+    open_with_checkpoint(18);
+    expect_starts(0, 6);
+}
+
+static void the_epochs_give_the_start_if_both_of_its_files_are_bad(void **state)
+{
+    (void)state;
+    tier_up_to(18);
+    raise_start(2);
+    log_fixture_close(&fixture);
+    remove_log_file(MANIFEST_FILE);
+    file_put(path_in(fixture.path, REMOTE_CHECKPOINT_FILE), "1\n0\n9\n0\n0\n", 10); /* the CRC is wrong */
+    open_with_checkpoint(18);
+    expect_starts(2, 18);
+    log_fixture_close(&fixture);
+    remove_log_file(MANIFEST_FILE);
+    remove_log_file(REMOTE_CHECKPOINT_FILE);
+    fixture.config.uploads = true;
+    open_with_checkpoint(18);
+    expect_starts(2, 18);
+}
+
+static void the_checkpoint_completes_an_old_or_shortened_file_of_epochs(void **state)
+{
+    static const char *const texts[] = {"0\n1\n0 0\n", "0\n3\n2 12\n3 18\n4 24\n"};
+
+    (void)state;
+    tier_up_to(18);
+    for (int i = 0; i < 2; i++) {
+        log_fixture_close(&fixture);
+        file_put(path_in(fixture.path, EPOCH_CACHE_FILE), texts[i], strlen(texts[i]));
+        reopen(true);
+        expect_starts(0, 18);
+    }
+}
+
+static void a_replica_without_segments_begins_at_the_log_start(void **state)
+{
+    (void)state;
+    tier_up_to(MARKER);
+    log_fixture_close(&fixture);
+    remove_log_file("00000000000000000024.log");
+    open_with_checkpoint(MARKER);
+    expect_starts(0, 0);
+}
+
+static void a_release_beyond_the_high_watermark_is_ignored(void **state)
+{
+    (void)state;
+    tier_up_to(END + 1);
+    expect_starts(0, 0);
+}
+
+static void local_retention_by_time_closes_the_active_segment(void **state)
+{
+    (void)state;
+    fixture.config.local_retention_bytes = -1;
+    fixture.config.local_retention_ms = 60000;
+    reopen(true);
+    append_plain(4, 10);
+    log_set_high_watermark(fixture.log, INT64_MAX);
+    tier_up_to(MARKER);
+    expect_starts(0, 0);
+    manual_clock_advance_ms(&fixture.clock, 61000);
+    assert_int_equal(log_local_excess_end(fixture.log), MARKER);
+    tier_up_to(END + 3);
+    expect_starts(0, MARKER); /* the segment is not yet synced */
+    workers_drain(fixture.workers);
+    log_retain(fixture.log);
+    expect_starts(0, END + 3);
+}
+
+static void a_log_with_a_remote_part_is_not_compacted(void **state)
+{
+    (void)state;
+    tier_up_to(6);
+    fixture.config.compact = true;
+    reopen(true);
+    assert_false(log_is_compacted(fixture.log));
+    raise_start(6);
+    assert_true(log_is_compacted(fixture.log));
 }
 
 static int open_without_room(const char *path, int flags, mode_t mode)
@@ -440,9 +612,20 @@ int main(void)
         CASE(an_object_has_its_checksums_and_later_aborts),
         CASE(damage_and_open_transactions_are_not_uploaded),
         CASE(a_wrong_epoch_in_the_last_batch_is_not_uploaded),
+        CASE(only_a_closed_and_synced_segment_is_uploaded),
+        CASE(an_upload_keeps_its_bytes_through_a_truncation),
+        CASE(an_object_without_timestamps_has_the_age_of_its_file),
+        CASE(a_wrong_offset_in_the_last_batch_is_not_uploaded),
         CASE(only_uploaded_segments_leave_the_disk),
         CASE(total_retention_needs_no_store_unless_it_lacks_timestamps),
         CASE(no_single_file_holds_the_start_or_the_epochs),
+        CASE(the_directorys_checkpoint_moves_neither_start),
+        CASE(the_epochs_give_the_start_if_both_of_its_files_are_bad),
+        CASE(the_checkpoint_completes_an_old_or_shortened_file_of_epochs),
+        CASE(a_replica_without_segments_begins_at_the_log_start),
+        CASE(a_release_beyond_the_high_watermark_is_ignored),
+        CASE(local_retention_by_time_closes_the_active_segment),
+        CASE(a_log_with_a_remote_part_is_not_compacted),
         CASE(tiering_frees_a_full_disk),
         CASE(a_crash_in_local_retention_never_raises_the_start),
         CASE(a_crash_in_a_restart_leaves_a_prefix_with_its_producers),

@@ -19,20 +19,6 @@ static const struct broker_options options = {.authorizer_class_name = "Standard
                                               .allow_everyone_if_no_acl_found = true};
 static struct acl_authorizer *authorizer;
 static struct principal *alice;
-static bool is_behind;
-static int64_t silence_ms;
-
-bool quorum_is_behind(struct metadata *md)
-{
-    (void)md;
-    return is_behind;
-}
-
-struct quorum_state quorum_state_of(struct metadata *md)
-{
-    (void)md;
-    return (struct quorum_state){.silence_us = silence_ms * 1000};
-}
 
 static void follow_with_faults(void *arg, const struct metadata_image *image,
                                const struct metadata_delta *delta)
@@ -170,13 +156,13 @@ static void a_broker_that_may_have_missed_a_change_does_not_rely_on_its_acls(voi
 
     (void)state;
     node_set_acl(1, &on_cluster);
-    silence_ms = STALE_ACLS_MS;
+    node.silence_ms = STALE_ACLS_MS;
     assert_false(acls_may_be_stale(&api));
-    silence_ms++;
+    node.silence_ms++;
     assert_true(acls_may_be_stale(&api));
     assert_false(acls_lock_out(&api, &principal_anonymous));
-    silence_ms = 0;
-    is_behind = true;
+    node.silence_ms = 0;
+    node.is_behind = true;
     assert_true(acls_may_be_stale(&api) && acls_lock_out(&api, &principal_anonymous));
     assert_false(acls_lock_out(&api, alice));
     api.authorizer = NULL;
@@ -262,9 +248,9 @@ static void a_broker_with_stale_acls_leaves_an_unclean_election_to_the_controlle
     (void)state;
     add_prefix(1, ACL_ALLOW, "team", "*");
     assert_true(call_may(&call, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME));
-    is_behind = true;
+    node.is_behind = true;
     forced_election_forward(&call);
-    is_behind = false;
+    node.is_behind = false;
     assert_ptr_equal(forwarded, &call);
     assert_null(call.state);
 }

@@ -1,0 +1,447 @@
+#include "tests/sim/node/tiering.h"
+
+#include "broker/tier/remote/chunk_cache.h"
+#include "broker/tier/store/store_internal.h"
+#include "tests/sim/node/faults.h"
+#include "tests/sim/node/lockstep.h"
+#include "tests/support/temp_dir.h"
+
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define TEXT_BYTES_MAX (1 << 20)
+
+struct tiering tiering;
+
+static struct tiering_parts {
+    char *bucket;       /* NULL while the fixture is closed */
+    struct store *view; /* the test's own access to the bucket */
+    struct store_driver driver;
+    struct tier_settings settings;
+    struct tier_key prefix;
+    struct buf requests; /* one on each line */
+    const char *awaited;
+    void (*act)(void);
+} parts;
+
+/* ---- the functions that the broker calls ---- */
+
+/* The service takes its monotonic time from the system. */
+REDIRECTED(clock_gettime);
+REDIRECTED(usleep);
+
+int __wrap_clock_gettime(clockid_t id, struct timespec *ret)
+{
+    if (parts.bucket == NULL || id != CLOCK_MONOTONIC)
+        return __real_clock_gettime(id, ret);
+    ret->tv_sec = node.disk.clock.now_us / 1000000;
+    ret->tv_nsec = node.disk.clock.now_us % 1000000 * 1000;
+    return 0;
+}
+
+int __wrap_usleep(useconds_t duration_us)
+{
+    if (parts.bucket == NULL)
+        return __real_usleep(duration_us);
+    node_pass_ms(duration_us / 1000);
+    return 0;
+}
+
+bool metadata_is_standalone(const struct metadata *md)
+{
+    (void)md;
+    return tiering.is_standalone;
+}
+
+void metadata_store_extra_configs(struct metadata *md, const struct metadata_config *configs, unsigned count,
+                                  struct arena *arena, struct metadata_op *op)
+{
+    (void)md;
+    (void)arena;
+    assert_true(count == 1 && str_equal_text(configs->name, "penstock.log.cleanup.paused"));
+    assert_true(str_equal_text(configs->value, "true"));
+    assert_null(tiering.pause);
+    tiering.pause = op;
+}
+
+/* ---- the broker's requests ---- */
+
+static bool matches_pattern(const char *pattern, const char *text)
+{
+    return pattern != NULL && fnmatch(pattern, text, 0) == 0;
+}
+
+static bool admit_request(const char *verb, const char *key, struct store_error *error)
+{
+    struct tier_key request = tier_key_of("%s %s", verb, key);
+    bool were_allowed = faults_allow(false);
+
+    buf_printf(&parts.requests, "%s\n", request.text);
+    if (matches_pattern(parts.awaited, request.text)) {
+        parts.awaited = NULL;
+        node.holds_workers = true;
+        parts.act();
+        node.holds_workers = false;
+    }
+    faults_allow(were_allowed);
+    if (!matches_pattern(tiering.failing, request.text))
+        return true;
+    store_fail(error, PST_IO, "wait", "the store is down");
+    return false;
+}
+
+static enum pst_status put_if_admitted(struct store *store, const char *key, const struct store_body *body,
+                                       struct store_error *error)
+{
+    return admit_request("PUT", key, error) ? directory_driver.put(store, key, body, error) : PST_IO;
+}
+
+static enum pst_status list_if_admitted(struct store *store, const struct store_listing *listing,
+                                        struct store_error *error)
+{
+    const char *key = listing->after[0] == '\0' ? listing->prefix : listing->after;
+
+    return admit_request("LIST", key, error) ? directory_driver.list(store, listing, error) : PST_IO;
+}
+
+static enum pst_status sync_if_admitted(struct store *store, const char *prefix, struct store_error *error)
+{
+    return admit_request("SYNC", prefix, error) ? directory_driver.sync(store, prefix, error) : PST_IO;
+}
+
+static enum pst_status remove_if_admitted(struct store *store, const char *key, struct store_error *error)
+{
+    return admit_request("DELETE", key, error) ? directory_driver.remove(store, key, error) : PST_IO;
+}
+
+unsigned tiering_requests(const char *pattern)
+{
+    char *lines = arena_str_dup(node.arena, buf_view(&parts.requests));
+    unsigned count = 0;
+
+    assert_int_equal(parts.requests.status, PST_OK);
+    while (lines != NULL && *lines != '\0')
+        count += matches_pattern(pattern, strsep(&lines, "\n"));
+    parts.requests.length = 0;
+    return count;
+}
+
+void tiering_before(const char *pattern, void (*act)(void))
+{
+    assert_null(parts.awaited);
+    parts.awaited = pattern;
+    parts.act = act;
+}
+
+/* ---- the service ---- */
+
+static struct store *open_bucket(void)
+{
+    struct store_settings settings = {.url = node.options.tier_url, .files = node.disk.env.files};
+    struct store_error error;
+    struct store *store = NULL;
+
+    assert_int_equal(store_open(&settings, &store, &error), PST_OK);
+    return store;
+}
+
+static void attach_anew(struct partition *partition, void *arg)
+{
+    (void)arg;
+    remote_log_free(partition->remote);
+    partition->remote = NULL;
+    log_set_deletable_end(partition_log(partition), -1);
+    log_set_tiered_end(partition_log(partition), -1);
+    assert_true(tier_attach(tiering.tier, partition));
+}
+
+static void start_tier_service(void)
+{
+    struct tier_settings *settings = &parts.settings;
+
+    *settings = (struct tier_settings){.options = &node.options,
+                                       .clock = node.env.clock,
+                                       .files = node.disk.env.files,
+                                       .store = open_bucket(),
+                                       .registry = node.env.registry,
+                                       .metadata = node.env.metadata,
+                                       .control = node.disk.workers,
+                                       .cluster_id = "c",
+                                       .dir = node.disk.root};
+    settings->store->driver = &parts.driver;
+    assert_int_equal(
+        chunk_cache_new(&node.options, settings->files, settings->store, settings->dir, &settings->cache),
+        PST_OK);
+    assert_int_equal(tier_new(settings, &tiering.tier), PST_OK);
+    registry_each(node.env.registry, attach_anew, NULL);
+}
+
+static void stop_tier_service(void)
+{
+    chunk_cache_stop(parts.settings.cache);
+    tier_stop(tiering.tier);
+    tier_free(tiering.tier);
+    chunk_cache_free(parts.settings.cache);
+    store_close(parts.settings.store);
+}
+
+static void note_deleted_topics(void *arg, const struct metadata_image *image,
+                                const struct metadata_delta *delta)
+{
+    (void)arg;
+    (void)image;
+    for (size_t i = 0; i < delta->topic_count; i++) {
+        if (delta->topics[i].after == NULL)
+            tier_delete_topic(tiering.tier, delta->topics[i].before);
+    }
+}
+
+int tiering_set_up(void **state)
+{
+    struct uuid id;
+
+    (void)state;
+    node_open();
+    tiering = (struct tiering){0};
+    parts = (struct tiering_parts){.bucket = temp_dir_make(), .driver = directory_driver};
+    parts.driver.put = put_if_admitted;
+    parts.driver.list = list_if_admitted;
+    parts.driver.sync = sync_if_admitted;
+    parts.driver.remove = remove_if_admitted;
+    buf_init(&parts.requests, TEXT_BYTES_MAX);
+    free(node.options.tier_url);
+    node.options.tier_url = strdup(arena_printf(node.arena, "file://%s", parts.bucket));
+    node.options.remote_log_manager_task_interval_ms = TICK_MS;
+    node.options.tier_delete_delay_ms = DELAY_TICKS * TICK_MS;
+    parts.view = open_bucket();
+    assert_int_equal(metadata_subscribe(node.env.metadata, note_deleted_topics, NULL), PST_OK);
+    node_add_topic("t", "1");
+    node_set_topic("t", "remote.storage.enable", "true");
+    id = node_topic_id("t");
+    parts.prefix = tier_partition_prefix("c", STR_LITERAL("t"), &id, 0);
+    start_tier_service();
+    return 0;
+}
+
+int tiering_tear_down(void **state)
+{
+    (void)state;
+    assert_null(parts.awaited);
+    assert_null(tiering.pause);
+    stop_tier_service();
+    store_close(parts.view);
+    buf_free(&parts.requests);
+    temp_dir_remove(parts.bucket);
+    parts.bucket = NULL;
+    node_stop();
+    node_close();
+    return 0;
+}
+
+void tiering_restart(void)
+{
+    stop_tier_service();
+    start_tier_service();
+}
+
+void tiering_restore(void)
+{
+    tiering_put_key(tier_owner_key("c", 2).text, 0);
+    node_set_default(TIER_GENERATION_CONFIG, "2");
+    tiering_restart();
+}
+
+static void retain_replica(struct partition *partition, void *arg)
+{
+    (void)arg;
+    log_retain(partition_log(partition));
+}
+
+void tiering_tick(unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        node_pass_ms(TICK_MS);
+        tier_tick(tiering.tier);
+        node_settle();
+        registry_each(node.env.registry, retain_replica, NULL);
+    }
+}
+
+/* ---- the partition ---- */
+
+struct log *tiering_log(void)
+{
+    return partition_log(node_partition("t", 0));
+}
+
+void tiering_fill(unsigned segment_count)
+{
+    for (unsigned i = 0; i < segment_count; i++) {
+        node_produce("t", 0, "a b");
+        assert_int_equal(log_roll_below(tiering_log(), INT64_MAX), PST_OK);
+    }
+    node_settle();
+}
+
+void tiering_release(void)
+{
+    node_set_topic("t", "local.retention.bytes", "0");
+}
+
+void tiering_move(unsigned segment_count)
+{
+    tiering_fill(segment_count);
+    tiering_release();
+    tiering_tick(2);
+    assert_int_equal(node_offsets("t", 0).local_start, node_offsets("t", 0).end);
+    node_set_topic("t", "local.retention.bytes", NULL);
+}
+
+void tiering_follow(void)
+{
+    node_assign("t", 0, "12", "21");
+}
+
+void tiering_lead(void)
+{
+    node_assign("t", 0, "12", "1");
+}
+
+void tiering_cut(int64_t offset)
+{
+    struct partition *partition = node_partition("t", 0);
+    struct follow_response response = {.offset = node_offsets("t", 0).end,
+                                       .diverging_epoch = log_epoch_at(tiering_log(), offset),
+                                       .diverging_end_offset = offset};
+
+    tiering_follow();
+    response.leader_epoch = partition_leader_epoch(partition);
+    partition_follow(partition, &response);
+    assert_int_equal(node_offsets("t", 0).end, offset);
+    tiering_lead();
+}
+
+struct tier_partition_status tiering_status(void)
+{
+    struct tier_partition_status status;
+
+    assert_true(tier_partition_status(node_partition("t", 0), &status));
+    return status;
+}
+
+/* ---- the test's own access to the store ---- */
+
+struct tier_object tiering_object(int64_t first_offset, int64_t next_offset)
+{
+    struct tier_object object = {.first_offset = first_offset,
+                                 .next_offset = next_offset,
+                                 .max_timestamp_ms = node_wall_ms(),
+                                 .log_bytes = 50 * (next_offset - first_offset),
+                                 .size_bytes = 50 * (next_offset - first_offset) + 100,
+                                 .last_epoch = log_epoch_at(tiering_log(), next_offset - 1)};
+    struct log_offsets offsets = node_offsets("t", 0);
+
+    if (next_offset > offsets.local_start && next_offset <= offsets.end)
+        object.last_crc = records_info(node_read_from("t", 0, next_offset - 1)).crc;
+    return object;
+}
+
+const char *tiering_key(struct tier_object object)
+{
+    char name[TIER_OBJECT_NAME_BYTES];
+
+    tier_object_format(&object, name);
+    return arena_printf(node.arena, "%s%s", parts.prefix.text, name);
+}
+
+void tiering_put_key(const char *key, int64_t size_bytes)
+{
+    struct str zeros = str_of_bytes(arena_alloc_zero(node.arena, (size_t)size_bytes + 1), (size_t)size_bytes);
+    struct store_error error;
+
+    assert_int_equal(store_put_bytes(parts.view, key, zeros, &error), PST_OK);
+}
+
+void tiering_put(struct tier_object object)
+{
+    tiering_put_key(tiering_key(object), object.size_bytes);
+}
+
+void tiering_put_start(int64_t generation, int64_t leader_epoch, int64_t offset)
+{
+    const struct start_marker marker = {generation, leader_epoch, offset};
+
+    tiering_put_key(tier_start_key(parts.prefix.text, &marker).text, 0);
+}
+
+struct key_search {
+    const char *pattern;
+    bool removes;
+    unsigned count;
+};
+
+static enum pst_status visit_matching_key(void *context, const struct store_entry *entry)
+{
+    struct key_search *search = context;
+    struct store_error error;
+
+    if (!matches_pattern(search->pattern, entry->key.at))
+        return PST_OK;
+    search->count++;
+    return search->removes ? store_delete(parts.view, entry->key.at, &error) : PST_OK;
+}
+
+static unsigned search_keys(struct key_search search)
+{
+    const struct store_listing listing = {.prefix = "c/", .visit = visit_matching_key, .context = &search};
+    struct store_error error;
+
+    assert_int_equal(store_list(parts.view, &listing, &error), PST_OK);
+    return search.count;
+}
+
+unsigned tiering_count(const char *pattern)
+{
+    return search_keys((struct key_search){.pattern = pattern});
+}
+
+void tiering_remove(const char *pattern)
+{
+    assert_true(search_keys((struct key_search){.pattern = pattern, .removes = true}) > 0);
+}
+
+void tiering_lose(int64_t next_offset)
+{
+    tiering_remove(tier_key_of("%s%020" PRId64 "-*", parts.prefix.text, next_offset).text);
+}
+
+static enum pst_status describe_key(void *context, const struct store_entry *entry)
+{
+    struct str name = tier_key_last_part(entry->key);
+    const char *kind = str_take_prefix(&name, TIER_STRAY_PREFIX) ? TIER_STRAY_PREFIX : "";
+    const char **text = context;
+    struct start_marker marker;
+    struct tier_object object;
+
+    if (tier_parse_start(name, &marker))
+        *text = arena_printf(node.arena, "%s start-%" PRId64, *text, marker.offset);
+    else if (tier_object_parse(name, &object))
+        *text = arena_printf(node.arena, "%s %s%" PRId64 "-%" PRId64, *text, kind, object.first_offset,
+                             object.next_offset);
+    else
+        return PST_CORRUPT;
+    return PST_OK;
+}
+
+const char *tiering_objects(void)
+{
+    const char *text = "";
+    const struct store_listing listing = {
+        .prefix = parts.prefix.text, .visit = describe_key, .context = &text};
+    struct store_error error;
+
+    assert_int_equal(store_list(parts.view, &listing, &error), PST_OK);
+    return text + strspn(text, " ");
+}

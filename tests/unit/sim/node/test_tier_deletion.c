@@ -1,0 +1,616 @@
+/* Which objects a broker deletes from the store, when it does so, and what must stop it. */
+#include "tests/sim/node/tiering.h"
+
+#include <inttypes.h>
+
+#define LISTING "LIST c/topics/*"
+
+static void set_number(const char *name, int64_t value)
+{
+    node_set_topic("t", name, arena_printf(node.arena, "%" PRId64, value));
+}
+
+/* ---- retention ---- */
+
+static void an_object_expires_after_retention_ms_and_goes_after_the_delay(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    node_pass_ms(HOUR_MS);
+    tiering_move(1);
+    set_number("retention.ms", HOUR_MS + 5 * TICK_MS);
+    tiering_tick(1);
+    assert_starts(0, 4);
+    tiering_tick(1);
+    assert_starts(2, 4);
+    assert_int_equal(tiering_status().objects, 1);
+    tiering_tick(DELAY_TICKS - 1);
+    assert_objects("0-2 2-4 start-2");
+    tiering_tick(1);
+    assert_objects("2-4 start-2");
+    assert_int_equal(node_logged("tier.expired"), 1);
+}
+
+static void a_newer_object_keeps_the_older_ones_after_it(void **state)
+{
+    struct tier_object old;
+
+    (void)state;
+    tiering_move(2);
+    old = tiering_object(2, 4);
+    old.max_timestamp_ms = 1;
+    tiering_lose(4);
+    tiering_put(old);
+    tiering_restart();
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-2 2-4");
+}
+
+static void nothing_expires_without_a_limit_or_under_another_policy(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    set_number("retention.ms", -1);
+    tiering_tick(1);
+    node_set_topic("t", "cleanup.policy", "compact");
+    set_number("retention.ms", 0);
+    set_number("retention.bytes", 0);
+    tiering_tick(1);
+    node_set_topic("t", "penstock.deliver.to", "u");
+    node_set_topic("t", "cleanup.policy", NULL);
+    tiering_tick(1);
+    assert_starts(0, 2);
+    node_set_topic("t", "penstock.deliver.to", NULL);
+    set_number("retention.bytes", -1);
+    tiering_tick(1);
+    assert_starts(2, 2);
+}
+
+/* Each offset of these objects has 50 bytes. */
+static void retention_bytes_counts_each_offset_once(void **state)
+{
+    static const struct {
+        int64_t remote_bytes;
+        int64_t start;
+    } steps[] = {{201, 0}, {200, 2}, {101, 2}, {100, 4}, {1, 4}, {0, 6}};
+    struct tier_object stray;
+    int64_t local_bytes;
+
+    (void)state;
+    tiering_move(3);
+    tiering_fill(1);
+    local_bytes = (int64_t)node_read_from("t", 0, 6).length;
+    stray = tiering_object(0, 1);
+    stray.last_epoch++;
+    tiering_remove("*.seg");
+    tiering_put(stray);
+    tiering_put(tiering_object(0, 2));
+    tiering_put(tiering_object(0, 4));
+    tiering_put(tiering_object(4, 8));
+    tiering_restart();
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        set_number("retention.bytes", local_bytes + steps[i].remote_bytes);
+        tiering_tick(1);
+        assert_starts(steps[i].start, 6);
+    }
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-1 4-8 start-6 stray-0-1");
+}
+
+static void keep_for_ever(void)
+{
+    set_number("retention.bytes", -1);
+}
+
+static void a_change_during_a_listing_stops_the_expiry(void **state)
+{
+    void (*const changes[])(void) = {keep_for_ever, tiering_follow};
+
+    (void)state;
+    tiering_move(1);
+    for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
+        tiering_restart();
+        set_number("retention.bytes", 0);
+        tiering_before(LISTING, changes[i]);
+        tiering_tick(2);
+        assert_starts(0, 2);
+    }
+    tiering_lead();
+    tiering_tick(1);
+    assert_starts(2, 2);
+}
+
+static void a_leader_that_is_behind_its_controllers_takes_no_step(void **state)
+{
+    (void)state;
+    tiering_move(3);
+    node_delete_records("t", 0, 2);
+    tiering_tick(1);
+    node.is_behind = true;
+    node_delete_records("t", 0, 4);
+    set_number("retention.ms", 1);
+    tiering_tick(MANY_TICKS);
+    assert_starts(4, 6);
+    assert_objects("0-2 2-4 4-6 start-2");
+    node.is_behind = false;
+    tiering_tick(DELAY_TICKS);
+    assert_objects("2-4 4-6 start-6");
+    tiering_before("DELETE *.seg", tiering_follow);
+    tiering_tick(MANY_TICKS);
+    assert_objects("4-6 start-6");
+}
+
+static void a_pause_keeps_the_objects_below_the_start(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    node_delete_records("t", 0, 2);
+    node.options.log_cleanup_paused = true;
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-2 start-2");
+}
+
+static void many_objects_go_within_one_tick(void **state)
+{
+    (void)state;
+    tiering_move(70);
+    node_delete_records("t", 0, 139);
+    tiering_tick(DELAY_TICKS + 1);
+    assert_objects("138-140 start-139");
+}
+
+/* ---- start markers ---- */
+
+static void the_marker_comes_first_and_failed_steps_are_repeated(void **state)
+{
+    (void)state;
+    tiering_move(3);
+    node_delete_records("t", 0, 1);
+    tiering_tick(1);
+    node_delete_records("t", 0, 4);
+    tiering.failing = "PUT *";
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-2 2-4 4-6 start-1");
+    tiering.failing = "DELETE *";
+    tiering_tick(1);
+    tiering_restart();
+    tiering_tick(1);
+    tiering.failing = "DELETE *.seg";
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-2 2-4 4-6 start-4");
+    tiering.failing = NULL;
+    tiering_requests("*");
+    tiering_tick(2);
+    assert_objects("4-6 start-4");
+    assert_int_equal(tiering_requests("* c/topics/*"), 2);
+}
+
+static void a_leader_deletes_nothing_that_its_successor_needs(void **state)
+{
+    (void)state;
+    tiering_move(3);
+    tiering_put_start(1, 9, 2);
+    tiering_restart();
+    node_delete_records("t", 0, 6);
+    tiering_tick(MANY_TICKS);
+    assert_objects("2-4 4-6 start-2");
+}
+
+static void a_higher_marker_raises_the_start_only_over_missing_objects(void **state)
+{
+    (void)state;
+    tiering_move(2);
+    tiering_fill(1);
+    tiering_put_start(1, 1, 4);
+    tiering_follow();
+    tiering_lead();
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-2 2-4 4-6 start-0");
+    tiering_follow();
+    tiering_put_start(1, 3, 6);
+    tiering_lose(2);
+    tiering_lead();
+    tiering_tick(1);
+    assert_starts(4, 4);
+    assert_int_equal(node_logged("tier.objects.missing"), 0);
+}
+
+static void the_marker_of_another_generation_hides_no_loss(void **state)
+{
+    (void)state;
+    tiering_move(2);
+    tiering_put_start(1, 9, 4);
+    tiering_put_start(3, 0, 3);
+    tiering_lose(2);
+    tiering_restore();
+    tiering_tick(1);
+    assert_true(tiering_status().has_gap);
+    tiering_tick(MANY_TICKS);
+    assert_starts(0, 4);
+    assert_objects("2-4 start-0 start-3");
+}
+
+/* ---- strays ---- */
+
+static void only_retention_ms_removes_what_an_election_has_cut_off(void **state)
+{
+    (void)state;
+    tiering_fill(3);
+    tiering_tick(1);
+    tiering_cut(2);
+    tiering_fill(1);
+    tiering.failing = "PUT */stray-*";
+    tiering_tick(1);
+    tiering.failing = NULL;
+    tiering_tick(1);
+    assert_objects("0-2 2-4 2-4 4-6 stray-2-4 stray-4-6");
+    assert_int_equal(node_logged("tier.objects.stray"), 1);
+    tiering_fill(1);
+    node_delete_records("t", 0, 6);
+    tiering_restart();
+    tiering_tick(MANY_TICKS);
+    assert_objects("2-4 4-6 start-6 stray-2-4 stray-4-6");
+    set_number("retention.ms", 1);
+    tiering_restart();
+    tiering_tick(DELAY_TICKS);
+    assert_int_equal(tiering_count("*.seg"), 4);
+    tiering_tick(1);
+    assert_objects("start-6");
+}
+
+static void a_stray_of_this_or_a_later_leader_never_expires(void **state)
+{
+    struct tier_object later;
+
+    (void)state;
+    tiering_move(1);
+    tiering_put(tiering_object(2, 4));
+    later = tiering_object(4, 6);
+    later.uploader_epoch = 1;
+    tiering_put(later);
+    set_number("retention.ms", 1);
+    tiering_restart();
+    tiering_tick(MANY_TICKS);
+    assert_objects("2-4 4-6 start-2 stray-2-4");
+}
+
+static void a_stray_counts_again_if_it_fits_and_nothing_replaces_it(void **state)
+{
+    struct tier_object twin;
+
+    (void)state;
+    tiering_fill(1);
+    twin = tiering_object(0, 2);
+    twin.last_crc++;
+    tiering_put(twin);
+    tiering_move(0);
+    tiering_restart();
+    tiering_tick(1);
+    assert_int_equal(tiering_status().stray_bytes, twin.log_bytes);
+    tiering_lose(2);
+    tiering_put(twin);
+    tiering_restart();
+    tiering_tick(1);
+    assert_int_equal(tiering_status().remote_bytes, twin.log_bytes);
+}
+
+/* ---- turning tiering off ---- */
+
+static void turn_off(void)
+{
+    node_set_topic("t", "remote.storage.enable", "false");
+    node_set_topic("t", "remote.log.delete.on.disable", "true");
+}
+
+static void turning_tiering_on_again_calls_off_the_deletion(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    tiering_fill(1);
+    tiering_tick(1);
+    turn_off();
+    tiering_tick(DELAY_TICKS);
+    node_set_topic("t", "remote.storage.enable", "true");
+    tiering.failing = "PUT *";
+    tiering_tick(MANY_TICKS);
+    assert_objects("2-4 start-2");
+}
+
+static void a_backup_keeps_the_objects_of_local_segments(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    tiering_fill(1);
+    node.options.tier_backup = true;
+    turn_off();
+    tiering_tick(MANY_TICKS);
+    assert_objects("2-4 start-2");
+    assert_int_equal(tiering_requests("DELETE *"), 1);
+}
+
+static void objects_stay_without_consent(void **state)
+{
+    (void)state;
+    tiering_fill(1);
+    tiering_tick(1);
+    node_set_topic("t", "remote.storage.enable", "false");
+    tiering_fill(1);
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-2");
+    node_delete_records("t", 0, 2);
+    tiering_tick(MANY_TICKS);
+    assert_objects("start-2");
+}
+
+static void a_restored_broker_must_see_tiering_being_turned_off(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    turn_off();
+    tiering_restore();
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-2 start-0");
+    node_set_topic("t", "remote.storage.enable", "true");
+    tiering_tick(1);
+    turn_off();
+    tiering_tick(MANY_TICKS);
+    assert_objects("start-2");
+}
+
+/* ---- deleted topics ---- */
+
+static unsigned topics_to_purge(void)
+{
+    struct tier_status status;
+
+    tier_status(tiering.tier, &status);
+    return status.deleted_topics;
+}
+
+static void a_deleted_topic_waits_for_the_delay_across_a_restart(void **state)
+{
+    (void)state;
+    tiering_move(2);
+    node_delete_topic("t");
+    tiering_restart();
+    tiering_tick(DELAY_TICKS - 1);
+    assert_objects("0-2 2-4");
+    assert_int_equal(tiering_requests("PUT c/deleted/*"), 1);
+    tiering_tick(2);
+    assert_objects("");
+    assert_int_equal(topics_to_purge(), 0);
+    tiering_restart();
+    assert_int_equal(topics_to_purge(), 0);
+}
+
+static void a_deleted_topic_is_remembered_while_a_step_fails(void **state)
+{
+    static const char *const steps[] = {"PUT c/deleted/*", LISTING, "DELETE */00000000000000000002-*"};
+
+    (void)state;
+    tiering_move(2);
+    node_delete_topic("t");
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        tiering.failing = steps[i];
+        tiering_tick(MANY_TICKS);
+        assert_objects("0-2 2-4");
+        assert_int_equal(topics_to_purge(), 1);
+    }
+    assert_int_equal(node_logged("tier.failed"), 3 * MANY_TICKS);
+    tiering.failing = NULL;
+    tiering_tick(1);
+    assert_objects("");
+    assert_int_equal(node_logged("tier.topic.deleted"), 1);
+}
+
+static void a_topic_that_is_back_keeps_its_objects_and_loses_its_marker(void **state)
+{
+    const struct metadata_image *image = metadata_acquire(node.env.metadata);
+    struct uuid id = node_topic_id("t");
+
+    (void)state;
+    tiering_move(1);
+    tier_delete_topic(tiering.tier, metadata_topic_find_by_id(image, &id));
+    metadata_release(image);
+    tiering_put_key(tier_deleted_key("c", 1, &id).text, 0);
+    tiering_put_key(tier_deleted_key("c", 2, &id).text, 0);
+    tiering_restart();
+    node.is_behind = true;
+    tiering_tick(MANY_TICKS);
+    node.is_behind = false;
+    tiering.failing = "DELETE *";
+    tiering_tick(1);
+    assert_int_equal(tiering_count("c/deleted/*"), 2);
+    tiering.failing = NULL;
+    tiering_tick(1);
+    assert_int_equal(tiering_count("c/deleted/*"), 1);
+    assert_objects("0-2");
+}
+
+/* ---- the owner of the bucket ---- */
+
+static void restore_elsewhere(void)
+{
+    tiering_put_key(tier_owner_key("c", 2).text, 0);
+}
+
+static void expect_no_change(void)
+{
+    tiering_requests("*");
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(tiering_requests("[PD]*"), 0);
+}
+
+static void a_restore_stops_the_next_upload(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    restore_elsewhere();
+    tiering_fill(1);
+    expect_no_change();
+    set_number("retention.ms", 1);
+    expect_no_change();
+    assert_starts(0, 2);
+    assert_int_equal(node_logged("tier.superseded"), 1);
+    assert_int_equal(node_logged("tier.failed"), 0);
+}
+
+static void a_restore_stops_the_next_marker(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    restore_elsewhere();
+    node_delete_records("t", 0, 2);
+    expect_no_change();
+}
+
+static void restore_during_slow_request(void)
+{
+    restore_elsewhere();
+    node_pass_ms(1000);
+}
+
+static void a_restore_stops_deletions_within_a_second(void **state)
+{
+    (void)state;
+    tiering_move(3);
+    node.options.remote_log_manager_task_interval_ms = 30000;
+    tiering_restart();
+    node_delete_records("t", 0, 6);
+    tiering_before("DELETE *", restore_during_slow_request);
+    tiering_tick(MANY_TICKS);
+    assert_objects("2-4 4-6 start-6");
+}
+
+static void nothing_changes_while_the_owner_is_unknown(void **state)
+{
+    (void)state;
+    tiering.failing = "LIST c/owner/";
+    tiering_fill(1);
+    expect_no_change();
+    tiering.failing = NULL;
+    tiering_tick(1);
+    tiering_remove("c/owner/*");
+    tiering_fill(1);
+    expect_no_change();
+    tiering_restart();
+    tiering_tick(1);
+    assert_objects("0-2 2-4");
+}
+
+static void a_restored_broker_claims_no_copy_of_its_bucket(void **state)
+{
+    (void)state;
+    tiering_tick(1);
+    tiering_restore();
+    tiering_remove("c/owner/*2");
+    tiering_fill(1);
+    expect_no_change();
+}
+
+/* ---- an old copy of a single node's data ---- */
+
+static void end_pause_attempt(int16_t error)
+{
+    struct metadata_op *op = tiering.pause;
+
+    assert_non_null(op);
+    tiering.pause = NULL;
+    node.options.log_cleanup_paused = error == KAFKA_NONE;
+    op->error = error;
+    op->done(op);
+}
+
+static void nothing_expires_or_is_marked_before_the_pause_is_stored(void **state)
+{
+    (void)state;
+    tiering.is_standalone = true;
+    tiering_move(1);
+    tiering_put(tiering_object(2, 4));
+    set_number("retention.ms", 1);
+    tiering_restart();
+    expect_no_change();
+    end_pause_attempt(KAFKA_REQUEST_TIMED_OUT);
+    tier_note_election(node_partition("t", 0));
+    expect_no_change();
+    end_pause_attempt(KAFKA_NONE);
+    tiering_tick(1);
+    assert_objects("0-2 2-4 stray-2-4");
+    node.options.log_cleanup_paused = false;
+    tiering_restart();
+    tiering_tick(2);
+    assert_starts(2, 2);
+}
+
+static void a_fitting_object_of_a_later_run_pauses_too(void **state)
+{
+    struct tier_object later;
+
+    (void)state;
+    tiering.is_standalone = true;
+    tiering_fill(1);
+    later = tiering_object(0, 2);
+    later.uploader_epoch = 1;
+    tiering_put(later);
+    tier_note_election(node_partition("t", 0)); /* this round comes before the epochs are settled */
+    node_settle();
+    assert_int_equal(tiering_requests("*"), 0);
+    tiering_tick(1);
+    end_pause_attempt(KAFKA_NONE);
+}
+
+static void nothing_expires_until_all_partitions_are_listed(void **state)
+{
+    (void)state;
+    tiering.is_standalone = true;
+    tiering_move(1);
+    node_add_topic("plain", "1");
+    node_add_topic("u", "1 1 1");
+    node_set_topic("u", "remote.storage.enable", "true");
+    node_produce("u", 1, "a");
+    set_number("retention.ms", 1);
+    tiering_restart();
+    tiering.failing = "LIST c/topics/u/*";
+    expect_no_change();
+    tiering.failing = NULL;
+    tiering_tick(2);
+    assert_starts(2, 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TIERING_CASE(an_object_expires_after_retention_ms_and_goes_after_the_delay),
+        TIERING_CASE(a_newer_object_keeps_the_older_ones_after_it),
+        TIERING_CASE(nothing_expires_without_a_limit_or_under_another_policy),
+        TIERING_CASE(retention_bytes_counts_each_offset_once),
+        TIERING_CASE(a_change_during_a_listing_stops_the_expiry),
+        TIERING_CASE(a_leader_that_is_behind_its_controllers_takes_no_step),
+        TIERING_CASE(a_pause_keeps_the_objects_below_the_start),
+        TIERING_CASE(many_objects_go_within_one_tick),
+        TIERING_CASE(the_marker_comes_first_and_failed_steps_are_repeated),
+        TIERING_CASE(a_leader_deletes_nothing_that_its_successor_needs),
+        TIERING_CASE(a_higher_marker_raises_the_start_only_over_missing_objects),
+        TIERING_CASE(the_marker_of_another_generation_hides_no_loss),
+        TIERING_CASE(only_retention_ms_removes_what_an_election_has_cut_off),
+        TIERING_CASE(a_stray_of_this_or_a_later_leader_never_expires),
+        TIERING_CASE(a_stray_counts_again_if_it_fits_and_nothing_replaces_it),
+        TIERING_CASE(turning_tiering_on_again_calls_off_the_deletion),
+        TIERING_CASE(a_backup_keeps_the_objects_of_local_segments),
+        TIERING_CASE(objects_stay_without_consent),
+        TIERING_CASE(a_restored_broker_must_see_tiering_being_turned_off),
+        TIERING_CASE(a_deleted_topic_waits_for_the_delay_across_a_restart),
+        TIERING_CASE(a_deleted_topic_is_remembered_while_a_step_fails),
+        TIERING_CASE(a_topic_that_is_back_keeps_its_objects_and_loses_its_marker),
+        TIERING_CASE(a_restore_stops_the_next_upload),
+        TIERING_CASE(a_restore_stops_the_next_marker),
+        TIERING_CASE(a_restore_stops_deletions_within_a_second),
+        TIERING_CASE(nothing_changes_while_the_owner_is_unknown),
+        TIERING_CASE(a_restored_broker_claims_no_copy_of_its_bucket),
+        TIERING_CASE(nothing_expires_or_is_marked_before_the_pause_is_stored),
+        TIERING_CASE(a_fitting_object_of_a_later_run_pauses_too),
+        TIERING_CASE(nothing_expires_until_all_partitions_are_listed),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
