@@ -389,7 +389,7 @@ class AccidentTrial:
 
     def wait_until_ready(self) -> None:
         for node_id in self.bed.running():
-            self.bed.wait(lambda: self.bed.daemons[node_id].has_logged("daemon.ready"), "node %d to start" % node_id)
+            self.bed.wait_for_start(node_id)
 
     def recover(self, accident: Accident) -> None:
         bed = self.bed

@@ -1,5 +1,6 @@
 """The cluster of a chaos run: controllers, three brokers, their disks, and a link from each broker to each other one."""
 import glob
+import itertools
 import os
 import re
 import signal
@@ -242,7 +243,17 @@ class Testbed:
         if self.is_combined:
             node_ids = BROKERS if all(daemon.expected for daemon in self.daemons.values()) else ()
         for node_id in set(node_ids) & set(self.daemons):
-            self.wait(lambda: self.daemons[node_id].has_logged("daemon.ready"), "broker %d to start" % node_id, seconds)
+            self.wait_for_start(node_id, seconds)
+
+    def wait_for_start(self, node_id: int, seconds: float | None = None) -> None:
+        """The violation names the broker's last events, because a hosted run may keep no log."""
+        daemon = self.daemons[node_id]
+
+        def is_ready() -> bool:
+            events = [event for event, _ in itertools.groupby(re.findall(r"^\S+ +\w+ +([a-z_.]+)", daemon.text(daemon.log_offset), re.M))]
+            assert "daemon.ready" in events, "its last events are " + ", ".join(events[-12:])
+            return True
+        self.wait(is_ready, "broker %d to start" % node_id, seconds)
 
     def kill(self, node_id: int) -> None:
         """A broker that was allowed to exit before must still not have crashed."""

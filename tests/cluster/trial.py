@@ -75,7 +75,10 @@ class Trial:
     def inject(self, name: str) -> None:
         begun = time.monotonic()
         print(time.strftime("%H:%M:%S ", time.gmtime()) + name, flush=True)
-        self.faults.inject(name)
+        try:
+            self.faults.inject(name)
+        except Violation as violation:
+            raise Violation("%s: %s" % (name, violation)) from None
         say("recovered after %.1f s" % (time.monotonic() - begun))
 
     def inject_faults(self) -> None:
