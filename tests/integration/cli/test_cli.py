@@ -9,7 +9,7 @@ from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
 FOREIGN = os.environ.get("PENSTOCK_TEST_BOOTSTRAP")
 broker = None if FOREIGN else Broker("cli", ["group.initial.rebalance.delay.ms=0"]).start()
 BOOTSTRAP = FOREIGN or "127.0.0.1:%d" % broker.port
-PROGRAM = os.path.join(BUILD, "penstock")
+PROGRAM = os.path.abspath(os.path.join(BUILD, "penstock"))
 PREFIX = "cli%d-" % os.getpid()  # an external broker keeps the topics of earlier runs
 SECONDS = 120
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
@@ -21,7 +21,7 @@ def environment():
 
 def penstock(*arguments, data=b"", status=0):
     """Runs the command, which must exit with `status` (None: any). Returns standard output, or standard error on failure."""
-    result = subprocess.run([PROGRAM, *arguments], input=data, capture_output=True, env=environment(), timeout=SECONDS)
+    result = subprocess.run([PROGRAM, *arguments], input=data, capture_output=True, env=environment(), timeout=SECONDS, cwd=TMP)
     assert status in (result.returncode, None), "%s: status %s, not %s: %s" % (
         " ".join(arguments), result.returncode, status, result.stderr.decode(errors="replace")[-2000:])
     if status is None:
