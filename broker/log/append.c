@@ -271,6 +271,8 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
         return false;
     }
     status = append_make_room(log, &batch->info, base_offset);
+    if (status == PST_OK && batch->is_marker && !batch->marker.commit)
+        status = txn_index_reserve(log_active(log)->txns, 1);
     if (status == PST_OK)
         status = log_note_epoch(log, append->leader_epoch, base_offset);
     if (status != PST_OK) {

@@ -118,22 +118,33 @@ static enum pst_status expect_batch(struct log *log, const uint8_t *bytes, struc
     return log_note_epoch(log, batch->info.leader_epoch, batch->info.base_offset);
 }
 
-/* Returns the length of the batches that go into the active segment with one write. The first batch is
- * always included. */
+static bool is_abort_marker(const uint8_t *bytes, const struct record_batch_info *info)
+{
+    struct txn_marker marker;
+
+    return (info->attributes & RECORD_BATCH_CONTROL) != 0 &&
+           txn_marker_read(bytes, info->size_bytes, &marker) && !marker.commit;
+}
+
+/* Returns the length of the batches that go into the active segment with one write, and counts their abort
+ * markers. The first batch is always included. */
 static int64_t measure_run(const struct log *log, const struct received_batches *rest,
-                           const struct record_batch_info *first)
+                           const struct record_batch_info *first, unsigned *ret_aborts)
 {
     struct received_batches next = {rest->at + first->size_bytes, rest->end};
     int64_t position = log_active(log)->size_bytes;
     struct record_batch_info info;
 
+    *ret_aborts = is_abort_marker(rest->at, first);
     if (position == 0) /* the first batch sets the time from which the segment's age counts */
         return first->size_bytes;
     for (unsigned joined = 1;
          next_received(&next, &info) &&
          !append_roll_is_due(log, &info, position + (next.at - rest->at), info.base_offset, joined);
-         joined++)
+         joined++) {
+        *ret_aborts += is_abort_marker(next.at, &info);
         next.at += info.size_bytes;
+    }
     return next.at - rest->at;
 }
 
@@ -145,6 +156,7 @@ static enum pst_status append_run(struct log *log, struct received_batches *rest
     const uint8_t *begin = rest->at;
     const uint8_t *end;
     unsigned count = 0;
+    unsigned aborts;
     struct iovec run;
 
     if (!next_received(rest, &batch.info))
@@ -152,9 +164,11 @@ static enum pst_status append_run(struct log *log, struct received_batches *rest
     status = append_make_room(log, &batch.info, batch.info.base_offset);
     if (status != PST_OK)
         return status;
-    run = (struct iovec){(void *)(uintptr_t)begin, (size_t)measure_run(log, rest, &batch.info)};
+    run = (struct iovec){(void *)(uintptr_t)begin, (size_t)measure_run(log, rest, &batch.info, &aborts)};
     end = begin + run.iov_len;
-    status = write_to_active(log, &run, 1, (int64_t)run.iov_len);
+    status = txn_index_reserve(log_active(log)->txns, aborts);
+    if (status == PST_OK)
+        status = write_to_active(log, &run, 1, (int64_t)run.iov_len);
     while (status == PST_OK && rest->at < end) {
         if (!next_received(rest, &batch.info))
             return PST_CORRUPT;

@@ -11,14 +11,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ENTRY_BYTES   sizeof(struct txn_index_entry)
-#define CHUNK_ENTRIES 128u
+#define ENTRY_BYTES        sizeof(struct txn_index_entry)
+#define CHUNK_ENTRIES      128u
+#define RESERVE_STEP_BYTES 4096u
 
 struct txn_index {
     const struct file_ops *files;
     char *path;
     _Atomic int fd; /* FILE_CLOSED if there is no file yet, or it has been idle */
     int64_t last_offset;
+    size_t reserved_bytes;
     /* stored by the appender after the bytes (release); loaded by any thread (acquire) */
     _Atomic unsigned count;
 };
@@ -203,6 +205,26 @@ enum pst_status txn_index_renamed(struct txn_index *index, const char *path)
 
 /* ---- appending ---- */
 
+enum pst_status txn_index_reserve(struct txn_index *index, unsigned count)
+{
+    size_t used_bytes = txn_index_count(index) * ENTRY_BYTES;
+    size_t needed_bytes = used_bytes + count * ENTRY_BYTES;
+
+    if (count == 0)
+        return PST_OK;
+    if (open_files_get(index->files, index->path, O_CREAT, &index->fd) < 0)
+        return pst_status_of_errno(errno);
+    if (needed_bytes <= index->reserved_bytes)
+        return PST_OK;
+    needed_bytes = (needed_bytes + RESERVE_STEP_BYTES - 1) / RESERVE_STEP_BYTES * RESERVE_STEP_BYTES;
+    if (index->files->fallocate(index->fd, FALLOC_FL_KEEP_SIZE, (off_t)used_bytes,
+                                (off_t)(needed_bytes - used_bytes)) != 0 &&
+        pst_status_of_errno(errno) == PST_NOSPACE)
+        return PST_NOSPACE;
+    index->reserved_bytes = needed_bytes;
+    return PST_OK;
+}
+
 enum pst_status txn_index_append(struct txn_index *index, const struct aborted_txn *txn)
 {
     unsigned count = atomic_load_explicit(&index->count, memory_order_relaxed);
@@ -355,6 +377,7 @@ enum pst_status txn_index_clear(struct txn_index *index)
     if (index->files->ftruncate(index->fd, 0) != 0)
         return pst_status_of_errno(errno);
     index->last_offset = -1;
+    index->reserved_bytes = 0;
     atomic_store_explicit(&index->count, 0, memory_order_release);
     return PST_OK;
 }

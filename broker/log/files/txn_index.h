@@ -1,5 +1,5 @@
 /* The aborted transactions whose marker lies in one segment: "<base offset>.txnindex", 34 bytes per entry.
- * The file exists only if there is an entry.
+ * Without an entry, the file is missing or empty.
  *
  * Threads: one appender, under the log's append lock. Readers take no lock, and see the entries that were
  * complete when they started. */
@@ -60,6 +60,10 @@ MUST_CHECK enum pst_status txn_index_renamed(struct txn_index *index, const char
 MUST_CHECK enum pst_status txn_index_copy(const struct txn_index *from, int64_t end_offset, const char *path,
                                           struct txn_index **ret);
 
+/* Creates the file, and allocates disk space for `count` more entries if the file system can. A marker cannot
+ * be taken back, so this comes before it is written. Fails with PST_NOSPACE, or if the file cannot be opened.
+ */
+MUST_CHECK enum pst_status txn_index_reserve(struct txn_index *index, unsigned count);
 /* Returns PST_INVALID if the transaction does not come after the last entry. After PST_IO or PST_NOSPACE
  * nothing was added. */
 MUST_CHECK enum pst_status txn_index_append(struct txn_index *index, const struct aborted_txn *txn);

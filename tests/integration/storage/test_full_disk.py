@@ -9,6 +9,7 @@ from tests.harness.file_systems import Disk, Unavailable, enter_mount_namespace
 from tests.harness.mapping import HTTP, active_segment, appended_bytes, produce_to_all, produce_until_mapped
 from tests.harness.messages import ask
 from tests.harness.penstock import BUILD, TMP, Broker, run, wait_for
+from tests.harness.transactions import Producer, read_committed
 
 STORAGE_ERROR = 56
 try:
@@ -184,6 +185,32 @@ def windows_leave_the_room_to_the_records():
     broker.stop()
 
 
+def an_abort_waits_for_room_in_the_transaction_index():
+    """The marker fits into the segment's last page, but the index needs a new one."""
+    for is_killed in (False, True):
+        disk = Disk("abort-%s" % is_killed, 32)
+        broker = Broker("abort-data-%s" % is_killed)
+        broker.dir = disk.path + "/data"
+        client = broker.start().client()
+        assert client.create_topic("t")[0] == 0
+        producer = Producer(client, "orders")
+        assert client.produce("t", batch([b"before"])) == (0, 0)
+        assert producer.send("t", [b"aborted"]) == (0, 1)
+        assert client.produce("t", batch([b"after"])) == (0, 2)
+        disk.fill()
+        assert producer.end(commit=False) == 0
+        broker.logged_lines(" txn.marker ")
+        assert read_committed(client, "t") == [b"before"]
+        if is_killed:
+            broker.kill()
+        disk.free()
+        if is_killed:
+            client = broker.start().client()
+        wait_for(lambda: read_committed(client, "t") == [b"before", b"after"], "the abort", 60)
+        assert "offline" not in broker.text(), broker.text()[-3000:]
+        broker.stop()
+
+
 def a_start_without_room_says_so():
     disk = Disk("no-room", 4)
     disk.fill()
@@ -192,4 +219,5 @@ def a_start_without_room_says_so():
 
 
 run(status_and_overview_report_a_full_disk, written_batches, mapped_batches, mapped_batches_on_a_device,
-    a_store_into_a_shared_block_needs_space, windows_leave_the_room_to_the_records, a_start_without_room_says_so)
+    a_store_into_a_shared_block_needs_space, windows_leave_the_room_to_the_records, an_abort_waits_for_room_in_the_transaction_index,
+    a_start_without_room_says_so)

@@ -421,6 +421,39 @@ static void a_gap_is_not_crossed_while_the_disk_has_no_room_for_the_seal(void **
     log_fixture_free(&fixture);
 }
 
+static void an_abort_marker_is_written_only_with_room_in_the_index(void **state)
+{
+    struct response response = {0};
+    struct log_fixture fixture;
+    struct log_aborted_txn *txns;
+    unsigned count;
+    uint32_t size;
+    uint8_t *marker = marker_make(11, 3, false, &size);
+
+    (void)state;
+    add_to(&response, 3, 1);
+    record_batch_set_offsets(marker, 6, 1);
+    memcpy(response.bytes + response.size_bytes, marker, size);
+    response.size_bytes += size;
+    free(marker);
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    log_fixture_append_in_txn(&fixture, 0);
+
+    failing.fallocate_errno = ENOSPC;
+    assert_int_equal(log_fixture_end_txn(&fixture, false).outcome, APPEND_NO_SPACE);
+    log_become_follower(fixture.log);
+    assert_int_equal(take(&fixture, &response, 1).outcome, APPEND_NO_SPACE);
+    assert_int_equal(end_after_kill(&fixture), 3);
+
+    failing.fallocate_errno = EOPNOTSUPP;
+    assert_int_equal(take(&fixture, &response, 1).outcome, APPEND_OK);
+    assert_int_equal(log_aborted_txns(fixture.log, 0, 7, &txns, &count), PST_OK);
+    assert_int_equal(count, 1);
+    free(txns);
+    log_fixture_free(&fixture);
+}
+
 /* Compaction can remove more offsets than a segment can span, before the first record or between two. */
 static void a_gap_beyond_32_bits_survives_a_restart(void **state)
 {
@@ -506,6 +539,7 @@ int main(void)
         cmocka_unit_test(a_short_message_of_an_old_format_is_named),
         cmocka_unit_test(a_gap_beyond_32_bits_survives_a_restart),
         cmocka_unit_test(a_kill_before_the_seal_loses_no_batch_after_a_gap),
+        cmocka_unit_test(an_abort_marker_is_written_only_with_room_in_the_index),
         cmocka_unit_test(a_gap_is_not_crossed_while_the_disk_has_no_room_for_the_seal),
     };
 
