@@ -381,6 +381,9 @@ static enum pst_status explain_result(struct transfer *transfer, CURLcode result
 
     if (result == CURLE_OK || transfer->status != PST_OK)
         return transfer->status;
+    if (result == CURLE_COULDNT_RESOLVE_PROXY || strstr(problem, "Unsupported proxy") != NULL ||
+        strchr(problem, '@') != NULL) /* libcurl quotes such a URL with its password */
+        problem = "the proxy's URL is not valid, or its host is unknown";
     if (transfer->http->store->is_cancelled)
         return store_fail_with(error, PST_CLOSED);
     if (result == CURLE_OUT_OF_MEMORY)

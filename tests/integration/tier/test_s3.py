@@ -132,7 +132,16 @@ def the_certificate_and_its_name_are_verified():
             fails(store.keys, "penstock.tier.ca.file")
 
 
+def no_error_quotes_the_password_of_a_proxy():
+    mock = S3Mock()
+    for start in "http://user:hunter#2@", "htp://user:hunter2@":
+        with Store(mock.url, dict(mock.environment(), http_proxy=mock.endpoint.replace("http://", start))) as store:
+            assert "hunter" not in fails(store.keys, "proxy")
+    mock.stop()
+
+
 isolate()
 run(a_bucket_is_a_store_on_one_connection, a_flipped_bit_is_never_stored, a_failed_probe_means_md5, temporary_faults_are_retried_a_few_times,
     a_silent_or_slow_server_times_out, a_cancellation_ends_every_wait, transfers_obey_the_rates,
-    a_lasting_error_gets_advice_and_no_second_request, a_200_alone_is_no_success, the_certificate_and_its_name_are_verified)
+    a_lasting_error_gets_advice_and_no_second_request, a_200_alone_is_no_success, the_certificate_and_its_name_are_verified,
+    no_error_quotes_the_password_of_a_proxy)
