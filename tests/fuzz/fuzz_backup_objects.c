@@ -1,5 +1,5 @@
-/* The input is the name of a backup's object, and also the content of one without its CRC. What decodes is
- * encoded to as many bytes again, and a list to the same bytes. */
+/* The input is the key or name of a backup's object, and also the content of one without its CRC. What
+ * decodes is encoded to as many bytes again, and a list to the same bytes. */
 #include "broker/tier/backup/backup_format.h"
 #include "common/bug.h"
 #include "common/crc32c.h"
@@ -45,6 +45,33 @@ static void check_snapshot(struct str bytes)
     buf_free(&again);
 }
 
+/* A restore downloads an object under the key that it formats from the parts. */
+static void check_key(struct str key)
+{
+    struct partition_key parts;
+    struct tier_key prefix;
+    struct str cluster_id;
+
+    if (!backup_split_key(key, &parts) || parts.topic.length > TIER_KEY_BYTES / 2 ||
+        memchr(key.at, 0, key.length) != NULL)
+        return;
+    prefix = (parts.is_of_copy ? backup_copy_prefix : tier_partition_prefix)("", parts.topic, &parts.id,
+                                                                             (int32_t)parts.index);
+    BUG_ON(parts.index < 0 || !str_next_part(&key, '/', &cluster_id));
+    BUG_ON(!str_take_prefix(&key, prefix.text + 1) || !str_equal(key, parts.name));
+}
+
+static void check_restore_name(struct str name)
+{
+    struct past_restore restore;
+    struct tier_key key;
+
+    if (!backup_restore_parse(name, &restore))
+        return;
+    key = backup_restore_key("c", &restore);
+    BUG_ON(!str_equal(tier_key_last_part(str_of(key.text)), name));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct backup_object object;
@@ -53,6 +80,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (backup_object_parse(str_of_bytes(data, size), &object))
         BUG_ON(backup_version_compare(&object.version, &(struct backup_version){0}) < 0 ||
                object.position < 0);
+    check_key(str_of_bytes(data, size));
+    check_restore_name(str_of_bytes(data, size));
     check_list(str_of_bytes(data, size));
     buf_init(&content, BACKUP_OBJECT_BYTES_MAX);
     buf_append(&content, data, size);

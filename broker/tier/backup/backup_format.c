@@ -87,6 +87,62 @@ bool backup_object_parse(struct str name, struct backup_object *ret)
     return str_equal_text(name, canonical.text);
 }
 
+struct tier_key backup_restore_key(const char *cluster_id, const struct past_restore *restore)
+{
+    return tier_key_of("%s/restores/%010" PRId64 "-%010" PRId64, cluster_id, restore->generation,
+                       restore->first_epoch);
+}
+
+/* Like str_next_part, but it refuses a part that has spaces around it or no separator after it. */
+static bool take_key_part(struct str *rest, char separator, struct str *ret)
+{
+    size_t length = rest->length;
+
+    return str_next_part(rest, separator, ret) && !str_is_null(*rest) &&
+           ret->length + 1 + rest->length == length;
+}
+
+bool backup_restore_parse(struct str name, struct past_restore *ret)
+{
+    struct str generation;
+
+    return take_key_part(&name, '-', &generation) && tier_parse_owner(generation, &ret->generation) &&
+           tier_parse_owner(name, &ret->first_epoch); /* it has as many digits */
+}
+
+static bool take_topic_id_folder(struct str *rest, struct uuid *ret)
+{
+    char canonical[UUID_TEXT_LENGTH + 1];
+    struct str text;
+
+    if (!take_key_part(rest, '/', &text) || !uuid_parse(text, ret))
+        return false;
+    uuid_format(ret, canonical);
+    return str_equal_text(text, canonical);
+}
+
+static bool take_index_folder(struct str *rest, int64_t *ret)
+{
+    struct str text;
+
+    return take_key_part(rest, '/', &text) && str_parse_i64(text, ret) && *ret <= INT32_MAX &&
+           (text.length == 1 || text.at[0] > '0');
+}
+
+bool backup_split_key(struct str key, struct partition_key *ret)
+{
+    struct str cluster_id;
+
+    if (!take_key_part(&key, '/', &cluster_id) || !str_take_prefix(&key, "topics/") ||
+        !take_key_part(&key, '/', &ret->topic) || !take_topic_id_folder(&key, &ret->id))
+        return false;
+    ret->is_of_copy = str_take_prefix(&key, "copies/");
+    if (!take_index_folder(&key, &ret->index))
+        return false;
+    ret->name = key;
+    return key.length > 0;
+}
+
 /* ---- what all contents share ---- */
 
 static void begin_backup_content(struct buf *to, enum backup_kind kind)

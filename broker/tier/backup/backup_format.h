@@ -3,8 +3,8 @@
  *   CLUSTER/metadata/snapshot-VERSION
  *   CLUSTER/progress/NODE/report-VERSION
  *   CLUSTER/topics/TOPIC/TOPIC_ID/copies/PARTITION/list-VERSION
- *   CLUSTER/topics/TOPIC/TOPIC_ID/copies/PARTITION/keep-VERSION                      empty; protects that
- * list CLUSTER/topics/TOPIC/TOPIC_ID/copies/PARTITION/part-VERSION-BASE-POSITION-CRC    bytes of a segment
+ *   CLUSTER/topics/TOPIC/TOPIC_ID/copies/PARTITION/keep-VERSION                      protects that list
+ *   CLUSTER/topics/TOPIC/TOPIC_ID/copies/PARTITION/part-VERSION-BASE-POSITION-CRC    bytes of a segment
  *
  * A snapshot, report or list begins with a format number, and ends with the CRC-32C of all before it. Numbers
  * are big-endian. Any thread; needs no broker. */
@@ -51,6 +51,28 @@ struct tier_key backup_copy_prefix(const char *cluster_id, struct str topic, con
 struct tier_key backup_object_key(const char *prefix, const struct backup_object *object);
 /* Takes the last part of a key. Returns false for another form. */
 bool backup_object_parse(struct str name, struct backup_object *ret);
+
+/* Each restore leaves an empty object CLUSTER/restores/GENERATION-EPOCH. */
+struct past_restore {
+    int64_t generation;
+    int64_t first_epoch; /* its leader epochs begin here, and all earlier ones are lower */
+};
+
+struct tier_key backup_restore_key(const char *cluster_id, const struct past_restore *restore);
+/* Takes the last part of a key. Returns false for another form. */
+bool backup_restore_parse(struct str name, struct past_restore *ret);
+
+/* The parts of CLUSTER/topics/TOPIC/ID/[copies/]PARTITION/NAME. The texts point into the key. */
+struct partition_key {
+    struct str topic; /* not checked */
+    struct uuid id;
+    int64_t index;
+    struct str name;
+    bool is_of_copy;
+};
+
+/* Returns false for another form, and for an id or an index that a broker would spell differently. */
+bool backup_split_key(struct str key, struct partition_key *ret);
 
 /* ---- contents ----
  * An encoder initializes `to`, whose status shows a failure. A decoder returns PST_CORRUPT, PST_UNSUPPORTED

@@ -119,11 +119,9 @@ static enum pst_status note_bucket_owner(void *context, const struct store_entry
 static enum pst_status note_past_restore(void *context, const struct store_entry *entry)
 {
     struct bucket_contents *bucket = context;
-    struct str name = tier_key_last_part(entry->key), generation;
     struct past_restore restore;
 
-    if (!str_next_part(&name, '-', &generation) || !tier_parse_owner(generation, &restore.generation) ||
-        !str_parse_i64(name, &restore.first_epoch))
+    if (!backup_restore_parse(tier_key_last_part(entry->key), &restore))
         return PST_OK;
     if (!ARRAY_RESERVE(bucket->restores, bucket->restore_capacity, bucket->restore_count + 1))
         return PST_NOMEM;
@@ -176,7 +174,7 @@ bool bucket_record_restore(const struct bucket_contents *bucket, const struct uu
                            int32_t first_epoch)
 {
     struct tier_key key =
-        tier_key_of("%s/restores/%010" PRId64 "-%010d", bucket->cluster_id, bucket->generation, first_epoch);
+        backup_restore_key(bucket->cluster_id, &(struct past_restore){bucket->generation, first_epoch});
     struct store_error error;
 
     if (!still_owns_bucket(bucket, token))
@@ -226,31 +224,6 @@ static enum pst_status grow_bucket_topic(struct bucket_topic *topic, int64_t cou
     return PST_OK;
 }
 
-/* The parts of CLUSTER/topics/TOPIC/ID/[copies/]PARTITION/NAME. */
-struct partition_key {
-    struct str topic;
-    struct uuid id;
-    int64_t index;
-    struct str name;
-    bool is_of_copy;
-};
-
-static bool split_partition_key(struct str rest, struct partition_key *ret)
-{
-    struct str parts[4], index;
-
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
-        if (!str_next_part(&rest, '/', &parts[i]))
-            return false;
-    ret->topic = parts[2];
-    ret->is_of_copy = str_take_prefix(&rest, "copies/");
-    if (!uuid_parse(parts[3], &ret->id) || !str_next_part(&rest, '/', &index) ||
-        !str_parse_i64(index, &ret->index))
-        return false;
-    ret->name = rest;
-    return ret->index >= 0 && ret->index < PARTITIONS_OF_TOPIC_MAX && rest.length > 0;
-}
-
 static enum pst_status note_partition_object(struct bucket_contents *bucket,
                                              struct bucket_partition *partition,
                                              const struct partition_key *key, int64_t size_bytes)
@@ -293,7 +266,7 @@ static enum pst_status note_topic_object(void *context, const struct store_entry
     struct bucket_topic *topic;
     struct partition_key key;
 
-    if (!split_partition_key(entry->key, &key))
+    if (!backup_split_key(entry->key, &key) || key.index >= PARTITIONS_OF_TOPIC_MAX)
         return PST_OK;
     topic = find_bucket_topic(bucket, &key.id);
     if (topic == NULL)

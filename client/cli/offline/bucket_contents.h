@@ -35,12 +35,6 @@ struct bucket_topic {
     char name[];
 };
 
-/* Each restore leaves an empty object CLUSTER/restores/GENERATION-EPOCH. */
-struct past_restore {
-    int64_t generation;
-    int64_t first_epoch; /* its leader epochs begin here, and all earlier ones are lower */
-};
-
 struct bucket_contents {
     const struct cli *cli; /* borrowed, as is the store */
     struct store *store;

@@ -48,6 +48,8 @@ def test_verify_finds_each_missing_or_changed_object():
             with changed(path, change):
                 (line,) = broker.look(verb, "-q", code=1).of("partition")
                 assert "/%s/" % line["topic"] in path, line
+    shutil.copytree(os.path.dirname(first), os.path.dirname(first) + "7")  # no broker writes the folder 07
+    assert len(broker.look("show", "orders").of("partition")) == 1
     for change in flipped(100), lambda _: None:
         with contextlib.ExitStack() as stack:
             for path in broker.in_bucket("metadata/*"):
