@@ -144,7 +144,8 @@ int64_t copy_list_bytes(const struct copy_list *list); /* of all parts */
 struct stored_snapshot {
     struct backup_version version;
     struct backup_snapshot snapshot;
-    struct buf bytes; /* the owner frees it */
+    int64_t last_timeline; /* of its generation; only backup_read_snapshot sets it */
+    struct buf bytes;      /* the owner frees it */
 };
 
 struct stored_copy {

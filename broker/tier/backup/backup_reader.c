@@ -1,8 +1,12 @@
 #include "broker/tier/backup/backup_reader.h"
 
+#include "broker/metadata/image/replay.h"
+#include "broker/metadata/image/snapshot_file.h"
+#include "broker/metadata/metadata.h"
 #include "broker/tier/backup/backup_folder.h"
 #include "common/array.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define READ_ATTEMPTS 5 /* a running broker may replace an object between the listing and the download */
@@ -20,8 +24,29 @@ static enum pst_status list_newest(struct backup_folder *folder, enum backup_kin
     return status;
 }
 
-enum pst_status backup_read_snapshot(struct store *store, const char *cluster_id, struct stored_snapshot *ret,
-                                     struct store_error *error)
+/* ---- the metadata ---- */
+
+static enum pst_status get_timeline_snapshot(const struct backup_folder *folder,
+                                             const struct backup_object *newest, int64_t timeline,
+                                             struct stored_snapshot *ret)
+{
+    const struct backup_object *chosen = timeline == BACKUP_LAST_TIMELINE ? newest : NULL;
+    enum pst_status status;
+
+    for (const struct backup_object *object = folder->objects; object <= newest; object++)
+        if (object->version.generation == newest->version.generation && object->version.timeline == timeline)
+            chosen = object;
+    if (chosen == NULL)
+        return store_fail(folder->error, PST_INVALID, "choose another one",
+                          "the backup has no timeline %" PRId64 ", and its last is %" PRId64, timeline,
+                          newest->version.timeline);
+    status = backup_folder_get_snapshot(folder, chosen, ret);
+    ret->last_timeline = newest->version.timeline;
+    return status;
+}
+
+enum pst_status backup_read_snapshot(struct store *store, const char *cluster_id, int64_t timeline,
+                                     struct stored_snapshot *ret, struct store_error *error)
 {
     struct backup_folder folder = {
         .store = store, .error = error, .prefix = backup_metadata_prefix(cluster_id)};
@@ -33,9 +58,48 @@ enum pst_status backup_read_snapshot(struct store *store, const char *cluster_id
         buf_free(&ret->bytes);
         status = list_newest(&folder, BACKUP_SNAPSHOT, &newest);
         if (status == PST_OK)
-            status = backup_folder_get_snapshot(&folder, newest, ret);
+            status = get_timeline_snapshot(&folder, newest, timeline, ret);
     }
     backup_folder_free(&folder);
+    return status;
+}
+
+static enum pst_status refuse_snapshot_transaction(struct replay *replay)
+{
+    (void)replay;
+    return PST_CORRUPT;
+}
+
+static enum pst_status replay_backed_up_batch(void *arg, const void *batch,
+                                              const struct record_batch_info *info, bool from_snapshot,
+                                              char *reason)
+{
+    return replay_batch(arg, batch, info, from_snapshot, reason);
+}
+
+enum pst_status backup_load_image(const struct stored_snapshot *stored, const struct metadata_image **ret,
+                                  struct store_error *error)
+{
+    struct str snapshot = stored->snapshot.content;
+    struct replay replay = {.settle = refuse_snapshot_transaction};
+    struct metadata_image *empty = image_new();
+    enum pst_status status = empty == NULL ? PST_NOMEM : replay_from(&replay, empty);
+    char reason[METADATA_REASON_MAX] = "";
+
+    metadata_release(empty);
+    if (status == PST_OK)
+        status = snapshot_read(snapshot.at, snapshot.length, replay_backed_up_batch, &replay, reason);
+    if (status == PST_OK)
+        status = image_change_finish(&replay.change);
+    if (status == PST_OK) {
+        *ret = replay.change.next;
+        replay.change.next = NULL;
+    } else {
+        store_fail(error, status, "use the release that made the backup",
+                   "the backup's metadata cannot be read: %s",
+                   reason[0] != '\0' ? reason : pst_status_text(status));
+    }
+    image_change_end(&replay.change);
     return status;
 }
 
@@ -93,8 +157,24 @@ static enum pst_status add_stored_report(const struct backup_folder *all, const 
     return status;
 }
 
+/* A broker reports only after it has written a snapshot in that generation and timeline. */
+static enum pst_status require_reported_metadata(const struct backup_folder *reports, const char *cluster_id,
+                                                 const struct stored_snapshot *metadata)
+{
+    const struct backup_object *newest = backup_folder_newest(reports, BACKUP_REPORT);
+    struct backup_version next = {.generation = metadata->version.generation,
+                                  .timeline = metadata->last_timeline + 1};
+
+    if (newest == NULL || backup_version_compare(&newest->version, &next) < 0)
+        return PST_OK;
+    return store_fail(
+        reports->error, PST_CORRUPT,
+        "put it back; or delete progress/ to use earlier metadata, whose users and ACLs then apply",
+        "the last snapshot in %s is missing", backup_metadata_prefix(cluster_id).text);
+}
+
 enum pst_status backup_read_progress(struct store *store, const char *cluster_id,
-                                     const struct backup_version *metadata, struct backup_report *ret,
+                                     const struct stored_snapshot *metadata, struct backup_report *ret,
                                      struct store_error *error)
 {
     struct backup_folder folder = {
@@ -104,11 +184,13 @@ enum pst_status backup_read_progress(struct store *store, const char *cluster_id
     *ret = (struct backup_report){0};
     for (unsigned attempt = 0; attempt < READ_ATTEMPTS && status == PST_AGAIN; attempt++) {
         status = backup_folder_list(&folder);
+        if (status == PST_OK)
+            status = require_reported_metadata(&folder, cluster_id, metadata);
         for (size_t i = 0; i < folder.count && status == PST_OK; i++) {
             const struct backup_object *object = &folder.objects[i];
 
-            if (object->version.generation == metadata->generation &&
-                object->version.timeline == metadata->timeline)
+            if (object->version.generation == metadata->version.generation &&
+                object->version.timeline >= metadata->version.timeline)
                 status = add_stored_report(&folder, cluster_id, object, ret);
         }
     }

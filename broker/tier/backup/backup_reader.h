@@ -8,17 +8,24 @@
 
 #include "broker/tier/backup/backup_format.h"
 
+#define BACKUP_LAST_TIMELINE (-1)
+
+struct metadata_image;
 struct store;
 struct store_error;
 
-/* Reads the newest metadata. */
-MUST_CHECK enum pst_status backup_read_snapshot(struct store *store, const char *cluster_id,
-                                                struct stored_snapshot *ret, struct store_error *error);
-
-/* Reads what all brokers have reported in the generation and timeline of that metadata, which may be nothing.
+/* Reads the newest metadata of one timeline of the last generation. PST_INVALID: there is no such timeline.
  */
+MUST_CHECK enum pst_status backup_read_snapshot(struct store *store, const char *cluster_id, int64_t timeline,
+                                                struct stored_snapshot *ret, struct store_error *error);
+/* Sets *ret only on success. The caller releases it. */
+MUST_CHECK enum pst_status backup_load_image(const struct stored_snapshot *stored,
+                                             const struct metadata_image **ret, struct store_error *error);
+
+/* Reads what all brokers have reported from the timeline of that metadata on, which may be nothing. Fails
+ * with PST_CORRUPT if a report shows that later metadata is missing. */
 MUST_CHECK enum pst_status backup_read_progress(struct store *store, const char *cluster_id,
-                                                const struct backup_version *metadata,
+                                                const struct stored_snapshot *metadata,
                                                 struct backup_report *ret, struct store_error *error);
 /* Returns the partition's latest entry in that result, or NULL. */
 const struct backup_progress *backup_find_progress(const struct backup_report *report,

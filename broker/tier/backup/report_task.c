@@ -38,13 +38,20 @@ static enum pst_status add_earlier_entries(struct report_task *reporting, const 
     return status == PST_CORRUPT ? PST_OK : status;
 }
 
+/* A restore may choose an earlier timeline of the last generation. */
+static bool is_report_replaced(const struct backup_version *old, const struct backup_version *version)
+{
+    return backup_version_compare(old, version) < 0 &&
+           (old->generation != version->generation || old->timeline == version->timeline);
+}
+
 static enum pst_status delete_old_reports(const struct backup_task *task, const struct backup_folder *folder,
                                           const struct backup_version *version)
 {
     enum pst_status status = PST_OK;
 
     for (size_t i = 0; i < folder->count && status == PST_OK; i++)
-        if (backup_version_compare(&folder->objects[i].version, version) < 0)
+        if (is_report_replaced(&folder->objects[i].version, version))
             status = backup_task_delete(task, folder, &folder->objects[i]);
     return status;
 }

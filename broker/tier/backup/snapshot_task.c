@@ -3,11 +3,39 @@
 #include "broker/metadata/export.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
+#include "broker/tier/backup/backup_reader.h"
 #include "broker/tier/tier.h"
 #include "common/os/logger.h"
 
+struct topic_comparison {
+    const struct metadata_image *image;
+    bool has_all;
+};
+
+static bool find_stored_topic(void *arg, const struct metadata_topic *topic)
+{
+    struct topic_comparison *comparison = arg;
+
+    comparison->has_all &= metadata_topic_find_by_id(comparison->image, &topic->id) != NULL;
+    return comparison->has_all;
+}
+
+static bool has_stored_topics(const struct metadata_image *image, const struct stored_snapshot *stored)
+{
+    struct topic_comparison comparison = {.image = image, .has_all = true};
+    const struct metadata_image *earlier;
+    struct store_error error;
+
+    if (backup_load_image(stored, &earlier, &error) != PST_OK)
+        return false;
+    metadata_topic_each(earlier, find_stored_topic, &comparison);
+    metadata_release(earlier);
+    return comparison.has_all;
+}
+
 /* Every snapshot from this broker's registration on has its random incarnation id. One that lacks the id
- * comes from a metadata log that was longer before the data directories were put back. */
+ * comes from a metadata log that was longer before the data directories were put back. Such a log may also
+ * have been overtaken while the backup was off or failed, so an earlier snapshot is judged by its topics. */
 static enum pst_status check_snapshot_history(const struct backup_settings *settings,
                                               const struct backup_folder *folder,
                                               const struct metadata_image *image, bool *ret_diverges)
@@ -18,11 +46,16 @@ static enum pst_status check_snapshot_history(const struct backup_settings *sett
     enum pst_status status;
 
     *ret_diverges = false;
-    if (self == NULL || newest->version.offset < self->epoch)
+    if (self == NULL)
         return PST_OK;
     status = backup_folder_get_snapshot(folder, newest, &stored);
-    *ret_diverges = status != PST_OK || memmem(stored.bytes.at, stored.bytes.length, &self->incarnation,
-                                               sizeof self->incarnation) == NULL;
+    if (status != PST_OK)
+        *ret_diverges = true;
+    else if (newest->version.offset < self->epoch)
+        *ret_diverges = !has_stored_topics(image, &stored);
+    else
+        *ret_diverges = memmem(stored.bytes.at, stored.bytes.length, &self->incarnation,
+                               sizeof self->incarnation) == NULL;
     buf_free(&stored.bytes);
     return status == PST_CORRUPT ? PST_OK : status;
 }

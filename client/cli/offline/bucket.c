@@ -78,7 +78,8 @@ static int examine_bucket(struct bucket_command *command, enum history_depth dep
 
     if (code != CLI_OK)
         return code;
-    if (!bucket_contents_read(cli, command->store, command->cluster_id, &command->bucket))
+    if (!bucket_contents_read(cli, command->store, command->cluster_id, BACKUP_LAST_TIMELINE,
+                              &command->bucket))
         return CLI_FAILED;
     for (int i = FIRST_TOPIC_ARGUMENT; i < cli->argc; i++)
         if (!require_bucket_topic(&command->bucket, cli->argv[i]))

@@ -1,10 +1,10 @@
 #include "client/cli/offline/bucket_contents.h"
 
-#include "broker/metadata/image/replay.h"
-#include "broker/metadata/image/snapshot_file.h"
+#include "broker/metadata/image/image_change.h"
 #include "broker/metadata/metadata.h"
 #include "client/cli/core/when.h"
 #include "common/array.h"
+#include "common/hashmap.h"
 #include "common/minmax.h"
 
 #include <inttypes.h>
@@ -348,43 +348,6 @@ static void drop_ambiguous_strays(struct bucket_partition *partition)
 
 /* ---- the metadata ---- */
 
-static enum pst_status refuse_snapshot_transaction(struct replay *replay)
-{
-    (void)replay;
-    return PST_CORRUPT;
-}
-
-static enum pst_status replay_backed_up_batch(void *arg, const void *batch,
-                                              const struct record_batch_info *info, bool from_snapshot,
-                                              char *reason)
-{
-    return replay_batch(arg, batch, info, from_snapshot, reason);
-}
-
-static bool load_backed_up_image(const struct cli *cli, struct str snapshot,
-                                 const struct metadata_image **ret)
-{
-    struct replay replay = {.settle = refuse_snapshot_transaction};
-    struct metadata_image *empty = image_new();
-    enum pst_status status = empty == NULL ? PST_NOMEM : replay_from(&replay, empty);
-    char reason[METADATA_REASON_MAX] = "";
-
-    metadata_release(empty);
-    if (status == PST_OK)
-        status = snapshot_read(snapshot.at, snapshot.length, replay_backed_up_batch, &replay, reason);
-    if (status == PST_OK)
-        status = image_change_finish(&replay.change);
-    if (status == PST_OK) {
-        *ret = replay.change.next;
-        replay.change.next = NULL;
-    } else {
-        cli_error(cli, "the backup's metadata cannot be read: %s; use the release that made the backup",
-                  reason[0] != '\0' ? reason : pst_status_text(status));
-    }
-    image_change_end(&replay.change);
-    return status == PST_OK;
-}
-
 static enum pst_status add_backed_up_topic(struct bucket_contents *bucket, const struct metadata_topic *known)
 {
     struct bucket_topic *topic;
@@ -435,28 +398,29 @@ static bool check_backup_was_off(const struct bucket_contents *bucket)
     return !has_report;
 }
 
-static bool read_backed_up_metadata(struct bucket_contents *bucket)
+static bool read_backed_up_metadata(struct bucket_contents *bucket, int64_t timeline)
 {
     struct store_error error;
     enum pst_status status =
-        backup_read_snapshot(bucket->store, bucket->cluster_id, &bucket->metadata, &error);
+        backup_read_snapshot(bucket->store, bucket->cluster_id, timeline, &bucket->metadata, &error);
 
     if (status == PST_NOT_FOUND)
         return check_backup_was_off(bucket);
     if (status == PST_OK)
-        status = backup_read_progress(bucket->store, bucket->cluster_id, &bucket->metadata.version,
-                                      &bucket->report, &error);
+        status = backup_read_progress(bucket->store, bucket->cluster_id, &bucket->metadata, &bucket->report,
+                                      &error);
+    if (status == PST_OK)
+        status = backup_load_image(&bucket->metadata, &bucket->image, &error);
     if (status != PST_OK)
         return bucket_fail(bucket, &error);
     bucket->generation = max_i64(bucket->generation, bucket->metadata.version.generation);
-    return load_backed_up_image(bucket->cli, bucket->metadata.snapshot.content, &bucket->image) &&
-           add_backed_up_topics(bucket);
+    return add_backed_up_topics(bucket);
 }
 
 /* A broker may be writing. So the reports are read before the objects that they count on, and the marks after
  * the objects whose absence they explain. */
 bool bucket_contents_read(const struct cli *cli, struct store *store, const char *cluster_id,
-                          struct bucket_contents *ret)
+                          int64_t timeline, struct bucket_contents *ret)
 {
     const char *id = ret->cluster_id;
 
@@ -466,7 +430,7 @@ bool bucket_contents_read(const struct cli *cli, struct store *store, const char
         cli_error(cli, "%s", pst_status_text(PST_NOMEM));
         return false;
     }
-    if (!choose_bucket_cluster(ret, cluster_id) || !read_backed_up_metadata(ret) ||
+    if (!choose_bucket_cluster(ret, cluster_id) || !read_backed_up_metadata(ret, timeline) ||
         !list_bucket_folder(ret, tier_owner_prefix(id).text, note_bucket_owner) ||
         !list_bucket_folder(ret, tier_key_of("%s/restores/", id).text, note_past_restore) ||
         !list_bucket_folder(ret, tier_key_of("%s/topics/", id).text, note_topic_object) ||

@@ -53,9 +53,10 @@ struct bucket_contents {
     struct hashmap *topics_by_id;
 };
 
-/* If `cluster_id` is NULL, the bucket must have only one cluster. Free *ret after a failure too. */
+/* If `cluster_id` is NULL, the bucket must have only one cluster. `timeline` is as for backup_read_snapshot.
+ * Free *ret after a failure too. */
 bool bucket_contents_read(const struct cli *cli, struct store *store, const char *cluster_id,
-                          struct bucket_contents *ret);
+                          int64_t timeline, struct bucket_contents *ret);
 void bucket_contents_free(struct bucket_contents *bucket);
 /* Prints the store's error with its advice, and returns false. */
 bool bucket_fail(const struct bucket_contents *bucket, const struct store_error *error);

@@ -34,7 +34,8 @@ struct restore {
     struct cli cli;
     struct store_settings store_settings;
     const char *cluster_id;
-    int64_t node_id; /* -1: not given */
+    int64_t node_id;  /* -1: not given */
+    int64_t timeline; /* BACKUP_LAST_TIMELINE: not given */
     bool dry_run;
     bool accepts_loss;
     bool takes_unknown_topics;
@@ -57,6 +58,8 @@ static const struct cli_flag restore_flags[] = {
      "also restore the topics that the backup's metadata lacks, with default settings"},
     {0, "cluster", "ID", CLI_TEXT(struct restore, cluster_id), NULL,
      "choose one of several clusters in the bucket"},
+    {0, "timeline", "N", CLI_NUMBER(struct restore, timeline, 0, INT32_MAX), NULL,
+     "choose the metadata from before or after a start from an empty or old disk"},
     STORE_FLAGS(struct restore, store_settings),
 };
 
@@ -186,13 +189,34 @@ static void print_restore_result(const struct restore *restore)
 
 /* ---- the steps ---- */
 
+/* A broker with a fixed cluster id that is restarted after the loss of its disk backs up empty metadata. */
+static bool require_timeline_choice(const struct restore *restore)
+{
+    const struct bucket_contents *bucket = &restore->bucket;
+    int64_t last = bucket->metadata.last_timeline;
+    size_t unknown_count = 0;
+
+    for (size_t i = 0; i < bucket->topic_count; i++)
+        unknown_count += !bucket->topics[i]->is_in_metadata && !bucket->topics[i]->is_deleted;
+    if (restore->timeline != BACKUP_LAST_TIMELINE || last == 0 || unknown_count == 0)
+        return true;
+    cli_error(&restore->cli,
+              "the last metadata lacks %zu of the bucket's topics, and a broker may have started from an "
+              "empty or old disk; "
+              "add --timeline %" PRId64
+              " for the topics, users and ACLs from before that start, or --timeline %" PRId64
+              " for the last ones. Compare them with --dry-run first",
+              unknown_count, last - 1, last);
+    return false;
+}
+
 static bool plan_restore(struct restore *restore, const char *cluster_id)
 {
     enum history_depth depth = restore->accepts_loss ? HISTORY_COPIES : HISTORY_NAMES;
 
     bucket_histories_free(&restore->histories);
     bucket_contents_free(&restore->bucket);
-    if (!bucket_contents_read(&restore->cli, restore->store, cluster_id, &restore->bucket))
+    if (!bucket_contents_read(&restore->cli, restore->store, cluster_id, restore->timeline, &restore->bucket))
         return false;
     if (restore->bucket.image == NULL) {
         cli_error(&restore->cli,
@@ -200,7 +224,8 @@ static bool plan_restore(struct restore *restore, const char *cluster_id)
                   store_url(restore->store));
         return false;
     }
-    if (!bucket_histories_read(&restore->bucket, depth, is_restored_topic, restore, &restore->histories))
+    if (!require_timeline_choice(restore) ||
+        !bucket_histories_read(&restore->bucket, depth, is_restored_topic, restore, &restore->histories))
         return false;
     if (restore->histories.damaged_count == 0 || restore->accepts_loss)
         return true;
@@ -279,7 +304,8 @@ static const struct cli_syntax syntax = {
 
 int cli_restore(int argc, char **argv)
 {
-    struct restore restore = {.node_id = -1, .dir = {.cli = &restore.cli, .lock_fd = -1}};
+    struct restore restore = {
+        .node_id = -1, .timeline = BACKUP_LAST_TIMELINE, .dir = {.cli = &restore.cli, .lock_fd = -1}};
     int code = cli_read(&restore.cli, &syntax, argc, argv, &restore);
 
     if (code == CLI_OK)

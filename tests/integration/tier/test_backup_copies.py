@@ -147,6 +147,7 @@ def test_an_old_data_directory_destroys_nothing():
 
     for key in broker.copied("list")[1:] + [key for key in broker.in_bucket("metadata/*") if key > snapshot]:
         os.unlink(key)
+    shutil.rmtree(*broker.in_bucket("progress"))
     assert broker.come_back().partition("later") and broker.batches("table") == newer
     broker.stop()
 

@@ -138,5 +138,18 @@ def test_wrong_command_lines():
     assert "(clean stop)" in broker.offline("restore", "--cluster", cluster, broker.url, broker.dir).stdout
 
 
+def test_the_metadata_of_an_earlier_generation_needs_consent():
+    broker = with_that_backup("outdated")
+    broker.restore()
+    broker.start().stop()
+    broker.lose_disk()
+    for path in broker.in_bucket("metadata/snapshot-0002-*"):
+        os.unlink(path)
+    assert "is missing" in broker.look("verify", code=1).errors and "delete progress/" in broker.restore(code=1).errors
+    shutil.rmtree(*broker.in_bucket("progress"))
+    assert broker.restore().partition("orders")["endOffset"] == len(ORDERS)
+
+
 run(test_verify_finds_each_missing_or_changed_object, test_a_loss_needs_consent, test_an_interrupted_restore_starts_no_broker,
-    test_the_newer_of_two_histories_wins, test_overlapping_objects_make_one_history, test_wrong_command_lines)
+    test_the_newer_of_two_histories_wins, test_overlapping_objects_make_one_history, test_wrong_command_lines,
+    test_the_metadata_of_an_earlier_generation_needs_consent)

@@ -114,6 +114,44 @@ def test_the_old_broker_gets_its_bucket_back():
     old.kill()
 
 
+def lose_a_disk_with_a_fixed_cluster_id(name):
+    broker = BackedUpBroker(name, ["penstock.cluster.id=shop"]).start()
+    create(broker.client(), "orders")
+    wanted = broker.fill("orders", 5)
+    assert broker.groups().commit("billing", {("orders", 0): 3}) == 0
+    broker.stop()
+    broker.lose_disk()
+    return broker, wanted
+
+
+def test_a_start_on_an_empty_disk_does_not_hide_the_backup():
+    broker, wanted = lose_a_disk_with_a_fixed_cluster_id("restarted")
+    create(broker.start().client(), "orders")
+    broker.fill("orders", 1, tag=b"new")
+    broker.stop()
+    broker.lose_disk()
+    assert "--timeline 0" in broker.restore(code=1).errors and len(broker.in_bucket("owner/*")) == 1
+    assert "no timeline 2" in broker.restore("--timeline", "2", code=1).errors
+    assert broker.restore("--timeline", "1", "--dry-run").partition("orders")["endOffset"] == 1
+    assert broker.restore("--timeline", "0").partition("orders")["isFinal"]
+    broker.start().stop()
+    broker.come_back()
+    assert broker.values("orders") == wanted and broker.positions("billing") == {("orders", 0): 3}
+    broker.kill()
+
+
+def test_a_longer_metadata_log_does_not_replace_the_backup():
+    broker, wanted = lose_a_disk_with_a_fixed_cluster_id("overtaken")
+    with broker.running_without_rolls():
+        create(broker.client(), "other", {}, 12)
+    assert broker.has_logged("backup.metadata.kept")
+    broker.start().stop()
+    broker.come_back("--timeline", "0")
+    assert broker.values("orders") == wanted
+    broker.kill()
+
+
 run(test_an_old_copy_of_a_restored_broker_begins_a_later_epoch, test_two_histories_with_one_epoch_are_not_joined,
     test_the_manual_brings_back_what_a_lost_folder_held, test_an_emptied_bucket_is_no_complete_backup,
-    test_a_rehearsal_with_the_original_url_takes_nothing_over, test_the_old_broker_gets_its_bucket_back)
+    test_a_rehearsal_with_the_original_url_takes_nothing_over, test_the_old_broker_gets_its_bucket_back,
+    test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_a_longer_metadata_log_does_not_replace_the_backup)
