@@ -331,6 +331,11 @@ static enum pst_status settle_restored_producers(const struct restore_writer *wr
     return status;
 }
 
+static int64_t restored_cleaned_offset(const struct partition_history *history)
+{
+    return history->source == HISTORY_FROM_COPY ? history->copy.list.cleaned_offset : -1;
+}
+
 static enum pst_status fit_restored_state(struct restore_writer *writer,
                                           const struct partition_history *history,
                                           const struct restored_log *log)
@@ -343,7 +348,7 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
     if (internal_topic_named(str_of(topic)) == INTERNAL_SHARE_STATE)
         return restored_groups_fit_shares(&writer->groups, log);
     if (internal_topic_named(str_of(topic)) == INTERNAL_GROUPS)
-        return restored_groups_fit_offsets(&writer->groups, log);
+        return restored_groups_fit_offsets(&writer->groups, log, restored_cleaned_offset(history));
     if (stage_of_history(writer, history) == STAGE_WAITING)
         return repeat_lost_deliveries(writer, history, log);
     if (strcmp(topic, SCHEMAS_TOPIC) != 0 || history->index != 0)
@@ -351,11 +356,6 @@ static enum pst_status fit_restored_state(struct restore_writer *writer,
     return restored_log_skip_schema_ids(
         log, SKIPPED_SCHEMA_IDS * max_i64(1, files->bucket->generation - writer->generation),
         &files->next_schema_id);
-}
-
-static int64_t restored_cleaned_offset(const struct partition_history *history)
-{
-    return history->source == HISTORY_FROM_COPY ? history->copy.list.cleaned_offset : -1;
 }
 
 static enum pst_status checkpoint_restored_log(const struct restore_writer *writer,

@@ -19,6 +19,7 @@
 struct live_record {
     struct live_record *next;
     struct live_record *last; /* set in the first one */
+    bool is_first_commit;     /* its output may be lost, and the group had no position before it */
     struct str key;
     struct str value;
     char bytes[];
@@ -28,7 +29,8 @@ struct group_fitting {
     struct restored_groups *groups;
     const struct restored_log *log;
     bool is_share_state;
-    struct hashmap *live; /* struct live_record */
+    int64_t cleaned_offset; /* below it, compaction may have removed a record's predecessors */
+    struct hashmap *live;   /* struct live_record */
     struct hashmap
         *whole_txn_ends; /* by producer id: the offset (int64_t) of its last marker up to complete_ms */
     struct record_batch_info batch; /* that is being read */
@@ -49,7 +51,8 @@ static void free_live_records(struct live_record *first)
     }
 }
 
-static enum pst_status add_live_record(struct hashmap *live, struct str name, const struct record *record)
+static enum pst_status add_live_record(struct hashmap *live, struct str name, const struct record *record,
+                                       bool may_be_first_commit)
 {
     struct live_record *first = hashmap_get(live, name);
     struct live_record *copy = calloc(1, sizeof *copy + record->key.length + record->value.length);
@@ -62,6 +65,7 @@ static enum pst_status add_live_record(struct hashmap *live, struct str name, co
     memcpy(copy->bytes + record->key.length, record->value.at, record->value.length);
     copy->key = str_of_bytes(copy->bytes, record->key.length);
     copy->value = str_of_bytes(copy->bytes + record->key.length, record->value.length);
+    copy->is_first_commit = may_be_first_commit && first == NULL;
     if (first == NULL)
         first = copy;
     else
@@ -116,7 +120,10 @@ static enum pst_status note_live_record(void *arg, const struct record *record)
         return name->status;
     if (!is_update || str_is_null(record->value))
         free_live_records(hashmap_remove(fitting->live, buf_view(name)));
-    return str_is_null(record->value) ? PST_OK : add_live_record(fitting->live, buf_view(name), record);
+    if (str_is_null(record->value))
+        return PST_OK;
+    return add_live_record(fitting->live, buf_view(name), record,
+                           is_update && record->offset >= fitting->cleaned_offset);
 }
 
 static enum pst_status find_live_records(struct group_fitting *fitting)
@@ -184,7 +191,7 @@ static int64_t highest_position(const struct restored_groups *groups, const stru
 static int64_t position_before_lost_output(const struct group_fitting *fitting,
                                            const struct live_record *first)
 {
-    int64_t lowest = INT64_MAX;
+    int64_t lowest = first->is_first_commit ? 0 : INT64_MAX;
 
     for (const struct live_record *record = first; record != first->last; record = record->next) {
         struct offset_commit_value value;
@@ -413,7 +420,9 @@ enum pst_status restored_groups_fit_shares(struct restored_groups *groups, const
     return fit_coordinator_log(&(struct group_fitting){.groups = groups, .log = log, .is_share_state = true});
 }
 
-enum pst_status restored_groups_fit_offsets(struct restored_groups *groups, const struct restored_log *log)
+enum pst_status restored_groups_fit_offsets(struct restored_groups *groups, const struct restored_log *log,
+                                            int64_t cleaned_offset)
 {
-    return fit_coordinator_log(&(struct group_fitting){.groups = groups, .log = log});
+    return fit_coordinator_log(
+        &(struct group_fitting){.groups = groups, .log = log, .cleaned_offset = cleaned_offset});
 }

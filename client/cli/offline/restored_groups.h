@@ -27,6 +27,7 @@ struct restored_groups {
 MUST_CHECK enum pst_status restored_groups_fit_shares(struct restored_groups *groups,
                                                       const struct restored_log *log);
 MUST_CHECK enum pst_status restored_groups_fit_offsets(struct restored_groups *groups,
-                                                       const struct restored_log *log);
+                                                       const struct restored_log *log,
+                                                       int64_t cleaned_offset);
 
 #endif

@@ -89,15 +89,15 @@ def test_open_transactions_end_as_they_did():
 
 def test_input_is_read_again_if_its_output_may_be_lost():
     broker = BackedUpBroker("pipeline").start()
-    for topic in "input", "purged", "output":
+    for topic in "input", "purged", "new", "output":
         create(broker.client(), topic)
         broker.fill(topic, 9)
     assert broker.groups().commit("plain", {("input", 0): 1}) == 0
 
-    def process(offset):
+    def process(offset, *more):
         producer = Producer(broker.groups(), "job")
         request = {**producer.who(), "groupId": "job", "topics": [
-            {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in ("input", "purged")]}
+            {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in ("input", "purged", *more)]}
         assert producer.send("output", [b"result"])[0] == 0
         assert patient(lambda: (ask(producer.client, "TxnOffsetCommit", 5, request)["topics"][0]["partitions"][0]["errorCode"],), "a commit")[0] == 0
         assert producer.end() == 0
@@ -109,12 +109,12 @@ def test_input_is_read_again_if_its_output_may_be_lost():
     assert not broker.come_back().of("position")
     broker.remember_bucket()
     process(6)
-    process(9)
+    process(9, "new")
     assert broker.groups().commit("plain", {("input", 0): 9}) == broker.client().delete_records("purged", 5)[0] == 0
     broker.stop()
     broker.turn_back("topics/output")
-    assert len(broker.come_back().of("position")) == 2
-    assert broker.positions("job") == {("input", 0): 3, ("purged", 0): 5} and broker.positions("plain") == {("input", 0): 9}
+    assert len(broker.come_back().of("position")) == 3
+    assert broker.positions("job") == {("input", 0): 3, ("purged", 0): 5, ("new", 0): 0} and broker.positions("plain") == {("input", 0): 9}
     broker.kill()
 
 
