@@ -157,6 +157,10 @@ static void check_backup_age(const struct api_env *api, struct store_health *hea
     else if (backup.age_ms > limit_ms)
         fail_store_check(health, CHECK_BACKUP_BEHIND, "the backup is %" PRId64 " s behind",
                          backup.age_ms / 1000);
+    else if (backup.unknown_ms > limit_ms)
+        fail_store_check(health, CHECK_BACKUP_BEHIND,
+                         "the backup has not been complete for at least %" PRId64 " s",
+                         backup.unknown_ms / 1000);
 }
 
 void store_health_read(const struct api_env *api, struct store_health *ret)

@@ -64,6 +64,7 @@ struct backup {
     int64_t deadline_us; /* of the final round; 0 before it */
     bool has_finished;
     struct backup_pass last_pass; /* without its error */
+    int64_t known_ms;             /* the time of the last pass that knew the age, or of the start */
     char error[TIER_ERROR_BYTES];
 };
 
@@ -260,6 +261,8 @@ static void *run_backup_thread(void *arg)
         pthread_mutex_lock(&backup->lock);
         backup->is_in_pass = false;
         backup->last_pass = pass;
+        if (pass.oldest_ms >= 0 || pass.now_ms < backup->known_ms)
+            backup->known_ms = pass.now_ms;
         snprintf(backup->error, sizeof backup->error, "%s", pass.error == NULL ? "" : pass.error);
         backup->has_finished = has_final_round_ended(backup);
         pthread_cond_broadcast(&backup->changed);
@@ -287,6 +290,7 @@ static struct backup *new_backup(const struct backup_settings *settings)
     backup->saved_ms = -1;
     backup->pass_ms = min_i64(PASS_MS, settings->options->tier_backup_interval_ms / 4);
     backup->last_pass.oldest_ms = -1;
+    backup->known_ms = clock_wall_ms(settings->clock);
     pthread_mutex_init(&backup->lock, NULL);
     monotonic_cond_init(&backup->changed);
     return backup;
@@ -403,9 +407,11 @@ void backup_status(struct backup *backup, struct backup_status *ret)
 {
     int64_t now_ms = clock_wall_ms(backup->settings.clock);
     struct backup_pass pass;
+    int64_t known_ms;
 
     pthread_mutex_lock(&backup->lock);
     pass = backup->last_pass;
+    known_ms = backup->known_ms;
     memcpy(ret->error, backup->error, sizeof ret->error);
     pthread_mutex_unlock(&backup->lock);
     ret->copied_bytes = pass.copied_bytes;
@@ -413,4 +419,5 @@ void backup_status(struct backup *backup, struct backup_status *ret)
         ret->age_ms = now_ms - pass.now_ms < LATE_PASS_MS ? 0 : -1;
     else
         ret->age_ms = pass.oldest_ms < 0 ? -1 : max_i64(now_ms - pass.oldest_ms, 1);
+    ret->unknown_ms = ret->age_ms < 0 ? now_ms - known_ms : 0;
 }

@@ -28,6 +28,7 @@ struct backup_status {
     /* The age of this broker's oldest committed record or metadata change that is not in the bucket. 0: there
      * is none. -1: unknown. */
     int64_t age_ms;
+    int64_t unknown_ms;           /* for how long the age has been unknown, or 0 */
     int64_t copied_bytes;         /* the size of the copies of the logs that this broker leads */
     char error[TIER_ERROR_BYTES]; /* a failure that still lasts, with advice; or empty */
 };

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 from tests.harness.admin import create
+from tests.harness.batches import batch
 from tests.harness.http_api import AUTHORIZER
 from tests.harness.metrics import scrape
 from tests.harness.openapi import Description
@@ -156,5 +157,17 @@ def permissions_apply_and_a_plan_warns_of_deletions():
     broker.stop()
 
 
+def a_first_backup_that_does_not_end_is_behind():
+    broker = TieredBroker("first", ["remote.log.manager.copy.max.bytes.per.second=5000"], http=True, faults=True).start()
+    create(broker.client(), "t", {"cleanup.policy": "compact"})
+    assert broker.client().produce("t", batch([bytes(500000)]))[0] == 0
+    broker.settings.append("penstock.tier.backup=true")
+    assert not problems(broker.restart())
+    broker.shift_clock(3600000)
+    assert "has not been complete" in await_problem(broker, "backup_behind")
+    broker.kill()
+
+
 run(an_outage_shows_everywhere_and_leaves_the_node_ready, failing_downloads_are_reported, missing_objects_and_a_missing_store_are_reported,
-    stray_objects_and_a_new_owner_are_reported, the_age_of_the_backup_grows_while_the_store_fails, permissions_apply_and_a_plan_warns_of_deletions)
+    stray_objects_and_a_new_owner_are_reported, the_age_of_the_backup_grows_while_the_store_fails, permissions_apply_and_a_plan_warns_of_deletions,
+    a_first_backup_that_does_not_end_is_behind)
