@@ -6,13 +6,16 @@
 
 #include <stdlib.h>
 
-static void drop_deleted_topics(struct metadata *metadata, struct backup_report *report)
+/* An entry from a clock that was ahead would outrank all new ones. */
+static void drop_outdated_entries(const struct backup_settings *settings, struct backup_report *report)
 {
-    const struct metadata_image *image = metadata_acquire(metadata);
+    const struct metadata_image *image = metadata_acquire(settings->metadata);
+    int64_t now_ms = clock_wall_ms(settings->clock);
     size_t kept = 0;
 
     for (size_t i = 0; i < report->count; i++)
-        if (metadata_topic_find_by_id(image, &report->entries[i].topic_id) != NULL)
+        if (report->entries[i].complete_ms <= now_ms &&
+            metadata_topic_find_by_id(image, &report->entries[i].topic_id) != NULL)
             report->entries[kept++] = report->entries[i];
     report->count = kept;
     metadata_release(image);
@@ -29,7 +32,7 @@ static enum pst_status add_earlier_entries(struct report_task *reporting, const 
         newest->version.timeline != version->timeline)
         return PST_OK;
     status = backup_folder_get_report(folder, newest, &earlier);
-    drop_deleted_topics(reporting->task.settings->metadata, &earlier);
+    drop_outdated_entries(reporting->task.settings, &earlier);
     for (size_t i = 0; i < earlier.count; i++)
         earlier.entries[i].is_final = false;
     if (status == PST_OK && !backup_report_merge(&reporting->report, &earlier))

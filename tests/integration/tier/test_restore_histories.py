@@ -151,7 +151,21 @@ def test_a_longer_metadata_log_does_not_replace_the_backup():
     broker.kill()
 
 
+def test_a_clock_that_was_ahead_hides_no_loss():
+    broker = BackedUpBroker("clock", faults=True)
+    broker.shift_clock(HOUR_MS)
+    create(broker.start().client(), "orders")
+    broker.fill("orders", 1)
+    broker.stop()
+    broker.shift_clock(0)
+    broker.start().fill("orders", 1)
+    broker.stop()
+    os.unlink(broker.objects("orders")[-1])
+    assert broker.look("show", code=1).partition("orders")["problems"] == ["offsets 1 to 1 are missing"]
+
+
 run(test_an_old_copy_of_a_restored_broker_begins_a_later_epoch, test_two_histories_with_one_epoch_are_not_joined,
     test_the_manual_brings_back_what_a_lost_folder_held, test_an_emptied_bucket_is_no_complete_backup,
     test_a_rehearsal_with_the_original_url_takes_nothing_over, test_the_old_broker_gets_its_bucket_back,
-    test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_a_longer_metadata_log_does_not_replace_the_backup)
+    test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_a_longer_metadata_log_does_not_replace_the_backup,
+    test_a_clock_that_was_ahead_hides_no_loss)
