@@ -202,6 +202,8 @@ static void expire_offsets(struct shard *shard, struct group *group)
     struct audit_text name;
     unsigned expired = 0;
 
+    if (OPTION_NOW(shard->env->options, log_cleanup_paused))
+        return;
     for (uint32_t i = group->offsets.count; i > 0; i--) {
         const struct offsets_topic *topic = &group->offsets.topics[i - 1];
 

@@ -193,7 +193,24 @@ def test_a_delivery_that_the_target_lacks_is_repeated_once():
         broker.stop()
 
 
+def test_offsets_do_not_expire_before_the_cleanup_resumes():
+    broker = BackedUpBroker("week", ["offsets.retention.check.interval.ms=20"], faults=True).start()
+    create(broker.client(), "orders")
+    assert broker.groups().commit("billing", {("orders", 0): 0}) == 0
+    broker.stop()
+    broker.shift_clock(8 * 86400000)
+    broker.come_back()
+    create(broker.client(), "deleted")
+    assert broker.groups().commit("witness", {("deleted", 0): 0}) == broker.client().delete_topic("deleted") == 0
+    wait_for(lambda: "witness" not in str(broker.groups().list_groups()), "a check of the groups")
+    assert broker.positions("billing") == {("orders", 0): 0}
+    broker.resume_cleanup()
+    wait_for(lambda: not broker.positions("billing"), "the expiry")
+    broker.kill()
+
+
 run(test_a_delivery_that_the_target_lacks_is_repeated_once, test_input_is_read_again_if_its_output_may_be_lost,
     test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
     test_open_transactions_end_as_they_did, test_the_metadata_is_older_than_the_topics,
-    test_a_share_group_without_its_state_and_a_waiting_record_go_on)
+    test_a_share_group_without_its_state_and_a_waiting_record_go_on,
+    test_offsets_do_not_expire_before_the_cleanup_resumes)
