@@ -6,13 +6,16 @@
 
 #include <stdlib.h>
 
-static void drop_deleted_topics(struct metadata *metadata, struct backup_report *report)
+/* An entry from a clock that was ahead would outrank all new ones. */
+static void drop_outdated_entries(const struct backup_settings *settings, struct backup_report *report)
 {
-    const struct metadata_image *image = metadata_acquire(metadata);
+    const struct metadata_image *image = metadata_acquire(settings->metadata);
+    int64_t now_ms = clock_wall_ms(settings->clock);
     size_t kept = 0;
 
     for (size_t i = 0; i < report->count; i++)
-        if (metadata_topic_find_by_id(image, &report->entries[i].topic_id) != NULL)
+        if (report->entries[i].complete_ms <= now_ms &&
+            metadata_topic_find_by_id(image, &report->entries[i].topic_id) != NULL)
             report->entries[kept++] = report->entries[i];
     report->count = kept;
     metadata_release(image);
@@ -29,7 +32,7 @@ static enum pst_status add_earlier_entries(struct report_task *reporting, const 
         newest->version.timeline != version->timeline)
         return PST_OK;
     status = backup_folder_get_report(folder, newest, &earlier);
-    drop_deleted_topics(reporting->task.settings->metadata, &earlier);
+    drop_outdated_entries(reporting->task.settings, &earlier);
     for (size_t i = 0; i < earlier.count; i++)
         earlier.entries[i].is_final = false;
     if (status == PST_OK && !backup_report_merge(&reporting->report, &earlier))
@@ -38,13 +41,20 @@ static enum pst_status add_earlier_entries(struct report_task *reporting, const 
     return status == PST_CORRUPT ? PST_OK : status;
 }
 
+/* A restore may choose an earlier timeline of the last generation. */
+static bool is_report_replaced(const struct backup_version *old, const struct backup_version *version)
+{
+    return backup_version_compare(old, version) < 0 &&
+           (old->generation != version->generation || old->timeline == version->timeline);
+}
+
 static enum pst_status delete_old_reports(const struct backup_task *task, const struct backup_folder *folder,
                                           const struct backup_version *version)
 {
     enum pst_status status = PST_OK;
 
     for (size_t i = 0; i < folder->count && status == PST_OK; i++)
-        if (backup_version_compare(&folder->objects[i].version, version) < 0)
+        if (is_report_replaced(&folder->objects[i].version, version))
             status = backup_task_delete(task, folder, &folder->objects[i]);
     return status;
 }

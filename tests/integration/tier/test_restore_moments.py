@@ -89,15 +89,15 @@ def test_open_transactions_end_as_they_did():
 
 def test_input_is_read_again_if_its_output_may_be_lost():
     broker = BackedUpBroker("pipeline").start()
-    for topic in "input", "purged", "output":
+    for topic in "input", "purged", "new", "output":
         create(broker.client(), topic)
         broker.fill(topic, 9)
     assert broker.groups().commit("plain", {("input", 0): 1}) == 0
 
-    def process(offset):
+    def process(offset, *more):
         producer = Producer(broker.groups(), "job")
         request = {**producer.who(), "groupId": "job", "topics": [
-            {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in ("input", "purged")]}
+            {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in ("input", "purged", *more)]}
         assert producer.send("output", [b"result"])[0] == 0
         assert patient(lambda: (ask(producer.client, "TxnOffsetCommit", 5, request)["topics"][0]["partitions"][0]["errorCode"],), "a commit")[0] == 0
         assert producer.end() == 0
@@ -109,12 +109,12 @@ def test_input_is_read_again_if_its_output_may_be_lost():
     assert not broker.come_back().of("position")
     broker.remember_bucket()
     process(6)
-    process(9)
+    process(9, "new")
     assert broker.groups().commit("plain", {("input", 0): 9}) == broker.client().delete_records("purged", 5)[0] == 0
     broker.stop()
     broker.turn_back("topics/output")
-    assert len(broker.come_back().of("position")) == 2
-    assert broker.positions("job") == {("input", 0): 3, ("purged", 0): 5} and broker.positions("plain") == {("input", 0): 9}
+    assert len(broker.come_back().of("position")) == 3
+    assert broker.positions("job") == {("input", 0): 3, ("purged", 0): 5, ("new", 0): 0} and broker.positions("plain") == {("input", 0): 9}
     broker.kill()
 
 
@@ -193,7 +193,24 @@ def test_a_delivery_that_the_target_lacks_is_repeated_once():
         broker.stop()
 
 
+def test_offsets_do_not_expire_before_the_cleanup_resumes():
+    broker = BackedUpBroker("week", ["offsets.retention.check.interval.ms=20"], faults=True).start()
+    create(broker.client(), "orders")
+    assert broker.groups().commit("billing", {("orders", 0): 0}) == 0
+    broker.stop()
+    broker.shift_clock(8 * 86400000)
+    broker.come_back()
+    create(broker.client(), "deleted")
+    assert broker.groups().commit("witness", {("deleted", 0): 0}) == broker.client().delete_topic("deleted") == 0
+    wait_for(lambda: "witness" not in str(broker.groups().list_groups()), "a check of the groups")
+    assert broker.positions("billing") == {("orders", 0): 0}
+    broker.resume_cleanup()
+    wait_for(lambda: not broker.positions("billing"), "the expiry")
+    broker.kill()
+
+
 run(test_a_delivery_that_the_target_lacks_is_repeated_once, test_input_is_read_again_if_its_output_may_be_lost,
     test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
     test_open_transactions_end_as_they_did, test_the_metadata_is_older_than_the_topics,
-    test_a_share_group_without_its_state_and_a_waiting_record_go_on)
+    test_a_share_group_without_its_state_and_a_waiting_record_go_on,
+    test_offsets_do_not_expire_before_the_cleanup_resumes)
