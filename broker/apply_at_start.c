@@ -11,21 +11,25 @@
 #include "common/os/clock.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
+#include "protocol/error_codes.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #define STANDALONE_TIMEOUT_MS 60000
 #define CLUSTER_TIMEOUT_MS    5000 /* a shutdown may wait this long */
 #define FIRST_PAUSE_US        250000
 #define LONGEST_PAUSE_US      8000000
 #define ATTEMPTS_MAX          80 /* about ten minutes */
+#define ACL_ATTEMPTS_MAX      20 /* five seconds if the controllers refuse, 105 if they do not respond */
 #define IDLE_US               INT64_C(86400000000)
 
 /* Belongs to the ticker's thread while that runs. */
 struct start_apply {
     struct apply_target target;
     struct local_sender sender;
-    struct apply_items file, list; /* emptied once they are applied */
+    struct apply_items file, list;   /* emptied once they are applied */
+    struct apply_items restrictions; /* the file's ACLs that take access away */
     struct ticker ticker;
     int64_t pause_us;
     unsigned attempts;
@@ -57,14 +61,15 @@ static void log_applied_change(struct apply_target *target, const struct apply_c
     if (change->action == APPLY_CONFLICT)
         LOG_WARN("apply.conflict", "item=\"%s\"", item.text);
     else if (error != 0)
-        LOG_WARN("apply.failed", "item=\"%s\" reason=\"%s\"", item.text,
+        LOG_WARN("apply.failed", "item=\"%s\" error=%s reason=\"%s\"", item.text, kafka_error_name(error),
                  audit_escape(buf_view(&target->problem), &reason));
     else
         LOG_INFO("apply.changed", "action=%s item=\"%s\"", apply_action_name(change->action), item.text);
 }
 
-/* Empties `wanted` and returns true if every change has succeeded. */
-static bool try_to_apply(struct apply_target *target, struct apply_items *wanted)
+/* Returns true if every change has succeeded.  *ret_count is the number of planned changes. */
+static bool make_missing_changes(struct apply_target *target, const struct apply_items *wanted,
+                                 size_t *ret_count)
 {
     struct apply_items found = {0};
     struct apply_plan plan = {0};
@@ -80,12 +85,52 @@ static bool try_to_apply(struct apply_target *target, struct apply_items *wanted
     }
     for (size_t i = 0; is_done && i < plan.conflict_count; i++)
         log_applied_change(target, &plan.changes[i], 0);
+    *ret_count = plan.count;
     free(plan.changes);
     apply_items_free(&found);
     arena_clear(target->arena);
-    if (is_done)
-        apply_items_free(wanted);
     return is_done;
+}
+
+/* Empties `wanted` and returns true if every change has succeeded. */
+static bool try_to_apply(struct apply_target *target, struct apply_items *wanted)
+{
+    size_t count;
+
+    if (!make_missing_changes(target, wanted, &count))
+        return false;
+    apply_items_free(wanted);
+    return true;
+}
+
+/* With allow.everyone.if.no.acl.found, an allow closes its resource to all other users. */
+static bool collect_restrictions(struct start_apply *apply, const struct broker_options *options)
+{
+    for (size_t i = 0; i < apply->file.count; i++) {
+        const struct apply_item *item = &apply->file.at[i];
+        bool restricts = item->acl.permission == ACL_DENY || options->allow_everyone_if_no_acl_found;
+
+        if (item->kind != APPLY_ACL || !restricts)
+            continue;
+        apply->restrictions.kinds = APPLY_ACL;
+        if (!apply_items_add(&apply->restrictions, *item, &apply->target.problem))
+            return false;
+    }
+    return true;
+}
+
+/* ACLs need no other broker, only the controllers, which this node has just joined.  They are in force here
+ * once its own metadata has them, which an empty plan shows. */
+static bool enforce_restrictions(struct start_apply *apply)
+{
+    for (unsigned i = 0; i < ACL_ATTEMPTS_MAX; i++) {
+        size_t count;
+
+        if (make_missing_changes(&apply->target, &apply->restrictions, &count) && count == 0)
+            return true;
+        usleep(FIRST_PAUSE_US);
+    }
+    return false;
 }
 
 static bool apply_file_and_list(struct start_apply *apply)
@@ -139,7 +184,7 @@ static enum pst_status read_start_items(struct start_apply *apply, const struct 
     for (struct str rest = buf_view(lines), line; str_next_part(&rest, '\n', &line);)
         if (line.length > 0)
             LOG_WARN("apply.failed", "reason=\"%s\"", audit_escape(line, &reason));
-    return PST_OK;
+    return collect_restrictions(apply, options) ? PST_OK : PST_NOMEM;
 }
 
 enum pst_status start_apply_new(const struct broker_options *options, struct start_apply **ret,
@@ -173,12 +218,12 @@ enum pst_status start_apply_run(struct start_apply *apply, struct socket_server 
     apply->sender.network = network;
     apply->sender.timeout_ms = is_standalone ? STANDALONE_TIMEOUT_MS : CLUSTER_TIMEOUT_MS;
     apply->target.timeout_ms = apply->sender.timeout_ms;
-    if (!is_standalone) {
+    if (!is_standalone && enforce_restrictions(apply)) {
         apply->pause_us = FIRST_PAUSE_US;
         apply->ticker = (struct ticker){.tick = apply_in_cluster, .arg = apply};
         return ticker_start(&apply->ticker, "apply") ? PST_OK : PST_NOMEM;
     }
-    if (apply_file_and_list(apply) || apply->file.count == 0)
+    if (is_standalone && (apply_file_and_list(apply) || apply->file.count == 0))
         return PST_OK;
     buf_append_text(
         messages,
@@ -195,6 +240,7 @@ void start_apply_free(struct start_apply *apply)
     ticker_stop(&apply->ticker);
     apply_items_free(&apply->file);
     apply_items_free(&apply->list);
+    apply_items_free(&apply->restrictions);
     buf_free(&apply->target.problem);
     arena_free(apply->target.arena);
     principal_unref(apply->sender.principal);

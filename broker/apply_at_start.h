@@ -13,8 +13,8 @@ struct start_apply;
 MUST_CHECK enum pst_status start_apply_new(const struct broker_options *options, struct start_apply **ret,
                                            struct buf *messages);
 /* Call it once the loops run.  A standalone broker makes the changes now, and returns PST_INVALID if one of
- * the file fails.  In a cluster a thread makes them, and tries again, because a topic may need brokers that
- * start only when this one is ready. */
+ * the file fails.  A node of a cluster does that only for the ACLs that take access away.  A thread makes its
+ * other changes, and tries again, because a topic may need brokers that start only when this one is ready. */
 MUST_CHECK enum pst_status start_apply_run(struct start_apply *apply, struct socket_server *network,
                                            struct buf *messages);
 /* Waits for a request in progress, so the loops must still run. */
