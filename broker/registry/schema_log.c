@@ -5,9 +5,9 @@
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/registry/schema_replay.h"
+#include "broker/registry/schema_wait.h"
 #include "broker/request/leader_fetch.h"
 #include "broker/request/leader_offsets.h"
-#include "common/os/completion.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -87,40 +87,61 @@ struct conditional_batch {
     int64_t found_end;  /* out: where the log ended */
 };
 
-struct awaited_ack {
+/* A worker appends, because a write to a stalled disk cannot be given up. */
+struct local_commit {
+    struct schema_wait wait;
+    struct worker_job job;
+    struct schema_log *log;
+    struct partition *partition; /* a reference */
+    bool is_replicated;
+    struct log_append append;
     struct pending_ack ack;
-    struct completion done;
-    int16_t error;
+    uint8_t bytes[];
 };
 
-static void end_schema_ack(struct pending_ack *ack, int16_t error)
+static void end_local_commit(struct pending_ack *ack, int16_t error)
 {
-    struct awaited_ack *awaited = CONTAINER_OF(ack, struct awaited_ack, ack);
+    struct local_commit *commit = CONTAINER_OF(ack, struct local_commit, ack);
 
-    awaited->error = error;
-    completion_signal(&awaited->done);
+    partition_unref(commit->partition);
+    schema_wait_end(&commit->wait, error, commit->append.base_offset);
+}
+
+static void run_local_commit(struct worker_job *job)
+{
+    struct local_commit *commit = CONTAINER_OF(job, struct local_commit, job);
+    int16_t error;
+
+    schema_log_accept(commit->log, commit->partition, &commit->append);
+    free(commit->append.bad);
+    error = error_of_append(commit->append.outcome);
+    if (error != KAFKA_NONE) {
+        end_local_commit(&commit->ack, error);
+        return;
+    }
+    commit->ack = pending_ack_of(&commit->append);
+    commit->ack.replicated &= commit->is_replicated;
+    commit->ack.deadline_us = clock_monotonic_us(commit->log->api->clock) + COMMIT_MS * 1000;
+    commit->ack.done = end_local_commit;
+    partition_await_ack(commit->partition, &commit->ack);
 }
 
 static int16_t commit_to_partition(struct schema_log *log, struct partition *partition,
                                    struct conditional_batch *batch)
 {
-    struct log_append append = {
-        .bytes = batch->bytes, .size_bytes = batch->size_bytes, .origin = APPEND_FROM_CLIENT};
-    struct awaited_ack awaited = {0};
+    struct local_commit *commit = schema_wait_new(sizeof *commit + batch->size_bytes);
 
-    schema_log_accept(log, partition, &append);
-    free(append.bad);
-    if (error_of_append(append.outcome) != KAFKA_NONE)
-        return error_of_append(append.outcome);
-    batch->found_end = append.base_offset;
-    awaited.ack = pending_ack_of(&append);
-    awaited.ack.replicated &= batch->is_replicated;
-    awaited.ack.deadline_us = clock_monotonic_us(log->api->clock) + COMMIT_MS * 1000;
-    awaited.ack.done = end_schema_ack;
-    completion_init(&awaited.done);
-    partition_await_ack(partition, &awaited.ack);
-    completion_wait(&awaited.done);
-    return awaited.error;
+    if (commit == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    memcpy(commit->bytes, batch->bytes, batch->size_bytes);
+    commit->job = (struct worker_job){.run = run_local_commit, .ordering_key = (uintptr_t)log};
+    commit->log = log;
+    commit->partition = partition_ref(partition);
+    commit->is_replicated = batch->is_replicated;
+    commit->append = (struct log_append){
+        .bytes = commit->bytes, .size_bytes = batch->size_bytes, .origin = APPEND_FROM_CLIENT};
+    workers_submit(log->api->workers, &commit->job);
+    return schema_wait_for(&commit->wait, log->api, &batch->found_end);
 }
 
 static int16_t commit_schemas_here(struct schema_log *log, struct conditional_batch *batch)
@@ -131,6 +152,8 @@ static int16_t commit_schemas_here(struct schema_log *log, struct conditional_ba
     if (registry_find_by_id(log->api->registry, &batch->leader->topic_id, 0, &partition) != PST_OK)
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     error = partition_check_write(partition, batch->is_replicated);
+    if (error == KAFKA_NONE && partition_is_stalled(partition))
+        error = KAFKA_KAFKA_STORAGE_ERROR;
     if (error == KAFKA_NONE)
         error = commit_to_partition(log, partition, batch);
     partition_unref(partition);
@@ -281,6 +304,16 @@ static enum pst_status replay_schema_slice(struct batch_reader *reader, struct s
     return status == PST_EOF ? PST_OK : status;
 }
 
+/* A log ends with a gap once an operator has given up its last batch. Only the leader can tell, because a
+ * Fetch response is also empty under a quota or from a stalled disk. */
+static bool is_in_final_gap(const struct batch_reader *reader)
+{
+    const struct log_fetch *fetch = &reader->read.fetch;
+
+    return reader->partition != NULL && fetch->slice.length_bytes == 0 &&
+           fetch->end_offset >= reader->end_offset;
+}
+
 static enum pst_status replay_schema_slices(const struct api_env *api, struct batch_reader *reader,
                                             struct schema_state *state, int64_t *count)
 {
@@ -292,6 +325,8 @@ static enum pst_status replay_schema_slices(const struct api_env *api, struct ba
 
         status = reader->partition != NULL ? batch_reader_open(reader, SLICE_BYTES)
                                            : leader_fetch(api, &fetch, reader);
+        if (status == PST_OK && is_in_final_gap(reader))
+            break;
         if (status == PST_OK)
             status = replay_schema_slice(reader, state, count);
         if (status == PST_OK &&

@@ -9,7 +9,8 @@
 #include "broker/registry/schema_version.h"
 #include "common/persistent_map.h"
 
-#define SCHEMAS_TOPIC "_schemas"
+#define SCHEMAS_TOPIC      "_schemas"
+#define SKIPPED_SCHEMA_IDS 100000 /* for each generation whose last schemas a bucket may lack */
 
 /* The versions with one subject, id or GUID, sorted by subject and number. */
 struct version_list {

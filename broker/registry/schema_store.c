@@ -19,6 +19,7 @@ enum pst_status schema_store_new(const struct api_env *api, struct schema_store 
     if (store == NULL)
         return PST_NOMEM;
     store->log.api = api;
+    store->last_id.api = api;
     pthread_mutex_init(&store->log.append_lock, NULL);
     monotonic_cond_init(&store->change_ended);
     pthread_mutex_init(&store->refresh_lock, NULL);
@@ -69,14 +70,15 @@ static int16_t load_whole_registry(struct schema_store *store, const struct sche
         return KAFKA_UNKNOWN_SERVER_ERROR;
     state->leader = range->leader;
     state->end_offset = range->start;
-    if (store->state != NULL) /* the topic may have lost ids that are in use */
-        state->last_id = store->state->last_id;
     error = schema_log_replay(&store->log, state, range->end, &count);
-    if (error == KAFKA_NONE && count > 0)
+    if (error != KAFKA_NONE)
+        return error;
+    state->last_id = schema_last_id_check(&store->last_id, state->last_id);
+    if (count > 0)
         LOG_INFO("registry.loaded", "subjects=%zu schemas=%zu last_id=%d took_ms=%" PRId64,
                  state->lists[SCHEMAS_BY_SUBJECT].count, state->lists[SCHEMAS_BY_ID].count, state->last_id,
                  (schema_store_now_us(store) - begun_us) / 1000);
-    return error;
+    return KAFKA_NONE;
 }
 
 static int16_t load_registry_range(struct schema_store *store, const struct schema_log_range *range,
@@ -95,6 +97,8 @@ static int16_t load_registry_range(struct schema_store *store, const struct sche
     if (*ret == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
     error = schema_log_replay(&store->log, *ret, range->end, &count);
+    if (error == KAFKA_NONE && (*ret)->last_id > store->state->last_id)
+        schema_last_id_raise(&store->last_id, (*ret)->last_id);
     if (error != KAFKA_NONE || count == range->end - store->state->end_offset)
         return error;
     schema_state_release(*ret); /* compaction may have removed tombstones that this broker has not seen */

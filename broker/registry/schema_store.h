@@ -4,6 +4,7 @@
 #ifndef PENSTOCK_BROKER_REGISTRY_SCHEMA_STORE_H
 #define PENSTOCK_BROKER_REGISTRY_SCHEMA_STORE_H
 
+#include "broker/registry/schema_last_id.h"
 #include "broker/registry/schema_log.h"
 
 #define SCHEMA_RECENT_US                                                                                     \
@@ -12,6 +13,8 @@
 
 struct schema_store {
     struct schema_log log;
+    struct schema_last_id last_id; /* checked and raised under refresh_lock */
+    _Atomic int64_t timed_out_us;  /* when a request's attempt last timed out */
 
     /* private */
     pthread_cond_t change_ended;

@@ -7,8 +7,8 @@
 #include "broker/metadata/own_topics.h"
 #include "broker/options/options.h"
 #include "broker/registry/schema_state.h"
+#include "broker/registry/schema_wait.h"
 #include "broker/request/peer_calls.h"
-#include "common/os/completion.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -16,25 +16,27 @@
 
 #define DESCRIBE_GROUPS_VERSION 5 /* the last in which an unknown group is no error */
 
-static void end_schema_topic_creation(void *done)
+static void end_schema_topic_creation(void *wait)
 {
-    completion_signal(done);
+    schema_wait_end(wait, KAFKA_NONE, 0);
 }
 
-void schema_topic_create(const struct api_env *api)
+int16_t schema_topic_create(const struct api_env *api)
 {
-    struct completion done;
+    struct schema_wait *wait = schema_wait_new(sizeof *wait);
     const struct own_topic wanted = {.kind = OWN_TOPIC_SCHEMAS,
                                      .name = STR_LITERAL(SCHEMAS_TOPIC),
                                      .metadata = api->metadata,
                                      .options = api->options,
                                      .control = api->control,
                                      .done = end_schema_topic_creation,
-                                     .arg = &done};
+                                     .arg = wait};
 
-    completion_init(&done);
-    if (own_topic_create(&wanted))
-        completion_wait(&done);
+    if (wait == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    if (!own_topic_create(&wanted))
+        schema_wait_end(wait, KAFKA_UNKNOWN_SERVER_ERROR, 0);
+    return schema_wait_for(wait, api, NULL);
 }
 
 bool schema_topic_exists(const struct api_env *api)
@@ -88,11 +90,10 @@ bool schema_topic_is_foreign(const struct api_env *api)
 }
 
 struct owner_query {
+    struct schema_wait wait;
     struct shard_request request;
-    struct str group;
+    struct str group; /* points into the options */
     bool has_members;
-    int16_t error;
-    struct completion done;
 };
 
 static void run_owner_query(struct shard *shard, struct shard_request *request)
@@ -108,23 +109,26 @@ static void end_owner_query(struct shard_request *request, int16_t error)
 {
     struct owner_query *query = CONTAINER_OF(request, struct owner_query, request);
 
-    query->error = error;
-    completion_signal(&query->done);
+    schema_wait_end(&query->wait, error, query->has_members);
 }
 
 /* group_snapshot_named would take a partition that is still loading for an empty one. */
-static int16_t find_registry_owner_here(struct coordinator *groups, struct str group, bool *ret)
+static int16_t find_registry_owner_here(const struct api_env *api, struct str group, bool *ret)
 {
-    struct owner_query query = {.request = {.run = run_owner_query, .sent = end_owner_query}, .group = group};
+    struct owner_query *query = schema_wait_new(sizeof *query);
+    int64_t has_members;
     int16_t error;
 
-    completion_init(&query.done);
-    error = coordinator_submit(groups, coordinator_partition_of(groups, group), &query.request);
+    if (query == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    query->request = (struct shard_request){.run = run_owner_query, .sent = end_owner_query};
+    query->group = group;
+    error = coordinator_submit(api->groups, coordinator_partition_of(api->groups, group), &query->request);
     if (error != KAFKA_NONE)
-        return error;
-    completion_wait(&query.done);
-    *ret = query.has_members;
-    return query.error;
+        end_owner_query(&query->request, error);
+    error = schema_wait_for(&query->wait, api, &has_members);
+    *ret = has_members != 0;
+    return error;
 }
 
 static int16_t find_registry_owner_at(const struct api_env *api, int32_t broker_id, struct str group,
@@ -153,7 +157,7 @@ int16_t schema_topic_find_owner(const struct api_env *api, struct arena *arena, 
         return KAFKA_NONE;
     broker_id = coordinator_broker_of(api->metadata, "__consumer_offsets", group);
     if (api->peers == NULL || broker_id == api->node_id)
-        return find_registry_owner_here(api->groups, group, ret_is_owned);
+        return find_registry_owner_here(api, group, ret_is_owned);
     if (broker_id == METADATA_NO_LEADER)
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     return find_registry_owner_at(api, broker_id, group, arena, ret_is_owned);

@@ -7,8 +7,9 @@
 #include "broker/request/env.h"
 #include "common/arena.h"
 
-/* Makes one attempt, whose failure is logged. In a cluster the topic appears a little later. */
-void schema_topic_create(const struct api_env *api);
+/* Makes one attempt, whose failure is logged. In a cluster the topic appears a little later. Returns a
+ * Kafka error code only if the attempt has not begun or not ended. */
+int16_t schema_topic_create(const struct api_env *api);
 bool schema_topic_exists(const struct api_env *api);
 /* Returns a static text that says which setting of the topic could lose schemas, or NULL. */
 const char *schema_topic_flaw(const struct api_env *api);

@@ -59,7 +59,8 @@ static void fail_for_schema_store(struct schema_call *call, int16_t error)
                     "The leader of _schemas has no built-in registry. Upgrade it, or move the partition.");
     else if (error == KAFKA_KAFKA_STORAGE_ERROR)
         schema_fail(call, SR_STORE_FAILED,
-                    "The disk of the topic _schemas is full or has failed. See the log of its leader.");
+                    "The topic _schemas is damaged, or its disk is full, stalled or offline. Run penstock "
+                    "cluster status.");
     else if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
         schema_fail(call, SR_STORE_FAILED,
                     "The topic _schemas cannot be created. It needs offsets.topic.replication.factor "
@@ -160,8 +161,8 @@ static int16_t commit_in_turn(struct schema_call *call, const struct schema_oper
     if (error != KAFKA_NONE || !has_schema_change(call))
         return error;
     if (uuid_is_zero(&call->state->leader.topic_id)) {
-        schema_topic_create(env_of_schema_call(call));
-        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        error = schema_topic_create(env_of_schema_call(call));
+        return error != KAFKA_NONE ? error : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
     return allows_schema_change(call) ? append_schema_change(call, store) : KAFKA_NONE;
 }
@@ -178,10 +179,13 @@ static int16_t commit_schema_change(struct schema_call *call, const struct schem
         return KAFKA_REQUEST_TIMED_OUT;
     error = commit_in_turn(call, operation, store);
     schema_store_end_change(store);
-    if (error == KAFKA_NONE) /* so that lookups by id at this broker see the change at once */
-        (void)schema_store_read(store, schema_call_now_us(call), &state);
+    if (error != KAFKA_NONE)
+        return error;
+    /* so that lookups by id at this broker see the change at once */
+    (void)schema_store_read(store, schema_call_now_us(call), &state);
     schema_state_release(state);
-    return error;
+    schema_last_id_await_files(&store->last_id);
+    return KAFKA_NONE;
 }
 
 /* ---- attempts ---- */
@@ -191,6 +195,21 @@ static bool names_fixed_version(const struct schema_call *call, const struct sch
     int64_t number;
 
     return (operation->flags & BY_NUMBER) != 0 && str_parse_i64(call->values[1], &number) && number > 0;
+}
+
+/* Requests queue for the threads, so their waits for a stalled disk would add up. One that has no time left
+ * therefore shares the timeout of another. */
+static int16_t commit_unless_overdue(struct schema_call *call, const struct schema_operation *operation,
+                                     struct schema_store *store)
+{
+    int16_t error;
+
+    if (store->timed_out_us - call->begun_us > RETRIES_US)
+        return KAFKA_REQUEST_TIMED_OUT;
+    error = commit_schema_change(call, operation, store);
+    if (error == KAFKA_REQUEST_TIMED_OUT)
+        store->timed_out_us = schema_call_now_us(call);
+    return error;
 }
 
 static int16_t attempt_schema_operation(struct schema_call *call, const struct schema_operation *operation,
@@ -206,7 +225,7 @@ static int16_t attempt_schema_operation(struct schema_call *call, const struct s
     }
     if (!run_on_schema_state(call, operation, state))
         return error;
-    return has_schema_change(call) ? commit_schema_change(call, operation, store) : KAFKA_NONE;
+    return has_schema_change(call) ? commit_unless_overdue(call, operation, store) : KAFKA_NONE;
 }
 
 static bool pause_for_schema_retry(const struct schema_call *call, int16_t error)

@@ -23,8 +23,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define SKIPPED_SCHEMA_IDS 100000  /* for each generation whose last schemas the backup may lack */
-#define DELIVERY_MS_MAX    3600000 /* from a batch's announcement to its arrival */
+#define DELIVERY_MS_MAX 3600000 /* from a batch's announcement to its arrival */
 
 /* The logs of a stage depend on those of the earlier ones. */
 enum restore_stage { STAGE_SHARE_STATE, STAGE_OTHERS, STAGE_WAITING };
