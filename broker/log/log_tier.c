@@ -54,6 +54,13 @@ int32_t log_epoch_at(struct log *log, int64_t offset)
     return epoch;
 }
 
+/* Such a batch has a new CRC. */
+static bool was_batch_compacted(const struct record_batch_info *batch)
+{
+    return batch->record_count <= batch->last_offset_delta ||
+           (batch->attributes & RECORD_BATCH_DELETE_HORIZON) != 0;
+}
+
 static bool has_other_last_batch(struct log *log, const struct tier_object *object, int64_t end_offset)
 {
     int64_t offset = object->next_offset - 1;
@@ -68,7 +75,7 @@ static bool has_other_last_batch(struct log *log, const struct tier_object *obje
                                  slice.position_bytes + slice.length_bytes, true, &batch);
     segment_unref(slice.segment);
     return status == PST_OK && batch.base_offset <= offset &&
-           (batch.last_offset != offset || batch.crc != object->last_crc);
+           (batch.last_offset != offset || (batch.crc != object->last_crc && !was_batch_compacted(&batch)));
 }
 
 bool log_object_fits(struct log *log, const struct tier_object *object, bool compares_batch)

@@ -1,6 +1,22 @@
 #include "broker/partition/partition_tier.h"
 
+#include "broker/log/compaction/compaction.h"
 #include "common/minmax.h"
+
+/* Objects from before a compaction may hold values whose tombstones are gone, so a backup must not continue
+ * them. */
+bool partition_uploads_segments(struct partition *partition, const struct log_config *config)
+{
+    bool uploads = config->uploads && !config->copy_disabled;
+    unsigned pin;
+    struct log *log = uploads && !config->is_tiered ? partition_pin_log(partition, &pin) : NULL;
+
+    if (log == NULL)
+        return uploads;
+    uploads = log_cleaned_offset(log) <= log_offsets(log).local_start;
+    partition_unpin_log(partition, pin);
+    return uploads;
+}
 
 /* A segment that has just been rolled may still wait for its sync. */
 static enum pst_status take_synced_segment(struct log *log, int64_t offset, int32_t epoch,

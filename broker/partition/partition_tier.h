@@ -7,6 +7,8 @@
 #include "broker/log/upload/log_capture.h"
 #include "broker/partition/partition.h"
 
+/* Returns whether the leader uploads the log's segments. Otherwise a backup makes a copy of the log. */
+bool partition_uploads_segments(struct partition *partition, const struct log_config *config);
 /* Takes and verifies the segment with this offset, and reports damage to the log. Returns PST_NOT_FOUND if
  * the segment is not ready, or this broker cannot upload it as the leader. Always call log_upload_free. */
 MUST_CHECK enum pst_status partition_prepare_upload(struct partition *partition, int64_t offset,

@@ -48,7 +48,7 @@ struct tier_task {
     struct partition *partition;
     int32_t opened_epoch;       /* the leader epoch before this run began its own */
     _Atomic bool is_in_use;     /* the partition uploads, or may have objects */
-    _Atomic bool uploads;       /* the settings ask the leader to upload */
+    _Atomic bool uploads;       /* as partition_uploads_segments */
     _Atomic bool is_turned_off; /* remote.log.delete.on.disable applies */
 
     /* Owner: the round, which is the catalog's writer. */

@@ -98,7 +98,7 @@ static void note_tier_settings(struct tier_task *task, const struct log_config *
     task->was_tiered |= config->is_tiered;
     task->is_turned_off =
         config->deletes_on_disable && !config->cleanup_paused && (task->was_tiered || !may_be_restored);
-    task->uploads = config->uploads && !config->copy_disabled;
+    task->uploads = partition_uploads_segments(task->partition, config);
     pthread_mutex_lock(&task->remote.lock);
     task->is_in_use = config->uploads || task->is_turned_off || offsets->start < offsets->local_start ||
                       task->remote.objects.count > 0;

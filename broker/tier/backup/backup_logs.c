@@ -3,6 +3,7 @@
 #include "broker/metadata/quorum_state.h"
 #include "broker/options/options.h"
 #include "broker/partition/partition_log.h"
+#include "broker/partition/partition_tier.h"
 #include "broker/partition/registry.h"
 #include "broker/tier/backup/copy_task.h"
 #include "broker/tier/tier_status.h"
@@ -156,7 +157,7 @@ static bool observe_backed_log(const struct backup_logs *logs, struct backed_log
         !partition_summarize_log(partition, ret))
         return false;
     status = partition_leader_offsets(partition, &ret->offsets);
-    is_copied = !config.uploads || config.copy_disabled;
+    is_copied = !partition_uploads_segments(partition, &config);
     log->is_leading = status == PST_OK && epoch == partition_leader_epoch(partition);
     if (is_copied != log->is_copied || (log->is_leading && epoch != log->led_epoch))
         log->task_round = -1;

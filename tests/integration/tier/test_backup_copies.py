@@ -167,6 +167,33 @@ def test_the_cleanup_policy_changes():
     broker.stop()
 
 
+def test_removed_keys_stay_removed_after_the_compaction_has_ended():
+    broker = CopyingBroker("uncompacted").start()
+    create(broker.client(), "table", {**COMPACTED, "cleanup.policy": "delete"})
+    for keys in [b"gone"], [b"gone", b"stays"]:  # compaction drops one batch, and rewrites the other
+        assert broker.client().produce("table", batch(keys, keys=keys))[0] == 0
+        broker.wait_for_offset("table", EARLIEST_PENDING, broker.offset("table", LATEST))
+    assert alter(broker.client(), TOPIC, "table", {"cleanup.policy": "compact"})[0] == 0
+    assert broker.client().produce("table", batch([None], keys=[b"gone"]))[0] == 0
+    wait_for(lambda: broker.update(5) or b"gone" not in b"".join(broker.batches("table")), "the end of the tombstone")
+    broker.stop_completely()
+    broker.settings.append("log.cleaner.enable=false")
+    assert alter(broker.start().client(), TOPIC, "table", {"cleanup.policy": "delete"})[0] == 0
+    for _ in range(2):
+        broker.update(1)
+        broker.let_rounds_pass()
+        written = broker.batches("table")
+        broker.stop_completely()
+        broker.come_back()
+        assert broker.batches("table") == written
+    assert "tier.data.old" not in broker.text() and "tier.objects.stray" not in broker.text()
+    broker.update(1)
+    end = broker.offset("table", LATEST)
+    assert broker.client().delete_records("table", end - 1)[0] == 0
+    broker.wait_for_offset("table", EARLIEST_PENDING, end)
+    broker.kill()
+
+
 def test_idle_partitions_are_reported_as_complete():
     broker = CopyingBroker("idle").start_with_table(NEVER_CLEANED, 1)
     create(broker.client(), "plain", {}, 2)
@@ -195,4 +222,5 @@ if __name__ == "__main__":
     run(test_unchanged_segments_are_uploaded_once, test_small_parts_are_merged, test_a_crash_during_compaction_leaves_a_consistent_copy,
         test_a_stop_saves_what_lies_behind_an_open_transaction, test_damage_does_not_replace_a_good_copy,
         test_an_old_data_directory_destroys_nothing, test_the_cleanup_policy_changes, test_idle_partitions_are_reported_as_complete,
-        test_an_accepted_loss_keeps_the_good_copy, test_metadata_and_schemas_do_not_wait_for_a_round)
+        test_an_accepted_loss_keeps_the_good_copy, test_metadata_and_schemas_do_not_wait_for_a_round,
+        test_removed_keys_stay_removed_after_the_compaction_has_ended)
