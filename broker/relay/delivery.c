@@ -176,6 +176,8 @@ static int64_t load_delivery(struct delivery *delivery)
         return wait_ms;
     if (status == PST_OK && is_done)
         status = resume_last_batch(delivery);
+    if (status != PST_OK && task->log.offsets.start < task->log.offsets.local_start)
+        return restart_delivery(delivery, relay_store_problem);
     if (status != PST_OK)
         return restart_delivery(delivery, relay_read_problem(status));
     if (is_done)

@@ -10,6 +10,8 @@ const char relay_room_problem[] =
     "the derived topics read too many source partitions for this broker's memory; remove some of their "
     "links, "
     "create this topic again with as many partitions as its source, or give the broker more memory";
+const char relay_store_problem[] = "some records are only in the object store, and cannot be delivered from "
+                                   "there; delete them, or use a new waiting topic";
 const char relay_offline_problem[] = "the partition's log is offline";
 const char relay_epoch_problem[] = "the copies are from a later leader epoch of the source than this broker "
                                    "knows; if that lasts, create the derived topic again";

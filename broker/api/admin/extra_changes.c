@@ -3,6 +3,8 @@
 #include "broker/metadata/configs/tier_configs.h"
 #include "broker/metadata/configs/topic_links.h"
 #include "broker/options/options.h"
+#include "broker/partition/partition_log.h"
+#include "broker/partition/registry.h"
 #include "broker/request/change_log.h"
 #include "broker/request/lookup.h"
 #include "broker/share/dead_letter_topic.h"
@@ -325,6 +327,26 @@ static bool pin_filtered_source(struct extra_changes *changes, struct extra_chan
                          "broker knows of none. Set penstock.copy.of in the same request.");
 }
 
+/* This sees only the broker's own replicas. The relay reports the others. */
+static bool has_records_only_in_store(const struct api_env *env, struct str name)
+{
+    const struct metadata_image *image = metadata_acquire(env->metadata);
+    const struct metadata_topic *topic = metadata_topic_find(image, name);
+    bool is_found = false;
+
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count && !is_found; i++) {
+        struct partition *partition;
+        struct log_offsets offsets;
+
+        if (registry_find(env->registry, name, i, &partition) != PST_OK)
+            continue;
+        is_found = partition_offsets(partition, &offsets) && offsets.start < offsets.local_start;
+        partition_unref(partition);
+    }
+    metadata_release(image);
+    return is_found;
+}
+
 static bool check_extra_topic(struct extra_changes *changes, struct extra_change *change)
 {
     const bool *is_changed = change->is_changed;
@@ -340,6 +362,12 @@ static bool check_extra_topic(struct extra_changes *changes, struct extra_change
         return refuse_extras(resource, KAFKA_INVALID_CONFIG,
                              "A topic with penstock.deliver.to cannot be tiered, because due records must "
                              "not wait for the store. Set remote.storage.enable on its target instead.");
+    if (is_changed[EXTRA_TOPIC_DELIVER_TO] && change->values[EXTRA_TOPIC_DELIVER_TO].length > 0 &&
+        changes->call->env->tier != NULL && has_records_only_in_store(changes->call->env, resource->name))
+        return refuse_extras(resource, KAFKA_INVALID_CONFIG,
+                             "Some records of this topic are only in the object store, and cannot be "
+                             "delivered from there. Set penstock.deliver.to on a new topic, or delete those "
+                             "records first.");
     if (is_changed[EXTRA_TOPIC_DELIVER_TO] && !check_topic_link(changes, change, EXTRA_TOPIC_DELIVER_TO))
         return false;
     if (is_changed[EXTRA_TOPIC_COPY_FILTER] && !is_changed[EXTRA_TOPIC_COPY_OF] &&

@@ -1,7 +1,7 @@
 """The parts of a backup are from different moments, and the restore makes them fit."""
 import os
 
-from tests.harness.admin import create
+from tests.harness.admin import TOPIC, alter, create
 from tests.harness.batches import batch
 from tests.harness.messages import ask
 from tests.harness.penstock import run, wait_for
@@ -209,8 +209,31 @@ def test_offsets_do_not_expire_before_the_cleanup_resumes():
     broker.kill()
 
 
+def test_records_in_the_bucket_are_not_scheduled():
+    broker, link = BackedUpBroker("scheduled").start(), {"penstock.deliver.to": "jobs"}
+    create(broker.client(), "jobs")
+    create(broker.client(), "plain", {}, 2)
+    broker.fill("plain", 1, partition=1)
+    create(broker.client(), "later", link)
+    broker.remember_bucket()
+    assert alter(broker.client(), TOPIC, "later", dict.fromkeys(link))[0] == 0
+    broker.stop()
+    broker.start().fill("later", 1)
+    broker.stop()
+    broker.turn_back("metadata")
+    broker.come_back()
+    error, text = alter(broker.client(), TOPIC, "plain", link)
+    assert error != 0 and "only in the object store" in text
+    assert "only in the object store" in broker.logged_lines(" relay.blocked ")[0]
+    send(broker.client(), "later", [at(b"new", now_ms())])
+    assert broker.client().delete_records("later", 1)[0] == 0
+    read_until(broker.client(), "jobs", b"new")
+    broker.kill()
+
+
 run(test_a_delivery_that_the_target_lacks_is_repeated_once, test_input_is_read_again_if_its_output_may_be_lost,
     test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
     test_open_transactions_end_as_they_did, test_the_metadata_is_older_than_the_topics,
     test_a_share_group_without_its_state_and_a_waiting_record_go_on,
-    test_offsets_do_not_expire_before_the_cleanup_resumes)
+    test_offsets_do_not_expire_before_the_cleanup_resumes,
+    test_records_in_the_bucket_are_not_scheduled)
