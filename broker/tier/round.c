@@ -21,6 +21,7 @@ static bool begin_tier_round(struct tier_round *round)
 static struct tier_partition_status summarize_catalog(const struct tier_round *round)
 {
     struct tier_partition_status sums = {
+        .listed_us = round->task->listed_us,
         .tiered_end = catalog_covered_end(round->objects, round->offsets.start),
         .uploaded_end = catalog_covered_end(round->objects, round->offsets.local_start)};
     int64_t start = round->offsets.start;

@@ -26,6 +26,7 @@ struct tier_partition_status {
     int64_t stray_bytes;  /* of the objects that do not fit the log's history */
     int64_t tiered_end;   /* the objects cover the log from its start up to here; -1: not listed yet */
     bool has_gap;         /* the store lacks records that are not on the disk either */
+    int64_t listed_us;    /* the monotonic time of the last whole listing; 0: none */
     /* The rest is 0 unless this broker leads the partition and uploads it. */
     int64_t backlog_bytes; /* of the closed segments that are not uploaded */
     int64_t backlog_ms;    /* how long the oldest of them has waited */

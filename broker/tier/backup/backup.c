@@ -42,6 +42,7 @@ struct backup {
     struct backup_logs *logs;
     int64_t uploads_deadline_us; /* the input of `uploads` */
     int64_t timeline;            /* -1: unknown yet */
+    int64_t check_us;            /* as in struct backup_pass */
     int64_t round;
     int64_t round_ms; /* its start on the wall clock */
     int64_t next_round_us;
@@ -121,7 +122,9 @@ static bool needs_snapshot_task(const struct backup *backup, const struct backup
         return true;
     if (backup->saved_offset < backup->changed_offset)
         return pass->is_final || now_us - backup->snapshot_us >= gap_ms * 1000;
-    return !pass->is_final && rounds >= (backup->snapshot.has_leftovers ? 1 : BACKUP_RECHECK_ROUNDS);
+    if (pass->is_final) /* the snapshot may have vanished */
+        return rounds > 0;
+    return rounds >= (backup->snapshot.has_leftovers ? 1 : BACKUP_RECHECK_ROUNDS);
 }
 
 static void back_up_metadata(struct backup *backup, struct backup_pass *pass, int64_t now_us)
@@ -143,7 +146,8 @@ static void back_up_metadata(struct backup *backup, struct backup_pass *pass, in
     }
     pass->timeline = backup->timeline;
     pass->error = snapshot->task.error;
-    if (backup->timeline >= 0 && backup->saved_offset >= backup->changed_offset)
+    if (backup->timeline >= 0 && backup->saved_offset >= backup->changed_offset &&
+        (!pass->is_final || (!snapshot->task.is_busy && snapshot->task.failures == 0)))
         backup->saved_ms = pass->now_ms;
     else
         pass->oldest_ms = backup->saved_ms;
@@ -214,6 +218,7 @@ static struct backup_pass run_backup_pass(struct backup *backup, int64_t deadlin
                                .pause_max_ms =
                                    min_i64(interval_ms, deadline_us > 0 ? FINAL_PAUSE_MS : RETRY_PAUSE_MS),
                                .is_final = deadline_us > 0,
+                               .check_us = backup->check_us,
                                .oldest_ms = INT64_MAX};
 
     if (pass.is_final) {
@@ -244,6 +249,20 @@ static bool has_final_round_ended(const struct backup *backup)
     return backup->report_round == FINAL_ROUND && !report->is_busy && report->failures == 0;
 }
 
+/* The check comes last, so that it takes no time from the uploads. Returns whether the backup has finished.
+ */
+static bool advance_final_round(struct backup *backup, const struct backup_pass *pass)
+{
+    if (backup->check_us > 0)
+        return pass->unchecked == 0;
+    if (!has_final_round_ended(backup))
+        return false;
+    if (pass->oldest_ms != INT64_MAX)
+        return true;
+    backup->check_us = clock_monotonic_us(&real_clock);
+    return false;
+}
+
 static void *run_backup_thread(void *arg)
 {
     struct backup *backup = arg;
@@ -264,7 +283,7 @@ static void *run_backup_thread(void *arg)
         if (pass.oldest_ms >= 0 || pass.now_ms < backup->known_ms)
             backup->known_ms = pass.now_ms;
         snprintf(backup->error, sizeof backup->error, "%s", pass.error == NULL ? "" : pass.error);
-        backup->has_finished = has_final_round_ended(backup);
+        backup->has_finished = advance_final_round(backup, &pass);
         pthread_cond_broadcast(&backup->changed);
         if (!backup->is_woken)
             monotonic_cond_wait_for(&backup->changed, &backup->lock, backup->pass_ms * 1000);
@@ -349,6 +368,14 @@ static void log_final_round(const struct backup *backup, int64_t took_ms)
     tier_status(backup->settings.tier, &tier);
     if (backup->has_finished && pass->oldest_ms == INT64_MAX && !tier.is_superseded) {
         LOG_INFO("backup.complete", "took_ms=%" PRId64, took_ms);
+        return;
+    }
+    if (pass->unchecked > 0 && pass->oldest_ms == INT64_MAX && !tier.is_superseded) {
+        LOG_WARN("backup.unverified",
+                 "partitions=%u reason=\"all records were uploaded, but penstock.tier.stop.timeout.ms has "
+                 "ended the check "
+                 "that the store still has them\" help=\"run penstock bucket verify\"",
+                 pass->unchecked);
         return;
     }
     if (backup->error[0] != '\0')

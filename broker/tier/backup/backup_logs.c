@@ -6,6 +6,7 @@
 #include "broker/partition/partition_tier.h"
 #include "broker/partition/registry.h"
 #include "broker/tier/backup/copy_task.h"
+#include "broker/tier/remote/catalog.h"
 #include "broker/tier/tier_status.h"
 #include "common/array.h"
 #include "common/hashmap.h"
@@ -34,6 +35,7 @@ struct backed_log {
     /* of the last task */
     int64_t task_round; /* -1: there was none in this epoch and with this cleanup policy */
     int64_t task_log_bytes;
+    bool is_task_a_check;
 };
 
 struct backup_logs {
@@ -225,6 +227,7 @@ static void start_copy_task(const struct backup_logs *logs, struct backed_log *l
     copy->led_epoch = log->led_epoch;
     copy->led_ms = log->led_ms;
     log->task_round = logs->pass->round;
+    log->is_task_a_check = logs->pass->check_us > 0;
     backup_task_submit(&copy->task, logs->pool, logs->pass->timeline);
 }
 
@@ -249,6 +252,49 @@ static void count_backed_log(const struct backup_logs *logs, struct backed_log *
         pass->copied_bytes += log->saved.size_bytes;
     }
 }
+
+/* ---- the check after the last uploads ---- */
+
+/* The task lists the copy's parts, and writes what the bucket lacks. */
+static void check_log_copy(const struct backup_logs *logs, struct backed_log *log)
+{
+    const struct backup_task *task = &log->copy.task;
+    struct backup_pass *pass = logs->pass;
+
+    if (log->is_task_a_check && !task->is_busy && task->failures == 0)
+        return;
+    if (log->is_task_a_check && backup_task_is_stuck(task)) {
+        count_incomplete(pass, -1);
+        return;
+    }
+    pass->unchecked++;
+    if (backup_task_is_ready(task, pass->pause_max_ms))
+        start_copy_task(logs, log, 0);
+}
+
+/* A lifecycle rule or an operator may have removed objects since their upload. */
+static void check_backed_log(const struct backup_logs *logs, struct backed_log *log,
+                             const struct log_offsets *offsets)
+{
+    struct partition *partition = log->copy.partition;
+    struct backup_pass *pass = logs->pass;
+    struct tier_partition_status status;
+
+    if (log->is_copied && offsets->start == offsets->local_start) {
+        check_log_copy(logs, log);
+    } else if (!tier_partition_status(partition, &status) || status.listed_us < pass->check_us) {
+        remote_log_note_missing(partition->remote);
+        pass->unchecked++;
+    } else if (status.has_gap) {
+        count_incomplete(pass, -1);
+        pass->error =
+            "the store has lost records that are not on this disk either; run penstock bucket verify";
+    } else if (log->is_copied || status.tiered_end < offsets->high_watermark) {
+        check_log_copy(logs, log);
+    }
+}
+
+/* ---- a pass ---- */
 
 static void visit_backed_log(const struct backup_logs *logs, struct backed_log *log)
 {
@@ -276,6 +322,8 @@ static void visit_backed_log(const struct backup_logs *logs, struct backed_log *
         start_copy_task(logs, log, tiered_end);
     }
     count_backed_log(logs, log, &summary.offsets);
+    if (pass->check_us > 0 && summary.offsets.end > 0)
+        check_backed_log(logs, log, &summary.offsets);
 }
 
 void backup_logs_pass(struct backup_logs *logs, struct backup_pass *pass)

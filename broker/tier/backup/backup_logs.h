@@ -17,10 +17,12 @@ struct backup_pass {
     int64_t pause_max_ms;
     bool is_final;     /* the broker stops */
     bool copies_tails; /* with is_final: the uploads of objects are over */
+    int64_t check_us;  /* with is_final: the monotonic time at which all was uploaded; 0: not yet */
     /* out; the caller zeroes them, except that oldest_ms begins as INT64_MAX */
     int64_t oldest_ms;   /* the bucket has all that was committed before; -1: unknown */
     unsigned incomplete; /* partitions of which the bucket may lack records */
     unsigned stuck;      /* those of them for which waiting does not help */
+    unsigned unchecked;  /* with check_us: partitions whose objects have yet to be found */
     unsigned copying;
     int64_t copied_bytes;
     const char *error; /* of some partition, or NULL; valid until the next pass */

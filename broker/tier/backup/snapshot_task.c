@@ -100,7 +100,8 @@ static enum pst_status update_snapshot(struct snapshot_task *snapshot, const str
     bool is_first = task->timeline < 0, diverges = false;
     enum pst_status status = PST_OK;
 
-    if (newest == NULL || newest->version.generation != tier_generation(task->settings->tier)) {
+    if (newest == NULL || newest->version.generation != tier_generation(task->settings->tier) ||
+        newest->version.timeline < task->timeline) {
         task->timeline = is_first ? 0 : task->timeline;
         return put_image_snapshot(task, folder, image);
     }

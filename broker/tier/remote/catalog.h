@@ -33,7 +33,7 @@ MUST_CHECK enum pst_status remote_log_find_time(struct remote_log *remote, int64
 /* Likewise finds the first of the objects that have the largest timestamp. */
 MUST_CHECK enum pst_status remote_log_find_max_time(struct remote_log *remote, int64_t from_offset,
                                                     int64_t end_offset, struct tier_object *ret);
-/* Reports that the store lacks an object that a lookup has returned. The partition is listed again. */
+/* Reports that the store may lack an object that a lookup has returned. The partition is listed again. */
 void remote_log_note_missing(struct remote_log *remote);
 
 /* ---- only for the tier service ----

@@ -1,6 +1,7 @@
 """A backup while the store or the disk fails, and while the broker is killed."""
 import itertools
 import random
+import re
 import time
 
 from tests.harness.admin import TOPIC, alter, create
@@ -9,6 +10,7 @@ from tests.harness.client import Closed
 from tests.harness.penstock import run, wait_for
 from tests.harness.restoring import Outcome
 from tests.harness.stores import FAULTS, HELD, SILENCE, S3Mock
+from tests.harness.tiering import SMALL_SEGMENTS
 
 DENIED = 403, "AccessDenied"
 
@@ -160,8 +162,31 @@ def test_a_full_disk_does_not_hold_back_the_last_records():
     broker.stop()
 
 
+def test_a_stop_notices_vanished_objects():
+    broker = MockedBroker("vanished", [SELDOM]).start()
+
+    def lose_first(*patterns):
+        wait_for(lambda: broker.backup_age() == 0, "the first round")
+        for pattern in patterns:
+            del broker.store.objects[min(key for key in list(broker.store.objects) if re.search(pattern, key))]
+
+    create(broker.client(), "table", NEVER_CLEANED)
+    for topic in "plain", "other":
+        create(broker.client(), topic, SMALL_SEGMENTS)
+    wanted = {topic: broker.fill(topic, 9) for topic in ("table", "plain", "other")}
+    broker.stop_completely()
+    broker.start()
+    lose_first("/part-", "/plain/.*seg$", "/snapshot-")
+    broker.stop_completely()
+    broker.come_back()
+    assert {topic: broker.values(topic) for topic in wanted} == wanted
+    lose_first("/other/.*seg$")
+    broker.stop()
+    assert broker.has_logged("backup.incomplete partitions=1") and not broker.has_logged("backup.complete")
+
+
 if __name__ == "__main__":
     run(test_a_kill_at_each_step_leaves_a_whole_copy, test_an_interrupted_copy_continues, test_an_unreliable_store_gets_everything,
         test_the_age_grows_while_the_store_is_silent, test_a_store_that_refuses_deletions_still_gets_copies,
         test_unsynced_records_are_not_copied, test_a_full_disk_does_not_hold_back_the_last_records,
-        test_compaction_during_an_upload_does_not_change_the_copy)
+        test_compaction_during_an_upload_does_not_change_the_copy, test_a_stop_notices_vanished_objects)
