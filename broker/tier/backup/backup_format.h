@@ -88,6 +88,8 @@ struct backup_snapshot {
 void backup_snapshot_encode(const struct backup_snapshot *snapshot, struct buf *to);
 MUST_CHECK enum pst_status backup_snapshot_decode(struct str bytes, struct backup_snapshot *ret);
 
+#define BACKUP_NEVER_COMPLETE 0 /* as complete_ms: the partition's first backup has not finished */
+
 /* The bucket has the partition up to end_offset, and with that all that was committed before complete_ms. */
 struct backup_progress {
     struct uuid topic_id;

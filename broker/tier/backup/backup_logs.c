@@ -1,5 +1,6 @@
 #include "broker/tier/backup/backup_logs.h"
 
+#include "broker/metadata/metadata.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/options/options.h"
 #include "broker/partition/partition_log.h"
@@ -42,7 +43,9 @@ struct backup_logs {
     const struct backup_settings *settings;
     struct workers *pool;
     struct list all;
-    struct hashmap *by_partition; /* the key is the pointer */
+    struct hashmap *by_partition;         /* the key is the pointer */
+    const struct metadata_image *earlier; /* from the start of the last pass, or NULL */
+    int64_t earlier_ms;                   /* it has all partitions that existed then */
     /* of the current pass */
     struct backup_pass *pass;
     int64_t informed_ms; /* when the broker has last heard from a controller */
@@ -80,10 +83,21 @@ void backup_logs_free(struct backup_logs *logs)
     while (!list_is_empty(&logs->all))
         remove_backed_log(logs, CONTAINER_OF(logs->all.next, struct backed_log, link));
     hashmap_free(logs->by_partition);
+    metadata_release(logs->earlier);
     free(logs);
 }
 
 /* ---- which partitions ---- */
+
+static bool is_new_partition(const struct backup_logs *logs, const struct partition *partition)
+{
+    const struct metadata_topic *topic;
+
+    if (logs->earlier == NULL)
+        return false;
+    topic = metadata_topic_find_by_id(logs->earlier, &partition->topic_id);
+    return topic == NULL || partition->index >= topic->partition_count;
+}
 
 static struct backed_log *add_backed_log(struct backup_logs *logs, struct partition *partition)
 {
@@ -97,7 +111,7 @@ static struct backed_log *add_backed_log(struct backup_logs *logs, struct partit
     log->copy.task.settings = logs->settings;
     log->copy.task.run = copy_task_run;
     log->copy.partition = partition_ref(partition);
-    log->saved.time_ms = -1;
+    log->saved.time_ms = is_new_partition(logs, partition) ? logs->earlier_ms : -1;
     log->led_epoch = -1;
     log->led_ms = -1;
     log->task_round = -1;
@@ -328,9 +342,14 @@ static void visit_backed_log(const struct backup_logs *logs, struct backed_log *
 
 void backup_logs_pass(struct backup_logs *logs, struct backup_pass *pass)
 {
+    const struct metadata_image *image = metadata_acquire(logs->settings->metadata);
+
     logs->pass = pass;
     logs->informed_ms = pass->now_ms - quorum_state_of(logs->settings->metadata).silence_us / 1000;
     registry_each(logs->settings->registry, note_registered, logs);
+    metadata_release(logs->earlier);
+    logs->earlier = image;
+    logs->earlier_ms = logs->informed_ms;
     for (struct list *link = logs->all.next, *next; link != &logs->all; link = next) {
         struct backed_log *log = CONTAINER_OF(link, struct backed_log, link);
 
@@ -360,6 +379,8 @@ bool backup_logs_report(const struct backup_logs *logs, struct backup_report *re
                                         .complete_ms = min_i64(log->saved.time_ms, log->led_ms),
                                         .is_final = log->is_final};
 
+        if (entry.complete_ms < 0 && partition_is_led(log->copy.partition))
+            entry.complete_ms = BACKUP_NEVER_COMPLETE;
         if (entry.complete_ms >= 0)
             report->entries[report->count++] = entry;
     }

@@ -67,7 +67,7 @@ static void print_bucket_summary(const struct bucket_command *command, enum hist
     } else if (!command->cli.quiet) {
         printf("%s %zu partitions with %s; %zu have problems\n", depth == HISTORY_ALL ? "verified" : "listed",
                histories->count, units_format_size(histories->object_bytes + histories->copy_bytes, size),
-               histories->damaged_count);
+               histories->damaged_count + histories->unfinished_count);
     }
 }
 
@@ -88,6 +88,8 @@ static int examine_bucket(struct bucket_command *command, enum history_depth dep
         return CLI_FAILED;
     bucket_report_partitions(&command->bucket, &command->histories);
     print_bucket_summary(command, depth);
+    if (depth == HISTORY_ALL && command->histories.unfinished_count > 0)
+        return CLI_FAILED;
     return command->histories.damaged_count == 0 ? CLI_OK : CLI_FAILED;
 }
 

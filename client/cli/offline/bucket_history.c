@@ -279,6 +279,8 @@ static void compare_with_report(const struct history_reader *reader)
         add_missing_offsets(history, history->end, reported->end_offset);
     if (history->problems.length > 0) {
         history->complete_ms = -1;
+    } else if (reported != NULL && reported->complete_ms == BACKUP_NEVER_COMPLETE) {
+        history->is_unfinished = history->complete_ms < 0;
     } else if (reported != NULL) {
         history->complete_ms = max_i64(history->complete_ms, reported->complete_ms);
         history->is_final = reported->is_final && reported->end_offset == history->end;
@@ -341,6 +343,7 @@ static bool read_topic_histories(struct history_reader *reader, const struct buc
         if (!read_history_and_confirm(reader))
             return false;
         to->damaged_count += history->problems.length > 0;
+        to->unfinished_count += history->is_unfinished;
         to->object_bytes += history->object_bytes;
         to->copy_bytes += history->copy_bytes;
         reader->done_count++;

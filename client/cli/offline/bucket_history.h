@@ -30,6 +30,7 @@ struct partition_history {
     size_t diverged_count; /* objects of another history */
     int64_t complete_ms;   /* it has all that was committed before this time; -1: unknown */
     bool is_final;         /* the broker stopped cleanly then */
+    bool is_unfinished;    /* a broker has reported that it was never complete */
     struct buf problems;   /* texts with a NUL after each */
 };
 
@@ -37,6 +38,7 @@ struct bucket_histories {
     struct partition_history *at; /* by topic and index */
     size_t count;
     size_t damaged_count; /* those with problems */
+    size_t unfinished_count;
     int64_t object_bytes;
     int64_t copy_bytes;
 };

@@ -49,6 +49,7 @@ static void print_history_json(const struct partition_history *history)
     json_put_number(json, "bytes", history->object_bytes + history->copy_bytes);
     put_bucket_time(json, "completeUpTo", history->complete_ms);
     json_put_bool(json, "isFinal", history->is_final);
+    json_put_bool(json, "isUnfinished", history->is_unfinished);
     json_put_number(json, "divergedObjects", (int64_t)history->diverged_count);
     json_put_number(json, "keptCopies", (int64_t)kept_copies_of(history));
     json_open(json, "problems", '[');
@@ -91,6 +92,10 @@ static void print_history_problems(const struct partition_history *history)
 
     for (size_t at = 0; at < history->problems.length; at += strlen(problems + at) + 1)
         cli_printf(stdout, "%s-%d: %s\n", history->topic->name, history->index, problems + at);
+    if (history->is_unfinished)
+        cli_printf(stdout,
+                   "%s-%d: its first backup has not finished, so any number of records may be missing\n",
+                   history->topic->name, history->index);
     if (history->diverged_count > 0)
         cli_printf(stdout, "%s-%d: %zu objects are from another history, and are not used\n",
                    history->topic->name, history->index, history->diverged_count);
@@ -109,7 +114,7 @@ void bucket_report_partitions(const struct bucket_contents *bucket, const struct
     for (size_t i = 0; i < histories->count; i++) {
         if (!cli->json)
             print_history_problems(&histories->at[i]);
-        else if (!cli->quiet || histories->at[i].problems.length > 0)
+        else if (!cli->quiet || histories->at[i].problems.length > 0 || histories->at[i].is_unfinished)
             print_history_json(&histories->at[i]);
     }
 }

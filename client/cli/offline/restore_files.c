@@ -168,7 +168,7 @@ static bool write_restored_metadata(struct restore_writer *writer)
 
 /* ---- the groups ---- */
 
-/* A partition without a time is usually younger than the report that gives the others theirs. */
+/* A partition that no broker has reported is usually younger than the report that gives the others theirs. */
 static int64_t earliest_complete_ms(const struct bucket_histories *histories)
 {
     int64_t earliest_ms = INT64_MAX;
@@ -178,7 +178,11 @@ static int64_t earliest_complete_ms(const struct bucket_histories *histories)
         const struct partition_history *history = &histories->at[i];
 
         are_all_final &= history->is_final;
-        if (history->complete_ms >= 0 && !metadata_name_is_internal(str_of(history->topic->name)))
+        if (metadata_name_is_internal(str_of(history->topic->name)))
+            continue;
+        if (history->is_unfinished)
+            return BACKUP_NEVER_COMPLETE;
+        if (history->complete_ms >= 0)
             earliest_ms = min_i64(earliest_ms, history->complete_ms);
     }
     return are_all_final ? INT64_MAX : earliest_ms;

@@ -9,6 +9,7 @@ from tests.harness.relaying import at, named, now_ms, read_until, scheduled, sen
 from tests.harness.restoring import BackedUpBroker
 from tests.harness.schemas import Schemas, avro_record
 from tests.harness.share_client import ACCEPT, Member, Queue, offsets, topic_id
+from tests.harness.stores import SILENCE, S3Mock
 from tests.harness.tiering import LATEST, SMALL_SEGMENTS, value_at
 from tests.harness.transactions import Producer, patient, read_committed
 
@@ -87,6 +88,16 @@ def test_open_transactions_end_as_they_did():
     broker.kill()
 
 
+def process(broker, offset, *more):
+    producer = Producer(broker.groups(), "job")
+    request = {**producer.who(), "groupId": "job", "topics": [
+        {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in ("input", "purged", *more)]}
+    assert producer.send("output", [b"result"])[0] == 0
+    assert patient(lambda: (ask(producer.client, "TxnOffsetCommit", 5, request)["topics"][0]["partitions"][0]["errorCode"],), "a commit")[0] == 0
+    assert producer.end() == 0
+    wait_for(lambda: broker.positions("job").get(("input", 0)) == offset, "the marker")
+
+
 def test_input_is_read_again_if_its_output_may_be_lost():
     broker = BackedUpBroker("pipeline").start()
     for topic in "input", "purged", "new", "output":
@@ -94,22 +105,13 @@ def test_input_is_read_again_if_its_output_may_be_lost():
         broker.fill(topic, 9)
     assert broker.groups().commit("plain", {("input", 0): 1}) == 0
 
-    def process(offset, *more):
-        producer = Producer(broker.groups(), "job")
-        request = {**producer.who(), "groupId": "job", "topics": [
-            {"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]} for topic in ("input", "purged", *more)]}
-        assert producer.send("output", [b"result"])[0] == 0
-        assert patient(lambda: (ask(producer.client, "TxnOffsetCommit", 5, request)["topics"][0]["partitions"][0]["errorCode"],), "a commit")[0] == 0
-        assert producer.end() == 0
-        wait_for(lambda: broker.positions("job").get(("input", 0)) == offset, "the marker")
-
-    process(2)
-    process(3)
+    process(broker, 2)
+    process(broker, 3)
     broker.stop()
     assert not broker.come_back().of("position")
     broker.remember_bucket()
-    process(6)
-    process(9, "new")
+    process(broker, 6)
+    process(broker, 9, "new")
     assert broker.groups().commit("plain", {("input", 0): 9}) == broker.client().delete_records("purged", 5)[0] == 0
     broker.stop()
     broker.turn_back("topics/output")
@@ -231,9 +233,34 @@ def test_records_in_the_bucket_are_not_scheduled():
     broker.kill()
 
 
+def test_a_first_backup_has_not_finished():
+    store = S3Mock()
+    broker = BackedUpBroker("unfinished", [*store.settings(), "penstock.tier.backup.interval.ms=100", "penstock.tier.backup=false"])
+    broker.environment, broker.url = store.environment(), store.url
+    broker.start()
+    for topic in "input", "purged", "output":
+        create(broker.client(), topic)
+        broker.fill(topic, 9)
+    process(broker, 9)
+    assert broker.groups().commit("reader", {("output", 0): 9}) == 0
+    broker.stop()
+    broker.settings.pop()
+    store.fail(SILENCE, "PUT", "/output")
+    broker.start()
+    wait_for(lambda: store.count("PUT", "/report-"), "a report")
+    wait_for(lambda: all(line["completeUpTo"] for line in broker.look("show").of("partition") if line["topic"] != "output"), "the other topics")
+    broker.kill()
+    assert [line["topic"] for line in broker.look("verify", "-q", code=1).of("partition")] == ["output"]
+    store.choose_fault = None
+    assert broker.come_back().partition("output")["isUnfinished"]
+    assert broker.positions("job") == {("input", 0): 0, ("purged", 0): 0} and broker.positions("reader") == {("output", 0): 0}
+    broker.kill()
+
+
 run(test_a_delivery_that_the_target_lacks_is_repeated_once, test_input_is_read_again_if_its_output_may_be_lost,
     test_readers_that_were_ahead_skip_no_new_record, test_a_second_restore_finds_the_same_old_offsets_and_schemas,
     test_open_transactions_end_as_they_did, test_the_metadata_is_older_than_the_topics,
     test_a_share_group_without_its_state_and_a_waiting_record_go_on,
     test_offsets_do_not_expire_before_the_cleanup_resumes,
-    test_records_in_the_bucket_are_not_scheduled)
+    test_records_in_the_bucket_are_not_scheduled,
+    test_a_first_backup_has_not_finished)
