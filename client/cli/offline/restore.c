@@ -3,6 +3,7 @@
  * It reads the bucket twice: first to find reasons to refuse while the old broker is still the owner, and
  * again after the takeover, when that broker adds and deletes nothing more. */
 #include "broker/decode/internal_records.h"
+#include "broker/metadata/metadata.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
@@ -189,24 +190,54 @@ static void print_restore_result(const struct restore *restore)
 
 /* ---- the steps ---- */
 
+/* Counts the topics that the last metadata lacks and this timeline has, or may have if it cannot be read. */
+static size_t count_topics_left_in(const struct bucket_contents *bucket, int64_t timeline)
+{
+    const struct metadata_image *image = NULL;
+    struct stored_snapshot stored;
+    struct store_error error;
+    size_t count = 0;
+    enum pst_status status =
+        backup_read_snapshot(bucket->store, bucket->cluster_id, timeline, &stored, &error);
+
+    if (status == PST_OK)
+        status = backup_load_image(&stored, &image, &error);
+    for (size_t i = 0; i < bucket->topic_count; i++) {
+        const struct bucket_topic *topic = bucket->topics[i];
+
+        if (!topic->is_in_metadata && !topic->is_deleted)
+            count += status != PST_OK || metadata_topic_find_by_id(image, &topic->id) != NULL;
+    }
+    metadata_release(image);
+    buf_free(&stored.bytes);
+    return count;
+}
+
 /* A broker with a fixed cluster id that is restarted after the loss of its disk backs up empty metadata. */
 static bool require_timeline_choice(const struct restore *restore)
 {
-    const struct bucket_contents *bucket = &restore->bucket;
-    int64_t last = bucket->metadata.last_timeline;
-    size_t unknown_count = 0;
+    int64_t last = restore->bucket.metadata.last_timeline;
+    int64_t timeline = restore->timeline == BACKUP_LAST_TIMELINE ? last : 0;
+    size_t count = 0;
 
-    for (size_t i = 0; i < bucket->topic_count; i++)
-        unknown_count += !bucket->topics[i]->is_in_metadata && !bucket->topics[i]->is_deleted;
-    if (restore->timeline != BACKUP_LAST_TIMELINE || last == 0 || unknown_count == 0)
+    while (count == 0 && timeline > 0)
+        count = count_topics_left_in(&restore->bucket, --timeline);
+    if (count == 0)
         return true;
     cli_error(&restore->cli,
               "the last metadata lacks %zu of the bucket's topics, and a broker may have started from an "
-              "empty or old disk; "
-              "add --timeline %" PRId64
+              "empty or old disk; add --timeline %" PRId64
               " for the topics, users and ACLs from before that start, or --timeline %" PRId64
               " for the last ones. Compare them with --dry-run first",
-              unknown_count, last - 1, last);
+              count, timeline, last);
+    return false;
+}
+
+static bool has_unknown_topic(const struct bucket_contents *bucket)
+{
+    for (size_t i = 0; i < bucket->topic_count; i++)
+        if (!bucket->topics[i]->is_in_metadata && !bucket->topics[i]->is_deleted)
+            return true;
     return false;
 }
 
@@ -224,7 +255,7 @@ static bool plan_restore(struct restore *restore, const char *cluster_id)
                   store_url(restore->store));
         return false;
     }
-    if (!require_timeline_choice(restore) ||
+    if ((has_unknown_topic(&restore->bucket) && !require_timeline_choice(restore)) ||
         !bucket_histories_read(&restore->bucket, depth, is_restored_topic, restore, &restore->histories))
         return false;
     if (restore->histories.damaged_count == 0 || restore->accepts_loss)

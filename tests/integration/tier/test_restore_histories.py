@@ -164,8 +164,24 @@ def test_a_clock_that_was_ahead_hides_no_loss():
     assert broker.look("show", code=1).partition("orders")["problems"] == ["offsets 1 to 1 are missing"]
 
 
+def test_a_deleted_topic_and_a_young_one_need_no_choice():
+    broker = BackedUpBroker("choice").start()
+    create(broker.client(), "deleted")
+    broker.stop()
+    with broker.running_without_rolls():
+        assert broker.client().delete_topic("deleted") == 0
+    broker.start().remember_bucket()
+    create(broker.client(), "young")
+    broker.fill("young", 1)
+    broker.stop()
+    broker.turn_back("metadata")
+    assert [line["topic"] for line in broker.come_back().of("omitted")] == ["young"]
+    broker.kill()
+
+
 run(test_an_old_copy_of_a_restored_broker_begins_a_later_epoch, test_two_histories_with_one_epoch_are_not_joined,
     test_the_manual_brings_back_what_a_lost_folder_held, test_an_emptied_bucket_is_no_complete_backup,
     test_a_rehearsal_with_the_original_url_takes_nothing_over, test_the_old_broker_gets_its_bucket_back,
     test_a_start_on_an_empty_disk_does_not_hide_the_backup, test_a_longer_metadata_log_does_not_replace_the_backup,
-    test_a_clock_that_was_ahead_hides_no_loss)
+    test_a_clock_that_was_ahead_hides_no_loss,
+    test_a_deleted_topic_and_a_young_one_need_no_choice)
