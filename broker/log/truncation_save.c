@@ -51,6 +51,18 @@ static enum pst_status sync_linked(const struct log *log, const struct segment *
     return status == PST_OK && log->env.files->fdatasync(segment->fd) != 0 ? PST_IO : status;
 }
 
+/* An earlier truncation may have left its batches in the file, for the seal to trim. */
+static bool has_truncated_batches(const struct log *log, const struct segment *segment)
+{
+    uint8_t header[RECORD_BATCH_LOG_OVERHEAD];
+
+    if (segment == log_active(log) || segment->base_offset < log->unsealed_from)
+        return false;
+    return segment_ready(segment) == PST_OK &&
+           file_read_exactly(segment->fd, header, sizeof header, segment->size_bytes) == PST_OK &&
+           load_be32(header + offsetof(struct record_batch_header, length)) != 0;
+}
+
 /* Links the segment's file, or copies it if only a part is wanted or the file system has no hard links. */
 static enum pst_status save_segment(const struct log *log, unsigned index, int64_t position, const char *to)
 {
@@ -59,7 +71,8 @@ static enum pst_status save_segment(const struct log *log, unsigned index, int64
     enum pst_status status = PST_OK;
 
     segment_ref(segment);
-    if (position > 0 || files->link == NULL || files->link(segment->path, to) != 0)
+    if (position > 0 || has_truncated_batches(log, segment) || files->link == NULL ||
+        files->link(segment->path, to) != 0)
         status = save_copy(log, segment, position, to);
     else if (log_end_of_segment(log, index) > log->recovery_point)
         status = sync_linked(log, segment);

@@ -286,8 +286,8 @@ static glob_t find_saved(const char *root, const char *ending)
     return found;
 }
 
-/* A folder with its final name has only whole batches, and perhaps the zeros of a window. */
-static void mark_saved_batches(const struct follower *run, const char *path, bool *is_saved)
+/* A folder with its final name has a path of whole batches, and perhaps the zeros of a window. */
+static void mark_saved_batches(const struct follower *run, const char *path, bool *is_saved, int *previous)
 {
     size_t length;
     size_t at = 0;
@@ -298,6 +298,8 @@ static void mark_saved_batches(const struct follower *run, const char *path, boo
         int node = find_node(run, (const uint8_t *)bytes + at, length - at);
 
         assert_int_not_equal(node, NOTHING);
+        assert_true(*previous == NOTHING || run->nodes[node].parent == *previous);
+        *previous = node;
         is_saved[node] = true;
         at += run->nodes[node].size_bytes;
     }
@@ -312,9 +314,16 @@ static void expect_saved(const struct follower *run, int last)
     const struct saved_batches *saved = &run->saved;
     glob_t files = find_saved(run->image, "/*.log");
     bool is_saved[NODES_MAX] = {false};
+    int previous = NOTHING;
 
-    for (size_t i = 0; i < files.gl_pathc; i++)
-        mark_saved_batches(run, files.gl_pathv[i], is_saved);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        const char *path = files.gl_pathv[i];
+        size_t folder_length = (size_t)(strrchr(path, '/') - path);
+
+        if (i > 0 && strncmp(path, files.gl_pathv[i - 1], folder_length) != 0)
+            previous = NOTHING;
+        mark_saved_batches(run, path, is_saved, &previous);
+    }
     globfree(&files);
     for (int node = saved->last; node != saved->kept && node != NOTHING; node = run->nodes[node].parent)
         assert_true(is_saved[node] || (!saved->is_complete && comes_after(run, last, node)));
