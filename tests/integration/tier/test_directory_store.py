@@ -50,6 +50,7 @@ def a_missing_or_unmounted_root_is_not_an_empty_store():
         away = root.rename(root.with_name("away"))
         root.mkdir()
         every_call_fails("lost its content")
+        fails(lambda: store.keys(""), "PST_IO", "lost its content")
         away.rename(root)
         assert store.keys() == ["a/b"]
 

@@ -381,6 +381,53 @@ static void a_replica_without_segments_begins_at_the_log_start(void **state)
     expect_starts(0, 0);
 }
 
+static void a_log_that_never_uploaded_assumes_no_remote_part(void **state)
+{
+    (void)state;
+    log_fixture_close(&fixture);
+    remove_log_file(MANIFEST_FILE);
+    remove_log_file("00000000000000000000.log");
+    open_with_checkpoint(8);
+    expect_starts(8, 8);
+    assert_int_equal(log_epoch_at(fixture.log, 0), -1);
+}
+
+static void the_checkpoint_outranks_the_epochs_of_a_killed_log(void **state)
+{
+    static const char epochs[] = "0\n5\n0 0\n1 6\n2 12\n3 18\n4 24\n";
+
+    (void)state;
+    tier_up_to(18);
+    raise_start(2);
+    log_fixture_close(&fixture);
+    remove_log_file(MANIFEST_FILE);
+    file_put(path_in(fixture.path, EPOCH_CACHE_FILE), epochs, strlen(epochs));
+    fixture.config.uploads = true;
+    open_with_checkpoint(0);
+    expect_starts(2, 18);
+}
+
+static void the_checkpoint_returns_when_tiering_is_turned_on_again(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        fixture.config.is_tiered = i != 1;
+        log_set_config(fixture.log, &fixture.config);
+        log_retain(fixture.log);
+        assert_int_equal(path_exists(path_in(fixture.path, REMOTE_CHECKPOINT_FILE)),
+                         fixture.config.is_tiered);
+    }
+}
+
+static void the_offsets_of_a_lost_segment_are_not_uploaded(void **state)
+{
+    (void)state;
+    log_fixture_close(&fixture);
+    remove_log_file("00000000000000000018.log");
+    reopen(true);
+    assert_int_equal(try_upload(18), PST_CORRUPT);
+}
+
 static void a_release_beyond_the_high_watermark_is_ignored(void **state)
 {
     (void)state;
@@ -572,6 +619,21 @@ static int rename_until_error(const char *from, const char *to)
     return step_fails() ? -1 : posix_files.rename(from, to);
 }
 
+static void the_manifest_stays_while_it_alone_holds_the_start(void **state)
+{
+    (void)state;
+    files.open = open_without_room;
+    tier_up_to(6);
+    steps_left = 0;
+    step_errno = ENOSPC;
+    files.pwritev = write_until_error;
+    tier_up_to(12);
+    check_image = expect_all_records;
+    log_fixture_crash_copy(&fixture, path_in(fixture.root, "copy"));
+    check_copy(path_in(fixture.root, "copy"));
+    files = unsynced_files;
+}
+
 /* Returns whether a step has failed. */
 static bool tier_and_restart_with_error(int steps, int error)
 {
@@ -623,6 +685,10 @@ int main(void)
         CASE(the_epochs_give_the_start_if_both_of_its_files_are_bad),
         CASE(the_checkpoint_completes_an_old_or_shortened_file_of_epochs),
         CASE(a_replica_without_segments_begins_at_the_log_start),
+        CASE(a_log_that_never_uploaded_assumes_no_remote_part),
+        CASE(the_checkpoint_outranks_the_epochs_of_a_killed_log),
+        CASE(the_checkpoint_returns_when_tiering_is_turned_on_again),
+        CASE(the_offsets_of_a_lost_segment_are_not_uploaded),
         CASE(a_release_beyond_the_high_watermark_is_ignored),
         CASE(local_retention_by_time_closes_the_active_segment),
         CASE(a_log_with_a_remote_part_is_not_compacted),
@@ -630,6 +696,7 @@ int main(void)
         CASE(a_crash_in_local_retention_never_raises_the_start),
         CASE(a_crash_in_a_restart_leaves_a_prefix_with_its_producers),
         CASE(a_truncation_into_the_remote_part_keeps_the_start),
+        CASE(the_manifest_stays_while_it_alone_holds_the_start),
         cmocka_unit_test(an_error_at_any_step_leaves_a_prefix),
     };
 

@@ -97,6 +97,15 @@ static void retention_bytes_counts_each_offset_once(void **state)
     assert_objects("0-1 4-8 start-6 stray-0-1");
 }
 
+static void one_round_expires_all_the_excess_and_no_more(void **state)
+{
+    (void)state;
+    tiering_move(5);
+    set_number("retention.bytes", tiering_status().remote_bytes / 2);
+    tiering_tick(1);
+    assert_starts(4, 10);
+}
+
 static void keep_for_ever(void)
 {
     set_number("retention.bytes", -1);
@@ -258,6 +267,26 @@ static void only_retention_ms_removes_what_an_election_has_cut_off(void **state)
     assert_objects("start-6");
 }
 
+static void an_unmarked_stray_is_remembered_below_the_start(void **state)
+{
+    (void)state;
+    tiering_fill(1);
+    tiering_tick(1);
+    tiering_cut(0);
+    tiering_tick(1);
+    assert_objects("0-2"); /* an empty log marks nothing */
+    assert_true(tiering_status().stray_bytes > 0);
+    tiering_fill(1);
+    node_delete_records("t", 0, 2);
+    remote_log_note_missing(node_partition("t", 0)->remote);
+    tiering_tick(MANY_TICKS);
+    assert_objects("0-2 start-2 stray-0-2");
+    tiering_lose(2);
+    tiering_restart();
+    tiering_tick(1);
+    assert_int_equal(tiering_status().stray_bytes, 0);
+}
+
 static void a_stray_of_this_or_a_later_leader_never_expires(void **state)
 {
     struct tier_object later;
@@ -314,6 +343,22 @@ static void turning_tiering_on_again_calls_off_the_deletion(void **state)
     tiering.failing = "PUT *";
     tiering_tick(MANY_TICKS);
     assert_objects("2-4 start-2");
+}
+
+static void a_follower_forgets_the_objects_when_tiering_is_turned_off(void **state)
+{
+    (void)state;
+    tiering_fill(1);
+    tiering_tick(1);
+    tiering_follow();
+    turn_off();
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(log_tiered_end(tiering_log()), -1);
+    assert_int_equal(tiering_status().objects, 0);
+    assert_objects("0-2");
+    tiering_lead();
+    tiering_tick(MANY_TICKS);
+    assert_objects("");
 }
 
 static void a_backup_keeps_the_objects_of_local_segments(void **state)
@@ -401,6 +446,22 @@ static void a_deleted_topic_is_remembered_while_a_step_fails(void **state)
     tiering_tick(1);
     assert_objects("");
     assert_int_equal(node_logged("tier.topic.deleted"), 1);
+}
+
+static void a_topic_with_the_longest_name_is_deleted_alone(void **state)
+{
+    char name[250] = {0};
+
+    (void)state;
+    node_add_topic(memset(name, 't', sizeof name - 1), "2");
+    tiering_move(1);
+    node_delete_topic(name);
+    tiering_restart();
+    assert_int_equal(topics_to_purge(), 1);
+    tiering_tick(MANY_TICKS);
+    assert_int_equal(tiering_count("c/deleted/*"), 1);
+    assert_int_equal(node_logged("tier."), 0);
+    assert_objects("0-2");
 }
 
 static void a_topic_that_is_back_keeps_its_objects_and_loses_its_marker(void **state)
@@ -559,10 +620,25 @@ static void a_fitting_object_of_a_later_run_pauses_too(void **state)
     end_pause_attempt(KAFKA_NONE);
 }
 
-static void nothing_expires_until_all_partitions_are_listed(void **state)
+static void the_markers_of_the_last_run_and_of_a_predecessor_cause_no_pause(void **state)
 {
     (void)state;
     tiering.is_standalone = true;
+    tiering_move(1);
+    tiering_put_start(1, 9, 0);
+    tiering_restore();
+    tiering_tick(1);
+    tiering_restart();
+    tiering_tick(1);
+    assert_null(tiering.pause);
+    tiering_put_start(2, 1, 0);
+    tiering_restart();
+    tiering_tick(1);
+    end_pause_attempt(KAFKA_NONE);
+}
+
+static void fail_listing_of_other_topic(void)
+{
     tiering_move(1);
     node_add_topic("plain", "1");
     node_add_topic("u", "1 1 1");
@@ -571,9 +647,24 @@ static void nothing_expires_until_all_partitions_are_listed(void **state)
     set_number("retention.ms", 1);
     tiering_restart();
     tiering.failing = "LIST c/topics/u/*";
+}
+
+static void nothing_expires_until_all_partitions_are_listed(void **state)
+{
+    (void)state;
+    tiering.is_standalone = true;
+    fail_listing_of_other_topic();
     expect_no_change();
     tiering.failing = NULL;
     tiering_tick(2);
+    assert_starts(2, 2);
+}
+
+static void a_broker_of_a_cluster_waits_for_no_other_partition(void **state)
+{
+    (void)state;
+    fail_listing_of_other_topic();
+    tiering_tick(1);
     assert_starts(2, 2);
 }
 
@@ -584,6 +675,7 @@ int main(void)
         TIERING_CASE(a_newer_object_keeps_the_older_ones_after_it),
         TIERING_CASE(nothing_expires_without_a_limit_or_under_another_policy),
         TIERING_CASE(retention_bytes_counts_each_offset_once),
+        TIERING_CASE(one_round_expires_all_the_excess_and_no_more),
         TIERING_CASE(a_change_during_a_listing_stops_the_expiry),
         TIERING_CASE(a_leader_that_is_behind_its_controllers_takes_no_step),
         TIERING_CASE(a_pause_keeps_the_objects_below_the_start),
@@ -593,14 +685,17 @@ int main(void)
         TIERING_CASE(a_higher_marker_raises_the_start_only_over_missing_objects),
         TIERING_CASE(the_marker_of_another_generation_hides_no_loss),
         TIERING_CASE(only_retention_ms_removes_what_an_election_has_cut_off),
+        TIERING_CASE(an_unmarked_stray_is_remembered_below_the_start),
         TIERING_CASE(a_stray_of_this_or_a_later_leader_never_expires),
         TIERING_CASE(a_stray_counts_again_if_it_fits_and_nothing_replaces_it),
         TIERING_CASE(turning_tiering_on_again_calls_off_the_deletion),
+        TIERING_CASE(a_follower_forgets_the_objects_when_tiering_is_turned_off),
         TIERING_CASE(a_backup_keeps_the_objects_of_local_segments),
         TIERING_CASE(objects_stay_without_consent),
         TIERING_CASE(a_restored_broker_must_see_tiering_being_turned_off),
         TIERING_CASE(a_deleted_topic_waits_for_the_delay_across_a_restart),
         TIERING_CASE(a_deleted_topic_is_remembered_while_a_step_fails),
+        TIERING_CASE(a_topic_with_the_longest_name_is_deleted_alone),
         TIERING_CASE(a_topic_that_is_back_keeps_its_objects_and_loses_its_marker),
         TIERING_CASE(a_restore_stops_the_next_upload),
         TIERING_CASE(a_restore_stops_the_next_marker),
@@ -609,7 +704,9 @@ int main(void)
         TIERING_CASE(a_restored_broker_claims_no_copy_of_its_bucket),
         TIERING_CASE(nothing_expires_or_is_marked_before_the_pause_is_stored),
         TIERING_CASE(a_fitting_object_of_a_later_run_pauses_too),
+        TIERING_CASE(the_markers_of_the_last_run_and_of_a_predecessor_cause_no_pause),
         TIERING_CASE(nothing_expires_until_all_partitions_are_listed),
+        TIERING_CASE(a_broker_of_a_cluster_waits_for_no_other_partition),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,6 @@
 /* What a replica uploads, when it lists the store, and when a segment may leave its disk. */
+#include "broker/log/files/log_dir.h"
+#include "broker/tier/tier_internal.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/tiering.h"
 
@@ -110,6 +112,52 @@ static void an_upload_that_a_truncation_overtakes_does_not_count(void **state)
     tiering_tick(1);
     assert_objects("0-2 0-2 stray-0-2");
     assert_starts(0, 2);
+}
+
+static void replace_records_and_follow(void)
+{
+    replace_all_records();
+    tiering_follow();
+}
+
+static void an_overtaken_upload_does_not_count_on_a_follower(void **state)
+{
+    (void)state;
+    tiering_fill(1);
+    tiering_before(UPLOAD, replace_records_and_follow);
+    tiering_tick(1);
+    assert_int_equal(tiering_status().objects, 0);
+    tiering_release();
+    tiering_tick(2);
+    assert_starts(0, 0);
+}
+
+static void run_round_now(void)
+{
+    tier_note_election(node_partition("t", 0));
+    workers_drain(tiering.tier->rounds);
+}
+
+static void a_round_during_an_upload_begins_no_second_one(void **state)
+{
+    (void)state;
+    tiering_fill(2);
+    tiering_before(UPLOAD, run_round_now);
+    tiering_tick(2);
+    assert_int_equal(tiering_requests(UPLOAD), 2);
+}
+
+static void an_upload_reports_damage_to_the_log(void **state)
+{
+    (void)state;
+    tiering_fill(3);
+    node_damage("t", 0, 2);
+    tiering_release();
+    tiering_tick(3);
+    assert_objects("0-2");
+    assert_starts(0, 2);
+    assert_int_equal(node_logged("reading_offset=2 reason=\"no intact batch"), 1);
+    assert_non_null(strstr(service_status().error, "cannot upload t-0 from offset 2"));
 }
 
 static void a_failing_upload_is_reported_while_it_is_needed(void **state)
@@ -233,7 +281,24 @@ static void a_segment_stays_until_each_check_has_succeeded(void **state)
     tiering.failing = NULL;
     tiering_tick(1);
     assert_starts(0, 4);
+    tiering_requests("*");
+    tiering_tick(2);
     assert_int_equal(log_tiered_end(tiering_log()), 4);
+    assert_int_equal(service_status().failing_ms, 0);
+    assert_int_equal(tiering_requests("*"), 0);
+}
+
+static void a_leader_does_not_list_for_segments_that_it_has_yet_to_upload(void **state)
+{
+    (void)state;
+    tiering_move(1);
+    tiering_fill(1);
+    tiering_release();
+    tiering.failing = UPLOAD;
+    tiering_restart();
+    tiering_requests("*");
+    tiering_tick(3);
+    assert_int_equal(tiering_requests(LISTING), 1);
 }
 
 static void a_follower_keeps_what_no_fitting_object_holds(void **state)
@@ -350,6 +415,20 @@ static void a_release_ends_with_a_truncation(void **state)
     assert_starts(0, 0);
 }
 
+static void a_release_ends_when_tiering_is_turned_off(void **state)
+{
+    (void)state;
+    tiering_fill(1);
+    tiering_release();
+    run_round_alone();
+    node_set_topic("t", "remote.storage.enable", "false");
+    tiering_tick(1);
+    tiering_lose(2);
+    node_set_topic("t", "remote.storage.enable", "true");
+    tiering_tick(1);
+    assert_objects("0-2");
+}
+
 static void a_release_ends_with_a_restore(void **state)
 {
     (void)state;
@@ -372,7 +451,9 @@ static void a_truncation_during_a_listing_releases_nothing(void **state)
     tiering_release();
     tiering.failing = UPLOAD;
     tiering_before("SYNC *", replace_all_records);
-    tiering_tick(3);
+    tiering_tick(1);
+    assert_int_equal(log_tiered_end(tiering_log()), -1);
+    tiering_tick(2);
     assert_starts(0, 0);
 }
 
@@ -488,6 +569,51 @@ static void a_new_replica_gets_the_tail_of_its_leaders_history(void **state)
 
 /* ---- faults ---- */
 
+static void a_stalled_disk_holds_up_neither_a_round_nor_a_reader(void **state)
+{
+    (void)state;
+    tiering_fill(1);
+    log_dir_set_stalled(node.dir, true);
+    tiering_tick(1);
+    assert_int_equal(look_up(0), PST_AGAIN);
+    node_settle();
+    assert_int_equal(look_up(0), PST_IO);
+    expect_upload_of_all(false, false);
+    assert_int_equal(tiering_requests("* c/topics/*"), 0);
+    log_dir_set_stalled(node.dir, false);
+    tiering_tick(1);
+    assert_objects("0-2");
+}
+
+static void fail_disk(void)
+{
+    node_produce("t", 0, "a");
+    failing.fdatasync_errno = EIO;
+    assert_int_not_equal(log_flush(tiering_log()), PST_OK);
+    failing.fdatasync_errno = 0;
+}
+
+static void a_disk_that_fails_during_any_request_costs_no_object(void **state)
+{
+    static const char *const requests[] = {LISTING, "SYNC *", "PUT */start-*", UPLOAD};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
+        tiering_move(1);
+        tiering_fill(1);
+        tiering_release();
+        node_delete_records("t", 0, 1);
+        tiering_before(requests[i], fail_disk);
+        tiering_tick(MANY_TICKS);
+        assert_int_equal(tiering_requests("DELETE *"), 0);
+        assert_int_equal(node_logged("tier.objects."), 0);
+        assert_int_equal(tiering_status().complete_ms, -1);
+        expect_upload_of_all(false, false);
+        tiering_tear_down(NULL);
+        tiering_set_up(NULL);
+    }
+}
+
 static void move_and_expire(void)
 {
     faults_suspend(true);
@@ -521,23 +647,30 @@ int main(void)
         TIERING_CASE(a_new_leader_continues_after_objects_with_other_bounds),
         TIERING_CASE(a_deposed_leader_begins_no_upload),
         TIERING_CASE(an_upload_that_a_truncation_overtakes_does_not_count),
+        TIERING_CASE(an_overtaken_upload_does_not_count_on_a_follower),
+        TIERING_CASE(a_round_during_an_upload_begins_no_second_one),
+        TIERING_CASE(an_upload_reports_damage_to_the_log),
         TIERING_CASE(a_failing_upload_is_reported_while_it_is_needed),
         TIERING_CASE(all_is_uploaded_only_with_the_last_record_and_the_start),
         TIERING_CASE(nothing_waits_for_uploads_that_cannot_come),
         TIERING_CASE(a_partition_is_complete_up_to_its_last_uploaded_roll),
         TIERING_CASE(a_segment_stays_until_each_check_has_succeeded),
+        TIERING_CASE(a_leader_does_not_list_for_segments_that_it_has_yet_to_upload),
         TIERING_CASE(a_follower_keeps_what_no_fitting_object_holds),
         TIERING_CASE(a_follower_lists_less_often_while_nothing_is_uploaded),
         TIERING_CASE(older_objects_are_trusted_for_an_hour),
         TIERING_CASE(a_release_ends_when_its_object_is_missed),
         TIERING_CASE(a_release_ends_when_all_objects_are_missed),
         TIERING_CASE(a_release_ends_with_a_truncation),
+        TIERING_CASE(a_release_ends_when_tiering_is_turned_off),
         TIERING_CASE(a_release_ends_with_a_restore),
         TIERING_CASE(a_truncation_during_a_listing_releases_nothing),
         TIERING_CASE(a_leader_lists_in_each_epoch_and_every_six_hours),
         TIERING_CASE(a_reader_makes_a_follower_list),
         TIERING_CASE(an_object_above_the_high_watermark_counts_later),
         TIERING_CASE(a_new_replica_gets_the_tail_of_its_leaders_history),
+        TIERING_CASE(a_stalled_disk_holds_up_neither_a_round_nor_a_reader),
+        TIERING_CASE(a_disk_that_fails_during_any_request_costs_no_object),
         TIERING_CASE(a_lack_of_memory_or_space_only_delays_the_work),
     };
 

@@ -35,6 +35,7 @@ static struct remote_log *catalog_with_gap_from_30_to_40(void)
     add(remote, 15, 20, 2, ENTRY_COUNTS);
     add(remote, 8, 30, 7, ENTRY_COUNTS);
     add(remote, 30, 40, 9, ENTRY_STRAY);
+    add(remote, 30, 40, 9, ENTRY_COUNTS); /* a listing has found it first */
     return remote;
 }
 
