@@ -22,6 +22,9 @@ class MockedBroker(CopyingBroker):
     def copied(self, kind, topic="table"):
         return sorted(key for key in list(self.store.objects) if "/%s/" % topic in key and "/%s-" % kind in key)
 
+    def snapshots(self):
+        return [content for key, content in self.store.objects.copy().items() if "/snapshot-" in key]
+
     def restore(self):
         return Outcome(self.offline("restore", "-J", self.store.url, self.dir))
 
