@@ -387,6 +387,7 @@ static void a_log_that_never_uploaded_assumes_no_remote_part(void **state)
     log_fixture_close(&fixture);
     remove_log_file(MANIFEST_FILE);
     remove_log_file("00000000000000000000.log");
+    fixture.config.is_tiered = false;
     open_with_checkpoint(8);
     expect_starts(8, 8);
     assert_int_equal(log_epoch_at(fixture.log, 0), -1);
@@ -502,6 +503,57 @@ static void tiering_frees_a_full_disk(void **state)
     raise_start(2);
     check_image = expect_tiered_from_two;
     log_fixture_crash_copy(&fixture, path_in(fixture.root, "copy"));
+    check_copy(path_in(fixture.root, "copy"));
+}
+
+static void a_replica_restarts_at_any_start_up_to_the_end_of_the_object(void **state)
+{
+    struct log_upload upload = upload_at(12, 1000);
+
+    (void)state;
+    assert_int_equal(log_restart_from_tail(fixture.log, -1, &upload.tail), PST_INVALID);
+    assert_int_equal(log_restart_from_tail(fixture.log, 19, &upload.tail), PST_INVALID);
+    assert_int_equal(log_offsets(fixture.log).end, END);
+    for (int64_t start = 0; start <= 18; start += 9) {
+        assert_int_equal(log_restart_from_tail(fixture.log, start, &upload.tail), PST_OK);
+        expect_starts(start, 18);
+        assert_int_equal(log_epoch_at(fixture.log, start - 1), -1);
+        reopen(false);
+        expect_starts(start, 18);
+    }
+    log_upload_free(&upload);
+}
+
+static void local_retention_ignores_a_pause_and_the_cleanup_policy(void **state)
+{
+    (void)state;
+    fixture.config.cleanup_paused = true;
+    fixture.config.delete_expired = false;
+    reopen(true);
+    raise_start(2);
+    tier_up_to(0);
+    expect_starts(2, 2);
+    tier_up_to(MARKER);
+    expect_starts(2, MARKER);
+    assert_int_equal(log_local_excess_end(fixture.log), -1);
+}
+
+static void expect_three_records(struct log *log)
+{
+    assert_int_equal(log_offsets(log).end - log_offsets(log).start, 3);
+}
+
+static void a_start_beyond_a_lost_tail_hides_no_new_record(void **state)
+{
+    (void)state;
+    tier_up_to(MARKER);
+    raise_start(END);
+    log_fixture_close(&fixture);
+    file_put(path_in(fixture.path, "00000000000000000024.log"), "", 0);
+    reopen(false);
+    append_plain(4, 10);
+    log_fixture_crash_copy(&fixture, path_in(fixture.root, "copy"));
+    check_image = expect_three_records;
     check_copy(path_in(fixture.root, "copy"));
 }
 
@@ -693,6 +745,9 @@ int main(void)
         CASE(local_retention_by_time_closes_the_active_segment),
         CASE(a_log_with_a_remote_part_is_not_compacted),
         CASE(tiering_frees_a_full_disk),
+        CASE(a_replica_restarts_at_any_start_up_to_the_end_of_the_object),
+        CASE(local_retention_ignores_a_pause_and_the_cleanup_policy),
+        CASE(a_start_beyond_a_lost_tail_hides_no_new_record),
         CASE(a_crash_in_local_retention_never_raises_the_start),
         CASE(a_crash_in_a_restart_leaves_a_prefix_with_its_producers),
         CASE(a_truncation_into_the_remote_part_keeps_the_start),
