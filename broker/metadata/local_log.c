@@ -3,11 +3,13 @@
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/metadata/image/snapshot_file.h"
+#include "broker/metadata/local_synced_end.h"
 #include "common/os/logger.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -111,6 +113,31 @@ static enum pst_status list_files(const char *dir, struct log_file_list *ret)
     return PST_OK;
 }
 
+static bool has_segment_bytes(const char *dir, const struct log_file_list *listing)
+{
+    for (unsigned i = 0; i < listing->segment_count; i++) {
+        char name[NAME_MAX_BYTES];
+        char path[PATH_MAX];
+        struct stat info;
+
+        segment_name(listing->segments[i], name);
+        snprintf(path, sizeof path, "%s/%s", dir, name);
+        if (stat(path, &info) != 0 || info.st_size > 0)
+            return true;
+    }
+    return false;
+}
+
+bool local_log_is_empty(const char *dir_path)
+{
+    struct log_file_list listing = {0};
+    bool is_empty = list_files(dir_path, &listing) == PST_OK && listing.snapshot.offset <= 0 &&
+                    !has_segment_bytes(dir_path, &listing);
+
+    free(listing.segments);
+    return is_empty;
+}
+
 /* ---- reading ---- */
 
 struct log_load {
@@ -118,7 +145,38 @@ struct log_load {
     metadata_batch_reader reader;
     void *arg;
     char *reason;
+    struct synced_end synced;
 };
+
+/* Returns how many bytes of the segment are known to be synced. The record of an earlier epoch proves
+ * nothing: the start after it may have found a shorter file, and appended to that. */
+static size_t synced_bytes_of(const struct log_load *load, int64_t base_offset)
+{
+    if (load->synced.segment_base != base_offset || load->synced.epoch != load->log->epoch)
+        return 0;
+    return (size_t)load->synced.segment_bytes;
+}
+
+static enum pst_status refuse_damaged_segment(const struct log_load *load, const char *path, size_t position)
+{
+    snprintf(load->reason, METADATA_REASON_MAX,
+             "%s: damaged at byte %zu, in changes that were acknowledged. Restore a backup, or give up the "
+             "changes from that byte on; see the guide recovery.md",
+             path, position);
+    return PST_CORRUPT;
+}
+
+static enum pst_status refuse_lost_segment(const struct log_load *load)
+{
+    char name[NAME_MAX_BYTES];
+
+    segment_name(load->synced.segment_base, name);
+    snprintf(load->reason, METADATA_REASON_MAX,
+             "%s is missing or empty, but it had %lld bytes of topics, settings, users and ACLs. Restore a "
+             "backup; see the guide recovery.md",
+             name, (long long)load->synced.segment_bytes);
+    return PST_CORRUPT;
+}
 
 /* Returns true if the rest of the file is one unfinished append, and false if it is damage followed by
  * synced batches. */
@@ -147,10 +205,13 @@ static enum pst_status read_segment(const struct log_load *load, const char *pat
         bool changed;
 
         if (!metadata_batch_is_intact(bytes + at, length - at, &info)) {
-            if (tail_is_torn(bytes + at, length - at))
+            size_t synced_bytes = synced_bytes_of(load, base_offset);
+            /* A shorter file may be a copy that was made during an append. */
+            bool was_synced = at < synced_bytes && synced_bytes <= length;
+
+            if (!was_synced && tail_is_torn(bytes + at, length - at))
                 break;
-            snprintf(load->reason, METADATA_REASON_MAX, "%s: damaged at byte %zu, before its end", path, at);
-            return PST_CORRUPT;
+            return refuse_damaged_segment(load, path, at);
         }
         if (info.last_offset >= log->end_offset) {
             if (info.base_offset != log->end_offset) {
@@ -205,13 +266,14 @@ static enum pst_status load_segment(const struct log_load *load, int64_t base_of
     if (status != PST_OK)
         goto end;
     if (!last) {
-        if (intact_bytes < length) {
-            snprintf(load->reason, METADATA_REASON_MAX, "%s: damaged at byte %zu, before its end", path,
-                     intact_bytes);
-            status = PST_CORRUPT;
-        }
+        if (intact_bytes < length)
+            status = refuse_damaged_segment(load, path, intact_bytes);
         goto end;
     }
+    if (length < synced_bytes_of(load, base_offset))
+        LOG_WARN("metadata.end.missing",
+                 "file=%s bytes=%zu effect=\"the last changes of topics, settings, users and ACLs are lost\"",
+                 path, synced_bytes_of(load, base_offset) - intact_bytes);
     fd = log->files->open(path, O_RDWR, 0);
     status =
         fd < 0 ? pst_status_of_errno(errno) : truncate_metadata_tail(log, fd, path, intact_bytes, length);
@@ -325,11 +387,14 @@ static enum pst_status load_all(const struct log_load *load)
         log->end_offset = listing.snapshot.offset;
         log->epoch = listing.snapshot.epoch;
     }
+    if (status == PST_OK)
+        status = load_quorum_state(log);
+    if (status == PST_OK && load->synced.segment_base >= log->end_offset &&
+        !has_segment_bytes(log->dir, &listing))
+        status = refuse_lost_segment(load);
     for (unsigned i = 0; i < listing.segment_count && status == PST_OK; i++)
         status = load_segment(load, listing.segments[i], i + 1 == listing.segment_count);
     free(listing.segments);
-    if (status == PST_OK)
-        status = load_quorum_state(log);
     /* If there is no segment, or the snapshot ends after the last one, begin a segment at the snapshot's
      * end, because a segment must not have gaps. */
     if (status == PST_OK && (log->fd < 0 || log->segment_end < log->end_offset))
@@ -342,7 +407,7 @@ enum pst_status local_log_open(const struct file_ops *files, const char *dir_pat
 {
     static const struct uuid topic_id = {.bytes[15] = 1}; /* Uuid.METADATA_TOPIC_ID */
     struct local_log *log = calloc(1, sizeof *log);
-    struct log_load load = {log, reader, arg, reason};
+    struct log_load load = {log, reader, arg, reason, synced_end_load(dir_path)};
     enum pst_status status = PST_NOMEM;
     const char *why;
     struct uuid found;
@@ -468,6 +533,8 @@ enum pst_status local_log_append(struct local_log *log, struct str batches, int6
     log->segment_bytes += (int64_t)batches.length;
     log->grown_bytes += (int64_t)batches.length;
     log->end_offset = end_offset;
+    synced_end_save(log->files, log->dir,
+                    (struct synced_end){log->segment_base, log->segment_bytes, log->epoch});
     return PST_OK;
 }
 

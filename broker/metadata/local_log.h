@@ -18,13 +18,15 @@ struct local_log;
 /* Opens dir_path, and creates it if it is missing. Passes the newest snapshot (whose offsets begin at 0)
  * and then the log to the reader. Truncates a torn tail durably.
  *
- * Fails with PST_CORRUPT if a damaged batch is followed by others, because synced data is never truncated.
+ * Fails with PST_CORRUPT if a batch that is known to be synced is damaged, or if the segment is lost.
  * `reason` explains every failure. */
 MUST_CHECK enum pst_status local_log_open(const struct file_ops *files, const char *dir_path,
                                           metadata_batch_reader reader, void *arg, struct local_log **ret,
                                           char *reason);
 void local_log_close(struct local_log *log); /* accepts NULL */
 
+/* Whether the directory exists, but has neither records nor a snapshot of any. */
+bool local_log_is_empty(const char *dir_path);
 /* Returns the leader that the directory's quorum-state file names, or -1. */
 int64_t local_log_last_leader(const char *dir_path);
 

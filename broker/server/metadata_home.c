@@ -2,10 +2,13 @@
 
 #include "broker/log/files/restore_marks.h"
 #include "broker/log/files/text_file.h"
+#include "broker/metadata/incarnation.h"
+#include "broker/metadata/local_log.h"
 #include "broker/metadata/metadata.h"
 #include "common/os/logger.h"
 
 #include <dirent.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -51,6 +54,15 @@ static bool has_metadata(const char *dir)
     return found;
 }
 
+/* The folder of a cluster's member may be empty, and has its own message. */
+static bool has_empty_metadata(const char *dir)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, "%s/" METADATA_DIR_NAME, dir);
+    return dir[0] != '\0' && local_log_is_empty(path) && !incarnation_was_here(path);
+}
+
 static bool is_same_folder(const char *a, const char *b)
 {
     struct stat first;
@@ -76,14 +88,15 @@ static bool refuse_partitions_without_metadata(const struct log_manager *logs, s
             continue;
         while (!found && (entry = readdir(folder)) != NULL)
             found = (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN) &&
+                    strcmp(entry->d_name, METADATA_DIR_NAME) != 0 &&
                     log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
         if (found)
-            buf_printf(
-                messages,
-                "error: log.dirs: %s has the partition %s, but no directory has " METADATA_DIR_NAME
-                ". Restore that folder, or set metadata.log.dir to the directory that has it. For a new "
-                "broker, use an empty directory\n",
-                path, entry->d_name);
+            buf_printf(messages,
+                       "error: log.dirs: %s has the partition %s, but no directory has " METADATA_DIR_NAME
+                       " with records. Restore that folder, or set metadata.log.dir to the directory that "
+                       "has it. For a new "
+                       "broker, use an empty directory\n",
+                       path, entry->d_name);
         closedir(folder);
     }
     return found;
@@ -145,6 +158,9 @@ enum pst_status metadata_home_open(struct metadata_home *home, const struct brok
                  "help=\"stop the broker and move " METADATA_DIR_NAME " to metadata.log.dir\"",
                  log_dir_path(found));
     home->dir = found != NULL ? found : named;
+    if (is_standalone && has_empty_metadata(found != NULL ? log_dir_path(found) : wanted) &&
+        refuse_partitions_without_metadata(logs, messages))
+        return PST_INVALID;
     if (found != NULL)
         return PST_OK;
     /* An offline directory may hold the live log, and the one in metadata.log.dir may be stale.  A standalone

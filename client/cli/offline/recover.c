@@ -17,6 +17,7 @@
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/log.h"
 #include "broker/log/manager/log_manager.h"
+#include "broker/metadata/local_synced_end.h"
 #include "broker/metadata/metadata.h"
 #include "common/os/logger.h"
 
@@ -230,6 +231,16 @@ static int dry_unlink(const char *path)
     return posix_files.unlink(path);
 }
 
+/* Refuses the folder for records that recovery sets aside, because the scratch directory may be in memory. */
+static int dry_mkdir(const char *path, mode_t mode)
+{
+    if (!text_ends_with(path, "-delete"))
+        return mkdir(path, mode);
+    note_repair("set aside the batches after the cut");
+    errno = EROFS;
+    return -1;
+}
+
 static const struct file_ops dry_files = {
     .open = dry_open,
     .close = close,
@@ -240,7 +251,7 @@ static const struct file_ops dry_files = {
     .fsync = dry_sync,
     .rename = dry_rename,
     .unlink = dry_unlink,
-    .mkdir = mkdir,
+    .mkdir = dry_mkdir,
     .rmdir = rmdir,
 };
 
@@ -279,7 +290,8 @@ static char *mirror_partition(struct recover *recover, const char *name, uint64_
         char *file = join_path(from, entry->d_name);
         char *link = join_path(to, entry->d_name);
 
-        if (entry->d_name[0] != '.' || strcmp(entry->d_name, MANIFEST_FILE) == 0)
+        if (entry->d_name[0] != '.' || strcmp(entry->d_name, MANIFEST_FILE) == 0 ||
+            strcmp(entry->d_name, SYNCED_END_FILE) == 0)
             made = file != NULL && link != NULL && symlink(file, link) == 0;
         if (made && text_ends_with(entry->d_name, ".log"))
             *ret_bytes += (uint64_t)linked_size(file);

@@ -1,6 +1,7 @@
 /* The local provider: the results of operations, restarts, and torn or damaged logs. */
 #include "broker/metadata/metadata.h"
 
+#include "broker/metadata/local_synced_end.h"
 #include "protocol/error_codes.h"
 #include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
@@ -16,6 +17,7 @@
 
 #define NODE_ID 7
 #define SEGMENT METADATA_DIR_NAME "/00000000000000000000.log"
+#define SYNCED  METADATA_DIR_NAME "/" SYNCED_END_FILE
 
 struct fixture {
     char *root;
@@ -635,7 +637,7 @@ static void snapshots_come_by_themselves_when_the_log_grows(void **state)
         assert_int_equal(create(f, name, 1), KAFKA_NONE);
     }
     assert_false(path_exists(path_in(f->root, SEGMENT)));
-    assert_true(dir_entry_count(path_in(f->root, METADATA_DIR_NAME)) <= 5);
+    assert_true(dir_entry_count(path_in(f->root, METADATA_DIR_NAME)) <= 6);
     reopen(f);
     assert_int_equal(partitions_of(f, "topic-0"), 1);
     assert_int_equal(partitions_of(f, "topic-39"), 1);
@@ -711,6 +713,7 @@ static void every_truncation_recovers_to_a_prefix_of_whole_operations(void **sta
         int seen;
 
         file_put(path_in(f->root, SEGMENT), bytes, cut);
+        assert_int_equal(unlink(path_in(f->root, SYNCED)), 0);
         open_md(f);
         image = metadata_acquire(f->md);
         seen = (int)metadata_topic_count(image);

@@ -1,6 +1,7 @@
 /* Replays logs that Penstock did not write: Apache Kafka's, and damaged or unknown ones that must be
  * rejected. */
 #include "broker/metadata/image/record.h"
+#include "broker/metadata/local_synced_end.h"
 #include "broker/metadata/metadata.h"
 #include "protocol/record_batch_builder.h"
 #include "tests/support/temp_dir.h"
@@ -255,6 +256,7 @@ static void kafkas_log_truncated_anywhere_opens_with_a_prefix(void **state)
         last_count = metadata_topic_count(image);
         metadata_release(image);
         metadata_close(md);
+        assert_int_equal(remove(path_in(f->root, METADATA_DIR_NAME "/" SYNCED_END_FILE)), 0);
     }
     assert_int_equal(last_count, 13);
     free(bytes);
