@@ -360,9 +360,11 @@ static enum pst_status settle_lost_end(struct log *log, const struct log_opening
                                        int64_t last_offset)
 {
     if (!log->env.replicated && (opening->clean || log->segment_count == 0)) {
+        int64_t reached = max_i64(opening->recovery_point, opening->high_watermark_checkpoint);
+
         if (log->segment_count > 0)
             log_active(log)->sealed = true;
-        return log_begin_empty(log, max_i64(opening->recovery_point, last_offset));
+        return log_begin_empty(log, max_i64(reached, last_offset));
     }
     log->manifest.lost_end = true;
     LOG_ERROR("log.end.missing", "path=%s reason=\"the segment at offset %" PRId64 " is missing\"", log->path,
@@ -465,6 +467,59 @@ void log_find_emptied(struct log *log, struct log_opening *opening)
         if (end_offset > opening->recovery_point)
             opening->recovery_point = end_offset;
     }
+}
+
+/* Returns the offset that a log without segments is known to have reached, or 0. The checkpoints alone prove
+ * nothing, because they may describe a deleted topic of the same name. */
+static int64_t end_without_segments(const struct log *log, const struct log_opening *opening,
+                                    int64_t snapshot_offset)
+{
+    unsigned count = epoch_cache_count(log->epochs);
+    int64_t end_offset = max_i64(snapshot_offset, opening->recovery_point);
+    int64_t epoch_start;
+
+    if (count == 0)
+        return snapshot_offset > 0 ? end_offset : 0;
+    epoch_start = epoch_cache_entry(log->epochs, count - 1).start_offset;
+    if (opening->clean || epoch_start < end_offset || epoch_start == INT64_MAX)
+        return end_offset;
+    return epoch_start + 1; /* an epoch is saved with its first record */
+}
+
+/* Likewise for an empty last segment. A copy of a running broker can have a checkpoint that is newer than the
+ * segment, but no such snapshot. */
+static int64_t end_of_emptied(struct log *log, const struct log_opening *opening, int64_t snapshot_offset)
+{
+    const struct segment *last = log_active(log);
+
+    if (last->size_bytes > 0 || snapshot_offset <= last->base_offset ||
+        snapshot_offset > opening->recovery_point)
+        return 0;
+    return opening->recovery_point;
+}
+
+enum pst_status log_find_lost_active(struct log *log, struct log_opening *opening, int64_t snapshot_offset,
+                                     int64_t *sealed_end)
+{
+    bool is_missing = log->segment_count == 0;
+    int64_t base_offset =
+        is_missing ? max_i64(opening->log_start_checkpoint, 0) : log_active(log)->base_offset;
+    int64_t end_offset = is_missing ? end_without_segments(log, opening, snapshot_offset)
+                                    : end_of_emptied(log, opening, snapshot_offset);
+    unsigned index = is_missing ? 0 : log->segment_count - 1;
+    enum pst_status status;
+
+    if (log->env.replicated || end_offset <= base_offset)
+        return PST_OK;
+    end_offset = max_i64(end_offset, opening->high_watermark_checkpoint);
+    if (!is_missing)
+        log_active(log)->sealed = true;
+    opening->recovery_point = end_offset;
+    *sealed_end = end_offset;
+    status = log_begin_empty(log, end_offset);
+    if (status == PST_OK) /* the manifest will name the new segment */
+        status = file_sync_dir(log->env.files, log->path);
+    return status == PST_OK ? expect_gap(log, index, base_offset, false) : status;
 }
 
 /* Returns the first missing offset after segment `index`, or -1. */

@@ -6,6 +6,7 @@
 #include "broker/log/log_internal.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/producer_history.h"
+#include "broker/log/recovery_tail.h"
 #include "broker/log/remote_start.h"
 #include "broker/log/swap.h"
 #include "broker/log/verify.h"
@@ -32,6 +33,7 @@ struct scan {
     int32_t stored_epoch; /* the latest epoch in leader-epoch-checkpoint */
     int64_t replay_from;  /* the producer state covers everything below */
     int64_t snapshot_offset;
+    int64_t recovery_point;
     int64_t sealed_end; /* the manifest lists the segments below; damage there truncates nothing */
     _Atomic int64_t *verified_bytes; /* may be NULL */
     int64_t *truncated_bytes;        /* may be NULL */
@@ -97,8 +99,11 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
         status = file_read_exactly(segment->fd, scan->batch, info.size_bytes, scan->position);
         if (status != PST_OK)
             return status;
-        if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes))
-            return PST_CORRUPT;
+        if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes)) {
+            if (!recovery_can_keep_batch(segment, scan->position, &info, scan->recovery_point))
+                return PST_CORRUPT;
+            segment->damage.was_damaged = true; /* log_verify_suspects reports it */
+        }
     }
     status = replay_producer(scan, &info);
     if (status == PST_OK && verify)
@@ -409,6 +414,8 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
             status = PST_IO;
         if (torn && scan->truncated_bytes != NULL)
             *scan->truncated_bytes += segment->size_bytes - scan->position;
+        if (status == PST_OK && torn && scan->next_offset < scan->offset_limit)
+            recovery_save_tail(log, i, scan->position, scan->next_offset);
         if (status == PST_OK && torn)
             status = truncate_segment_tail(log, segment, scan->position);
         if (status == PST_OK && !next_follows(scan, i, was_sealed, torn)) {
@@ -597,6 +604,7 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     struct scan scan = {.log = log,
                         .epoch = NO_EPOCH,
                         .snapshot_offset = -1,
+                        .recovery_point = opening->recovery_point,
                         .verified_bytes = opening->verified_bytes,
                         .truncated_bytes = opening->truncated_bytes};
     const char *reason = NULL;
@@ -631,6 +639,8 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
         status = apply_saved_starts(&scan, opening);
     if (status == PST_OK)
         log_find_emptied(log, opening);
+    if (status == PST_OK)
+        status = log_find_lost_active(log, opening, listing.last_snapshot_offset, &scan.sealed_end);
     is_new = log->segment_count == 0;
     if (status == PST_OK && is_new)
         status = log_begin_empty(log, max_i64(opening->log_start_checkpoint, 0));
@@ -704,6 +714,9 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
         status = log_save_manifest(log);
         pthread_mutex_unlock(&log->files_lock);
     }
+    if (status == PST_OK && log->had_damage &&
+        !log->env.replicated) /* the next start may lack the evidence */
+        log_refresh_manifest(log);
     if (opening->clean) /* thousands of partitions may stay idle */
         log_close_files(log, UINT64_MAX, UINT_MAX);
     return status;

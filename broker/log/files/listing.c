@@ -4,6 +4,7 @@
 #include "broker/log/files/segment.h"
 #include "broker/log/files/trash.h"
 #include "common/array.h"
+#include "common/minmax.h"
 #include "common/str.h"
 
 #include <dirent.h>
@@ -58,7 +59,10 @@ static enum pst_status note_name(struct segment_listing *listing, size_t *capaci
     listing->has_remote_checkpoint |= strcmp(name, REMOTE_CHECKPOINT_FILE) == 0;
     if (!parse_segment_name(name, &entry.base_offset, &suffix))
         return PST_OK;
-    listing->has_snapshots |= strcmp(suffix, ".snapshot") == 0;
+    if (strcmp(suffix, ".snapshot") == 0) {
+        listing->has_snapshots = true;
+        listing->last_snapshot_offset = max_i64(listing->last_snapshot_offset, entry.base_offset);
+    }
     entry.has_txns = strcmp(suffix, ".txnindex") == 0;
     if (!entry.has_txns && strcmp(suffix, ".log") != 0)
         return PST_OK;

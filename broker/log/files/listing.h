@@ -20,7 +20,8 @@ struct segment_listing {
     unsigned count;
     bool left_over; /* a deletion, compaction or write was interrupted */
     bool has_remote_checkpoint;
-    bool has_snapshots; /* there are producer snapshots */
+    bool has_snapshots;           /* there are producer snapshots */
+    int64_t last_snapshot_offset; /* 0 if there are none */
 };
 
 /* Blocks. After PST_NOT_FOUND, PST_IO or PST_NOMEM there is nothing to free. */

@@ -6,6 +6,8 @@
 #include "broker/log/files/set_aside.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/manager/log_manager_internal.h"
+#include "common/minmax.h"
+#include "common/os/logger.h"
 #include "common/os/monotonic_cond.h"
 
 #include <dirent.h>
@@ -83,6 +85,17 @@ static enum log_loss find_loss(const struct load_job *job, const struct log_open
     return opening->clean && opening->high_watermark_checkpoint < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
 }
 
+/* This is no damage, because a copy of a running broker's directory looks the same. */
+static void report_lost_end(const struct load_job *job, const struct log_opening *opening)
+{
+    int64_t end = log_offsets(job->log).end;
+    int64_t reached = max_i64(opening->recovery_point, opening->high_watermark_checkpoint);
+
+    if (reached > end && !log_lost_last_segments(job->log))
+        LOG_ERROR("log.end.missing", "path=%s reason=\"the log ends at offset %lld, but had reached %lld\"",
+                  opening->path, (long long)end, (long long)reached);
+}
+
 static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
 {
     struct log_manager *manager = job->manager;
@@ -97,11 +110,15 @@ static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
     opening.truncated_bytes = &truncated_bytes;
     job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
                            &job->log, &job->text);
+    if (job->status == PST_OK && !manager->env.replicated)
+        report_lost_end(job, &opening);
     free(path);
     if (job->status != PST_OK)
         return;
     if (opening.high_watermark_checkpoint > log_offsets(job->log).end)
         atomic_store(&manager->high_watermarks_fell, true);
+    if (opening.recovery_point > log_offsets(job->log).end)
+        atomic_store(&manager->recovery_points_fell, true);
     job->loss = find_loss(job, &opening, truncated_bytes);
     log_close_files_if_crowded(job->log);
 }
@@ -411,6 +428,8 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     /* Lower the checkpoint now: by the next start, other records may have taken those offsets. */
     if (manager->env.replicated && atomic_exchange(&manager->high_watermarks_fell, false))
         status = log_manager_write_checkpoints(manager, CHECKPOINT_HIGH_WATERMARK);
+    if (status == PST_OK && atomic_exchange(&manager->recovery_points_fell, false))
+        log_manager_rewrite_checkpoints(manager);
     for (unsigned i = 0; i < load.count; i++) {
         if (load.jobs[i]->status != PST_OK)
             report_load_failure(manager, resolver, load.jobs[i]);

@@ -113,6 +113,7 @@ static void a_truncation_between_batches_after_a_clean_stop_is_noticed(void **st
         }
         log_fixture_close(&fixture);
         assert_int_equal(truncate(path_in(fixture.path, first_log), size_bytes), 0);
+        fixture.env.replicated = kept == 0; /* a standalone broker takes an emptied segment for damage */
         log_fixture_open(&fixture, true, 24);
         for (int i = kept; i < 6; i++) {
             log_fixture_append_in_txn(&fixture, 3 * i);
