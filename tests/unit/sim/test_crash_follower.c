@@ -308,11 +308,10 @@ static void mark_saved_batches(const struct follower *run, const char *path, boo
     free(bytes);
 }
 
-/* `last` is the last batch of the log in the crash image. */
-static void expect_saved(const struct follower *run, int last)
+/* `last` is the last batch of the log in the crash image. Frees `files`. */
+static void expect_saved(const struct follower *run, glob_t files, int last)
 {
     const struct saved_batches *saved = &run->saved;
-    glob_t files = find_saved(run->image, "/*.log");
     bool is_saved[NODES_MAX] = {false};
     int previous = NOTHING;
 
@@ -411,15 +410,17 @@ static int recover(struct follower *run, const char *path)
 static void crash(struct follower *run)
 {
     char path[320];
+    glob_t saved;
     int last;
 
     run->crashes++;
     sim_window_note_crash(run->fixture.log);
     leave_image(run);
     snprintf(path, sizeof path, "%s/topic-0", run->image);
+    saved = find_saved(run->image, "/*.log"); /* before recovery sets a torn tail aside */
     last = recover(run, path);
     assert_true(comes_after(run, last, run->durable));
-    expect_saved(run, last);
+    expect_saved(run, saved, last);
 }
 
 static void before_step(void *arg)
