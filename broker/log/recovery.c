@@ -3,12 +3,13 @@
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/old_format.h"
+#include "broker/log/files/segment_gap.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/producer_history.h"
-#include "broker/log/recovery_tail.h"
 #include "broker/log/remote_start.h"
 #include "broker/log/swap.h"
+#include "broker/log/truncation_save.h"
 #include "broker/log/verify.h"
 #include "common/array.h"
 #include "common/minmax.h"
@@ -100,7 +101,7 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
         if (status != PST_OK)
             return status;
         if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes)) {
-            if (!recovery_can_keep_batch(segment, scan->position, &info, scan->recovery_point))
+            if (!segment_can_keep_batch(segment, scan->position, &info, scan->recovery_point))
                 return PST_CORRUPT;
             segment->damage.was_damaged = true; /* log_verify_suspects reports it */
         }
@@ -137,6 +138,53 @@ static enum pst_status truncate_segment_tail(struct log *log, struct segment *se
         return PST_IO;
     atomic_store(&segment->size_bytes, position);
     return PST_OK;
+}
+
+/* Follows the headers of the last segment as far as they go. */
+static int64_t end_of_saved_tail(const struct truncation_save *save)
+{
+    const struct segment *last = log_active(save->log);
+    int64_t position = save->first_index + 1 == save->end_index ? save->position : 0;
+    int64_t end_offset = last->base_offset;
+    struct record_batch_info batch;
+
+    while (segment_read_header(last, position, last->size_bytes, true, &batch) == PST_OK &&
+           batch.last_offset < INT64_MAX) {
+        position += batch.size_bytes;
+        end_offset = batch.last_offset + 1;
+    }
+    return end_offset;
+}
+
+/* Sets aside the batches after the bad bytes at `position` of segment `index`, and the later segments,
+ * because a standalone broker has no other copy. The log is about to end at end_offset. A failure is only
+ * logged. */
+static void save_tail(struct log *log, unsigned index, int64_t position, int64_t end_offset)
+{
+    const struct segment *segment = log->segments[index];
+    struct truncation_save save = {
+        .log = log, .kind = SET_ASIDE_UNCERTAIN, .first_index = index, .end_index = log->segment_count};
+    struct record_batch_info first;
+    enum pst_status status;
+
+    if (log->env.replicated || segment_ends_in_zeros(segment, position))
+        return;
+    save.position = segment_find_later_batch(segment, position + 1, end_offset, &first);
+    if (save.position >= 0) {
+        save.from_offset = first.base_offset;
+        if (!segment_may_be_unfinished(segment, position, save.position))
+            save.kind = SET_ASIDE_COMMITTED;
+    } else if (index + 1 < log->segment_count) {
+        save.position = segment->size_bytes;
+        save.from_offset = log->segments[index + 1]->base_offset;
+    } else {
+        return;
+    }
+    save.end_offset = end_of_saved_tail(&save);
+    status = truncation_save_write(&save);
+    if (status != PST_OK)
+        LOG_WARN("log.recovery.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
+    truncation_save_finish(&save);
 }
 
 /* Deletes all but the first `keep` segments, because records are missing before the others. */
@@ -415,7 +463,7 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
         if (torn && scan->truncated_bytes != NULL)
             *scan->truncated_bytes += segment->size_bytes - scan->position;
         if (status == PST_OK && torn && scan->next_offset < scan->offset_limit)
-            recovery_save_tail(log, i, scan->position, scan->next_offset);
+            save_tail(log, i, scan->position, scan->next_offset);
         if (status == PST_OK && torn)
             status = truncate_segment_tail(log, segment, scan->position);
         if (status == PST_OK && !next_follows(scan, i, was_sealed, torn)) {

@@ -3,7 +3,7 @@
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/files/partition_metadata.h"
 #include "broker/metadata/image/snapshot_file.h"
-#include "broker/metadata/local_synced_end.h"
+#include "broker/metadata/image/synced_end.h"
 #include "common/os/logger.h"
 
 #include <dirent.h>

@@ -181,6 +181,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     all_verified = (flags & STOPPED_CLEANLY) == 0 && recovery_point == 0;
     log = open_log((flags & STOPPED_CLEANLY) != 0, recovery_point);
     if (log != NULL) {
+        all_verified &= !log->segments[0]->missing; /* other files have shown that a segment is lost */
         read_all(log);
         append_one(log);
         end = log_offsets(log).end;
@@ -195,6 +196,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         BUG_ON(log == NULL || log_offsets(log).end != end);
         BUG_ON(log_close(log) != PST_OK);
     }
-    temp_dir_remove(strdup(fixture.path));
+    temp_dir_remove(strdup(fixture.root)); /* with the batches that recovery has set aside */
+    BUG_ON(mkdir(fixture.root, 0700) != 0);
     return 0;
 }

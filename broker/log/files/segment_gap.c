@@ -1,9 +1,12 @@
 #include "broker/log/files/segment_gap.h"
 
+#include "common/minmax.h"
 #include "protocol/record_batch.h"
+#include "protocol/txn_marker.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -103,4 +106,77 @@ int64_t segment_gap_start(const char *dir_path, struct segment *segment, struct 
     if (end_offset < segment->base_offset || end_offset >= next->base_offset)
         return -1;
     return has_accepted_loss(dir_path, segment) || may_follow_roll(next, end_offset) ? -1 : end_offset;
+}
+
+/* ---- bad batches inside a segment ---- */
+
+#define TAIL_BLOCK_BYTES 16384
+#define ZERO_RUN_BYTES   16 /* more than a batch header usually has in a row */
+
+/* Returns the number of bytes read, or 0 after an error. */
+static size_t read_tail_block(const struct segment *segment, int64_t from, int64_t end,
+                              uint8_t to[TAIL_BLOCK_BYTES])
+{
+    size_t length = (size_t)min_i64(end - from, TAIL_BLOCK_BYTES);
+
+    return file_read_exactly(segment->fd, to, length, from) == PST_OK ? length : 0;
+}
+
+/* A power loss leaves zeros where a write did not arrive, and so does a copy of a running broker's file. */
+bool segment_may_be_unfinished(const struct segment *segment, int64_t from, int64_t end)
+{
+    static const uint8_t zeros[ZERO_RUN_BYTES];
+    uint8_t block[TAIL_BLOCK_BYTES];
+
+    for (; from < end; from += TAIL_BLOCK_BYTES - ZERO_RUN_BYTES) {
+        size_t length = read_tail_block(segment, from, end, block);
+
+        if (length == 0 || memmem(block, length, zeros, sizeof zeros) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* The changed byte may be the one with the attributes. */
+static bool may_be_marker(const struct record_batch_info *batch)
+{
+    return (batch->attributes & RECORD_BATCH_CONTROL) != 0 ||
+           (batch->size_bytes == TXN_MARKER_BYTES && batch->producer_id >= 0 && batch->base_sequence < 0);
+}
+
+bool segment_can_keep_batch(const struct segment *segment, int64_t position,
+                            const struct record_batch_info *batch, int64_t recovery_point)
+{
+    int64_t end = position + batch->size_bytes;
+    struct record_batch_info next;
+
+    /* Without its marker, an aborted transaction could pass for a committed one. */
+    if (batch->last_offset >= recovery_point || may_be_marker(batch) ||
+        segment_may_be_unfinished(segment, position, end))
+        return false;
+    if (segment_read_header(segment, end, segment->size_bytes, true, &next) == PST_OK)
+        return next.base_offset == batch->last_offset + 1;
+    return batch->last_offset + 1 == recovery_point && segment_ends_in_zeros(segment, end);
+}
+
+int64_t segment_find_later_batch(const struct segment *segment, int64_t from, int64_t offset,
+                                 struct record_batch_info *ret)
+{
+    int64_t end = segment->size_bytes;
+    uint8_t block[TAIL_BLOCK_BYTES];
+
+    for (; from < end; from += TAIL_BLOCK_BYTES - RECORD_BATCH_HEADER_BYTES) {
+        size_t length = read_tail_block(segment, from, end, block);
+
+        for (size_t i = 0; i + RECORD_BATCH_HEADER_BYTES <= length; i++) {
+            int64_t position = from + (int64_t)i;
+
+            if (record_batch_read_header(block + i, length - i, ret) != PST_OK)
+                continue;
+            if (ret->base_offset > offset && ret->base_offset - offset <= INT32_MAX &&
+                ret->size_bytes <= end - position && ret->record_count == (int64_t)ret->last_offset_delta + 1)
+                return position;
+        }
+    }
+    return -1;
 }

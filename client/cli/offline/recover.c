@@ -17,7 +17,7 @@
 #include "broker/log/files/partition_metadata.h"
 #include "broker/log/log.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/metadata/local_synced_end.h"
+#include "broker/metadata/image/synced_end.h"
 #include "broker/metadata/metadata.h"
 #include "common/os/logger.h"
 

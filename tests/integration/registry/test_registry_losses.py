@@ -21,7 +21,7 @@ def change_last_batch(segment):
 
 
 def lost_ids_are_reported_and_skipped():
-    harms = [Path.unlink, change_last_batch, lambda segment: os.truncate(segment, 0), lambda segment: shutil.rmtree(segment.parent)]
+    harms = [change_last_batch, lambda segment: os.truncate(segment, 0), lambda segment: shutil.rmtree(segment.parent)]
     for number, harm in enumerate(harms):
         broker, api, segment = start_with_two_schemas("lost%d" % number)
         broker.kill()

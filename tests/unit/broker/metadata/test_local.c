@@ -1,7 +1,7 @@
 /* The local provider: the results of operations, restarts, and torn or damaged logs. */
 #include "broker/metadata/metadata.h"
 
-#include "broker/metadata/local_synced_end.h"
+#include "broker/metadata/image/synced_end.h"
 #include "protocol/error_codes.h"
 #include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"

@@ -1,7 +1,7 @@
 /* Replays logs that Penstock did not write: Apache Kafka's, and damaged or unknown ones that must be
  * rejected. */
 #include "broker/metadata/image/record.h"
-#include "broker/metadata/local_synced_end.h"
+#include "broker/metadata/image/synced_end.h"
 #include "broker/metadata/metadata.h"
 #include "protocol/record_batch_builder.h"
 #include "tests/support/temp_dir.h"

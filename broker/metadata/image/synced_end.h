@@ -4,8 +4,8 @@
  * missing file only notices less. Its name sorts first, so that rsync and tar copy it before the segments.
  *
  * Thread: control. Both functions block. */
-#ifndef PENSTOCK_BROKER_METADATA_LOCAL_SYNCED_END_H
-#define PENSTOCK_BROKER_METADATA_LOCAL_SYNCED_END_H
+#ifndef PENSTOCK_BROKER_METADATA_IMAGE_SYNCED_END_H
+#define PENSTOCK_BROKER_METADATA_IMAGE_SYNCED_END_H
 
 #include "common/os/file_ops.h"
 

@@ -1,4 +1,4 @@
-#include "broker/metadata/local_synced_end.h"
+#include "broker/metadata/image/synced_end.h"
 
 #include "common/bytes.h"
 #include "common/crc32c.h"
