@@ -478,8 +478,8 @@ static int64_t end_without_segments(const struct log *log, const struct log_open
     int64_t end_offset = max_i64(snapshot_offset, opening->recovery_point);
     int64_t epoch_start;
 
-    if (count == 0)
-        return snapshot_offset > 0 ? end_offset : 0;
+    if (count == 0) /* a log that restarts clears its epochs before it removes its segments */
+        return 0;
     epoch_start = epoch_cache_entry(log->epochs, count - 1).start_offset;
     if (opening->clean || epoch_start < end_offset || epoch_start == INT64_MAX)
         return end_offset;
