@@ -700,13 +700,14 @@ static void take_step(struct follower *run)
 static void open_log(struct follower *run)
 {
     struct log_opening opening = opening_of(run, run->fixture.path);
+    struct log_env env = run->fixture.env;
     char *text = NULL;
 
     run->clean = false;
     sim_window_configure(&run->fixture, &run->dice, run->turn++, 5000 + dice_roll(&run->dice, 20000));
     run->epoch++;
-    assert_int_equal(
-        log_open(&run->fixture.env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
+    env.replicated = true; /* otherwise recovery sets torn tails aside */
+    assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
     log_become_follower(run->fixture.log);
     log_set_high_watermark(run->fixture.log, log_last_high_watermark(run->fixture.log));
     run->tip = run->durable = check_path(run, run->fixture.log);
