@@ -3,11 +3,13 @@
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/old_format.h"
+#include "broker/log/files/segment_gap.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/log_manifest.h"
 #include "broker/log/producer_history.h"
 #include "broker/log/remote_start.h"
 #include "broker/log/swap.h"
+#include "broker/log/truncation_save.h"
 #include "broker/log/verify.h"
 #include "common/array.h"
 #include "common/minmax.h"
@@ -32,6 +34,7 @@ struct scan {
     int32_t stored_epoch; /* the latest epoch in leader-epoch-checkpoint */
     int64_t replay_from;  /* the producer state covers everything below */
     int64_t snapshot_offset;
+    int64_t recovery_point;
     int64_t sealed_end; /* the manifest lists the segments below; damage there truncates nothing */
     _Atomic int64_t *verified_bytes; /* may be NULL */
     int64_t *truncated_bytes;        /* may be NULL */
@@ -97,8 +100,11 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
         status = file_read_exactly(segment->fd, scan->batch, info.size_bytes, scan->position);
         if (status != PST_OK)
             return status;
-        if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes))
-            return PST_CORRUPT;
+        if (verify && !record_batch_crc_matches(scan->batch, info.size_bytes)) {
+            if (!segment_can_keep_batch(segment, scan->position, &info, scan->recovery_point))
+                return PST_CORRUPT;
+            segment->damage.was_damaged = true; /* log_verify_suspects reports it */
+        }
     }
     status = replay_producer(scan, &info);
     if (status == PST_OK && verify)
@@ -132,6 +138,53 @@ static enum pst_status truncate_segment_tail(struct log *log, struct segment *se
         return PST_IO;
     atomic_store(&segment->size_bytes, position);
     return PST_OK;
+}
+
+/* Follows the headers of the last segment as far as they go. */
+static int64_t end_of_saved_tail(const struct truncation_save *save)
+{
+    const struct segment *last = log_active(save->log);
+    int64_t position = save->first_index + 1 == save->end_index ? save->position : 0;
+    int64_t end_offset = last->base_offset;
+    struct record_batch_info batch;
+
+    while (segment_read_header(last, position, last->size_bytes, true, &batch) == PST_OK &&
+           batch.last_offset < INT64_MAX) {
+        position += batch.size_bytes;
+        end_offset = batch.last_offset + 1;
+    }
+    return end_offset;
+}
+
+/* Sets aside the batches after the bad bytes at `position` of segment `index`, and the later segments,
+ * because a standalone broker has no other copy. The log is about to end at end_offset. A failure is only
+ * logged. */
+static void save_tail(struct log *log, unsigned index, int64_t position, int64_t end_offset)
+{
+    const struct segment *segment = log->segments[index];
+    struct truncation_save save = {
+        .log = log, .kind = SET_ASIDE_UNCERTAIN, .first_index = index, .end_index = log->segment_count};
+    struct record_batch_info first;
+    enum pst_status status;
+
+    if (log->env.replicated || segment_ends_in_zeros(segment, position))
+        return;
+    save.position = segment_find_later_batch(segment, position + 1, end_offset, &first);
+    if (save.position >= 0) {
+        save.from_offset = first.base_offset;
+        if (!segment_may_be_unfinished(segment, position, save.position))
+            save.kind = SET_ASIDE_COMMITTED;
+    } else if (index + 1 < log->segment_count) {
+        save.position = segment->size_bytes;
+        save.from_offset = log->segments[index + 1]->base_offset;
+    } else {
+        return;
+    }
+    save.end_offset = end_of_saved_tail(&save);
+    status = truncation_save_write(&save);
+    if (status != PST_OK)
+        LOG_WARN("log.recovery.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
+    truncation_save_finish(&save);
 }
 
 /* Deletes all but the first `keep` segments, because records are missing before the others. */
@@ -409,6 +462,8 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
             status = PST_IO;
         if (torn && scan->truncated_bytes != NULL)
             *scan->truncated_bytes += segment->size_bytes - scan->position;
+        if (status == PST_OK && torn && scan->next_offset < scan->offset_limit)
+            save_tail(log, i, scan->position, scan->next_offset);
         if (status == PST_OK && torn)
             status = truncate_segment_tail(log, segment, scan->position);
         if (status == PST_OK && !next_follows(scan, i, was_sealed, torn)) {
@@ -597,6 +652,7 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
     struct scan scan = {.log = log,
                         .epoch = NO_EPOCH,
                         .snapshot_offset = -1,
+                        .recovery_point = opening->recovery_point,
                         .verified_bytes = opening->verified_bytes,
                         .truncated_bytes = opening->truncated_bytes};
     const char *reason = NULL;
@@ -631,6 +687,8 @@ static enum pst_status recover_files(struct log *log, struct log_opening *openin
         status = apply_saved_starts(&scan, opening);
     if (status == PST_OK)
         log_find_emptied(log, opening);
+    if (status == PST_OK)
+        status = log_find_lost_active(log, opening, listing.last_snapshot_offset, &scan.sealed_end);
     is_new = log->segment_count == 0;
     if (status == PST_OK && is_new)
         status = log_begin_empty(log, max_i64(opening->log_start_checkpoint, 0));
@@ -704,6 +762,9 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
         status = log_save_manifest(log);
         pthread_mutex_unlock(&log->files_lock);
     }
+    if (status == PST_OK && log->had_damage &&
+        !log->env.replicated) /* the next start may lack the evidence */
+        log_refresh_manifest(log);
     if (opening->clean) /* thousands of partitions may stay idle */
         log_close_files(log, UINT64_MAX, UINT_MAX);
     return status;

@@ -308,11 +308,10 @@ static void mark_saved_batches(const struct follower *run, const char *path, boo
     free(bytes);
 }
 
-/* `last` is the last batch of the log in the crash image. */
-static void expect_saved(const struct follower *run, int last)
+/* `last` is the last batch of the log in the crash image. Frees `files`. */
+static void expect_saved(const struct follower *run, glob_t files, int last)
 {
     const struct saved_batches *saved = &run->saved;
-    glob_t files = find_saved(run->image, "/*.log");
     bool is_saved[NODES_MAX] = {false};
     int previous = NOTHING;
 
@@ -411,15 +410,17 @@ static int recover(struct follower *run, const char *path)
 static void crash(struct follower *run)
 {
     char path[320];
+    glob_t saved;
     int last;
 
     run->crashes++;
     sim_window_note_crash(run->fixture.log);
     leave_image(run);
     snprintf(path, sizeof path, "%s/topic-0", run->image);
+    saved = find_saved(run->image, "/*.log"); /* before recovery sets a torn tail aside */
     last = recover(run, path);
     assert_true(comes_after(run, last, run->durable));
-    expect_saved(run, last);
+    expect_saved(run, saved, last);
 }
 
 static void before_step(void *arg)
@@ -699,13 +700,14 @@ static void take_step(struct follower *run)
 static void open_log(struct follower *run)
 {
     struct log_opening opening = opening_of(run, run->fixture.path);
+    struct log_env env = run->fixture.env;
     char *text = NULL;
 
     run->clean = false;
     sim_window_configure(&run->fixture, &run->dice, run->turn++, 5000 + dice_roll(&run->dice, 20000));
     run->epoch++;
-    assert_int_equal(
-        log_open(&run->fixture.env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
+    env.replicated = true; /* otherwise recovery sets torn tails aside */
+    assert_int_equal(log_open(&env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
     log_become_follower(run->fixture.log);
     log_set_high_watermark(run->fixture.log, log_last_high_watermark(run->fixture.log));
     run->tip = run->durable = check_path(run, run->fixture.log);
