@@ -18,8 +18,6 @@ struct log_backlog log_backlog(struct log *log, int64_t offset)
             backlog.closed_ms = log->segments[i + 1]->created_ms;
     }
     backlog.active_offset = log_active(log)->base_offset;
-    if (offset < log->end_offset)
-        backlog.active_bytes = log_active(log)->size_bytes;
     pthread_mutex_unlock(&log->state_lock);
     return backlog;
 }

@@ -40,7 +40,6 @@ void log_upload_free(struct log_upload *upload);                                
 /* The local segments that end above some offset. */
 struct log_backlog {
     int64_t closed_bytes;
-    int64_t active_bytes;
     int64_t active_offset; /* the base offset of the active segment */
     int64_t closed_ms; /* wall clock; when the first was closed, or the log was opened; -1: none is closed */
 };
