@@ -160,7 +160,7 @@ void set_aside_announce(struct log_dir *dir, const char *path, enum set_aside_ki
     }
     LOG_ERROR("log.set_aside.committed",
               "path=%s from=%" PRId64 " end=%" PRId64 " bytes=%" PRId64
-              " reason=\"the leader lacks records that may have been acknowledged\" help=\"read them with "
+              " reason=\"the log has lost records that may have been acknowledged\" help=\"read them with "
               "penstock dump --export PATH, then remove the folder; see the guide recovery.md\"",
               path, from_offset, end_offset, bytes);
 }
