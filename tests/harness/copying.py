@@ -1,8 +1,6 @@
 """A broker that backs up compacted topics within milliseconds, and what its bucket holds of them."""
-import contextlib
 import glob
 import os
-from collections.abc import Iterator
 
 from tests.harness.admin import create
 from tests.harness.batches import batch
@@ -29,13 +27,8 @@ class CopyingBroker(BackedUpBroker):
         create(self.start().client(), "table", settings)
         self.update(count)
         self.wait_for_copy()
-        wait_for(lambda: any(b"table" in content for content in self.snapshots()), "a snapshot with the topic")
+        self.wait_for_snapshot("table")
         return self
-
-    def snapshots(self) -> Iterator[bytes]:
-        for path in self.in_bucket("metadata/snapshot-*"):
-            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
-                yield file.read()
 
     def update(self, count: int, tag: bytes = b"v") -> None:
         """Appends to "table". Every fifth record has a key of its own, and the others share one."""

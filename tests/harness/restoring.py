@@ -72,6 +72,15 @@ class BackedUpBroker(TieredBroker):
     def in_bucket(self, pattern: str) -> list[str]:
         return sorted(glob.glob(os.path.join(self.bucket, "*", pattern)))
 
+    def snapshots(self) -> Iterator[bytes]:
+        for path in self.in_bucket("metadata/snapshot-*"):
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+                yield file.read()
+
+    def wait_for_snapshot(self, topic: str) -> None:
+        """A new topic's records may reach the bucket before its metadata."""
+        wait_for(lambda: any(topic.encode() in content for content in self.snapshots()), "a snapshot with " + topic)
+
     def remember_bucket(self) -> None:
         """Completes the backup with a restart, and keeps a copy of it for turn_back()."""
         self.stop()

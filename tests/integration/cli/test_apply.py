@@ -121,7 +121,7 @@ def the_next_start_completes_what_a_disk_has_interrupted():
         broker = Broker(error, SECURED, faults=True).start()
         broker.stop()
         broker.settings.append(file_option(FILE))
-        broker.fail("pwritev", "__cluster_metadata", error, after=6)
+        broker.fail("pwritev", "__cluster_metadata-0/*.log", error, after=6)
         assert broker.launch().process.wait(60) == 1 and broker.has_logged("apply.changed") and broker.has_logged("apply.failed"), broker.text()
         broker.work()
         assert apply(broker.start(), FILE) == MATCHES

@@ -95,6 +95,7 @@ def test_the_disk_is_lost_twice_under_load():
         used_ids.add(broker.client().init_producer_id())
         assert broker.groups().commit("billing", {("orders", 0): len(kept)}) == 0
         wait_for(lambda: broker.in_bucket("topics/__consumer_offsets/*/copies/0/list-*"), "a copy of the offsets")
+        broker.wait_for_snapshot("__consumer_offsets")
         writer = threading.Thread(target=write, args=(broker.groups(), tag, sent))
         writer.start()
         broker.wait_for_offset("orders", EARLIEST_PENDING, len(kept) + 40)
