@@ -318,7 +318,8 @@ static void register_broker(struct controller *controller, const struct broker_r
     struct register_broker_record record;
 
     response->error_code = controller->refusal;
-    controller->refusal = KAFKA_NONE;
+    if (controller->refusal == KAFKA_DUPLICATE_BROKER_REGISTRATION)
+        controller->refusal = KAFKA_NONE;
     if (response->error_code != KAFKA_NONE)
         return;
     controller->registered_at = log_end_of(controller);

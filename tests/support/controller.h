@@ -54,7 +54,7 @@ void controller_add_feature(struct controller *controller, const char *name, int
 /* Replaces the whole log with a complete snapshot, from metadata_encode_snapshot or from a file. */
 void controller_compact(struct controller *controller, struct str snapshot);
 void controller_commit(struct controller *controller, int64_t offset);
-/* Makes the next registration fail with `error`. */
+/* Makes registrations fail with `error`, or only the next one with DUPLICATE_BROKER_REGISTRATION. */
 void controller_refuse(struct controller *controller, int16_t error);
 bool controller_has_fenced(struct controller *controller);
 /* Returns the number of offline directories in the last heartbeat. */
