@@ -63,7 +63,7 @@ static_libs  = $(or $(strip $(shell $(PKG_CONFIG) --static --libs-only-l $(1))),
 BASE_STATIC_LIBS   = $(call static_libs,libssl libcrypto zlib libdeflate liblz4 libzstd libpcre2-8,$(BASE_LIBS)) -lsnappy -lstdc++ -lm
 DAEMON_STATIC_LIBS = $(call static_libs,libevent_core libevent_extra libevent_openssl jansson yaml-0.1,$(DAEMON_LIBS))
 TEST_LIBS   := -lcmocka -ljansson
-# One test uses librdkafka's mock cluster. That test skips itself if librdkafka-dev is not installed.
+# Some tests use librdkafka's mock cluster. They skip themselves if librdkafka-dev is not installed.
 MOCK_LIBS   := $(if $(wildcard $(SYSROOT)/usr/include/librdkafka/rdkafka_mock.h),-lrdkafka)
 
 # --- sources: a new file below one of these folders is found automatically ---
@@ -74,7 +74,7 @@ GEN_SOURCES  := $(patsubst protocol/schema/%.msg,$(GEN)/msg/%.c,$(SCHEMAS))
 COMMON_SRC   := $(call sources,common)
 PROTOCOL_SRC := $(filter-out protocol/msgc.c,$(call sources,protocol))
 BROKER_SRC   := $(filter-out broker/main.c,$(call sources,broker))
-CLIENT_SRC   := $(filter-out client/cli/%,$(call sources,client))
+CLIENT_SRC   := $(filter-out client/cli/% client/examples/%,$(call sources,client))
 CLI_SRC      := $(call sources,client/cli)
 SUPPORT_SRC  := $(wildcard tests/support/*.c)
 # C test programs: the unit tests, and the integration tests that run the library against a daemon.
@@ -248,7 +248,7 @@ $(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker
 	$(Q)conf/man/make.sh $(NATIVE_PROGRAMS) $(BUILD)/man
 
 # --- tests: every tests/unit/**/test_*.c and tests/integration/**/test_*.c is a separate program ---
-$(BUILD)/tests/integration/library/test_client_mock: TEST_LIBS += $(MOCK_LIBS)
+$(BUILD)/tests/integration/library/test_client_mock $(filter $(BUILD)/tests/integration/library/test_mock_%,$(UNIT_BIN)): TEST_LIBS += $(MOCK_LIBS)
 
 TEST_OBJ = $(SUPPORT_OBJ) $(CLIENT_OBJ) $(CLI_TEST_OBJ)
 $(UNIT_BIN): $(BUILD)/%: $(BUILD)/%.o $(SUPPORT_OBJ) $(BROKER_LIB) $(BUILD)/client.objs $(BASE_LIB)
@@ -299,8 +299,16 @@ $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(FUZZ_OBJ) $(CLI_LIB) $(SUPPORT_LIB) $(BR
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(if $(FUZZ_MAIN),,-fsanitize=fuzzer) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
-.PHONY: unit-bins fuzz-bins
-unit-bins: $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(BUILD)/store-driver
+# The examples are built like an application: with the public headers and the shared library.
+EXAMPLE_BIN := $(patsubst client/%.c,$(BUILD)/%,$(wildcard client/examples/*.c))
+$(EXAMPLE_BIN): $(BUILD)/%: client/%.c $(CLIENT_SO)
+	@mkdir -p $(@D)
+	$(call say,LINK)
+	$(Q)$(CC) -Iclient/include $(WARNINGS) $(MODE) $(CFLAGS) -o $@ $^ $(ALL_LDFLAGS) -Wl,-rpath,'$$ORIGIN/..'
+
+.PHONY: examples unit-bins fuzz-bins
+examples: $(EXAMPLE_BIN) ## build the library's examples in client/examples
+unit-bins: examples $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(BUILD)/store-driver
 fuzz-bins: $(FUZZ_BIN)
 
 # --- checks ---

@@ -76,6 +76,8 @@ pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **re
     code = security_open(client->config, &client->cluster.env.settings, error);
     if (code != PST_ERR_NONE)
         goto fail;
+    events_open(&client->events, &client->reactor, client->config);
+    client->cluster.events = &client->events;
     client->cluster.config = client->config;
     client->cluster.env.random = seed();
     code = cluster_cache_open(&client->cluster, error);
@@ -92,6 +94,7 @@ fail_cluster:
     cluster_cache_close(&client->cluster);
     reactor_close(&client->reactor);
     security_close(&client->cluster.env.settings);
+    events_close(&client->events);
 fail:
     pst_config_free(client->config);
     free(client);
@@ -109,10 +112,12 @@ void pst_client_free(struct pst_client *client)
 {
     if (client == NULL || client_check(client, NULL) != PST_ERR_NONE)
         return;
+    events_stop(&client->events);
     reactor_stop(&client->reactor);
     cluster_cache_close(&client->cluster);
     reactor_close(&client->reactor);
     security_close(&client->cluster.env.settings);
+    events_close(&client->events);
     pst_config_free(client->config);
     free(client);
 }

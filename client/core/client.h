@@ -6,6 +6,7 @@
 
 struct pst_client {
     struct reactor reactor;
+    struct events events;
     struct cluster cluster;
     struct pst_config *config; /* immutable, so any thread may read it */
     unsigned fork_count;       /* the fork count when it was created; see client_check */

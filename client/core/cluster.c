@@ -14,6 +14,7 @@
 #define NODES_MAX            100000 /* a hostile response must not use up all memory */
 #define POLL_INTERVAL_MS_MAX 10000  /* longest interval between polls for a missing topic or leader */
 #define SLOW_BOOTSTRAP_US    500000 /* after this time without a connection, all bootstrap servers are tried */
+#define ADVERTISED_HINT      " (the brokers' advertised.listeners name this address)"
 
 static void send_metadata_request(struct cluster *cluster);
 
@@ -683,8 +684,7 @@ static void on_connection_error(struct channel_env *env, const char *address, in
     if (advertised || !cluster_lacks_broker(cluster)) { /* otherwise keep the persistent error */
         clear_last_error(cluster);
         if (advertised)
-            snprintf(cluster->last_error, sizeof cluster->last_error,
-                     "%.180s (the brokers' advertised.listeners name this address)", text);
+            snprintf(cluster->last_error, sizeof cluster->last_error, "%.180s" ADVERTISED_HINT, text);
         else
             snprintf(cluster->last_error, sizeof cluster->last_error, "%s", text);
         cluster->last_error_code = error_is_refusal(code) ? code : PST_ERR_TRANSPORT;
@@ -693,6 +693,12 @@ static void on_connection_error(struct channel_env *env, const char *address, in
     }
     pthread_cond_broadcast(&cluster->changed);
     pthread_mutex_unlock(&cluster->lock);
+    events_emit(
+        cluster->events,
+        (struct pst_event){.type = error_is_refusal(code) ? PST_EVENT_REFUSED : PST_EVENT_DISCONNECTED,
+                           .code = code,
+                           .address = address},
+        "%s%s", text, advertised ? ADVERTISED_HINT : "");
     if (error_is_refusal(code))
         LIST_FOR_EACH (link, &cluster->listeners) {
             struct cluster_listener *listener = CONTAINER_OF(link, struct cluster_listener, link);
@@ -706,6 +712,8 @@ static void note_up(struct channel_env *env, const char *address)
 {
     struct cluster *cluster = CONTAINER_OF(env, struct cluster, env);
 
+    events_emit(cluster->events, (struct pst_event){.type = PST_EVENT_CONNECTED, .address = address},
+                "%s: connected", address);
     hand_over_bootstrap_requests(cluster);
     if (cluster->unreachable == NULL || strcmp(cluster->unreachable, address) != 0)
         return;

@@ -7,7 +7,7 @@
 #ifndef PENSTOCK_CLIENT_CORE_CLUSTER_H
 #define PENSTOCK_CLIENT_CORE_CLUSTER_H
 
-#include "client/core/config.h"
+#include "client/core/events.h"
 #include "client/core/replicas.h"
 #include "common/hashmap.h"
 #include "common/uuid.h"
@@ -65,6 +65,7 @@ struct cluster_listener {
 struct cluster {
     struct channel_env env;
     const struct pst_config *config;
+    struct events *events;
     pthread_mutex_t lock;
     pthread_cond_t changed; /* CLOCK_MONOTONIC; topics, nodes or the last error changed */
     struct hashmap *topics;

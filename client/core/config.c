@@ -2,6 +2,7 @@
 
 #include "common/codec/compress.h"
 #include "protocol/link/address.h"
+#include "protocol/link/backoff.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,6 +39,13 @@ static int find_client_option(const char *key)
 const char *config_key(enum option_id id)
 {
     return options[id].key;
+}
+
+const char *config_canonical_key(const char *name)
+{
+    int index = find_client_option(name);
+
+    return index < 0 ? NULL : options[index].key;
 }
 
 /* The Levenshtein distance of two short keys, computed row by row. */
@@ -269,6 +277,18 @@ bool pst_config_describe(size_t index, const char **ret_key, const char **ret_de
     return true;
 }
 
+void pst_config_on_event(struct pst_config *config, pst_event_fn on_event, void *arg)
+{
+    config->on_event = on_event;
+    config->event_arg = arg;
+}
+
+int64_t config_backoff_us(const struct pst_config *config, unsigned earlier_failures)
+{
+    return backoff_us(config->number[OPTION_RETRY] * 1000, config->number[OPTION_RETRY_MAX] * 1000,
+                      earlier_failures);
+}
+
 int config_compress_level(const struct pst_config *config)
 {
     int64_t codec = config->number[OPTION_COMPRESSION];
@@ -362,8 +382,8 @@ pst_err_t config_settle(const struct pst_config *config, struct pst_config **ret
 
     if (copy == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
-    memcpy(copy->number, config->number, sizeof copy->number);
-    memcpy(copy->given, config->given, sizeof copy->given);
+    *copy = *config;
+    memset(copy->text, 0, sizeof copy->text);
     for (int i = 0; i < OPTION_COUNT; i++) {
         copy->text[i] = strdup(config->text[i]);
         if (copy->text[i] == NULL) {

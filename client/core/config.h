@@ -18,6 +18,8 @@ struct pst_config {
     int64_t number[OPTION_COUNT]; /* the number, 0 or 1, or the index in the choices */
     char *text[OPTION_COUNT];
     bool given[OPTION_COUNT]; /* set explicitly, even if to the default */
+    pst_event_fn on_event;    /* may be NULL */
+    void *event_arg;
 };
 
 /* Makes a copy and resolves the settings that depend on each other.  For example, idempotence is disabled
@@ -27,6 +29,10 @@ pst_err_t config_settle(const struct pst_config *config, struct pst_config **ret
 
 /* Returns the key's name, such as "linger.ms". */
 const char *config_key(enum option_id id);
+/* Returns the key that a name or an alias stands for, or NULL. */
+const char *config_canonical_key(const char *name);
+/* Returns the pause before a retry, from retry.backoff.ms up to retry.backoff.max.ms. */
+int64_t config_backoff_us(const struct pst_config *config, unsigned earlier_failures);
 /* Returns -1, 0 or 1. */
 int16_t config_acks(const struct pst_config *config);
 /* Returns the level for the codec in compression.type, as common/codec/compress.h counts it. */

@@ -22,6 +22,11 @@ SAME_CODE(SYSTEM);
 SAME_CODE(TLS);
 SAME_CODE(AUTHENTICATION);
 
+#define ERROR(code, name, retriable, text)                                                                   \
+    _Static_assert(PST_KAFKA_##name == (code), "errors.h names every code");
+#include "protocol/error_codes.def"
+#undef ERROR
+
 struct local_error {
     pst_err_t code;
     const char *name;
@@ -54,6 +59,7 @@ static const struct local_error local_errors[] = {
     {PST_ERR_TLS, "TLS", false, "the TLS handshake failed"},
     {PST_ERR_AUTHENTICATION, "AUTHENTICATION", false, "authentication failed"},
     {PST_ERR_WOKEN_UP, "WOKEN_UP", true, "pst_consumer_wakeup has ended the poll"},
+    {PST_ERR_PURGED, "PURGED", false, "the record was removed by pst_producer_purge"},
     {PST_ERR_SYSTEM, "SYSTEM", false, "a system call failed"},
 };
 
@@ -90,6 +96,36 @@ bool pst_err_is_retriable(pst_err_t code)
     if (local != NULL)
         return local->retriable;
     return code >= INT16_MIN && code <= INT16_MAX && kafka_error_is_retriable((int16_t)code);
+}
+
+enum error_action error_action(pst_err_t code)
+{
+    switch (code) {
+    /* another instance has taken over */
+    case KAFKA_PRODUCER_FENCED:
+    case KAFKA_FENCED_INSTANCE_ID:
+    case KAFKA_UNRELEASED_INSTANCE_ID:
+    /* a setting is wrong */
+    case PST_ERR_INVALID_CONFIG:
+    case KAFKA_INVALID_GROUP_ID:
+    case KAFKA_INVALID_SESSION_TIMEOUT:
+    case KAFKA_INVALID_TRANSACTION_TIMEOUT:
+    case KAFKA_INVALID_REGULAR_EXPRESSION:
+    case KAFKA_UNSUPPORTED_ASSIGNOR:
+        return ERROR_FATAL;
+    case KAFKA_CORRUPT_MESSAGE: /* retriable, but a damaged log needs a repair */
+        return ERROR_REPORT;
+    case KAFKA_BROKER_NOT_AVAILABLE:
+    case PST_ERR_CLOSED: /* for a request, only its connection was closed */
+        return ERROR_RETRY;
+    default:
+        return pst_err_is_retriable(code) ? ERROR_RETRY : ERROR_REPORT;
+    }
+}
+
+bool pst_err_is_fatal(pst_err_t code)
+{
+    return code == PST_ERR_CLOSED || error_action(code) == ERROR_FATAL;
 }
 
 bool error_is_refusal(pst_err_t code)

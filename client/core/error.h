@@ -6,6 +6,16 @@
 #include "common/status.h"
 #include "common/str.h"
 
+/* What background work does after an error for which its protocol has no specific step, such as rejoining. */
+enum error_action {
+    ERROR_RETRY,  /* back off and retry; the error normally ends by itself */
+    ERROR_REPORT, /* tell the application, then back off and retry; a blocking call returns the error */
+    ERROR_FATAL,  /* stop, and return the error from every later call */
+};
+
+/* `code` is not 0. */
+enum error_action error_action(pst_err_t code);
+
 /* Stores the code and the message, unless `error` is NULL, and returns the code. */
 pst_err_t error_set(struct pst_error *error, pst_err_t code, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Like error_set, with the code's standard message. */

@@ -119,6 +119,7 @@ FORBIDDEN = [
 # Folders of tests/unit that test several layers at once.
 UNIT_EXTRAS = {"sim", "sim/node"}
 
+EXAMPLES = ROOT / "client/examples"  # separate programs, which see only the public headers
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 RANK = {folder: rank for rank, folder in enumerate(LAYERS)}
 
@@ -135,7 +136,7 @@ TAKES_LOG = re.compile(r"\bstruct log\b|\bpartition_(pin_log|pin_any_log|log)\("
 
 
 def sources(*folders: str) -> list[Path]:
-    return sorted(path.relative_to(ROOT) for folder in folders for path in (ROOT / folder).rglob("*.[ch]"))
+    return sorted(path.relative_to(ROOT) for folder in folders for path in (ROOT / folder).rglob("*.[ch]") if path.parent != EXAMPLES)
 
 
 def check_includes(path: Path) -> Iterator[str]:

@@ -14,7 +14,8 @@ from pathlib import Path
 FOLDERS = ("common", "protocol", "broker", "client")
 
 # Index headers declare the functions of many modules. Each function belongs to the module that defines it.
-INDEXES = {"broker/decode/base/schema.h", "broker/request/handlers.h", "client/cli/core/cli.h", "client/include/penstock/penstock.h"}
+INDEXES = {"broker/decode/base/schema.h", "broker/request/handlers.h", "client/cli/core/cli.h",
+           *(f"client/include/penstock/{name}.h" for name in ("penstock", "admin", "client", "consumer", "errors", "producer", "share"))}
 
 # Modules that span several headers, as part: whole. The part works on the whole's struct, and the whole calls the part.
 PARTS = {

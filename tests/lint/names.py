@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that no two source files define a static function of the same name. Tests are not checked.
+"""Checks that no two source files define a static function of the same name. Tests and examples are not checked.
 
 Two functions of one name usually do the same, and should then be one function that both files use. Otherwise the name says too little:
 `respond` says nothing in a profile or a backtrace, and `break respond` would stop in several places."""
@@ -15,7 +15,7 @@ FOLDERS = ("broker", "client", "common", "protocol")
 
 def main() -> int:
     found: dict[str, list[str]] = collections.defaultdict(list)
-    for path in sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("*.c")):
+    for path in sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("*.c") if path.parent.name != "examples"):
         for name in set(STATIC.findall(path.read_text(encoding="utf-8"))):
             found[name].append(str(path.relative_to(ROOT)))
     shared = {name: paths for name, paths in found.items() if len(paths) > 1}

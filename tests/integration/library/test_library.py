@@ -1,6 +1,6 @@
 """libpenstock as a user meets it: the C example against a daemon, the header in C++, and what the shared library exports
 and needs."""
-import gzip, os, re, shutil, subprocess, sys, time
+import gzip, os, pathlib, re, shutil, subprocess, sys, time
 
 from tests import ROOT
 from tests.harness.penstock import BUILD, TMP, Broker, left_out
@@ -20,8 +20,8 @@ def the_shared_library_exports_the_header_and_nothing_else():
     symbols = subprocess.run(["nm", "-D", "--defined-only", os.path.join(BUILD, "libpenstock.so")], check=True,
                              capture_output=True, text=True).stdout
     exported = {line.split()[-1] for line in symbols.splitlines()}
-    with open(os.path.join(ROOT, "client/include/penstock/penstock.h")) as f:
-        text = re.sub(r"/\*.*?\*/", "", f.read(), flags=re.S)
+    text = "".join(header.read_text() for header in pathlib.Path(ROOT, "client/include/penstock").glob("*.h"))
+    text = re.sub(r"/\*.*?\*/", "", text, flags=re.S)
     declared = set(re.findall(r"PST_PUBLIC[^;(]*?\b(pst_\w+)\(", text))
     assert len(declared) > 40, declared
     assert exported == declared, "only exported: %s, only declared: %s" % (exported - declared, declared - exported)

@@ -12,7 +12,13 @@ FILES = """
 etc/penstock/penstock.properties
 usr/bin/penstock
 usr/bin/penstockd
+usr/include/penstock/admin.h
+usr/include/penstock/client.h
+usr/include/penstock/consumer.h
+usr/include/penstock/errors.h
 usr/include/penstock/penstock.h
+usr/include/penstock/producer.h
+usr/include/penstock/share.h
 usr/lib/cmake/Penstock/PenstockConfig.cmake
 usr/lib/libpenstock.a
 usr/lib/libpenstock.so
@@ -115,7 +121,7 @@ def manuals_list_every_option_and_command():
     assert ".It Cm retention.ms\n" in daemon and "--check-config" in daemon.split(".Sh OPTIONS")[0]
     commands = re.findall(r"^\.Ss penstock (\w+):", read(TREE, "usr/share/man/man1/penstock.1"), re.M)
     assert commands == re.findall(r"^  (\w+) ", output(PROGRAM, "--help").split("\n\n")[2], re.M), commands
-    promised = re.findall(r"\bpst_\w+(?=\()", read(TREE, "usr/include/penstock/penstock.h"))
+    promised = re.findall(r"\bpst_\w+(?=\()", "".join(read(TREE, name) for name in FILES if name.endswith(".h")))
     named = re.findall(r"\.Fn (pst_\w+)", read(TREE, "usr/share/man/man3/libpenstock.3"))
     assert named and set(named) <= set(promised), set(named) - set(promised)
     if shutil.which("mandoc") is None:

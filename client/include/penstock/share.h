@@ -1,0 +1,79 @@
+/* The share consumer.  Include <penstock/penstock.h>, which states the common rules. */
+#ifndef PENSTOCK_SHARE_H
+#define PENSTOCK_SHARE_H
+
+#include "consumer.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ---- share groups ----
+ *
+ * A share group (KIP-932) is a queue: each record goes to one member, which acknowledges it.  Any number of
+ * members can read the same partition.  The broker locks a record for its member for the group's
+ * share.record.lock.duration.ms, and delivers it again if the member releases it, disconnects or lets the
+ * lock expire.  group.id names the group.  Where a new group starts and whether it reads uncommitted records
+ * are settings of the group (share.auto.offset.reset, share.isolation.level), not of the client.
+ *
+ * Only one thread at a time may use a share consumer.  A member that neither polls nor commits for
+ * max.poll.interval.ms leaves the group until its next poll. */
+
+struct pst_share_consumer;
+
+struct pst_share_message {
+    struct pst_message record;
+    int32_t delivery_count; /* 1 at the first delivery */
+};
+
+enum pst_acknowledgement {
+    PST_ACK_ACCEPT = 1,  /* the record is done */
+    PST_ACK_RELEASE = 2, /* deliver it again, unless it has reached share.delivery.count.limit */
+    PST_ACK_REJECT =
+        3, /* never deliver it again; it becomes a dead letter if the group has a topic for them */
+    PST_ACK_RENEW = 4, /* restart its lock at the next pst_share_commit; acknowledge it again afterwards */
+};
+
+/* Returns PST_ERR_INVALID_CONFIG if group.id is not set. */
+PST_PUBLIC pst_err_t pst_share_consumer_new(struct pst_client *client, struct pst_share_consumer **ret,
+                                            struct pst_error *error);
+/* Closes a consumer that is still open, which blocks for at most a few seconds, and frees it.  Accepts NULL.
+ */
+PST_PUBLIC void pst_share_consumer_free(struct pst_share_consumer *consumer);
+
+/* Joins the group and subscribes to one or more topics, replacing any earlier subscription.  The topics need
+ * not exist yet.  The call does not wait for a broker. */
+PST_PUBLIC pst_err_t pst_share_subscribe(struct pst_share_consumer *consumer, const char *const *topics,
+                                         size_t count, struct pst_error *error);
+
+/* Sends the acknowledgements of the last poll's records, and releases those that have none.  Then gets up to
+ * `room` records, waiting for up to timeout_ms.  It acquires at most `room` records from each broker, so
+ * choose a number that the application can finish within the lock duration.  The records' bytes are valid
+ * until the next poll or free.  Returns 0 with *ret_count > 0, or sets *ret_count to 0 and returns
+ * PST_ERR_TIMED_OUT, PST_ERR_WOKEN_UP, or an error that retrying may not cure, such as a missing permission.
+ * The consumer keeps trying, so the application may poll again after any error. */
+PST_PUBLIC pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                                    struct pst_share_message *messages, size_t room, size_t *ret_count,
+                                    struct pst_error *error);
+/* Sets the acknowledgement of a record that the last poll returned.  The next poll, commit or close sends it;
+ * until then another call replaces it.  Does not block. */
+PST_PUBLIC pst_err_t pst_share_acknowledge(struct pst_share_consumer *consumer,
+                                           const struct pst_share_message *message,
+                                           enum pst_acknowledgement type, struct pst_error *error);
+/* Sends the acknowledgements and blocks until the brokers have stored them.  Returns the first error of any
+ * acknowledgement since the last commit, such as INVALID_RECORD_STATE after a lock has expired.  Such a
+ * record may be delivered again. */
+PST_PUBLIC pst_err_t pst_share_commit(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                                      struct pst_error *error);
+/* Like pst_consumer_wakeup. */
+PST_PUBLIC void pst_share_wakeup(struct pst_share_consumer *consumer);
+/* Commits, releases all other records and leaves the group.  Blocks for at most timeout_ms; the consumer is
+ * closed whatever the result.  Afterwards, only pst_share_consumer_free may be called. */
+PST_PUBLIC pst_err_t pst_share_consumer_close(struct pst_share_consumer *consumer, int64_t timeout_ms,
+                                              struct pst_error *error);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
