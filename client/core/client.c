@@ -53,6 +53,14 @@ static struct link_settings link_settings_of(const struct pst_config *config)
     };
 }
 
+static void report_ignored_settings(struct pst_client *client)
+{
+    for (int i = 0; i < RDKAFKA_IGNORED_MAX; i++)
+        if (client->config->ignored[i])
+            events_emit(&client->events, (struct pst_event){.type = PST_EVENT_IGNORED_SETTING},
+                        "%s has no effect: %s", rdkafka_ignored_name(i), rdkafka_ignored_reason(i));
+}
+
 pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **ret, struct pst_error *error)
 {
     struct pst_client *client;
@@ -88,6 +96,7 @@ pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **re
         goto fail_cluster;
     }
     *ret = client;
+    report_ignored_settings(client);
     return PST_ERR_NONE;
 
 fail_cluster:

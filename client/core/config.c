@@ -8,7 +8,9 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define LZ4_FAST_LEVEL 9
+#define LZ4_FAST_LEVEL   9
+#define LZ4_HC_LEVEL_MIN 3
+#define GZIP_LEVEL_MAX   9
 
 enum option_type { NUMBER, BOOLEAN, CHOICE, TEXT, SECRET, ADDRESSES, ALIAS };
 
@@ -28,8 +30,17 @@ static const struct option options[] = {
 };
 #undef OPTION
 
+/* kcat writes librdkafka's settings for topics as topic.KEY. */
+static const char *without_topic_prefix(const char *key)
+{
+    return text_starts_with(key, "topic.") && !text_starts_with(key, "topic.metadata.")
+               ? key + strlen("topic.")
+               : key;
+}
+
 static int find_client_option(const char *key)
 {
+    key = without_topic_prefix(key);
     for (int i = 0; i < OPTION_COUNT; i++)
         if (strcmp(options[i].key, key) == 0)
             return options[i].type == ALIAS ? find_client_option(options[i].choices) : i;
@@ -78,37 +89,11 @@ static unsigned word_distance(const char *a, const char *b)
     return row[b_length];
 }
 
-/* librdkafka's (and kcat's) names for keys that have a different name in Kafka and here. */
-static const char *const foreign_keys[][2] = {
-    {"auto.commit.enable", "enable.auto.commit"},
-    {"batch.num.messages", "batch.size"},
-    {"compression.codec", "compression.type"},
-    {"compression.level", "compression.gzip.level"},
-    {"fetch.message.max.bytes", "max.partition.fetch.bytes"},
-    {"fetch.wait.max.ms", "fetch.max.wait.ms"},
-    {"max.in.flight", "max.in.flight.requests.per.connection"},
-    {"message.max.bytes", "max.request.size"},
-    {"message.send.max.retries", "retries"},
-    {"message.timeout.ms", "delivery.timeout.ms"},
-    {"metadata.broker.list", "bootstrap.servers"},
-    {"queue.buffering.max.kbytes", "buffer.memory"},
-    {"queue.buffering.max.ms", "linger.ms"},
-    {"request.required.acks", "acks"},
-    {"socket.receive.buffer.bytes", "receive.buffer.bytes"},
-    {"socket.send.buffer.bytes", "send.buffer.bytes"},
-    {"socket.timeout.ms", "request.timeout.ms"},
-    {"topic.metadata.refresh.interval.ms", "metadata.max.age.ms"},
-};
-
 /* Returns NULL if no key is similar. */
 static const char *nearest_key(const char *key)
 {
     unsigned best = UINT32_MAX;
     const char *nearest = options[0].key;
-
-    for (size_t i = 0; i < sizeof foreign_keys / sizeof foreign_keys[0]; i++)
-        if (strcmp(key, foreign_keys[i][0]) == 0)
-            return foreign_keys[i][1];
 
     for (int i = 0; i < OPTION_COUNT; i++) {
         unsigned distance = word_distance(key, options[i].key);
@@ -238,13 +223,19 @@ pst_err_t pst_config_set(struct pst_config *config, const char *key, const char 
 
     if (config == NULL || key == NULL || value == NULL)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "config, key and value must be given");
+    index = rdkafka_ignored_index(key);
+    if (index >= 0) {
+        config->ignored[index] = true;
+        return PST_ERR_NONE;
+    }
     index = find_client_option(key);
     if (index < 0 && nearest_key(key) == NULL)
         return error_set(error, PST_ERR_INVALID_CONFIG, "unknown configuration key \"%s\"", key);
     if (index < 0)
         return error_set(error, PST_ERR_INVALID_CONFIG, "unknown configuration key \"%s\"; did you mean %s?",
                          key, nearest_key(key));
-    code = parse_value(&options[index], value, &number, &written, error);
+    code = parse_value(&options[index], rdkafka_value(without_topic_prefix(key), value), &number, &written,
+                       error);
     if (code != PST_ERR_NONE)
         return code;
     text = str_dup(written);
@@ -292,7 +283,14 @@ int64_t config_backoff_us(const struct pst_config *config, unsigned earlier_fail
 int config_compress_level(const struct pst_config *config)
 {
     int64_t codec = config->number[OPTION_COMPRESSION];
+    int level = (int)config->number[OPTION_LEVEL];
 
+    if (codec == COMPRESS_LZ4 && level >= 0 && !config->given[OPTION_LZ4_LEVEL])
+        return level < LZ4_HC_LEVEL_MIN ? COMPRESS_LEVEL_DEFAULT : level;
+    if (codec == COMPRESS_GZIP && level >= 0 && !config->given[OPTION_GZIP_LEVEL])
+        return level < GZIP_LEVEL_MAX ? level : GZIP_LEVEL_MAX;
+    if (codec == COMPRESS_ZSTD && level > 0 && !config->given[OPTION_ZSTD_LEVEL])
+        return level;
     if (codec == COMPRESS_GZIP)
         return (int)config->number[OPTION_GZIP_LEVEL];
     if (codec == COMPRESS_LZ4 && config->number[OPTION_LZ4_LEVEL] != LZ4_FAST_LEVEL)
@@ -346,13 +344,34 @@ static pst_err_t settle_consumer(struct pst_config *config, struct pst_error *er
     return PST_ERR_NONE;
 }
 
+/* As in librdkafka, a short delivery timeout does not require a short request timeout: a batch can expire in
+ * flight. */
+static pst_err_t settle_delivery_timeout(struct pst_config *config, struct pst_error *error)
+{
+    int64_t linger_ms = config->number[OPTION_LINGER];
+    int64_t attempt_ms = linger_ms + config->number[OPTION_REQUEST_TIMEOUT];
+    int64_t *delivery_ms = &config->number[OPTION_DELIVERY_TIMEOUT];
+
+    if (!config->given[OPTION_DELIVERY_TIMEOUT] && *delivery_ms < attempt_ms)
+        *delivery_ms = attempt_ms;
+    if (*delivery_ms <= linger_ms)
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "delivery.timeout.ms must be higher than linger.ms (%lld)", (long long)linger_ms);
+    return PST_ERR_NONE;
+}
+
 static pst_err_t settle_config(struct pst_config *config, struct pst_error *error)
 {
     const char *obstacle = idempotence_obstacle(config);
-    int64_t needed_ms = config->number[OPTION_LINGER] + config->number[OPTION_REQUEST_TIMEOUT];
 
     if (config->text[OPTION_BOOTSTRAP][0] == '\0')
         return error_set(error, PST_ERR_INVALID_CONFIG, "bootstrap.servers is not set");
+    for (int i = 0; i < RDKAFKA_IGNORED_MAX; i++)
+        if (config->ignored[i] && config->on_event == NULL)
+            return error_set(
+                error, PST_ERR_INVALID_CONFIG,
+                "%s has no effect: %s; remove it, or set an event callback to get this as a warning",
+                rdkafka_ignored_name(i), rdkafka_ignored_reason(i));
     if (config->text[OPTION_TRANSACTIONAL_ID][0] != '\0' && config->number[OPTION_IDEMPOTENCE] == 0)
         return error_set(error, PST_ERR_INVALID_CONFIG, "transactional.id needs enable.idempotence=true");
     if (config->number[OPTION_IDEMPOTENCE] && obstacle != NULL) {
@@ -362,13 +381,10 @@ static pst_err_t settle_config(struct pst_config *config, struct pst_error *erro
                 config->given[OPTION_IDEMPOTENCE] ? "enable.idempotence=true" : "transactional.id", obstacle);
         config->number[OPTION_IDEMPOTENCE] = 0;
     }
-    if (config->number[OPTION_DELIVERY_TIMEOUT] < needed_ms) {
-        if (config->given[OPTION_DELIVERY_TIMEOUT])
-            return error_set(error, PST_ERR_INVALID_CONFIG,
-                             "delivery.timeout.ms must be at least linger.ms + request.timeout.ms (%lld)",
-                             (long long)needed_ms);
-        config->number[OPTION_DELIVERY_TIMEOUT] = needed_ms;
-    }
+    if (settle_delivery_timeout(config, error) != PST_ERR_NONE)
+        return PST_ERR_INVALID_CONFIG;
+    if (config->given[OPTION_BUFFER_KBYTES] && !config->given[OPTION_BUFFER_MEMORY])
+        config->number[OPTION_BUFFER_MEMORY] = config->number[OPTION_BUFFER_KBYTES] * 1024;
     settle_pauses(config, OPTION_RETRY, OPTION_RETRY_MAX);
     settle_pauses(config, OPTION_RECONNECT, OPTION_RECONNECT_MAX);
     settle_pauses(config, OPTION_SETUP_TIMEOUT, OPTION_SETUP_TIMEOUT_MAX);

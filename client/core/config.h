@@ -6,6 +6,7 @@
 #define PENSTOCK_CLIENT_CORE_CONFIG_H
 
 #include "client/core/error.h"
+#include "client/core/rdkafka_settings.h"
 
 #define OPTION(id, key, type, low, high, preset, choices, doc) OPTION_##id,
 enum option_id {
@@ -17,8 +18,9 @@ enum option_id {
 struct pst_config {
     int64_t number[OPTION_COUNT]; /* the number, 0 or 1, or the index in the choices */
     char *text[OPTION_COUNT];
-    bool given[OPTION_COUNT]; /* set explicitly, even if to the default */
-    pst_event_fn on_event;    /* may be NULL */
+    bool given[OPTION_COUNT];          /* set explicitly, even if to the default */
+    bool ignored[RDKAFKA_IGNORED_MAX]; /* were set, but have no effect */
+    pst_event_fn on_event;             /* may be NULL */
     void *event_arg;
 };
 

@@ -29,7 +29,10 @@ PST_PUBLIC struct pst_config *pst_config_new(void);
 PST_PUBLIC void pst_config_free(struct pst_config *config);
 /* Validates the value and stores a copy.  Returns PST_ERR_INVALID_CONFIG, and leaves the config unchanged,
  * if the key is unknown or the value is invalid.  The error text suggests a similar key or gives the valid
- * range. */
+ * range.
+ *
+ * librdkafka's names are accepted too.  Those that only tune librdkafka's internals cause a
+ * PST_EVENT_IGNORED_SETTING, or an error from pst_client_new if there is no event callback. */
 PST_PUBLIC pst_err_t pst_config_set(struct pst_config *config, const char *key, const char *value,
                                     struct pst_error *error);
 /* Returns the key's value or its default, or NULL if the key is unknown.  The string is valid until this

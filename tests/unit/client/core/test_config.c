@@ -24,8 +24,8 @@ static void a_bad_key_or_value_is_refused_with_the_reason(void **state)
         {"compression.type", "brotli", "none,gzip,snappy,lz4,zstd"},
         {"acks", "2", "all,-1,0,1"},
         {"acks", "al", "all,-1,0,1"},
-        {"message.max.bytes", "1", "max.request.size"}, /* kcat's name */
-        {"queue.buffering.max.ms", "1", "linger.ms"},
+        {"message.max.bytes", "1k", "max.request.size"},
+        {"ssl.sigalgs.list", "x", "unknown"},
         {"security.protocol", "TLS", "SASL_SSL"},
         {"sasl.mechanism", "GSSAPI2", "SCRAM-SHA-256"},
         {"ssl.ca.locations", "x", "ssl.ca.location"},
@@ -84,7 +84,7 @@ static void keys_that_contradict_each_other_are_refused(void **state)
         {"bootstrap.servers", "a:1", "enable.idempotence", "true", "retries", "0", NULL},
         {"bootstrap.servers", "a:1", "enable.idempotence", "true", "max.in.flight.requests.per.connection",
          "6", NULL},
-        {"bootstrap.servers", "a:1", "delivery.timeout.ms", "100", NULL},
+        {"bootstrap.servers", "a:1", "delivery.timeout.ms", "5", NULL},
         {"bootstrap.servers", "a:1", "session.timeout.ms", "3000", NULL},
     };
     static const char *const words[] = {
@@ -143,6 +143,54 @@ static void of_two_limits_the_one_that_was_set_counts(void **state)
         assert_int_equal(config->number[rows[i].id], rows[i].number);
         pst_config_free(config);
     }
+}
+
+static void librdkafka_settings_keep_their_meaning(void **state)
+{
+    static const struct {
+        const char *name, *value;
+        enum option_id id;
+        int64_t number;
+    } rows[] = {
+        {"queue.buffering.max.ms", "7", OPTION_LINGER, 7},
+        {"queue.buffering.max.kbytes", "3", OPTION_BUFFER_MEMORY, 3072},
+        {"message.timeout.ms", "5000", OPTION_DELIVERY_TIMEOUT, 5000},
+        {"topic.message.timeout.ms", "0", OPTION_DELIVERY_TIMEOUT, INT32_MAX},
+        {"topic.auto.offset.reset", "smallest", OPTION_OFFSET_RESET, 1},
+        {"topic.metadata.refresh.interval.ms", "-1", OPTION_METADATA_AGE, INT32_MAX},
+        {"connections.max.idle.ms", "0", OPTION_IDLE_MS, -1},
+    };
+    static const char *const level[] = {
+        "metadata.broker.list", "a:1", "compression.codec", "gzip", "compression.level", "12", NULL};
+    static const char *const useless[] = {"metadata.broker.list", "a:1", "batch.num.messages", "9", NULL};
+    struct pst_config *config = NULL;
+    struct pst_error error;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const char *pairs[] = {"metadata.broker.list", "a:1", rows[i].name, rows[i].value, NULL};
+
+        assert_int_equal(settled(pairs, &config, NULL), PST_ERR_NONE);
+        assert_int_equal(config->number[rows[i].id], rows[i].number);
+        pst_config_free(config);
+    }
+    assert_int_equal(settled(level, &config, NULL), PST_ERR_NONE);
+    assert_int_equal(config_compress_level(config), 9);
+    pst_config_free(config);
+    assert_int_equal(settled(useless, &config, &error), PST_ERR_INVALID_CONFIG);
+    assert_non_null(strstr(error.text, "batch.size"));
+}
+
+static void the_backoff_doubles_up_to_its_limit(void **state)
+{
+    static const int64_t pauses_ms[] = {100, 200, 400, 800, 1000, 1000};
+    struct pst_config *config = pst_config_new();
+
+    (void)state;
+    for (unsigned i = 0; i < sizeof pauses_ms / sizeof pauses_ms[0]; i++)
+        assert_int_equal(config_backoff_us(config, i), pauses_ms[i] * 1000);
+    assert_int_equal(config_backoff_us(config, UINT32_MAX), 1000000);
+    pst_config_free(config);
 }
 
 static void acks_reads_all_its_spellings(void **state)
@@ -228,6 +276,8 @@ int main(void)
         cmocka_unit_test(keys_that_contradict_each_other_are_refused),
         cmocka_unit_test(default_idempotence_yields_to_conflicting_settings),
         cmocka_unit_test(of_two_limits_the_one_that_was_set_counts),
+        cmocka_unit_test(librdkafka_settings_keep_their_meaning),
+        cmocka_unit_test(the_backoff_doubles_up_to_its_limit),
         cmocka_unit_test(acks_reads_all_its_spellings),
         cmocka_unit_test(a_wrong_bootstrap_address_is_refused_and_shown),
         cmocka_unit_test(addresses_are_taken_as_people_write_them),
