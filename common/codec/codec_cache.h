@@ -1,4 +1,4 @@
-/* Keeps the most recently used decompression contexts of the process. Creating one can cost as much as
+/* Keeps the most recently used codec contexts of the process. Creating one can cost as much as
  * decompressing a batch: zstd executes CPUID, which traps in a virtual machine, and large buffers fault in.
  * Thread: any. No call waits for another thread. */
 #ifndef PENSTOCK_COMMON_CODEC_CODEC_CACHE_H

@@ -5,6 +5,7 @@
 #include "common/codec/gzip_block.h"
 #include "common/codec/lz4_size.h"
 #include "common/codec/zstd_context.h"
+#include "common/minmax.h"
 
 #include <libdeflate.h>
 #include <lz4.h>
@@ -31,7 +32,13 @@ static const uint8_t snappy_magic[8] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0};
 #define SNAPPY_BLOCK_BYTES_MAX (64u * 1024 * 1024)
 
 static const uint8_t lz4_magic[4] = {0x04, 0x22, 0x4d, 0x18};
-#define LZ4_FLAG_INDEPENDENT 0x20u /* in the byte after the magic: blocks do not refer to earlier ones */
+#define LZ4_FLAG_INDEPENDENT        0x20u /* in the byte after the magic: blocks do not refer to earlier ones */
+
+#define GZIP_LEVEL_DEFAULT          6
+#define CACHED_COMPRESSOR_BYTES_MAX (2u << 20) /* zstd needs far more at its high levels */
+
+/* The keys of the codec cache. The level is added to the last one. */
+enum { CONTEXT_UNCACHED, CONTEXT_LZ4, CONTEXT_ZSTD, CONTEXT_ZSTD_COMPRESSOR, CONTEXT_GZIP_COMPRESSOR };
 
 const char *compress_name(enum compress_codec codec)
 {
@@ -54,28 +61,28 @@ static int level_or(int level, int fallback)
     return level == COMPRESS_LEVEL_DEFAULT ? fallback : level;
 }
 
+static void free_gzip_compressor(void *context)
+{
+    libdeflate_free_compressor(context);
+}
+
 static enum pst_status gzip_append(int level, struct str input, struct buf *out)
 {
-    z_stream stream = {0};
+    unsigned key = CONTEXT_GZIP_COMPRESSOR + (unsigned)level;
+    struct libdeflate_compressor *context = codec_cache_take(key);
+    size_t bound;
     uint8_t *to;
-    int result;
 
-    if (deflateInit2(&stream, level_or(level, Z_DEFAULT_COMPRESSION), Z_DEFLATED, GZIP_WINDOW_BITS, 8,
-                     Z_DEFAULT_STRATEGY) != Z_OK)
+    if (context == NULL)
+        context = libdeflate_alloc_compressor(level);
+    if (context == NULL)
         return PST_NOMEM;
-    to = buf_reserve(out, deflateBound(&stream, input.length));
-    if (to == NULL) {
-        deflateEnd(&stream);
-        return out->status;
-    }
-    stream.next_in = (Bytef *)(uintptr_t)input.at;
-    stream.avail_in = (uInt)input.length;
-    stream.next_out = to;
-    stream.avail_out = (uInt)(out->capacity - out->length);
-    result = deflate(&stream, Z_FINISH);
-    out->length += stream.total_out;
-    deflateEnd(&stream);
-    return result == Z_STREAM_END ? PST_OK : PST_NOMEM;
+    bound = libdeflate_gzip_compress_bound(context, input.length);
+    to = buf_reserve(out, bound);
+    if (to != NULL)
+        out->length += libdeflate_gzip_compress(context, input.at, input.length, to, bound);
+    codec_cache_put(key, context, free_gzip_compressor);
+    return out->status;
 }
 
 static enum pst_status snappy_append(struct str input, struct buf *out)
@@ -117,15 +124,31 @@ static enum pst_status lz4_append(int level, struct str input, struct buf *out)
     return PST_OK;
 }
 
+static void free_zstd_compressor(void *context)
+{
+    ZSTD_freeCCtx(context);
+}
+
 static enum pst_status zstd_append(int level, struct str input, struct buf *out)
 {
     size_t bound = ZSTD_compressBound(input.length);
     uint8_t *to = buf_reserve(out, bound);
+    ZSTD_CCtx *context;
     size_t packed;
 
     if (to == NULL)
         return out->status;
-    packed = ZSTD_compress(to, bound, input.at, input.length, level_or(level, ZSTD_CLEVEL_DEFAULT));
+    context = codec_cache_take(CONTEXT_ZSTD_COMPRESSOR);
+    if (context == NULL)
+        context = ZSTD_createCCtx();
+    if (context == NULL)
+        return PST_NOMEM;
+    packed =
+        ZSTD_compressCCtx(context, to, bound, input.at, input.length, level_or(level, ZSTD_CLEVEL_DEFAULT));
+    if (ZSTD_sizeof_CCtx(context) <= CACHED_COMPRESSOR_BYTES_MAX)
+        codec_cache_put(CONTEXT_ZSTD_COMPRESSOR, context, free_zstd_compressor);
+    else
+        ZSTD_freeCCtx(context);
     if (ZSTD_isError(packed))
         return PST_NOMEM;
     out->length += packed;
@@ -141,7 +164,7 @@ enum pst_status compress_append(enum compress_codec codec, int level, struct str
         buf_append_str(out, input);
         return out->status;
     case COMPRESS_GZIP:
-        return gzip_append(level, input, out);
+        return gzip_append(level < 0 ? GZIP_LEVEL_DEFAULT : level, input, out);
     case COMPRESS_SNAPPY:
         return snappy_append(input, out);
     case COMPRESS_LZ4:
@@ -158,8 +181,6 @@ enum pst_status compress_append(enum compress_codec codec, int level, struct str
 /* A context that has produced more than this is not cached, because it keeps the pages that it has used. */
 #define CACHED_OUTPUT_BYTES_MAX (1u << 20)
 #define CACHED_ZSTD_BYTES_MAX   (9u << 20) /* allocated, for a window of 8 MB */
-
-enum { CONTEXT_UNCACHED, CONTEXT_LZ4, CONTEXT_ZSTD };
 
 struct decompressor {
     enum compress_codec codec;
@@ -614,7 +635,13 @@ size_t decompressor_memory_after(const struct decompressor *d, size_t output_byt
     }
 }
 
-#define INFLATE_STEP_BYTES 65536u
+#define TRUSTED_COMPRESSION_RATIO 64
+
+/* The extra byte lets the last read find the end without growing the buffer. */
+static size_t first_output_bytes(enum compress_codec codec, struct str input)
+{
+    return min_size(decompress_guess_size(codec, input), input.length * TRUSTED_COMPRESSION_RATIO) + 1;
+}
 
 enum pst_status decompress_append(enum compress_codec codec, struct str input, struct buf *out)
 {
@@ -623,7 +650,7 @@ enum pst_status decompress_append(enum compress_codec codec, struct str input, s
 
     if (status != PST_OK)
         return status;
-    for (;;) {
+    for (size_t wanted = first_output_bytes(codec, input);; wanted = 1) {
         size_t room = out->length_max - out->length;
         uint8_t beyond;
         size_t length;
@@ -635,7 +662,7 @@ enum pst_status decompress_append(enum compress_codec codec, struct str input, s
                 status = PST_FULL;
             break;
         }
-        to = buf_reserve(out, room < INFLATE_STEP_BYTES ? room : INFLATE_STEP_BYTES);
+        to = buf_reserve(out, min_size(room, wanted)); /* a full buffer doubles */
         if (to == NULL) {
             status = out->status;
             break;

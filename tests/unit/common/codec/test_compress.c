@@ -243,9 +243,31 @@ static void the_size_of_a_large_block_is_known_beforehand(void **state)
     assert_int_equal(decompress_guess_size(COMPRESS_SNAPPY, str_of_bytes(packed, length)), sizeof text);
 }
 
+static void a_small_input_gets_a_small_buffer(void **state)
+{
+    static const char zeros[1000];
+
+    (void)state;
+    for (enum compress_codec codec = COMPRESS_GZIP; codec < COMPRESS_CODEC_COUNT; codec++) {
+        struct buf packed, out;
+
+        buf_init(&packed, 1 << 20);
+        buf_init(&out, 1 << 20);
+        assert_int_equal(
+            compress_append(codec, COMPRESS_LEVEL_DEFAULT, str_of_bytes(zeros, sizeof zeros), &packed),
+            PST_OK);
+        assert_int_equal(decompress_append(codec, buf_view(&packed), &out), PST_OK);
+        assert_int_equal(out.length, sizeof zeros);
+        assert_in_range(out.capacity, sizeof zeros, 2 * sizeof zeros);
+        buf_free(&packed);
+        buf_free(&out);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_small_input_gets_a_small_buffer),
         cmocka_unit_test(lz4_blocks_that_refer_to_earlier_ones_are_corrupt),
         cmocka_unit_test(a_skippable_lz4_frame_is_corrupt),
         cmocka_unit_test(every_truncated_lz4_header_is_corrupt),
