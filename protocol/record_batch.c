@@ -595,18 +595,10 @@ enum pst_status record_decode(const struct record_batch_info *batch, struct str 
 
 enum pst_status record_walker_next(struct record_walker *walker, struct record *ret)
 {
-    struct record_fields fields = walker->rest;
-    size_t size;
-
     if (walker->index >= walker->info.record_count)
-        return fields.at == fields.end ? PST_EOF : PST_CORRUPT;
-    size = take_record_start(&fields, &walker->info, ret);
-    if (fields.is_malformed || size > (size_t)(fields.end - walker->rest.at))
+        return walker->rest.at == walker->rest.end ? PST_EOF : PST_CORRUPT;
+    if (take_whole_record(&walker->rest, &walker->info, ret) != PST_OK)
         return PST_CORRUPT;
-    fields.end = walker->rest.at + size;
-    if (take_record_rest(&fields, false, ret) != PST_OK)
-        return PST_CORRUPT;
-    walker->rest.at = fields.end;
     walker->index++;
     return PST_OK;
 }

@@ -1,4 +1,4 @@
-/* Decodes one record that is in memory. The walker and the stream share these functions. Thread: any. */
+/* Decodes one record that is in memory. All readers of batches share these functions. Thread: any. */
 #ifndef PENSTOCK_PROTOCOL_RECORD_FIELDS_H
 #define PENSTOCK_PROTOCOL_RECORD_FIELDS_H
 
@@ -95,6 +95,22 @@ static inline enum pst_status take_record_rest(struct record_fields *fields, boo
         take_record_field(fields);
     }
     return fields->is_malformed || fields->at != fields->end ? PST_CORRUPT : PST_OK;
+}
+
+/* Takes the first of several records. */
+static inline enum pst_status take_whole_record(struct record_fields *records,
+                                                const struct record_batch_info *batch, struct record *ret)
+{
+    struct record_fields fields = *records;
+    size_t size = take_record_start(&fields, batch, ret);
+
+    if (fields.is_malformed || size > (size_t)(fields.end - records->at))
+        return PST_CORRUPT;
+    fields.end = records->at + size;
+    if (take_record_rest(&fields, false, ret) != PST_OK)
+        return PST_CORRUPT;
+    records->at = fields.end;
+    return PST_OK;
 }
 
 #endif

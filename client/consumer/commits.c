@@ -1,10 +1,14 @@
 /* Commits the group's offsets, and fetches them to find where partitions start. */
 #include "client/consumer/group_client.h"
 #include "client/core/missing.h"
+#include "common/minmax.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
+
+#define AUTO_COMMIT_MS_MIN 10
+#define RECOMMIT_US        5000000 /* without commits, the offsets of a manual assignment expire */
 
 /* ---- committing ---- */
 
@@ -38,11 +42,61 @@ struct pending_commit *pending_commit_new(const struct pst_commit *commits, size
     return pending;
 }
 
+struct pending_commit *pending_commit_of_progress(struct pst_consumer *consumer)
+{
+    struct consumer_progress progress;
+    struct pending_commit *pending;
+
+    if (!consumer_list_progress(consumer, &progress))
+        return NULL;
+    pending = pending_commit_new(progress.commits, progress.count);
+    if (pending != NULL)
+        pending->is_new = progress.is_new;
+    free(progress.commits);
+    return pending;
+}
+
 void pending_commit_free(struct pending_commit *pending)
 {
     if (pending != NULL)
         free(pending->commits);
     free(pending);
+}
+
+static bool is_rebalance_error(pst_err_t code)
+{
+    return code == KAFKA_REBALANCE_IN_PROGRESS || code == KAFKA_ILLEGAL_GENERATION ||
+           code == KAFKA_STALE_MEMBER_EPOCH;
+}
+
+static void note_commit_result(struct group_client *group, const struct pending_commit *pending)
+{
+    struct pst_consumer *consumer = group->consumer;
+    const struct pst_commit *failed = NULL;
+
+    pthread_mutex_lock(&consumer->lock);
+    for (const struct pst_commit *it = pending->commits; it < pending->commits + pending->count; it++) {
+        struct cursor *cursor = cursor_find(consumer, it->topic, it->partition);
+
+        if (it->outcome.code != PST_ERR_NONE && failed == NULL)
+            failed = it;
+        if (it->outcome.code == PST_ERR_NONE && cursor != NULL)
+            cursor->committed = it->offset;
+    }
+    consumer->stats.commits += failed == NULL;
+    consumer->stats.failed_commits += failed != NULL;
+    pthread_mutex_unlock(&consumer->lock);
+    if (failed == NULL || !pending->emits_failure ||
+        (pending->is_periodic && is_rebalance_error(failed->outcome.code)))
+        return;
+    events_emit(&group->client->events,
+                (struct pst_event){.type = PST_EVENT_COMMIT_FAILED,
+                                   .code = failed->outcome.code,
+                                   .topic = failed->topic,
+                                   .partition = failed->partition,
+                                   .offset = failed->offset},
+                "group %s: cannot commit offset %lld of %s-%d: %s", group->group_id,
+                (long long)failed->offset, failed->topic, failed->partition, failed->outcome.text);
 }
 
 /* Completes the commit and hands it to the application's thread, or frees it if nothing waits for the
@@ -54,6 +108,7 @@ static void settle_commit(struct group_client *group, struct pending_commit *pen
 
     list_remove(&pending->link);
     pending->code = code;
+    note_commit_result(group, pending);
     if (forgotten) {
         pending_commit_free(pending);
         return;
@@ -74,11 +129,14 @@ static void settle_all(struct group_client *group, struct pending_commit *pendin
     settle_commit(group, pending, code);
 }
 
-void group_client_settle_commits(struct group_client *group)
+void group_client_settle_commits(struct group_client *group, pst_err_t code, const char *text)
 {
-    while (!list_is_empty(&group->commits))
-        settle_all(group, CONTAINER_OF(group->commits.next, struct pending_commit, link), PST_ERR_CLOSED,
-                   "the consumer was closed");
+    LIST_FOR_EACH (link, &group->commits) {
+        struct pending_commit *pending = CONTAINER_OF(link, struct pending_commit, link);
+
+        if (!pending->in_flight || group->closing)
+            settle_all(group, pending, code, text);
+    }
 }
 
 struct commit_request {
@@ -107,29 +165,17 @@ static pst_err_t first_failure(const struct pending_commit *pending)
 
 static void commit_later(struct group_client *group, struct pending_commit *pending)
 {
-    int64_t pause_ms = client_option(group->client, OPTION_RETRY);
-
-    for (unsigned i = 0; i < pending->failures && pause_ms < client_option(group->client, OPTION_RETRY_MAX);
-         i++)
-        pause_ms *= 2;
-    pending->failures++;
-    pending->not_before_us = client_now_us(group->client) + pause_ms * 1000;
+    pending->not_before_us =
+        client_now_us(group->client) + config_backoff_us(group->client->config, pending->failures++);
 }
 
 static bool may_pass(struct group_client *group, const struct pst_commit *commit)
 {
     pst_err_t code = commit->outcome.code;
 
-    switch (code) {
-    case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
+    if (code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
         return !partition_is_missing(&group->client->cluster, commit->topic, commit->partition);
-    case KAFKA_REBALANCE_IN_PROGRESS: /* a rebalance came first; its result decides the commit */
-    case KAFKA_ILLEGAL_GENERATION:
-    case KAFKA_STALE_MEMBER_EPOCH:
-        return true;
-    default:
-        return cursor_error_is_retriable(code);
-    }
+    return is_rebalance_error(code) || consumer_error_may_pass(code); /* the rebalance decides the commit */
 }
 
 /* Returns true if a retry may commit an offset that failed in this attempt. */
@@ -154,8 +200,10 @@ static void on_commit_response(struct request *base, pst_err_t code, const char 
     }
     if (coordinator_is_lost(code))
         group_client_lose_coordinator(group);
+    if (code != PST_ERR_NONE && error_action(code) == ERROR_FATAL)
+        group_client_report(group, code, str_null());
     if (code != PST_ERR_NONE && !pending->once &&
-        (response == NULL ? cursor_error_is_retriable(code) : is_worth_trying(group, pending)))
+        (response == NULL ? consumer_error_may_pass(code) : is_worth_trying(group, pending)))
         commit_later(group, pending);
     else if (response != NULL)
         settle_commit(group, pending, code);
@@ -213,17 +261,53 @@ static enum commit_permission commit_permission_of(const struct group_client *gr
     return membership->losses == 0 && membership->wanted ? WILL_JOIN : MEMBERSHIP_LOST;
 }
 
+int64_t group_client_auto_commit(struct group_client *group, int64_t now_us)
+{
+    struct pst_consumer *consumer = group->consumer;
+    bool is_first = group->auto_commit_at_us == 0;
+    struct pending_commit *pending;
+
+    if (!client_option(group->client, OPTION_AUTO_COMMIT))
+        return INT64_MAX;
+    if (now_us < group->auto_commit_at_us)
+        return group->auto_commit_at_us;
+    group->auto_commit_at_us =
+        now_us +
+        max_i64(client_option(group->client, OPTION_AUTO_COMMIT_INTERVAL), AUTO_COMMIT_MS_MIN) * 1000;
+    if (is_first || consumer->is_revoking || !list_is_empty(&group->commits) ||
+        (consumer->is_member && !membership_is_in(&group->membership)))
+        return group->auto_commit_at_us;
+    pending = pending_commit_of_progress(consumer);
+    if (pending == NULL || pending->count == 0 || (!pending->is_new && now_us < group->recommit_at_us)) {
+        pending_commit_free(pending);
+        return group->auto_commit_at_us;
+    }
+    group->recommit_at_us = now_us + RECOMMIT_US;
+    pending->once = pending->is_periodic = true;
+    pending->emits_failure = pending->is_new;
+    pending->losses = group->membership.losses;
+    pending->deadline_us = now_us + client_option(group->client, OPTION_REQUEST_TIMEOUT) * 1000;
+    list_push_back(&group->commits, &pending->link);
+    return group->auto_commit_at_us;
+}
+
 /* Sends commits in order.  A commit that must be retried blocks later ones, or offsets could move
- * backwards. */
+ * backwards.  Their deadlines still apply. */
 int64_t group_client_pump_commits(struct group_client *group, int64_t now_us)
 {
+    int64_t next_us = INT64_MAX;
+    bool blocked = false;
+
     LIST_FOR_EACH (link, &group->commits) {
         struct pending_commit *pending = CONTAINER_OF(link, struct pending_commit, link);
+        enum commit_permission permission = commit_permission_of(group, pending);
 
         if (pending->in_flight)
             continue;
-        if (commit_permission_of(group, pending) == MEMBERSHIP_LOST) {
-            settle_all(group, pending, KAFKA_UNKNOWN_MEMBER_ID,
+        if (permission == MEMBERSHIP_LOST) {
+            settle_all(group, pending,
+                       group->membership.fatal != PST_ERR_NONE ? group->membership.fatal
+                                                               : KAFKA_UNKNOWN_MEMBER_ID,
                        "the consumer is no longer a group member, and other members may own its partitions");
             continue;
         }
@@ -232,17 +316,18 @@ int64_t group_client_pump_commits(struct group_client *group, int64_t now_us)
                        "the commit timed out waiting for the group coordinator");
             continue;
         }
-        if (commit_permission_of(group, pending) == WILL_JOIN)
-            return pending->deadline_us;
         if (now_us < pending->not_before_us)
-            return pending->not_before_us;
-        if (group->coordinator.node == NULL) {
+            next_us = min_i64(next_us, pending->not_before_us);
+        else if (group->coordinator.node == NULL)
             group->needs_coordinator = true;
-            return pending->deadline_us;
-        }
-        send_commit(group, pending, now_us);
+        blocked |=
+            permission == WILL_JOIN || now_us < pending->not_before_us || group->coordinator.node == NULL;
+        if (blocked)
+            next_us = min_i64(next_us, pending->deadline_us);
+        else
+            send_commit(group, pending, now_us);
     }
-    return INT64_MAX;
+    return next_us;
 }
 
 /* ---- fetching committed offsets ---- */
@@ -278,13 +363,13 @@ static void begin_at(struct pst_consumer *consumer, struct part *part, pst_err_t
         cursor->state = CURSOR_NEEDS_COMMITTED;
         if (code == PST_ERR_NONE && offset >= 0) {
             cursor_set_offset(cursor, offset, epoch); /* the log may have been truncated since the commit */
+            cursor->committed = offset;
         } else if (code == PST_ERR_NONE) {
             cursor_reset(consumer, cursor, PST_ERR_NO_OFFSET);
-        } else if (cursor_error_is_retriable(code) || code == KAFKA_UNKNOWN_MEMBER_ID ||
-                   code == KAFKA_STALE_MEMBER_EPOCH || code == KAFKA_ILLEGAL_GENERATION) {
-            cursor_back_off(consumer, cursor); /* a rebalance will resolve membership errors */
         } else {
-            cursor_stop(consumer, cursor, code, -1, NULL);
+            if (code != KAFKA_UNKNOWN_MEMBER_ID && !is_rebalance_error(code)) /* a rebalance resolves these */
+                cursor_report(consumer, cursor, code);
+            cursor_back_off(consumer, cursor);
         }
     }
     part_done(part);
@@ -297,6 +382,8 @@ static void on_committed_offset(void *arg, const struct pst_group_offset *found,
     struct part *part = parts_find(&offset_fetch->parts, &offset_fetch->hint, topic, NULL, found->partition);
 
     (void)metadata;
+    if (coordinator_is_lost(found->code))
+        group_client_lose_coordinator(offset_fetch->group);
     if (part != NULL)
         begin_at(offset_fetch->group->consumer, part, found->code, found->offset, found->leader_epoch);
 }
@@ -320,6 +407,8 @@ static void on_committed_offsets(struct request *base, pst_err_t code, const cha
     pthread_mutex_unlock(&consumer->lock);
     if (coordinator_is_lost(code))
         group_client_lose_coordinator(group);
+    if (code != PST_ERR_NONE && error_action(code) == ERROR_FATAL)
+        group_client_report(group, code, str_null());
     group_client_pump(group);
     consumer_pump(consumer);
 }

@@ -6,14 +6,9 @@
 #include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
-#define CLOSE_MS           5000                         /* for closing in pst_consumer_free */
-#define INFLATED_BYTES_MAX ((size_t)1024 * 1024 * 1024) /* a small batch can claim any size */
+#define CLOSE_MS 5000 /* for closing in pst_consumer_free */
 
 /* ---- chunks ---- */
 
@@ -36,162 +31,41 @@ void consumer_queue_event(struct pst_consumer *consumer, struct cursor *cursor, 
 /* The caller must not hold the lock.  Frees the chunk, which then no longer counts as prefetched. */
 static void chunk_free(struct pst_consumer *consumer, struct chunk *chunk)
 {
-    bool wake;
+    struct cursor *cursor;
+    bool wake = false;
 
     if (chunk == NULL)
         return;
+    cursor = chunk->cursor;
+    fetched_close(&chunk->records); /* first, so that the next response can reuse the memory */
     pthread_mutex_lock(&consumer->lock);
-    chunk->cursor->queued_bytes -= chunk->charged_bytes;
+    cursor->queued_bytes -= chunk->charged_bytes;
     consumer->queued_bytes -= chunk->charged_bytes;
-    cursor_drop(chunk->cursor);
-    wake = consumer->throttled;
-    consumer->throttled = false;
+    if (cursor->paused)
+        consumer->paused_bytes -= chunk->charged_bytes;
+    if (consumer->throttled || cursor->throttled) {
+        wake = consumer_has_room(consumer);
+        consumer->throttled = !wake;
+        cursor->throttled = false;
+    }
+    cursor_drop(cursor);
     pthread_mutex_unlock(&consumer->lock);
     if (wake)
         consumer_wake(consumer);
-    if (chunk->walker != NULL)
-        record_walker_close(chunk->walker);
-    frame_ref_drop(chunk->frame);
-    aborted_filter_free(&chunk->aborted);
     free(chunk->text);
     free(chunk);
 }
 
 void consumer_drop_kept(struct pst_consumer *consumer)
 {
-    for (size_t i = 0; i < consumer->kept_count; i++)
-        record_walker_close(consumer->kept[i]);
-    consumer->kept_count = 0;
     chunk_free(consumer, consumer->kept_chunk);
     consumer->kept_chunk = NULL;
-}
-
-static bool keep_walker(struct pst_consumer *consumer, struct chunk *chunk)
-{
-    if (consumer->kept_count == consumer->kept_capacity) {
-        size_t capacity = consumer->kept_capacity == 0 ? 16 : consumer->kept_capacity * 2;
-        struct record_walker **kept = realloc(consumer->kept, capacity * sizeof(struct record_walker *));
-
-        if (kept == NULL)
-            return false;
-        consumer->kept = kept;
-        consumer->kept_capacity = capacity;
-    }
-    consumer->kept[consumer->kept_count++] = chunk->walker;
-    chunk->walker = NULL;
-    return true;
 }
 
 /* The caller holds the lock. */
 static bool chunk_is_stale(const struct chunk *chunk)
 {
     return !chunk->cursor->assigned || chunk->cursor->generation != chunk->generation;
-}
-
-/* Returns true if the application must not see the current batch. */
-static bool is_hidden(const struct pst_consumer *consumer, struct chunk *chunk)
-{
-    const struct record_batch_info *batch = &chunk->batch;
-
-    if (client_option(consumer->client, OPTION_ISOLATION) == 1 &&
-        aborted_filter_hides(&chunk->aborted, batch))
-        return true;
-    return (batch->attributes & RECORD_BATCH_CONTROL) != 0 || batch->record_count == 0 ||
-           batch->last_offset < chunk->offset;
-}
-
-static pst_err_t corrupt(const struct chunk *chunk, const char *what, struct pst_error *error)
-{
-    return error_set(error, PST_ERR_CORRUPT, "%.100s-%d: the batch at offset %lld %s",
-                     chunk->cursor->topic->name, chunk->cursor->partition,
-                     (long long)chunk->batch.base_offset, what);
-}
-
-/* Opens the next batch that has records to return.  At the end of the chunk, returns PST_ERR_NONE and
- * leaves `walker` NULL. */
-static pst_err_t open_chunk_batch(struct pst_consumer *consumer, struct chunk *chunk, struct pst_error *error)
-{
-    while (chunk->walker == NULL && chunk->at < chunk->end) {
-        size_t left = (size_t)(chunk->end - chunk->at);
-        const uint8_t *at = chunk->at;
-        enum pst_status status;
-        uint32_t size;
-
-        if (record_batch_size(at, left, &size) != PST_OK || size > left)
-            return corrupt(chunk, "has an invalid length", error);
-        status = record_batch_read_header(at, size, &chunk->batch);
-        if (status != PST_OK)
-            return corrupt(chunk,
-                           status == PST_UNSUPPORTED ? "has a format older than version 2" : "is malformed",
-                           error);
-        if (client_option(consumer->client, OPTION_CHECK_CRCS) && !record_batch_crc_matches(at, size))
-            return corrupt(chunk, "fails its CRC", error);
-        chunk->at += size;
-        if (is_hidden(consumer, chunk))
-            continue;
-        if (record_walker_open(at, size, INFLATED_BYTES_MAX, &chunk->walker) != PST_OK) {
-            chunk->walker = NULL;
-            return corrupt(chunk, "does not decompress", error);
-        }
-    }
-    return PST_ERR_NONE;
-}
-
-static void fill_message(const struct chunk *chunk, const struct record *record, struct pst_message *to)
-{
-    to->topic = chunk->cursor->topic->name;
-    to->partition = chunk->cursor->partition;
-    to->leader_epoch = chunk->batch.leader_epoch;
-    to->offset = record->offset;
-    to->timestamp_ms = record->timestamp_ms;
-    to->log_append_time = (chunk->batch.attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0;
-    to->key = record->key.at;
-    to->key_bytes = record->key.length;
-    to->value = record->value.at;
-    to->value_bytes = record->value.length;
-    to->header_count = (size_t)record->header_count;
-    to->raw_headers = record->raw_headers.at;
-    to->raw_headers_bytes = record->raw_headers.length;
-}
-
-/* Reads up to `room` records.  *ret_next is the offset after the last one.  Records that precede an error
- * are still returned. */
-static pst_err_t read_chunk_records(struct pst_consumer *consumer, struct chunk *chunk,
-                                    struct pst_message *messages, size_t room, size_t *ret_count,
-                                    int64_t *ret_next, struct pst_error *error)
-{
-    pst_err_t code = PST_ERR_NONE;
-    struct record record;
-    size_t count = 0;
-
-    while (count < room) {
-        enum pst_status status;
-
-        code = open_chunk_batch(consumer, chunk, error);
-        if (code != PST_ERR_NONE || chunk->walker == NULL)
-            break;
-        status = record_walker_next(chunk->walker, &record);
-        if (status == PST_EOF) {
-            *ret_next = chunk->batch.last_offset + 1;
-            if (!keep_walker(consumer, chunk)) {
-                code = error_set_code(error, PST_ERR_NO_MEMORY);
-                break;
-            }
-            continue;
-        }
-        if (status != PST_OK) {
-            code = corrupt(chunk, "has a malformed record", error);
-            break;
-        }
-        if (record.offset < chunk->offset)
-            continue;
-        fill_message(chunk, &record, &messages[count++]);
-        *ret_next = record.offset + 1;
-    }
-    if (code == PST_ERR_NONE && count < room)
-        *ret_next = chunk->batch.last_offset + 1;
-    *ret_count = count;
-    return count > 0 ? PST_ERR_NONE : code;
 }
 
 /* The caller holds the lock.  Takes the next chunk that is neither stale nor paused, and moves stale ones
@@ -224,29 +98,19 @@ static bool has_work(struct pst_consumer *consumer)
     return consumer->has_events || consumer->wakeup_pending;
 }
 
-/* The caller holds the lock.  Makes a system call only when the state changes. */
-static void set_fd_readable(struct pst_consumer *consumer, bool readable)
-{
-    eventfd_t count;
-
-    if (consumer->ready_fd < 0 || consumer->is_fd_readable == readable)
-        return;
-    if ((readable ? eventfd_write(consumer->ready_fd, 1) : eventfd_read(consumer->ready_fd, &count)) == 0)
-        consumer->is_fd_readable = readable;
-}
-
 void consumer_notify(struct pst_consumer *consumer)
 {
+    if (!has_work(consumer))
+        return;
     pthread_cond_signal(&consumer->arrived);
-    if (consumer->ready_fd >= 0 && has_work(consumer))
-        set_fd_readable(consumer, true);
+    ready_fd_set(&consumer->ready, true);
 }
 
 static bool wait_arrival(struct pst_consumer *consumer, int64_t deadline_us)
 {
     if (consumer->wakeup_pending)
         return false;
-    set_fd_readable(consumer, false);
+    ready_fd_set(&consumer->ready, false);
     if (client_now_us(consumer->client) >= deadline_us)
         return false;
     monotonic_cond_wait(&consumer->arrived, &consumer->lock, deadline_us);
@@ -293,6 +157,7 @@ static bool take_current(struct pst_consumer *consumer, int64_t deadline_us)
 
     list_init(&stale);
     pthread_mutex_lock(&consumer->lock);
+    consumer_finish_last_poll(consumer);
     put_back(consumer, &stale);
     do {
         if (consumer->current == NULL)
@@ -303,17 +168,25 @@ static bool take_current(struct pst_consumer *consumer, int64_t deadline_us)
     return consumer->current != NULL;
 }
 
+/* ---- polling ---- */
+
+static struct pst_message message_without_record(const char *topic, int32_t partition, int64_t offset)
+{
+    return (struct pst_message){.topic = topic,
+                                .partition = partition,
+                                .leader_epoch = -1,
+                                .offset = offset,
+                                .timestamp_ms = -1,
+                                .generation = GENERATION_NONE};
+}
+
 static pst_err_t give_event(struct pst_consumer *consumer, struct pst_message *message,
                             struct pst_error *error)
 {
     struct chunk *chunk = consumer->current;
     pst_err_t code = chunk->code;
 
-    *message = (struct pst_message){.topic = chunk->cursor->topic->name,
-                                    .partition = chunk->cursor->partition,
-                                    .leader_epoch = -1,
-                                    .offset = chunk->offset,
-                                    .timestamp_ms = -1};
+    *message = message_without_record(chunk->cursor->topic->name, chunk->cursor->partition, chunk->offset);
     error_set(error, code, "%.100s-%d: %s", message->topic, message->partition,
               chunk->text != NULL ? chunk->text : pst_err_text(code));
     consumer->current = NULL;
@@ -321,88 +194,121 @@ static pst_err_t give_event(struct pst_consumer *consumer, struct pst_message *m
     return code;
 }
 
-/* Stops the partition after a corrupt batch. */
-static void stop_cursor(struct pst_consumer *consumer, struct chunk *chunk, struct pst_message *message)
+/* The caller holds the lock.  Counts the records as returned.  Returns false if memory runs out. */
+static bool advance_position(struct pst_consumer *consumer, const struct chunk *chunk,
+                             const struct pst_message *messages, size_t count)
 {
-    *message = (struct pst_message){.topic = chunk->cursor->topic->name,
-                                    .partition = chunk->cursor->partition,
-                                    .leader_epoch = -1,
-                                    .offset = chunk->batch.base_offset,
-                                    .timestamp_ms = -1};
-    pthread_mutex_lock(&consumer->lock);
-    if (!chunk_is_stale(chunk)) {
-        chunk->cursor->generation++;
-        chunk->cursor->state = CURSOR_STOPPED;
+    struct cursor *cursor = chunk->cursor;
+
+    if (consumer->group != NULL) {
+        consumer_finish_last_poll(consumer);
+        if (!unfinished_add(&cursor->unfinished, messages, count))
+            return false;
+        if (client_option(consumer->client, OPTION_AUTO_STORE))
+            consumer->last_read = cursor;
     }
-    pthread_mutex_unlock(&consumer->lock);
-    consumer->current = NULL;
-    chunk_free(consumer, chunk);
+    if (chunk->records.next_offset > cursor->position) {
+        cursor->position = chunk->records.next_offset;
+        cursor->position_epoch = chunk->records.epoch;
+    }
+    consumer->stats.records += count;
+    return true;
 }
 
-/* Returns false if the chunk has become stale, so that its records must not be returned. */
-static bool advance_position(struct pst_consumer *consumer, const struct chunk *chunk, int64_t next_offset)
+/* The caller holds the lock.  A corrupt batch stops the partition; after other errors it is fetched again. */
+static void fail_chunk(struct pst_consumer *consumer, const struct chunk *chunk, pst_err_t code,
+                       struct pst_message *message, struct pst_error *error)
 {
+    struct cursor *cursor = chunk->cursor;
+
+    *message =
+        message_without_record(cursor->topic->name, cursor->partition, chunk->records.batch.base_offset);
+    if (code != PST_ERR_CORRUPT) {
+        error_set_code(error, code);
+        cursor_rewind(consumer, cursor);
+        consumer_wake(consumer);
+        return;
+    }
+    error_set(error, code, "%.100s-%d: the batch at offset %lld %s", message->topic, message->partition,
+              (long long)message->offset, chunk->records.damage);
+    cursor_invalidate(consumer, cursor);
+    cursor->state = CURSOR_STOPPED;
+}
+
+/* Reads the current chunk.  Returns no records if it has none left, or has become stale. */
+static pst_err_t give_records(struct pst_consumer *consumer, struct pst_message *messages, size_t room,
+                              size_t *ret_count, struct pst_error *error)
+{
+    struct chunk *chunk = consumer->current;
+    pst_err_t code = fetched_read(&chunk->records, &consumer->inflated, messages, room, ret_count);
     bool stale;
 
     pthread_mutex_lock(&consumer->lock);
     stale = chunk_is_stale(chunk);
-    if (!stale && next_offset > chunk->cursor->position) {
-        chunk->cursor->position = next_offset;
-        chunk->cursor->position_epoch = chunk->batch.leader_epoch;
-    }
+    if (stale)
+        code = PST_ERR_NONE;
+    else if (!advance_position(consumer, chunk, messages, *ret_count))
+        code = PST_ERR_NO_MEMORY;
+    if (code != PST_ERR_NONE)
+        fail_chunk(consumer, chunk, code, messages, error);
     pthread_mutex_unlock(&consumer->lock);
-    return !stale;
-}
-
-static pst_err_t give_nothing(struct pst_message *message, pst_err_t code)
-{
-    *message = (struct pst_message){.partition = -1, .leader_epoch = -1, .offset = -1};
+    if (stale || code != PST_ERR_NONE)
+        *ret_count = 0;
+    if (*ret_count == 0 || fetched_is_exhausted(&chunk->records)) {
+        consumer->current = NULL;
+        consumer->kept_chunk = chunk;
+    }
     return code;
 }
 
-/* Returns false if the deadline has passed. */
-static bool await_chunk(struct pst_consumer *consumer, int64_t deadline_us)
+/* Handles the group's events until there is a current chunk.  The first call of a poll sets *deadline_us. */
+static pst_err_t await_chunk(struct pst_consumer *consumer, int64_t timeout_ms, int64_t *deadline_us,
+                             struct pst_message *message, struct pst_error *error)
 {
-    int64_t until_us = deadline_us < consumer->auto_commit_at_us ? deadline_us : consumer->auto_commit_at_us;
-
-    return take_current(consumer, until_us) || consumer->has_events || consumer->wakeup_pending ||
-           client_now_us(consumer->client) < deadline_us;
-}
-
-static pst_err_t poll_until(struct pst_consumer *consumer, int64_t deadline_us, struct pst_message *messages,
-                            size_t room, size_t *ret_count, struct pst_error *error)
-{
-    for (;;) {
-        struct chunk *chunk;
-        int64_t next_offset = 0;
-        pst_err_t code = consumer_handle_events(consumer, error);
+    consumer_drop_kept(consumer);
+    if (*deadline_us == INT64_MIN)
+        *deadline_us = call_deadline_us(consumer->client, timeout_ms);
+    *message = message_without_record(NULL, -1, -1);
+    do {
+        pst_err_t code =
+            consumer->has_events ? consumer_handle_events(consumer, &message->topic, error) : PST_ERR_NONE;
 
         if (code != PST_ERR_NONE)
-            return give_nothing(messages, code);
-        if (consumer->wakeup_pending && atomic_exchange(&consumer->wakeup_pending, false))
-            return give_nothing(messages, error_set_code(error, PST_ERR_WOKEN_UP));
-        if (!await_chunk(consumer, deadline_us))
-            return give_nothing(messages, error_set_code(error, PST_ERR_TIMED_OUT));
-        chunk = consumer->current;
-        if (chunk == NULL)
-            continue;
-        if (chunk->code != PST_ERR_NONE)
-            return give_event(consumer, messages, error);
-        code = read_chunk_records(consumer, chunk, messages, room, ret_count, &next_offset, error);
-        if (code != PST_ERR_NONE) {
-            stop_cursor(consumer, chunk, messages);
             return code;
-        }
-        if (!advance_position(consumer, chunk, next_offset))
-            *ret_count = 0;
-        if (chunk->walker == NULL && chunk->at >= chunk->end) {
-            consumer->current = NULL;
-            consumer->kept_chunk = chunk;
-        }
-        if (*ret_count > 0)
+        if (consumer->wakeup_pending && atomic_exchange(&consumer->wakeup_pending, false))
+            return error_set_code(error, PST_ERR_WOKEN_UP);
+        if (take_current(consumer, *deadline_us))
             return PST_ERR_NONE;
-        consumer_drop_kept(consumer);
-    }
+    } while (consumer->has_events || consumer->wakeup_pending);
+    return error_set_code(error, PST_ERR_TIMED_OUT);
+}
+
+/* While the current chunk has records, a poll takes the lock once and does not read the clock. */
+static pst_err_t poll_records(struct pst_consumer *consumer, int64_t timeout_ms, struct pst_message *messages,
+                              size_t room, size_t *ret_count, struct pst_error *error)
+{
+    int64_t deadline_us = INT64_MIN;
+    pst_err_t code;
+
+    do {
+        if (consumer->current == NULL || consumer->current->cursor->paused || consumer->has_events ||
+            consumer->wakeup_pending) {
+            code = await_chunk(consumer, timeout_ms, &deadline_us, messages, error);
+            if (code != PST_ERR_NONE)
+                return code;
+            if (consumer->current->code != PST_ERR_NONE)
+                return give_event(consumer, messages, error);
+        }
+        code = give_records(consumer, messages, room, ret_count, error);
+    } while (code == PST_ERR_NONE && *ret_count == 0);
+    return code;
+}
+
+static void count_poll(struct pst_consumer *consumer)
+{
+    uint64_t polls = atomic_load_explicit(&consumer->polls, memory_order_relaxed);
+
+    atomic_store_explicit(&consumer->polls, polls + 1, memory_order_relaxed);
 }
 
 pst_err_t pst_consumer_poll_batch(struct pst_consumer *consumer, int64_t timeout_ms,
@@ -419,12 +325,12 @@ pst_err_t pst_consumer_poll_batch(struct pst_consumer *consumer, int64_t timeout
     code = client_check(consumer->client, error);
     if (code != PST_ERR_NONE)
         return code;
-    consumer_drop_kept(consumer);
     *ret_count = 0;
-    consumer_enter_poll(consumer);
-    code = poll_until(consumer, call_deadline_us(consumer->client, timeout_ms), messages, room, ret_count,
-                      error);
-    consumer_leave_poll(consumer);
+    count_poll(consumer);
+    if (consumer->is_absent)
+        consumer_wake(consumer);
+    code = poll_records(consumer, timeout_ms, messages, room, ret_count, error);
+    count_poll(consumer);
     return code;
 }
 
@@ -434,6 +340,21 @@ pst_err_t pst_consumer_poll(struct pst_consumer *consumer, int64_t timeout_ms, s
     size_t count;
 
     return pst_consumer_poll_batch(consumer, timeout_ms, ret, 1, &count, error);
+}
+
+pst_err_t pst_consumer_keep(struct pst_consumer *consumer, const struct pst_message *message,
+                            const struct pst_message **ret, struct pst_error *error)
+{
+    const struct chunk *chunk;
+    pst_err_t code;
+
+    if (consumer == NULL || message == NULL || ret == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "consumer, message and ret must be given");
+    chunk = consumer->current != NULL ? consumer->current : consumer->kept_chunk;
+    code = chunk == NULL ? PST_ERR_INVALID_ARGUMENT : fetched_keep(&chunk->records, message, ret);
+    if (code == PST_ERR_INVALID_ARGUMENT)
+        return error_set(error, code, "only a record of the last poll can be kept");
+    return code == PST_ERR_NONE ? code : error_set_code(error, code);
 }
 
 void pst_consumer_wakeup(struct pst_consumer *consumer)
@@ -456,29 +377,10 @@ pst_err_t pst_consumer_fd(struct pst_consumer *consumer, int *ret_fd, struct pst
     if (code != PST_ERR_NONE)
         return code;
     pthread_mutex_lock(&consumer->lock);
-    if (consumer->ready_fd < 0)
-        consumer->ready_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (consumer->ready_fd < 0)
-        code = error_set(error, PST_ERR_SYSTEM, "eventfd: %s", strerror(errno));
-    else
-        *ret_fd = consumer->ready_fd;
-    set_fd_readable(consumer, consumer->current != NULL || has_work(consumer));
+    code = ready_fd_get(&consumer->ready, ret_fd, error);
+    ready_fd_set(&consumer->ready, consumer->current != NULL || has_work(consumer));
     pthread_mutex_unlock(&consumer->lock);
     return code;
-}
-
-bool pst_message_header(const struct pst_message *message, size_t index, struct pst_header *ret)
-{
-    struct str raw = str_of_bytes(message->raw_headers, message->raw_headers_bytes);
-    struct record_header header;
-
-    if (index >= message->header_count)
-        return false;
-    for (size_t i = 0; i <= index; i++)
-        if (!record_header_next(&raw, &header))
-            return false;
-    *ret = (struct pst_header){header.key.at, header.key.length, header.value.at, header.value.length};
-    return true;
 }
 
 /* ---- lifecycle ---- */
@@ -495,8 +397,16 @@ static void leave_old_topics(struct pst_consumer *consumer)
 
         if (uuid_is_zero(id) || uuid_equal(id, &cursor->topic_id))
             continue;
+        for (size_t i = 0; i < consumer->channel_count; i++)
+            consumer_session_restart(&consumer->channels[i].session);
         if (!uuid_is_zero(&cursor->topic_id) && cursor->high != NO_OFFSET) {
+            int64_t position = cursor->position;
+
             cursor_move(consumer, cursor, PST_OFFSET_RESET);
+            unfinished_clear(&cursor->unfinished);
+            cursor->reset_cause = KAFKA_INCONSISTENT_TOPIC_ID;
+            cursor->reset_from = position == NO_OFFSET ? -1 : position;
+            cursor->committed = NO_OFFSET;
             cursor->low = cursor->high = cursor->stable = NO_OFFSET;
         }
         cursor->topic_id = *id;
@@ -533,15 +443,7 @@ static void consumer_metadata_changed(struct cluster_listener *listener)
 
 static void consumer_refused(struct cluster_listener *listener, pst_err_t code, const char *text)
 {
-    struct pst_consumer *consumer = CONTAINER_OF(listener, struct pst_consumer, listener);
-
-    pthread_mutex_lock(&consumer->lock);
-    if (consumer->events.failure == PST_ERR_NONE) {
-        consumer->events.failure = code;
-        snprintf(consumer->events.text, sizeof consumer->events.text, "%s", text);
-    }
-    consumer_signal_events(consumer);
-    pthread_mutex_unlock(&consumer->lock);
+    consumer_queue_failure(CONTAINER_OF(listener, struct pst_consumer, listener), code, NULL, text);
 }
 
 static void on_consumer_timer(struct timer *timer)
@@ -561,9 +463,9 @@ static void consumer_destroy(struct pst_consumer *consumer)
 {
     group_client_free(consumer->group);
     consumer_drop_events(consumer);
-    free(consumer->kept);
-    if (consumer->ready_fd >= 0)
-        close(consumer->ready_fd);
+    free(consumer->sorted);
+    inflated_drop(consumer->inflated);
+    ready_fd_close(&consumer->ready);
     pthread_cond_destroy(&consumer->arrived);
     pthread_mutex_destroy(&consumer->lock);
     free(consumer);
@@ -583,7 +485,6 @@ pst_err_t pst_consumer_new(struct pst_client *client, struct pst_consumer **ret,
     if (consumer == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
     consumer->client = client;
-    consumer->ready_fd = -1;
     pthread_mutex_init(&consumer->lock, NULL);
     monotonic_cond_init(&consumer->arrived);
     list_init(&consumer->cursors);
@@ -595,7 +496,6 @@ pst_err_t pst_consumer_new(struct pst_client *client, struct pst_consumer **ret,
     consumer->wake.deliver = deliver_consumer_wake;
     timer_init(&consumer->timer, on_consumer_timer);
     list_init(&consumer->events.commits);
-    consumer->auto_commit_at_us = INT64_MAX;
     code = group_client_new(consumer, &consumer->group, error);
     if (code != PST_ERR_NONE) {
         consumer_destroy(consumer);

@@ -3,36 +3,49 @@
  *
  * Threads: `lock` guards the cursors and the list of chunks.  The reactor fetches and appends chunks.  The
  * application's thread takes them, and verifies, decompresses and reads the batches outside the lock.
- * Only that thread uses `current` and the walkers in `kept`. */
+ * Only that thread uses `current`, `kept_chunk` and `inflated`. */
 #ifndef PENSTOCK_CLIENT_CONSUMER_CONSUMER_H
 #define PENSTOCK_CLIENT_CONSUMER_CONSUMER_H
 
 #include "client/consumer/cursor.h"
+#include "client/consumer/fetched.h"
 #include "client/consumer/membership.h"
 #include "client/core/client.h"
-#include "protocol/aborted_filter.h"
+#include "client/core/ready_fd.h"
+
+#define FETCH_VERSION_MAX 17
+
+struct arena;
+struct fetch_request;
+struct fetch_response;
 
 /* What one fetch returned for one partition, or an event to report. */
 struct chunk {
     struct list link;
     struct cursor *cursor;
-    unsigned generation;
+    uint32_t generation;
     pst_err_t code; /* 0 if the chunk holds records */
-    int64_t offset; /* the event's offset, or the first record to return */
+    int64_t offset; /* the event's offset */
     char *text;     /* the error message; NULL for the code's standard message */
-    struct frame_ref *frame;
-    const uint8_t *at;
-    const uint8_t *end;
     size_t charged_bytes;
-    struct record_walker *walker; /* NULL between two batches */
-    struct record_batch_info batch;
-    struct aborted_filter aborted;
+    struct fetched records;
+};
+
+/* A fetch session with one broker.  A zeroed struct has none yet. */
+struct consumer_session {
+    int32_t id;
+    int32_t epoch;      /* of the request in flight, or else of the next one */
+    int16_t version;    /* of the last request */
+    struct parts known; /* all partitions of the last request */
 };
 
 struct fetch_channel {
     struct node *node;
     struct channel *channel;
     bool busy; /* a fetch is in flight */
+    struct consumer_session session;
+    size_t fetch_bytes; /* how much a fetch asks for */
+    int64_t fastest_us; /* the duration of its fastest fetch */
 };
 
 struct group_client;
@@ -44,8 +57,9 @@ struct consumer_events {
     uint64_t change_number;
     struct partition_list owned; /* the new assignment */
     struct list commits;         /* completed commits whose callbacks are due */
-    pst_err_t failure;           /* a membership, TLS or authentication error, or 0 */
-    char text[PST_ERROR_TEXT_BYTES];
+    struct pst_error failure;    /* an error that does not concern one partition; its code may be 0 */
+    const char *failed_topic;    /* NULL if it concerns no topic either */
+    bool is_fatal;               /* every poll returns the failure */
 };
 
 struct pst_consumer {
@@ -53,36 +67,42 @@ struct pst_consumer {
     pthread_mutex_t lock;
     pthread_cond_t arrived; /* CLOCK_MONOTONIC */
     struct list cursors;    /* in fetch order */
+    struct cursor *
+        *sorted; /* the same cursors, by topic and partition; only the application's thread changes it */
+    size_t cursor_count;
+    size_t sorted_capacity;
+    uint32_t generation;      /* the last one that a cursor got */
+    struct cursor *last_read; /* its unfinished records are done at the next poll; may be NULL */
     struct list chunks;
     size_t queued_bytes;
-    bool throttled; /* a partition is not fetched because the prefetch limit is reached */
+    size_t paused_bytes;             /* the part of queued_bytes that belongs to paused partitions */
+    size_t prefetch_bytes;           /* the sum of the channels' fetch_bytes */
+    bool throttled;                  /* nothing is fetched, because the prefetch limit is reached */
+    struct pst_consumer_stats stats; /* only the counters */
     _Atomic bool wake_posted;
     struct mail wake;
     _Atomic bool wakeup_pending; /* pst_consumer_wakeup was called, and no poll has returned since */
-    int ready_fd;                /* an eventfd; -1 until pst_consumer_fd creates it */
-    bool is_fd_readable;
+    struct ready_fd ready;
 
     /* used only by the application's thread */
     struct chunk *current;
-    struct record_walker **kept; /* the records of the last poll point into these */
-    size_t kept_count;
-    size_t kept_capacity;
-    struct chunk *kept_chunk;
+    struct chunk *kept_chunk; /* exhausted, but the records of the last poll point into it */
+    struct inflated *inflated;
     bool subscribed;
     bool closed;
     bool in_callback; /* the application's rebalance callback is running */
     pst_rebalance_fn on_rebalance;
     void *on_rebalance_arg;
-    int64_t auto_commit_at_us; /* INT64_MAX for never */
 
     /* the group; see group_client.h */
     struct group_client *group; /* NULL without a group.id */
     struct consumer_events events;
     _Atomic bool has_events;
-    _Atomic bool is_member;    /* subscribed, and no pst_consumer_assign since */
-    _Atomic bool has_left;     /* the consumer has left the group, and no commit is pending */
-    _Atomic bool is_absent;    /* max.poll.interval.ms expired; the next poll must wake the reactor */
-    _Atomic int64_t polled_us; /* when the last poll ended; INT64_MAX during a poll */
+    _Atomic bool is_member;   /* subscribed, and no pst_consumer_assign since */
+    _Atomic bool has_left;    /* the consumer has left the group, and no commit is pending */
+    _Atomic bool is_absent;   /* max.poll.interval.ms expired; the next poll must wake the reactor */
+    _Atomic bool is_revoking; /* the application's thread makes the last commit of some partitions */
+    _Atomic uint64_t polls; /* counts the starts and ends of polls, so that a poll need not read the clock */
 
     /* used only by the reactor */
     struct cluster_listener listener;
@@ -90,6 +110,7 @@ struct pst_consumer {
     struct fetch_channel *channels;
     size_t channel_count;
     struct list offset_lookups; /* offset requests in flight (struct request) */
+    bool needs_metadata;        /* the next pump refreshes it, outside the lock */
     bool pumping;
     bool pump_again;
     bool closing;
@@ -117,14 +138,78 @@ void consumer_drop_kept(struct pst_consumer *consumer);
 /* The caller holds `lock`. */
 void consumer_unassign_all(struct pst_consumer *consumer);
 
+/* The caller holds `lock`.  Returns true if the consumer as a whole is below its prefetch limit. */
+bool consumer_has_room(const struct pst_consumer *consumer);
+/* The caller holds `lock`.  Discards the records of a paused cursor if paused partitions hold too many. */
+void consumer_limit_paused(struct pst_consumer *consumer, struct cursor *cursor);
+
+/* ---- consumer_position.c ---- */
+
+/* Any thread.  Checks the arguments of a public function.  On success, returns with `lock` held. */
+pst_err_t consumer_lock_cursor(struct pst_consumer *consumer, const char *topic, int32_t partition,
+                               struct cursor **ret, struct pst_error *error);
+/* The application's thread.  Ignores partitions that are not assigned. */
+void consumer_unassign(struct pst_consumer *consumer, const struct pst_partition_name *partitions,
+                       size_t count);
+
+/* ---- consumer_session.c; the reactor's thread, without `lock` ---- */
+
+/* Sets the request's partitions and session.  Returns false if memory runs out. */
+bool consumer_session_fill(struct pst_consumer *consumer, struct consumer_session *session,
+                           struct parts *parts, int16_t version, struct arena *arena,
+                           struct fetch_request *request);
+/* `response` is NULL after any error of the whole request.  Returns true if the request was incremental. */
+bool consumer_session_advance(struct consumer_session *session, const struct fetch_response *response);
+/* Makes the next request a full one. */
+void consumer_session_restart(struct consumer_session *session);
+/* Frees the session and tells the broker, without waiting for it. */
+void consumer_session_close(struct pst_consumer *consumer, struct consumer_session *session,
+                            struct node *node);
+
+/* ---- consumer_report.c; any thread ---- */
+
+/* Returns true if a few retries are worthwhile before a call returns this error. */
+bool consumer_error_may_pass(pst_err_t code);
+/* Emits the event unless it is a repetition.  Returns true if a poll should now return its code; the caller
+ * then sets refusals->returned. */
+bool consumer_note_refusal(struct pst_consumer *consumer, struct refusals *refusals, struct pst_event event,
+                           const char *text);
+/* Takes `lock`.  Makes the next poll return the error, or every poll if it is fatal.  `topic` is NULL or
+ * belongs to the metadata cache.  Returns false if another error is still waiting. */
+bool consumer_queue_failure(struct pst_consumer *consumer, pst_err_t code, const char *topic,
+                            const char *text);
+/* Takes `lock`.  Ends a fatal error. */
+void consumer_forget_failure(struct pst_consumer *consumer);
+
+/* ---- consumer_marks.c ---- */
+
+struct consumer_progress {
+    struct pst_commit *commits; /* the caller frees it */
+    size_t count;
+    bool is_new; /* an offset differs from the committed one */
+};
+
+/* Any thread; takes `lock`.  Lists the offsets to commit.  Returns false if memory runs out. */
+bool consumer_list_progress(struct pst_consumer *consumer, struct consumer_progress *ret);
+/* Takes `lock`.  Finishes the records that the application commits itself, so that no automatic commit goes
+ * back behind them.  `commits` is as for pst_consumer_commit. */
+void consumer_finish_committed(struct pst_consumer *consumer, const struct pst_commit *commits, size_t count);
+
+/* The caller holds `lock`.  With enable.auto.offset.store, counts the records of the last poll as done. */
+static inline void consumer_finish_last_poll(struct pst_consumer *consumer)
+{
+    if (consumer->last_read != NULL)
+        unfinished_clear(&consumer->last_read->unfinished);
+    consumer->last_read = NULL;
+}
+
 /* ---- consumer_group.c; the application's thread ---- */
 
-/* Applies assignment changes, and auto-commits when that is due.  The poll returns any error. */
-pst_err_t consumer_handle_events(struct pst_consumer *consumer, struct pst_error *error);
-/* Schedules the next automatic commit for one interval from now. */
-void consumer_plan_commit(struct pst_consumer *consumer);
-void consumer_enter_poll(struct pst_consumer *consumer);
-void consumer_leave_poll(struct pst_consumer *consumer);
+/* Applies assignment changes and runs callbacks.  The poll returns any error, with *ret_topic. */
+pst_err_t consumer_handle_events(struct pst_consumer *consumer, const char **ret_topic,
+                                 struct pst_error *error);
+/* With enable.auto.commit, commits before partitions are given up.  Fails only if progress is lost. */
+pst_err_t consumer_commit_last(struct pst_consumer *consumer, int64_t timeout_ms, struct pst_error *error);
 void consumer_drop_events(struct pst_consumer *consumer);
 
 #endif

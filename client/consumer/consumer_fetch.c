@@ -2,25 +2,86 @@
 #include "client/consumer/consumer.h"
 
 #include "client/consumer/group_client.h"
+#include "common/minmax.h"
 #include "msg/fetch.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
 
-#define RESPONSE_ARENA_BYTES (256u * 1024u * 1024u)
-#define PARTS_PER_REQUEST    10000u
+#define RESPONSE_ARENA_BYTES  (256u * 1024u * 1024u)
+#define PARTS_PER_REQUEST     10000u
 /* A fetch that omits partitions at their prefetch limit must not wait long for the others. */
-#define BESIDE_FULL_WAIT_MS  10
+#define BESIDE_FULL_WAIT_MS   10
+
+/* Small responses stay in the CPU's caches and reuse their memory, while large ones cost a page fault for
+ * every page.  So fetches start small, and grow only if the round trip keeps the application waiting. */
+#define FETCH_FIRST_BYTES     ((size_t)1 << 20)
+#define FETCH_PARTITION_BYTES ((size_t)1 << 10) /* more for each partition, which both sides have to visit   \
+                                                 */
+#define FETCH_BYTES_PER_US    4000              /* of the round trip; more would not make a fetch faster */
 
 struct fetching {
     struct exchange exchange;
     struct pst_consumer *consumer;
-    struct fetch_channel *channel;
+    size_t channel; /* an index of the consumer's channels */
     struct node *node;
     struct parts parts;
+    int64_t sent_us;
     bool beside_full;
 };
+
+/* ---- prefetch limits ---- */
+
+static size_t paused_bytes_max(const struct pst_consumer *consumer)
+{
+    return (size_t)client_option(consumer->client, OPTION_FETCH_MAX_BYTES) / 2;
+}
+
+void consumer_limit_paused(struct pst_consumer *consumer, struct cursor *cursor)
+{
+    if (cursor->paused && consumer->paused_bytes > paused_bytes_max(consumer))
+        cursor_rewind(consumer, cursor);
+}
+
+bool consumer_has_room(const struct pst_consumer *consumer)
+{
+    size_t room = (size_t)client_option(consumer->client, OPTION_FETCH_MAX_BYTES) -
+                  min_size(consumer->paused_bytes, paused_bytes_max(consumer));
+
+    return consumer->queued_bytes - consumer->paused_bytes <= min_size(room, consumer->prefetch_bytes);
+}
+
+/* The caller holds the lock.  Sets the size of the channel's fetches, as far as the settings allow it. */
+static void resize_fetches(struct pst_consumer *consumer, struct fetch_channel *channel, size_t bytes,
+                           size_t partition_count)
+{
+    const struct pst_config *config = consumer->client->config;
+    size_t most = (size_t)config->number[OPTION_FETCH_MAX_BYTES];
+    size_t least =
+        (size_t)max_i64(config->number[OPTION_PARTITION_BYTES], 2 * config->number[OPTION_FETCH_MIN_BYTES]);
+
+    least = max_size(least, FETCH_FIRST_BYTES) + partition_count * FETCH_PARTITION_BYTES;
+    consumer->prefetch_bytes -= channel->fetch_bytes;
+    channel->fetch_bytes =
+        config->given[OPTION_FETCH_MAX_BYTES] ? most : min_size(max_size(bytes, least), most);
+    consumer->prefetch_bytes += channel->fetch_bytes;
+}
+
+/* The caller holds the lock, and has not queued the response's records yet. */
+static void adapt_fetch_size(const struct fetching *fetching, size_t response_bytes)
+{
+    struct pst_consumer *consumer = fetching->consumer;
+    struct fetch_channel *channel = &consumer->channels[fetching->channel];
+    bool is_first = channel->fastest_us == INT64_MAX;
+    size_t bytes = channel->fetch_bytes;
+
+    channel->fastest_us = min_i64(channel->fastest_us, client_now_us(consumer->client) - fetching->sent_us);
+    if (!is_first && response_bytes > bytes / 2 && consumer->queued_bytes == consumer->paused_bytes)
+        bytes *= 2;
+    resize_fetches(consumer, channel, min_size(bytes, (size_t)channel->fastest_us * FETCH_BYTES_PER_US),
+                   fetching->parts.count);
+}
 
 /* ---- the request ---- */
 
@@ -32,60 +93,30 @@ static bool all_parts_have_ids(const struct parts *parts)
     return true;
 }
 
-static void fill_fetch(struct fetching *fetching, struct fetch_request *request,
-                       struct fetch_request_partition *partitions, int16_t version)
-{
-    for (size_t i = 0; i < fetching->parts.count; i++) {
-        const struct part *part = &fetching->parts.items[i];
-        struct fetch_request_topic *topic;
-
-        if (parts_is_new_topic(&fetching->parts, i)) {
-            topic = &request->topics[request->topics_count++];
-            message_init(&fetch_request_topic_schema, topic);
-            if (version >= 13)
-                topic->topic_id = part->cursor->topic->id;
-            else
-                topic->topic = str_of(part->cursor->topic->name);
-            topic->partitions = &partitions[i];
-        }
-        topic = &request->topics[request->topics_count - 1];
-        topic->partitions_count++;
-        message_init(&fetch_request_partition_schema, &partitions[i]);
-        partitions[i].partition = part->cursor->partition;
-        partitions[i].fetch_offset = part->offset;
-        partitions[i].partition_max_bytes =
-            (int32_t)client_option(fetching->consumer->client, OPTION_PARTITION_BYTES);
-        if (version >= 9)
-            partitions[i].current_leader_epoch = part->epoch;
-    }
-}
-
 static enum pst_status encode_fetch(struct exchange *exchange, int16_t version, struct buf *out)
 {
     struct fetching *fetching = CONTAINER_OF(exchange, struct fetching, exchange);
     struct pst_consumer *consumer = fetching->consumer;
-    size_t count = fetching->parts.count;
-    struct fetch_request_partition *partitions = calloc(count + 1, sizeof *partitions);
+    struct fetch_channel *channel = &consumer->channels[fetching->channel];
+    struct arena *arena = arena_new(RESPONSE_ARENA_BYTES);
     int64_t wait_ms = client_option(consumer->client, OPTION_FETCH_WAIT);
     struct fetch_request request;
     enum pst_status status = PST_NOMEM;
 
     message_init(&fetch_request_schema, &request);
-    request.topics = calloc(count + 1, sizeof *request.topics);
+    fetching->sent_us = client_now_us(consumer->client);
     if (fetching->beside_full && wait_ms > BESIDE_FULL_WAIT_MS)
         wait_ms = BESIDE_FULL_WAIT_MS;
     request.max_wait_ms = (int32_t)wait_ms;
     request.min_bytes = (int32_t)client_option(consumer->client, OPTION_FETCH_MIN_BYTES);
-    request.max_bytes = (int32_t)client_option(consumer->client, OPTION_FETCH_MAX_BYTES);
+    request.max_bytes = (int32_t)channel->fetch_bytes;
     request.isolation_level = (int8_t)client_option(consumer->client, OPTION_ISOLATION);
     if (version >= 11)
         request.rack_id = str_of(consumer->client->config->text[OPTION_CLIENT_RACK]);
-    if (partitions != NULL && request.topics != NULL) {
-        fill_fetch(fetching, &request, partitions, version);
+    if (arena != NULL &&
+        consumer_session_fill(consumer, &channel->session, &fetching->parts, version, arena, &request))
         status = message_encode(&fetch_request_schema, version, &request, out);
-    }
-    free(request.topics);
-    free(partitions);
+    arena_free(arena);
     return status;
 }
 
@@ -113,7 +144,7 @@ static size_t measure_batches(const struct wire_records *records, int64_t *next_
 
 /* The caller holds the lock.  Queues the records as a chunk.  After an error, nothing is queued. */
 static pst_err_t keep_records(struct pst_consumer *consumer, struct part *part, struct frame_ref *frame,
-                              const struct fetch_response_partition_data *data)
+                              const struct fetch_response_partition_data *data, bool is_first)
 {
     struct cursor *cursor = part->cursor;
     int64_t next_offset = part->offset;
@@ -121,25 +152,32 @@ static pst_err_t keep_records(struct pst_consumer *consumer, struct part *part, 
     size_t length = data->records.at == NULL ? 0 : measure_batches(&data->records, &next_offset, &epoch);
     struct chunk *chunk;
 
-    if (length == 0)
-        return data->records.length == 0 ? PST_ERR_NONE : PST_ERR_CORRUPT;
+    if (length == 0) /* only the first batch of a response is always whole */
+        return data->records.length == 0 || !is_first ? PST_ERR_NONE : PST_ERR_CORRUPT;
     chunk = calloc(1, sizeof *chunk);
     if (chunk == NULL)
         return PST_ERR_NO_MEMORY;
-    if (!aborted_filter_read(&chunk->aborted, data)) {
+    chunk->records = (struct fetched){.topic = cursor->topic->name,
+                                      .partition = cursor->partition,
+                                      .generation = part->generation,
+                                      .checks_crcs = client_option(consumer->client, OPTION_CHECK_CRCS) != 0,
+                                      .hides_aborted = client_option(consumer->client, OPTION_ISOLATION) == 1,
+                                      .at = data->records.at,
+                                      .end = data->records.at + length,
+                                      .next_offset = part->offset};
+    if (!aborted_filter_read(&chunk->records.aborted, data)) {
         free(chunk);
         return PST_ERR_NO_MEMORY;
     }
     cursor->references++;
     chunk->cursor = cursor;
     chunk->generation = part->generation;
-    chunk->offset = part->offset;
-    chunk->frame = frame_ref_share(frame);
-    chunk->at = data->records.at;
-    chunk->end = data->records.at + length;
+    chunk->records.frame = frame_ref_share(frame);
     chunk->charged_bytes = length;
     cursor->queued_bytes += length;
     consumer->queued_bytes += length;
+    if (cursor->paused)
+        consumer->paused_bytes += length;
     cursor->fetch_offset = next_offset > part->offset ? next_offset : part->offset;
     cursor->fetch_epoch = epoch;
     list_push_back(&consumer->chunks, &chunk->link);
@@ -153,9 +191,7 @@ static pst_err_t keep_records(struct pst_consumer *consumer, struct part *part, 
 /* The caller holds the lock.  Queues PST_ERR_PARTITION_EOF if the cursor has reached a new end. */
 static void report_partition_eof(struct pst_consumer *consumer, struct cursor *cursor)
 {
-    int64_t end = client_option(consumer->client, OPTION_ISOLATION) == 1 && cursor->stable >= 0
-                      ? cursor->stable
-                      : cursor->high;
+    int64_t end = cursor_end(consumer, cursor);
 
     if (!client_option(consumer->client, OPTION_PARTITION_EOF) || cursor->fetch_offset < end ||
         cursor->reported_end >= end)
@@ -174,50 +210,64 @@ static void part_failed(struct pst_consumer *consumer, struct part *part, pst_er
 
         cursor->state = CURSOR_FETCH;
         cursor->replica = -1; /* after any error, fetch from the leader again */
-        if (code == KAFKA_OFFSET_OUT_OF_RANGE && was_replica) {
-            cursor_back_off(consumer, cursor);
-        } else if (code == KAFKA_OFFSET_OUT_OF_RANGE) {
-            cursor_reset(consumer, cursor, code);
-        } else if (cursor_error_is_retriable(code) || code == PST_ERR_NO_MEMORY) {
+        if (code != KAFKA_OFFSET_OUT_OF_RANGE) {
             cursor_retry(consumer, cursor, code);
+        } else if (was_replica || cursor->position < cursor->fetch_offset) {
+            cursor_back_off(consumer, cursor); /* a reset would skip the prefetched records */
         } else {
-            cursor_stop(consumer, cursor, code, part->offset, NULL);
+            cursor_invalidate(consumer, cursor);
+            cursor_reset(consumer, cursor, code);
         }
+    }
+    part_done(part);
+}
+
+/* The caller holds the lock.  `was_read` is false if the broker has not looked for records. */
+static void part_succeeded(struct pst_consumer *consumer, struct part *part, bool was_read)
+{
+    struct cursor *cursor = part->cursor;
+
+    if (part_is_current(part) && cursor->state == CURSOR_FETCHING) {
+        cursor->state = CURSOR_FETCH;
+        if (was_read) {
+            cursor->failures = 0;
+            cursor->refusals = (struct refusals){0};
+            cursor->checked_epoch = part->epoch;
+            report_partition_eof(consumer, cursor);
+        }
+        consumer_limit_paused(consumer, cursor);
     }
     part_done(part);
 }
 
 /* The caller holds the lock. */
 static void part_fetched(struct pst_consumer *consumer, struct part *part, struct frame_ref *frame,
-                         const struct fetch_response_partition_data *data)
+                         const struct fetch_response_partition_data *data, bool is_first)
 {
     struct cursor *cursor = part->cursor;
     pst_err_t code = data->error_code;
 
+    if (code == PST_ERR_NONE) { /* also after a seek, because a session does not repeat them */
+        cursor->high = data->high_watermark;
+        cursor->stable = data->last_stable_offset;
+        cursor->low = data->log_start_offset;
+    }
     if (!part_is_current(part) || cursor->state != CURSOR_FETCHING) {
         part_done(part);
         return;
     }
     if (code == PST_ERR_NONE)
-        code = keep_records(consumer, part, frame, data);
+        code = keep_records(consumer, part, frame, data, is_first);
     if (code != PST_ERR_NONE) {
         part_failed(consumer, part, code);
         return;
     }
-    cursor->state = CURSOR_FETCH;
-    cursor->failures = 0;
-    cursor->checked_epoch = part->epoch;
-    cursor->high = data->high_watermark;
-    cursor->stable = data->last_stable_offset;
-    cursor->low = data->log_start_offset;
     if (data->preferred_read_replica >= 0) { /* the response has no records */
         cursor->replica = data->preferred_read_replica;
         cursor->replica_until_us =
             client_now_us(consumer->client) + client_option(consumer->client, OPTION_METADATA_AGE) * 1000;
-    } else {
-        report_partition_eof(consumer, cursor);
     }
-    part_done(part);
+    part_succeeded(consumer, part, data->preferred_read_replica < 0);
 }
 
 static void take_fetch_response(struct fetching *fetching, const struct fetch_response *response,
@@ -225,7 +275,7 @@ static void take_fetch_response(struct fetching *fetching, const struct fetch_re
 {
     struct pst_consumer *consumer = fetching->consumer;
     struct cluster *cluster = &consumer->client->cluster;
-    size_t hint = 0;
+    size_t hint = 0, record_bytes = 0;
 
     for (int32_t i = 0; i < response->responses_count; i++) {
         const struct fetch_response_fetchable_topic_response *topic = &response->responses[i];
@@ -235,14 +285,16 @@ static void take_fetch_response(struct fetching *fetching, const struct fetch_re
             struct part *part = parts_find(&fetching->parts, &hint, topic->topic,
                                            version >= 13 ? &topic->topic_id : NULL, data->partition_index);
 
+            record_bytes += data->records.length;
             if (part == NULL)
                 continue;
             if (data->current_leader.leader_id >= 0)
                 cluster_learn_leader(cluster, part->cursor->topic, data->partition_index,
                                      data->current_leader.leader_id, data->current_leader.leader_epoch);
-            part_fetched(consumer, part, frame, data);
+            part_fetched(consumer, part, frame, data, record_bytes == data->records.length);
         }
     }
+    consumer->stats.fetched_bytes += record_bytes;
 }
 
 static void fetch_done(struct exchange *exchange, const struct exchange_result *result)
@@ -251,20 +303,34 @@ static void fetch_done(struct exchange *exchange, const struct exchange_result *
     struct pst_consumer *consumer = fetching->consumer;
     struct arena *arena = arena_new(RESPONSE_ARENA_BYTES);
     struct wire_reader reader = result->reader;
-    struct fetch_response response;
+    struct fetch_response response = {0};
     pst_err_t code = error_is_refusal(result->code) ? PST_ERR_TRANSPORT : result->code;
+    bool is_incremental, is_session_lost;
 
     if (code == PST_ERR_NONE && (arena == NULL || message_decode(&fetch_response_schema, result->version,
                                                                  &reader, arena, &response) != PST_OK))
         code = PST_ERR_BAD_RESPONSE;
     if (code == PST_ERR_NONE)
         code = response.error_code;
+    is_incremental = consumer_session_advance(&consumer->channels[fetching->channel].session,
+                                              code == PST_ERR_NONE ? &response : NULL);
+    is_session_lost = code == KAFKA_FETCH_SESSION_ID_NOT_FOUND || code == KAFKA_INVALID_FETCH_SESSION_EPOCH;
     pthread_mutex_lock(&consumer->lock);
-    if (code == PST_ERR_NONE)
+    consumer->stats.fetches++;
+    if (code == PST_ERR_NONE) {
+        adapt_fetch_size(fetching, result->frame->length);
         take_fetch_response(fetching, &response, result->version, result->frame);
-    for (size_t i = 0; i < fetching->parts.count; i++)
-        if (fetching->parts.items[i].cursor != NULL)
-            part_failed(consumer, &fetching->parts.items[i], code == PST_ERR_NONE ? PST_ERR_TRANSPORT : code);
+    }
+    for (size_t i = 0; i < fetching->parts.count; i++) {
+        struct part *part = &fetching->parts.items[i];
+
+        if (part->cursor == NULL)
+            continue;
+        if (is_incremental && (code == PST_ERR_NONE || is_session_lost)) /* a throttled response is empty */
+            part_succeeded(consumer, part, code == PST_ERR_NONE && response.throttle_time_ms == 0);
+        else
+            part_failed(consumer, part, code == PST_ERR_NONE ? PST_ERR_TRANSPORT : code);
+    }
     consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
     arena_free(arena);
@@ -275,9 +341,7 @@ static void fetch_release(struct exchange *exchange)
     struct fetching *fetching = CONTAINER_OF(exchange, struct fetching, exchange);
     struct pst_consumer *consumer = fetching->consumer;
 
-    for (size_t i = 0; i < consumer->channel_count; i++)
-        if (consumer->channels[i].node == fetching->node)
-            consumer->channels[i].busy = false;
+    consumer->channels[fetching->channel].busy = false;
     parts_free(consumer, &fetching->parts);
     free(fetching);
     consumer_pump(consumer);
@@ -298,14 +362,9 @@ static struct fetch_channel *find_channel(struct pst_consumer *consumer, struct 
     channel = channel_new(&consumer->client->cluster.env, node->host, node->port);
     if (channel == NULL)
         return NULL;
-    channels[consumer->channel_count] = (struct fetch_channel){node, channel, false};
+    channels[consumer->channel_count] =
+        (struct fetch_channel){.node = node, .channel = channel, .fastest_us = INT64_MAX};
     return &channels[consumer->channel_count++];
-}
-
-static bool has_fetch_room(struct pst_consumer *consumer, const struct cursor *cursor)
-{
-    return cursor->queued_bytes <= (size_t)client_option(consumer->client, OPTION_PARTITION_BYTES) &&
-           consumer->queued_bytes <= (size_t)client_option(consumer->client, OPTION_FETCH_MAX_BYTES);
 }
 
 /* The caller holds the lock.  Returns the replica to fetch from, or NULL if there is no leader. */
@@ -330,6 +389,10 @@ static struct fetching *collect_fetch(struct pst_consumer *consumer, int64_t now
     struct fetching *fetching = NULL;
     bool full = false;
 
+    consumer->throttled = !consumer_has_room(consumer);
+    if (consumer->throttled)
+        return NULL;
+
     LIST_FOR_EACH (link, &consumer->cursors) {
         struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
         struct fetch_channel *channel;
@@ -344,9 +407,10 @@ static struct fetching *collect_fetch(struct pst_consumer *consumer, int64_t now
         channel = find_channel(consumer, node);
         if (channel == NULL || channel->busy)
             continue;
-        if (!has_fetch_room(consumer, cursor)) {
+        cursor->throttled =
+            cursor->queued_bytes > (size_t)client_option(consumer->client, OPTION_PARTITION_BYTES);
+        if (cursor->throttled) {
             full = true;
-            consumer->throttled = true;
             continue;
         }
         if (fetching == NULL) {
@@ -355,14 +419,19 @@ static struct fetching *collect_fetch(struct pst_consumer *consumer, int64_t now
                 return NULL;
             fetching->consumer = consumer;
             fetching->node = node;
+            fetching->channel = (size_t)(channel - consumer->channels);
         }
         if (fetching->parts.count == PARTS_PER_REQUEST ||
             !parts_add(&fetching->parts, cursor, cursor->fetch_offset, epoch))
             break;
         cursor->state = CURSOR_FETCHING;
     }
-    if (fetching != NULL)
+    if (fetching != NULL) {
+        struct fetch_channel *channel = &consumer->channels[fetching->channel];
+
         fetching->beside_full = full;
+        resize_fetches(consumer, channel, channel->fetch_bytes, fetching->parts.count);
+    }
     return fetching;
 }
 
@@ -377,13 +446,13 @@ static void send_fetches(struct pst_consumer *consumer)
         pthread_mutex_unlock(&consumer->lock);
         if (fetching == NULL)
             return;
-        channel = find_channel(consumer, fetching->node);
+        channel = &consumer->channels[fetching->channel];
         channel->busy = true;
         channel_move(channel->channel, fetching->node->host, fetching->node->port);
         fetching->exchange =
             (struct exchange){.api_key = API_FETCH,
                               .version_min = 4,
-                              .version_max = all_parts_have_ids(&fetching->parts) ? 17 : 12,
+                              .version_max = all_parts_have_ids(&fetching->parts) ? FETCH_VERSION_MAX : 12,
                               .deadline_us = client_now_us(consumer->client) +
                                              (client_option(consumer->client, OPTION_REQUEST_TIMEOUT) +
                                               client_option(consumer->client, OPTION_FETCH_WAIT)) *
@@ -460,8 +529,8 @@ static int64_t check_cursors(struct pst_consumer *consumer, int64_t now_us, bool
             continue;
         *unsought |= !cluster_seeks_leader(cursor->topic, cursor->partition);
         reason = unknown_partition_error(consumer, cursor);
-        if (reason != PST_ERR_NONE && !cursor->unknown_reported) {
-            cursor->unknown_reported = true;
+        if (reason != PST_ERR_NONE && reason != cursor->refusals.returned) {
+            cursor->refusals.returned = reason;
             consumer_queue_event(consumer, cursor, reason, -1, NULL);
         }
     }
@@ -470,8 +539,7 @@ static int64_t check_cursors(struct pst_consumer *consumer, int64_t now_us, bool
 
 static void pump_consumer_once(struct pst_consumer *consumer)
 {
-    bool unsought = false;
-    int64_t next_us;
+    int64_t now_us = client_now_us(consumer->client), next_us; /* a later time could miss a retry */
 
     pthread_mutex_lock(&consumer->lock);
     check_leaders(consumer);
@@ -479,11 +547,13 @@ static void pump_consumer_once(struct pst_consumer *consumer)
     consumer_request_offsets(consumer);
     send_fetches(consumer);
     pthread_mutex_lock(&consumer->lock);
-    next_us = check_cursors(consumer, client_now_us(consumer->client), &unsought);
+    next_us = check_cursors(consumer, now_us, &consumer->needs_metadata);
     consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
-    if (unsought)
+    if (consumer->needs_metadata) {
+        consumer->needs_metadata = false;
         cluster_refresh(&consumer->client->cluster);
+    }
     if (next_us == INT64_MAX)
         reactor_disarm(&consumer->client->reactor, &consumer->timer);
     else
@@ -512,8 +582,10 @@ void consumer_detach(void *arg)
     list_remove(&consumer->listener.link);
     reactor_disarm(&consumer->client->reactor, &consumer->timer);
     consumer_cancel_lookups(consumer);
-    for (size_t i = 0; i < consumer->channel_count; i++)
+    for (size_t i = 0; i < consumer->channel_count; i++) {
         channel_free(consumer->channels[i].channel);
+        consumer_session_close(consumer, &consumer->channels[i].session, consumer->channels[i].node);
+    }
     free(consumer->channels);
     consumer->channels = NULL;
     consumer->channel_count = 0;

@@ -25,21 +25,6 @@ void consumer_signal_events(struct pst_consumer *consumer)
     consumer_notify(consumer);
 }
 
-void consumer_enter_poll(struct pst_consumer *consumer)
-{
-    if (consumer->group == NULL)
-        return;
-    atomic_store(&consumer->polled_us, INT64_MAX);
-    if (atomic_load(&consumer->is_absent))
-        consumer_wake(consumer);
-}
-
-void consumer_leave_poll(struct pst_consumer *consumer)
-{
-    if (consumer->group != NULL)
-        atomic_store(&consumer->polled_us, client_now_us(consumer->client));
-}
-
 /* ---- the assignment ---- */
 
 /* Returns false if memory runs out. */
@@ -58,21 +43,6 @@ static bool list_assigned(struct pst_consumer *consumer, struct partition_list *
     return listed;
 }
 
-static void remove_partitions(struct pst_consumer *consumer, const struct partition_list *gone)
-{
-    pthread_mutex_lock(&consumer->lock);
-    LIST_FOR_EACH (link, &consumer->cursors) {
-        struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
-
-        if (!partition_list_has(gone, cursor->topic->name, cursor->partition))
-            continue;
-        list_remove(&cursor->link);
-        cursor->assigned = false;
-        cursor_drop(cursor);
-    }
-    pthread_mutex_unlock(&consumer->lock);
-}
-
 static void add_fresh_partitions(struct pst_consumer *consumer, const struct partition_list *fresh)
 {
     for (size_t i = 0; i < fresh->count; i++) {
@@ -81,8 +51,10 @@ static void add_fresh_partitions(struct pst_consumer *consumer, const struct par
         if (cursor == NULL)
             continue; /* out of memory: the partition stays unread until the next rebalance */
         pthread_mutex_lock(&consumer->lock);
-        list_push_back(&consumer->cursors, &cursor->link);
-        cursor_move(consumer, cursor, PST_OFFSET_STORED);
+        if (cursors_reserve(consumer, 1))
+            cursor_assign(consumer, cursor, PST_OFFSET_STORED);
+        else
+            cursor_drop(cursor);
         pthread_mutex_unlock(&consumer->lock);
     }
 }
@@ -121,42 +93,6 @@ pst_err_t pst_consumer_assignment(struct pst_consumer *consumer, const struct ps
 
 /* ---- commits ---- */
 
-/* The caller holds the consumer's and the cluster's locks.  Returns true if the cursor's topic was
- * deleted.  Its position is meaningless in a new topic of the same name. */
-static bool is_of_old_topic(const struct cursor *cursor)
-{
-    return cursor->topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
-           (!uuid_is_zero(&cursor->topic_id) && !uuid_equal(&cursor->topic_id, &cursor->topic->id));
-}
-
-/* Returns the positions of all assigned partitions as commits, or NULL if memory runs out. */
-static struct pst_commit *list_positions(struct pst_consumer *consumer, size_t *ret_count)
-{
-    struct cluster *cluster = &consumer->client->cluster;
-    struct pst_commit *commits = NULL;
-    size_t count = 1;
-
-    pthread_mutex_lock(&consumer->lock);
-    LIST_FOR_EACH (link, &consumer->cursors)
-        count++;
-    commits = calloc(count, sizeof *commits);
-    count = 0;
-    pthread_mutex_lock(&cluster->lock);
-    LIST_FOR_EACH (link, &consumer->cursors) {
-        const struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
-
-        if (commits != NULL && cursor->position != NO_OFFSET && !is_of_old_topic(cursor))
-            commits[count++] = (struct pst_commit){.topic = cursor->topic->name,
-                                                   .partition = cursor->partition,
-                                                   .offset = cursor->position,
-                                                   .leader_epoch = cursor->position_epoch};
-    }
-    pthread_mutex_unlock(&cluster->lock);
-    pthread_mutex_unlock(&consumer->lock);
-    *ret_count = count;
-    return commits;
-}
-
 struct commit_start {
     struct group_client *group;
     struct pending_commit *pending;
@@ -179,36 +115,23 @@ static void begin_commit(struct pst_consumer *consumer, struct pending_commit *p
     reactor_run(&consumer->client->reactor, start_commit, &start);
 }
 
-/* The consumer's own positions have exact epochs, but commits from the application may not. */
-static void check_epochs(struct pst_consumer *consumer, struct pending_commit *pending, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        pending->commits[i].leader_epoch =
-            cluster_commit_epoch(&consumer->client->cluster, &pending->commits[i]);
-}
-
 /* The reactor enforces the deadline. */
-static pst_err_t commit_and_wait(struct pst_consumer *consumer, struct pst_commit *commits, size_t count,
-                                 bool are_positions, int64_t deadline_us)
+static pst_err_t commit_and_wait(struct pst_consumer *consumer, struct pending_commit *pending,
+                                 int64_t timeout_ms, struct pst_error *error)
 {
-    struct pending_commit *pending = pending_commit_new(commits, count);
-    pst_err_t code;
-
-    if (pending == NULL)
-        return PST_ERR_NO_MEMORY;
-    if (!are_positions)
-        check_epochs(consumer, pending, count);
+    if (pending->count == 0)
+        return PST_ERR_NONE;
     pending->waited_for = true;
-    begin_commit(consumer, pending, deadline_us);
+    begin_commit(consumer, pending, call_deadline_us(consumer->client, timeout_ms));
     pthread_mutex_lock(&consumer->lock);
     while (!pending->settled)
         pthread_cond_wait(&consumer->arrived, &consumer->lock);
     pthread_mutex_unlock(&consumer->lock);
-    for (size_t i = 0; i < count; i++)
-        commits[i].outcome = pending->commits[i].outcome;
-    code = pending->code;
-    pending_commit_free(pending);
-    return code;
+    for (const struct pst_commit *it = pending->commits; it < pending->commits + pending->count; it++)
+        if (it->outcome.code != PST_ERR_NONE)
+            return error_set(error, it->outcome.code, "%.100s-%d: %.100s", it->topic, it->partition,
+                             it->outcome.text);
+    return PST_ERR_NONE;
 }
 
 static pst_err_t check_commits(const struct pst_commit *commits, size_t count, struct pst_error *error)
@@ -220,55 +143,49 @@ static pst_err_t check_commits(const struct pst_commit *commits, size_t count, s
     return PST_ERR_NONE;
 }
 
-pst_err_t pst_consumer_commit(struct pst_consumer *consumer, struct pst_commit *commits, size_t count,
-                              int64_t timeout_ms, struct pst_error *error)
+/* Checks and copies what the application wants to commit.  Sets *ret only on success. */
+static pst_err_t prepare_commit(struct pst_consumer *consumer, const struct pst_commit *commits, size_t count,
+                                struct pending_commit **ret, struct pst_error *error)
 {
-    struct pst_commit *positions = NULL;
-    pst_err_t code = check_group(consumer, error);
-
-    if (code == PST_ERR_NONE && commits == NULL) {
-        positions = list_positions(consumer, &count);
-        if (positions == NULL)
-            return error_set_code(error, PST_ERR_NO_MEMORY);
-        commits = positions;
-    } else if (code == PST_ERR_NONE) {
-        code = check_commits(commits, count, error);
-    }
-    if (code == PST_ERR_NONE && count > 0) {
-        code = commit_and_wait(consumer, commits, count, positions != NULL,
-                               call_deadline_us(consumer->client, timeout_ms));
-        for (size_t i = 0; i < count && code != PST_ERR_NONE; i++)
-            if (commits[i].outcome.code == code) {
-                error_set(error, code, "%.100s-%d: %.100s", commits[i].topic, commits[i].partition,
-                          commits[i].outcome.text);
-                break;
-            }
-    }
-    free(positions);
-    return code;
-}
-
-pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct pst_commit *commits,
-                                    size_t count, pst_commit_fn on_commit, void *arg, struct pst_error *error)
-{
-    struct pst_commit *positions = NULL;
-    struct pending_commit *pending;
     pst_err_t code = check_group(consumer, error);
 
     if (code == PST_ERR_NONE && commits != NULL)
         code = check_commits(commits, count, error);
     if (code != PST_ERR_NONE)
         return code;
-    if (commits == NULL)
-        positions = list_positions(consumer, &count);
-    pending = commits == NULL && positions == NULL
-                  ? NULL
-                  : pending_commit_new(commits != NULL ? commits : positions, count);
-    free(positions);
-    if (pending == NULL)
+    consumer_finish_committed(consumer, commits, count);
+    *ret = commits == NULL ? pending_commit_of_progress(consumer) : pending_commit_new(commits, count);
+    if (*ret == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
-    if (commits != NULL)
-        check_epochs(consumer, pending, count);
+    for (size_t i = 0; commits != NULL && i < count; i++) /* the application's epochs may not be exact */
+        (*ret)->commits[i].leader_epoch = cluster_commit_epoch(&consumer->client->cluster, &commits[i]);
+    return PST_ERR_NONE;
+}
+
+pst_err_t pst_consumer_commit(struct pst_consumer *consumer, struct pst_commit *commits, size_t count,
+                              int64_t timeout_ms, struct pst_error *error)
+{
+    struct pending_commit *pending = NULL;
+    pst_err_t code = prepare_commit(consumer, commits, count, &pending, error);
+
+    if (pending == NULL)
+        return code;
+    code = commit_and_wait(consumer, pending, timeout_ms, error);
+    for (size_t i = 0; commits != NULL && i < count; i++)
+        commits[i].outcome = pending->commits[i].outcome;
+    pending_commit_free(pending);
+    return code;
+}
+
+pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct pst_commit *commits,
+                                    size_t count, pst_commit_fn on_commit, void *arg, struct pst_error *error)
+{
+    struct pending_commit *pending = NULL;
+    pst_err_t code = prepare_commit(consumer, commits, count, &pending, error);
+
+    if (pending == NULL)
+        return code;
+    pending->emits_failure = on_commit == NULL;
     pending->once = true;
     pending->on_commit = on_commit;
     pending->arg = arg;
@@ -278,21 +195,23 @@ pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct 
     return PST_ERR_NONE;
 }
 
-void consumer_plan_commit(struct pst_consumer *consumer)
+pst_err_t consumer_commit_last(struct pst_consumer *consumer, int64_t timeout_ms, struct pst_error *error)
 {
-    bool commits = consumer->group != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0;
+    struct pending_commit *pending;
+    pst_err_t code = PST_ERR_NONE;
 
-    consumer->auto_commit_at_us =
-        commits ? client_now_us(consumer->client) +
-                      client_option(consumer->client, OPTION_AUTO_COMMIT_INTERVAL) * 1000
-                : INT64_MAX;
-}
-
-/* Auto-commits before partitions are revoked. */
-static void commit_before_loss(struct pst_consumer *consumer, int64_t timeout_ms)
-{
-    if (consumer->group != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0)
-        pst_consumer_commit(consumer, NULL, 0, timeout_ms, NULL); /* on failure, records are read twice */
+    if (consumer->group == NULL || !client_option(consumer->client, OPTION_AUTO_COMMIT))
+        return PST_ERR_NONE;
+    pending = pending_commit_of_progress(consumer);
+    if (pending == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    pending->emits_failure = pending->is_new;
+    if (pending->is_new)
+        code = commit_and_wait(consumer, pending, timeout_ms, error);
+    else /* it keeps the offsets from expiring, and follows any commit that is in flight */
+        commit_and_wait(consumer, pending, timeout_ms, NULL);
+    pending_commit_free(pending);
+    return code;
 }
 
 /* ---- assignment changes ---- */
@@ -300,11 +219,41 @@ static void commit_before_loss(struct pst_consumer *consumer, int64_t timeout_ms
 static void call_rebalance(struct pst_consumer *consumer, enum pst_rebalance event,
                            const struct partition_list *list)
 {
+    static const char *const verbs[] = {"assigned", "revoked", "lost"};
+
+    if (!consumer->subscribed)
+        return;
+    events_emit(&consumer->client->events, (struct pst_event){.type = PST_EVENT_GROUP},
+                "group %s: %zu partition%s %s", consumer->group->group_id, list->count,
+                list->count == 1 ? "" : "s", verbs[event]);
     if (consumer->on_rebalance == NULL)
         return;
     consumer->in_callback = true;
     consumer->on_rebalance(consumer, event, list->items, list->count, consumer->on_rebalance_arg);
     consumer->in_callback = false;
+}
+
+/* Returns the error of the last commit.  If the partitions are lost, that commit fails at once, and so
+ * reports that records will be read again. */
+static pst_err_t give_up_partitions(struct pst_consumer *consumer, const struct partition_list *gone,
+                                    bool are_lost, int64_t timeout_ms, struct pst_error *error)
+{
+    /* The callback may commit offsets of its own, or wait for marks. */
+    bool commits_first = client_option(consumer->client, OPTION_AUTO_STORE) != 0;
+    pst_err_t code = PST_ERR_NONE;
+
+    if (gone->count == 0)
+        return PST_ERR_NONE;
+    consumer->is_revoking = true;
+    consumer_finish_committed(consumer, NULL, 0);
+    if (commits_first)
+        code = consumer_commit_last(consumer, timeout_ms, error);
+    call_rebalance(consumer, are_lost ? PST_REBALANCE_LOST : PST_REBALANCE_REVOKED, gone);
+    if (!commits_first)
+        code = consumer_commit_last(consumer, timeout_ms, error);
+    consumer_unassign(consumer, gone->items, gone->count);
+    consumer->is_revoking = false;
+    return code;
 }
 
 struct change_end {
@@ -328,12 +277,8 @@ static void apply_assignment_change(struct pst_consumer *consumer, enum membersh
 
     if (list_assigned(consumer, &assigned) && partition_list_add_rest(&gone, &assigned, owned) &&
         partition_list_add_rest(&fresh, owned, &assigned)) {
-        if (gone.count > 0 && change != CHANGE_LOSE)
-            commit_before_loss(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT));
-        if (gone.count > 0)
-            call_rebalance(consumer, change == CHANGE_LOSE ? PST_REBALANCE_LOST : PST_REBALANCE_REVOKED,
-                           &gone);
-        remove_partitions(consumer, &gone);
+        give_up_partitions(consumer, &gone, change == CHANGE_LOSE,
+                           client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
         if (change == CHANGE_TAKE) {
             add_fresh_partitions(consumer, &fresh);
             call_rebalance(consumer, PST_REBALANCE_ASSIGNED, &fresh);
@@ -342,7 +287,6 @@ static void apply_assignment_change(struct pst_consumer *consumer, enum membersh
     partition_list_free(&assigned);
     partition_list_free(&gone);
     partition_list_free(&fresh);
-    consumer_plan_commit(consumer);
 }
 
 /* Runs the callbacks of finished commits. */
@@ -368,7 +312,8 @@ static void take_commits(struct pst_consumer *consumer, struct list *ret)
     }
 }
 
-static pst_err_t take_consumer_events(struct pst_consumer *consumer, struct pst_error *error)
+pst_err_t consumer_handle_events(struct pst_consumer *consumer, const char **ret_topic,
+                                 struct pst_error *error)
 {
     struct change_end end = {consumer->group, 0};
     struct list commits;
@@ -379,8 +324,10 @@ static pst_err_t take_consumer_events(struct pst_consumer *consumer, struct pst_
     take_commits(consumer, &commits);
     consumer->events.has_change = false;
     consumer->events.owned = (struct partition_list){0};
-    consumer->events.failure = PST_ERR_NONE;
-    consumer->has_events = false;
+    if (!events.is_fatal)
+        consumer->events.failure.code = PST_ERR_NONE;
+    consumer->has_events = events.is_fatal;
+    consumer->stats.rebalances += events.has_change && events.change == CHANGE_TAKE;
     pthread_mutex_unlock(&consumer->lock);
     run_commit_callbacks(consumer, &commits);
     if (events.has_change) {
@@ -390,8 +337,10 @@ static pst_err_t take_consumer_events(struct pst_consumer *consumer, struct pst_
         reactor_run(&consumer->client->reactor, end_change, &end);
         consumer_wake(consumer);
     }
-    return events.failure == PST_ERR_NONE ? PST_ERR_NONE
-                                          : error_set(error, events.failure, "%s", events.text);
+    if (events.failure.code == PST_ERR_NONE)
+        return PST_ERR_NONE;
+    *ret_topic = events.failed_topic;
+    return error_set(error, events.failure.code, "%s", events.failure.text);
 }
 
 void consumer_drop_events(struct pst_consumer *consumer)
@@ -406,43 +355,39 @@ void consumer_drop_events(struct pst_consumer *consumer)
     partition_list_free(&consumer->events.owned);
 }
 
-pst_err_t consumer_handle_events(struct pst_consumer *consumer, struct pst_error *error)
-{
-    pst_err_t code = PST_ERR_NONE;
-
-    if (consumer->has_events) /* before the auto-commit, so that lost partitions are not committed */
-        code = take_consumer_events(consumer, error);
-    if (client_now_us(consumer->client) >= consumer->auto_commit_at_us) {
-        pst_consumer_commit_async(consumer, NULL, 0, NULL, NULL, NULL);
-        consumer_plan_commit(consumer);
-    }
-    return code;
-}
-
 /* ---- subscribing and leaving ---- */
 
-static void give_up_all(struct pst_consumer *consumer, int64_t timeout_ms)
+/* Starts to leave the group.  Returns the error of the last commit. */
+static pst_err_t give_up_all(struct pst_consumer *consumer, int64_t timeout_ms, struct pst_error *error)
 {
     struct partition_list all = {0};
+    pst_err_t code;
+    bool are_lost;
 
-    if (!list_assigned(consumer, &all) || all.count == 0) {
-        partition_list_free(&all);
-        return;
-    }
-    commit_before_loss(consumer, timeout_ms);
-    if (consumer->subscribed)
-        call_rebalance(consumer, PST_REBALANCE_REVOKED, &all);
-    remove_partitions(consumer, &all);
+    pthread_mutex_lock(&consumer->lock);
+    are_lost = consumer->events.has_change && consumer->events.change == CHANGE_LOSE;
+    pthread_mutex_unlock(&consumer->lock);
+    code = list_assigned(consumer, &all) ? give_up_partitions(consumer, &all, are_lost, timeout_ms, error)
+                                         : error_set_code(error, PST_ERR_NO_MEMORY);
     partition_list_free(&all);
+    if (consumer->group != NULL)
+        reactor_run(&consumer->client->reactor, group_client_unsubscribe, consumer->group);
+    pthread_mutex_lock(&consumer->lock);
+    consumer->events.has_change = false; /* it belongs to the membership that has just ended */
+    partition_list_free(&consumer->events.owned);
+    pthread_mutex_unlock(&consumer->lock);
+    consumer->subscribed = false;
+    return code;
 }
 
 static pst_err_t subscribe(struct pst_consumer *consumer, struct subscribe_args *args,
                            pst_rebalance_fn on_rebalance, void *arg, struct pst_error *error)
 {
-    if (consumer->in_callback || (!consumer->subscribed && !list_is_empty(&consumer->cursors)))
+    if (consumer->in_callback || (!consumer->subscribed && consumer->cursor_count > 0))
         return error_set(error, PST_ERR_INVALID_ARGUMENT,
                          "cannot subscribe after pst_consumer_assign or from a rebalance callback");
-    consumer_leave_poll(consumer); /* max.poll.interval.ms also limits the time to the first poll */
+    consumer_forget_failure(consumer);
+    consumer->polls += 2; /* max.poll.interval.ms also limits the time to the first poll */
     args->group = consumer->group;
     reactor_run(&consumer->client->reactor, group_client_subscribe, args);
     if (args->code != PST_ERR_NONE)
@@ -470,9 +415,7 @@ pst_err_t pst_consumer_subscribe(struct pst_consumer *consumer, const char *cons
         return subscribe(consumer, &args, on_rebalance, arg, error);
     if (!consumer->subscribed)
         return PST_ERR_NONE;
-    give_up_all(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT));
-    reactor_run(&consumer->client->reactor, group_client_unsubscribe, consumer->group);
-    consumer->subscribed = false;
+    give_up_all(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
     return PST_ERR_NONE;
 }
 
@@ -516,21 +459,20 @@ pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, 
         return code;
     deadline_us = call_deadline_us(consumer->client, timeout_ms);
     consumer_drop_kept(consumer);
-    give_up_all(consumer, timeout_ms);
+    code = give_up_all(consumer, timeout_ms, error);
     if (consumer->group != NULL) {
-        reactor_run(&consumer->client->reactor, group_client_unsubscribe, consumer->group);
         left = await_leave(consumer, deadline_us);
         pthread_mutex_lock(&consumer->lock);
         take_commits(consumer, &commits);
         pthread_mutex_unlock(&consumer->lock);
         run_commit_callbacks(consumer, &commits);
     }
-    consumer->subscribed = false;
     consumer->closed = true;
-    return left ? PST_ERR_NONE
-                : error_set(error, PST_ERR_TIMED_OUT,
-                            "timed out leaving the group; the coordinator removes the member when its "
-                            "session expires");
+    return left || code != PST_ERR_NONE
+               ? code
+               : error_set(error, PST_ERR_TIMED_OUT,
+                           "timed out leaving the group; the coordinator removes the member when its "
+                           "session expires");
 }
 
 /* ---- queries ---- */

@@ -8,6 +8,7 @@
 #include "msg/list_offsets.h"
 #include "msg/offset_for_leader_epoch.h"
 #include "protocol/api.h"
+#include "protocol/error_codes.h"
 
 #include <stdlib.h>
 
@@ -66,6 +67,27 @@ static bool fill_timestamps(struct request *request, int16_t version, struct are
 }
 
 /* The caller holds the lock. */
+static void report_offset_reset(struct pst_consumer *consumer, const struct cursor *cursor)
+{
+    struct pst_event event = cursor_event(cursor, PST_EVENT_OFFSET_RESET, cursor->reset_cause,
+                                          cursor->reset_from, cursor->position);
+
+    if (event.code == PST_ERR_NO_OFFSET) {
+        events_emit(&consumer->client->events, event,
+                    "%s-%d: the group has no committed offset; auto.offset.reset starts at offset %lld",
+                    event.topic, event.partition, (long long)event.new_offset);
+        return;
+    }
+    consumer->stats.resets++;
+    events_emit(&consumer->client->events, event,
+                "%s-%d: offset %lld %s; auto.offset.reset continues at offset %lld", event.topic,
+                event.partition, (long long)event.offset,
+                event.code == KAFKA_INCONSISTENT_TOPIC_ID ? "belongs to a deleted topic of this name"
+                                                          : "is not in the log",
+                (long long)event.new_offset);
+}
+
+/* The caller holds the lock. */
 static void offset_found(struct pst_consumer *consumer, struct part *part, pst_err_t code, int64_t offset,
                          int32_t epoch)
 {
@@ -79,12 +101,12 @@ static void offset_found(struct pst_consumer *consumer, struct part *part, pst_e
     if (code == PST_ERR_NONE && offset >= 0) {
         cursor_set_offset(cursor, offset, epoch);
         cursor->checked_epoch = part->epoch;
+        if (cursor->reset_cause != PST_ERR_NONE)
+            report_offset_reset(consumer, cursor);
     } else if (code == PST_ERR_NONE && cursor->target != PST_TIME_LATEST) {
         cursor->target = PST_TIME_LATEST; /* no record is that recent */
-    } else if (code == PST_ERR_NONE || cursor_error_is_retriable(code)) {
-        cursor_retry(consumer, cursor, code);
     } else {
-        cursor_stop(consumer, cursor, code, -1, NULL);
+        cursor_retry(consumer, cursor, code);
     }
     part_done(part);
 }
@@ -155,10 +177,8 @@ static void epoch_ended(struct pst_consumer *consumer, struct part *part, pst_er
     } else if (code == PST_ERR_NONE) {
         cursor->checked_epoch = part->epoch;
         cursor_truncate(consumer, cursor, epoch < 0 ? -1 : end, epoch);
-    } else if (cursor_error_is_retriable(code)) {
-        cursor_retry(consumer, cursor, code);
     } else {
-        cursor_stop(consumer, cursor, code, -1, NULL);
+        cursor_retry(consumer, cursor, code);
     }
     part_done(part);
 }

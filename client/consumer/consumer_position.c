@@ -11,69 +11,135 @@ static bool offset_is_sane(const struct pst_consumer *consumer, int64_t offset)
 
 void consumer_unassign_all(struct pst_consumer *consumer)
 {
-    while (!list_is_empty(&consumer->cursors)) {
-        struct cursor *cursor = CONTAINER_OF(consumer->cursors.next, struct cursor, link);
-
-        list_remove(&cursor->link);
-        cursor->assigned = false;
-        cursor_drop(cursor);
-    }
+    while (consumer->cursor_count > 0)
+        cursor_unassign(consumer, consumer->sorted[consumer->cursor_count - 1]);
 }
 
-pst_err_t pst_consumer_assign(struct pst_consumer *consumer, const struct pst_assignment *assignments,
-                              size_t count, struct pst_error *error)
+void consumer_unassign(struct pst_consumer *consumer, const struct pst_partition_name *partitions,
+                       size_t count)
 {
-    struct list fresh;
+    pthread_mutex_lock(&consumer->lock);
+    for (size_t i = count; i-- > 0;) {
+        struct cursor *cursor = cursor_find(consumer, partitions[i].topic, partitions[i].partition);
+
+        if (cursor != NULL)
+            cursor_unassign(consumer, cursor);
+    }
+    pthread_mutex_unlock(&consumer->lock);
+}
+
+static pst_err_t check_manual_change(const struct pst_consumer *consumer, const void *items, size_t count,
+                                     struct pst_error *error)
+{
     pst_err_t code;
 
-    if (consumer == NULL || (assignments == NULL && count > 0))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "consumer and assignments must be given");
+    if (consumer == NULL || (items == NULL && count > 0))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "consumer and partitions must be given");
     code = client_check(consumer->client, error);
-    if (code != PST_ERR_NONE)
-        return code;
-    if (consumer->subscribed || consumer->in_callback)
+    if (code == PST_ERR_NONE && (consumer->subscribed || consumer->in_callback))
         return error_set(error, PST_ERR_INVALID_ARGUMENT,
                          "cannot assign partitions while subscribed or from a rebalance callback");
-    for (size_t i = 0; i < count; i++)
-        if (assignments[i].topic == NULL || assignments[i].topic[0] == '\0' || assignments[i].partition < 0 ||
-            !offset_is_sane(consumer, assignments[i].offset))
-            return error_set(error, PST_ERR_INVALID_ARGUMENT,
-                             "assignment %zu has an invalid topic, partition or offset", i);
-    consumer_drop_kept(consumer);
-    if (count > 0)
-        consumer->is_member = false;
+    return code;
+}
+
+/* Returns false, and changes nothing, if memory runs out. */
+static bool add_cursors(struct pst_consumer *consumer, const struct pst_assignment *assignments, size_t count,
+                        bool replaces)
+{
+    struct list fresh;
+    bool added = true;
+
     list_init(&fresh);
-    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) {
+    for (size_t i = 0; i < count && added; i++) {
         struct cursor *cursor = cursor_new(consumer, assignments[i].topic, assignments[i].partition);
 
-        if (cursor == NULL)
-            code = error_set_code(error, PST_ERR_NO_MEMORY);
-        else
+        added = cursor != NULL;
+        if (added)
             list_push_back(&fresh, &cursor->link);
     }
     pthread_mutex_lock(&consumer->lock);
-    if (code == PST_ERR_NONE)
+    added = added && cursors_reserve(consumer, count);
+    if (added && replaces)
         consumer_unassign_all(consumer);
     for (size_t i = 0; !list_is_empty(&fresh); i++) {
         struct cursor *cursor = CONTAINER_OF(fresh.next, struct cursor, link);
 
         list_remove(&cursor->link);
-        if (code == PST_ERR_NONE) {
-            list_push_back(&consumer->cursors, &cursor->link);
-            cursor_move(consumer, cursor, assignments[i].offset);
-        } else {
+        if (added)
+            cursor_assign(consumer, cursor, assignments[i].offset);
+        else
             cursor_drop(cursor);
-        }
     }
     pthread_mutex_unlock(&consumer->lock);
-    consumer_plan_commit(consumer);
-    consumer_wake(consumer);
-    return code;
+    return added;
 }
 
-/* On success, returns with the consumer's lock held. */
-static pst_err_t lock_cursor(struct pst_consumer *consumer, const char *topic, int32_t partition,
-                             struct cursor **ret, struct pst_error *error)
+static pst_err_t assign_manually(struct pst_consumer *consumer, const struct pst_assignment *assignments,
+                                 size_t count, bool replaces, struct pst_error *error)
+{
+    pst_err_t code = check_manual_change(consumer, assignments, count, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    for (size_t i = 0; i < count; i++) {
+        const struct pst_assignment *it = &assignments[i];
+
+        if (it->topic == NULL || it->topic[0] == '\0' || it->partition < 0 ||
+            !offset_is_sane(consumer, it->offset))
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "assignment %zu has an invalid topic, partition or offset", i);
+        if (!replaces && cursor_find(consumer, it->topic, it->partition) != NULL)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "%.100s-%d is already assigned; seek to move its position", it->topic,
+                             it->partition);
+    }
+    if (replaces)
+        consumer_drop_kept(consumer);
+    if (count > 0)
+        consumer->is_member = false;
+    consumer_forget_failure(consumer);
+    if (!add_cursors(consumer, assignments, count, replaces))
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    consumer_wake(consumer);
+    return PST_ERR_NONE;
+}
+
+pst_err_t pst_consumer_assign(struct pst_consumer *consumer, const struct pst_assignment *assignments,
+                              size_t count, struct pst_error *error)
+{
+    return assign_manually(consumer, assignments, count, true, error);
+}
+
+pst_err_t pst_consumer_incremental_assign(struct pst_consumer *consumer,
+                                          const struct pst_assignment *assignments, size_t count,
+                                          struct pst_error *error)
+{
+    return assign_manually(consumer, assignments, count, false, error);
+}
+
+pst_err_t pst_consumer_incremental_unassign(struct pst_consumer *consumer,
+                                            const struct pst_partition_name *partitions, size_t count,
+                                            struct pst_error *error)
+{
+    pst_err_t code = check_manual_change(consumer, partitions, count, error);
+
+    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) {
+        struct cursor *cursor;
+
+        code = consumer_lock_cursor(consumer, partitions[i].topic, partitions[i].partition, &cursor, error);
+        if (code == PST_ERR_NONE)
+            pthread_mutex_unlock(&consumer->lock);
+    }
+    if (code != PST_ERR_NONE || count == 0)
+        return code;
+    consumer_commit_last(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
+    consumer_unassign(consumer, partitions, count);
+    consumer_wake(consumer);
+    return PST_ERR_NONE;
+}
+
+pst_err_t consumer_lock_cursor(struct pst_consumer *consumer, const char *topic, int32_t partition,
+                               struct cursor **ret, struct pst_error *error)
 {
     pst_err_t code;
 
@@ -94,7 +160,7 @@ static pst_err_t move_to(struct pst_consumer *consumer, const char *topic, int32
                          int64_t target, struct pst_error *error)
 {
     struct cursor *cursor;
-    pst_err_t code = lock_cursor(consumer, topic, partition, &cursor, error);
+    pst_err_t code = consumer_lock_cursor(consumer, topic, partition, &cursor, error);
 
     if (code != PST_ERR_NONE)
         return code;
@@ -128,7 +194,7 @@ pst_err_t pst_consumer_position(struct pst_consumer *consumer, const char *topic
                                 int64_t *ret_offset, struct pst_error *error)
 {
     struct cursor *cursor;
-    pst_err_t code = lock_cursor(consumer, topic, partition, &cursor, error);
+    pst_err_t code = consumer_lock_cursor(consumer, topic, partition, &cursor, error);
     int64_t position;
 
     if (code != PST_ERR_NONE)
@@ -147,7 +213,7 @@ pst_err_t pst_consumer_bounds(struct pst_consumer *consumer, const char *topic, 
                               struct pst_error *error)
 {
     struct cursor *cursor;
-    pst_err_t code = lock_cursor(consumer, topic, partition, &cursor, error);
+    pst_err_t code = consumer_lock_cursor(consumer, topic, partition, &cursor, error);
     int64_t low, high, stable;
 
     if (code != PST_ERR_NONE)
@@ -172,11 +238,16 @@ static pst_err_t set_paused(struct pst_consumer *consumer, const char *topic, in
                             struct pst_error *error)
 {
     struct cursor *cursor;
-    pst_err_t code = lock_cursor(consumer, topic, partition, &cursor, error);
+    pst_err_t code = consumer_lock_cursor(consumer, topic, partition, &cursor, error);
 
     if (code != PST_ERR_NONE)
         return code;
+    if (paused && !cursor->paused)
+        consumer->paused_bytes += cursor->queued_bytes;
+    else if (!paused && cursor->paused)
+        consumer->paused_bytes -= cursor->queued_bytes;
     cursor->paused = paused;
+    consumer_limit_paused(consumer, cursor);
     pthread_mutex_unlock(&consumer->lock);
     consumer_wake(consumer);
     return PST_ERR_NONE;

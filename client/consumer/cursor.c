@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FAILURES_BEFORE_REPORT 10 /* consecutive failures before an error is reported: a few seconds */
-
 /* auto.offset.reset, in the order of its choices */
 enum { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NONE };
 
@@ -25,7 +23,7 @@ struct cursor *cursor_new(struct pst_consumer *consumer, const char *topic, int3
     }
     list_init(&cursor->link);
     cursor->references = 1;
-    cursor->assigned = true;
+    cursor->committed = cursor->unmarked = NO_OFFSET;
     cursor->partition = partition;
     cursor->replica = -1;
     cursor->fetch_epoch = cursor->position_epoch = cursor->checked_epoch = -1;
@@ -35,8 +33,101 @@ struct cursor *cursor_new(struct pst_consumer *consumer, const char *topic, int3
 
 void cursor_drop(struct cursor *cursor)
 {
-    if (--cursor->references == 0)
-        free(cursor);
+    if (--cursor->references > 0)
+        return;
+    unfinished_free(&cursor->unfinished);
+    free(cursor);
+}
+
+/* ---- the assignment ---- */
+
+/* Sets *ret_at to the index in `sorted` where the partition is or belongs. */
+static struct cursor *search_cursors(const struct pst_consumer *consumer, const char *topic,
+                                     int32_t partition, size_t *ret_at)
+{
+    size_t low = 0, high = consumer->cursor_count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        struct cursor *cursor = consumer->sorted[middle];
+        int order = strcmp(cursor->topic->name, topic);
+
+        if (order == 0 && cursor->partition == partition) {
+            *ret_at = middle;
+            return cursor;
+        }
+        if (order < 0 || (order == 0 && cursor->partition < partition))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *ret_at = low;
+    return NULL;
+}
+
+struct cursor *cursor_find(struct pst_consumer *consumer, const char *topic, int32_t partition)
+{
+    size_t at;
+
+    return search_cursors(consumer, topic, partition, &at);
+}
+
+bool cursors_reserve(struct pst_consumer *consumer, size_t count)
+{
+    return ARRAY_RESERVE(consumer->sorted, consumer->sorted_capacity, consumer->cursor_count + count);
+}
+
+void cursor_assign(struct pst_consumer *consumer, struct cursor *cursor, int64_t offset)
+{
+    size_t at;
+    struct cursor *old = search_cursors(consumer, cursor->topic->name, cursor->partition, &at);
+
+    if (old != NULL)
+        cursor_unassign(consumer, old);
+    memmove(consumer->sorted + at + 1, consumer->sorted + at,
+            (consumer->cursor_count - at) * sizeof(struct cursor *));
+    consumer->cursor_count++;
+    consumer->sorted[at] = cursor;
+    cursor->assigned = true;
+    list_push_back(&consumer->cursors, &cursor->link);
+    cursor_move(consumer, cursor, offset);
+}
+
+void cursor_unassign(struct pst_consumer *consumer, struct cursor *cursor)
+{
+    size_t at;
+
+    search_cursors(consumer, cursor->topic->name, cursor->partition, &at);
+    consumer->cursor_count--;
+    memmove(consumer->sorted + at, consumer->sorted + at + 1,
+            (consumer->cursor_count - at) * sizeof(struct cursor *));
+    if (consumer->last_read == cursor)
+        consumer->last_read = NULL;
+    list_remove(&cursor->link);
+    cursor->assigned = false;
+    cursor_drop(cursor);
+}
+
+/* ---- positions ---- */
+
+void cursor_invalidate(struct pst_consumer *consumer, struct cursor *cursor)
+{
+    if (++consumer->generation == GENERATION_NONE)
+        consumer->generation = GENERATION_ANY + 1;
+    cursor->generation = consumer->generation;
+    cursor->reported_end = -1;
+    cursor->refusals = (struct refusals){0};
+}
+
+void cursor_rewind(struct pst_consumer *consumer, struct cursor *cursor)
+{
+    if (cursor->state == CURSOR_STOPPED || cursor->position == NO_OFFSET ||
+        cursor->position >= cursor->fetch_offset)
+        return;
+    cursor_invalidate(consumer, cursor);
+    cursor->state = CURSOR_FETCH;
+    cursor->fetch_offset = cursor->position;
+    cursor->fetch_epoch = cursor->position_epoch;
 }
 
 void cursor_reset(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code)
@@ -53,6 +144,8 @@ void cursor_reset(struct pst_consumer *consumer, struct cursor *cursor, pst_err_
         return;
     }
     cursor->state = CURSOR_RESOLVE;
+    cursor->reset_cause = code;
+    cursor->reset_from = cursor->position == NO_OFFSET ? -1 : cursor->position;
 }
 
 void cursor_set_offset(struct cursor *cursor, int64_t offset, int32_t epoch)
@@ -62,6 +155,7 @@ void cursor_set_offset(struct cursor *cursor, int64_t offset, int32_t epoch)
     cursor->fetch_epoch = cursor->position_epoch = epoch;
     cursor->checked_epoch = -1;
     cursor->failures = 0;
+    unfinished_remove_from(&cursor->unfinished, offset);
 }
 
 void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64_t end, int32_t epoch)
@@ -69,14 +163,19 @@ void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64
     int32_t checked_epoch = cursor->checked_epoch;
     char text[PST_ERROR_TEXT_BYTES];
 
-    cursor->generation++; /* discards the prefetched records */
-    cursor->reported_end = -1;
+    cursor_invalidate(consumer, cursor);
     if (cursor->fetch_offset != cursor->position) { /* the consumed records may match: validate them */
         cursor_set_offset(cursor, cursor->position, cursor->position_epoch);
-    } else if (client_option(consumer->client, OPTION_OFFSET_RESET) == RESET_NONE) {
-        snprintf(text, sizeof text, "offset %lld was read, but the new leader's log differs %s%lld",
-                 (long long)cursor->position, end < 0 ? "somewhere below " : "from ",
-                 (long long)(end < 0 ? cursor->position : end));
+        return;
+    }
+    snprintf(text, sizeof text, "offset %lld was read, but the new leader's log differs %s%lld",
+             (long long)cursor->position, end < 0 ? "somewhere below " : "from ",
+             (long long)(end < 0 ? cursor->position : end));
+    consumer->stats.truncations++;
+    events_emit(&consumer->client->events,
+                cursor_event(cursor, PST_EVENT_TRUNCATED, PST_ERR_LOG_TRUNCATED, cursor->position, end),
+                "%s-%d: %s", cursor->topic->name, cursor->partition, text);
+    if (client_option(consumer->client, OPTION_OFFSET_RESET) == RESET_NONE) {
         cursor_stop(consumer, cursor, PST_ERR_LOG_TRUNCATED, end, text);
     } else if (end < 0) {
         cursor_reset(consumer, cursor, PST_ERR_LOG_TRUNCATED);
@@ -88,8 +187,7 @@ void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64
 
 void cursor_move(struct pst_consumer *consumer, struct cursor *cursor, int64_t offset)
 {
-    cursor->generation++;
-    cursor->reported_end = -1;
+    cursor_invalidate(consumer, cursor);
     cursor->failures = 0;
     cursor->retry_at_us = 0;
     cursor->position = NO_OFFSET;
@@ -105,37 +203,54 @@ void cursor_move(struct pst_consumer *consumer, struct cursor *cursor, int64_t o
     } else {
         cursor->target = offset == PST_OFFSET_END ? PST_TIME_LATEST : PST_TIME_EARLIEST;
     }
+    cursor->reset_cause = PST_ERR_NONE;
 }
 
-struct cursor *cursor_find(struct pst_consumer *consumer, const char *topic, int32_t partition)
+int64_t cursor_end(const struct pst_consumer *consumer, const struct cursor *cursor)
 {
-    LIST_FOR_EACH (link, &consumer->cursors) {
-        struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
+    return client_option(consumer->client, OPTION_ISOLATION) == 1 && cursor->stable >= 0 ? cursor->stable
+                                                                                         : cursor->high;
+}
 
-        if (cursor->partition == partition && strcmp(cursor->topic->name, topic) == 0)
-            return cursor;
-    }
-    return NULL;
+/* ---- errors ---- */
+
+struct pst_event cursor_event(const struct cursor *cursor, enum pst_event_type type, pst_err_t code,
+                              int64_t offset, int64_t new_offset)
+{
+    return (struct pst_event){.type = type,
+                              .code = code,
+                              .topic = cursor->topic->name,
+                              .partition = cursor->partition,
+                              .offset = offset,
+                              .new_offset = new_offset};
 }
 
 void cursor_back_off(struct pst_consumer *consumer, struct cursor *cursor)
 {
-    int64_t pause_ms = client_option(consumer->client, OPTION_RETRY);
+    cursor->retry_at_us =
+        client_now_us(consumer->client) + config_backoff_us(consumer->client->config, cursor->failures++);
+}
 
-    for (unsigned i = 0; i < cursor->failures && pause_ms < client_option(consumer->client, OPTION_RETRY_MAX);
-         i++)
-        pause_ms *= 2;
-    cursor->failures++;
-    cursor->retry_at_us = client_now_us(consumer->client) + pause_ms * 1000;
+void cursor_report(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code)
+{
+    int64_t offset = cursor->position == NO_OFFSET ? -1 : cursor->fetch_offset;
+    char text[PST_ERROR_TEXT_BYTES];
+
+    if (code == PST_ERR_NONE || error_action(code) == ERROR_RETRY)
+        return;
+    snprintf(text, sizeof text, "%.100s-%d: %s", cursor->topic->name, cursor->partition, pst_err_text(code));
+    if (consumer_note_refusal(consumer, &cursor->refusals,
+                              cursor_event(cursor, PST_EVENT_REFUSED, code, offset, -1), text)) {
+        cursor->refusals.returned = code;
+        consumer_queue_event(consumer, cursor, code, offset, NULL);
+    }
 }
 
 void cursor_retry(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code)
 {
+    cursor_report(consumer, cursor, code);
     cursor_back_off(consumer, cursor);
-    if (cursor->failures == FAILURES_BEFORE_REPORT && code != PST_ERR_NONE && code != PST_ERR_CLOSED &&
-        (!pst_err_is_retriable(code) || code == KAFKA_CORRUPT_MESSAGE))
-        consumer_queue_event(consumer, cursor, code, cursor->fetch_offset, NULL);
-    cluster_refresh(&consumer->client->cluster);
+    consumer->needs_metadata = true;
 }
 
 void cursor_stop(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code, int64_t offset,
@@ -145,11 +260,6 @@ void cursor_stop(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t
     consumer_queue_event(consumer, cursor, code, offset, text);
 }
 
-bool cursor_error_is_retriable(pst_err_t code)
-{
-    return error_is_transient(code) || code == PST_ERR_CLOSED || code == PST_ERR_BAD_RESPONSE;
-}
-
 /* ---- partitions in requests ---- */
 
 bool parts_add(struct parts *parts, struct cursor *cursor, int64_t offset, int32_t epoch)
@@ -157,7 +267,7 @@ bool parts_add(struct parts *parts, struct cursor *cursor, int64_t offset, int32
     if (!ARRAY_RESERVE(parts->items, parts->capacity, parts->count + 1))
         return false;
     cursor->references++;
-    parts->items[parts->count++] = (struct part){cursor, cursor->generation, offset, epoch};
+    parts->items[parts->count++] = (struct part){cursor, cursor->generation, offset, epoch, false};
     return true;
 }
 
@@ -184,12 +294,18 @@ bool part_is_current(const struct part *part)
     return part->cursor->assigned && part->cursor->generation == part->generation;
 }
 
-void parts_free(struct pst_consumer *consumer, struct parts *parts)
+void parts_clear(struct parts *parts)
 {
-    pthread_mutex_lock(&consumer->lock);
     for (size_t i = 0; i < parts->count; i++)
         if (parts->items[i].cursor != NULL)
             cursor_drop(parts->items[i].cursor);
+    parts->count = 0;
+}
+
+void parts_free(struct pst_consumer *consumer, struct parts *parts)
+{
+    pthread_mutex_lock(&consumer->lock);
+    parts_clear(parts);
     pthread_mutex_unlock(&consumer->lock);
     free(parts->items);
     *parts = (struct parts){0};

@@ -5,6 +5,7 @@
 #ifndef PENSTOCK_CLIENT_CONSUMER_CURSOR_H
 #define PENSTOCK_CLIENT_CONSUMER_CURSOR_H
 
+#include "client/consumer/unfinished.h"
 #include "client/core/cluster.h"
 
 #define NO_OFFSET INT64_MIN
@@ -23,17 +24,24 @@ enum cursor_state {
     CURSOR_STOPPED, /* an error was reported; a seek restarts the cursor */
 };
 
+/* What the application has been told about a request that keeps failing.  A success zeroes it. */
+struct refusals {
+    unsigned count;
+    pst_err_t emitted;  /* as an event */
+    pst_err_t returned; /* by poll */
+};
+
 struct cursor {
     struct list link;
     unsigned references; /* from the assignment, requests and chunks */
-    unsigned generation; /* rises with each seek, so that older responses are discarded */
+    uint32_t generation; /* new for each assignment and seek, so that older responses are discarded */
     struct topic *topic;
     struct uuid topic_id; /* as last seen by the consumer; zero if not known yet */
     int32_t partition;
     enum cursor_state state;
     bool assigned;
     bool paused;
-    bool unknown_reported;  /* the missing topic or partition has been reported */
+    bool throttled;         /* not fetched, because it has prefetched max.partition.fetch.bytes */
     unsigned missing_since; /* the topic's response count when it first lacked the partition, or 0 */
     int64_t target;         /* for CURSOR_RESOLVE: a timestamp, PST_TIME_LATEST or PST_TIME_EARLIEST */
     int64_t fetch_offset;
@@ -48,11 +56,29 @@ struct cursor {
     unsigned failures;
     int32_t replica; /* the preferred read replica (client.rack); -1 for the leader */
     int64_t replica_until_us;
+    size_t slot; /* its index in the Fetch request that is being built */
+    struct refusals refusals;
+    pst_err_t reset_cause; /* why auto.offset.reset is being applied; 0 if the application asked for it */
+    int64_t reset_from;
+
+    struct unfinished unfinished;
+    int64_t committed;   /* as last confirmed by the coordinator, or NO_OFFSET */
+    int64_t unmarked;    /* the unfinished offset that held back the last commit, or NO_OFFSET */
+    int64_t mark_due_us; /* when to report it */
 };
 
-/* Returns an assigned cursor with one reference and no position, or NULL if memory runs out. */
+/* Needs no lock.  Returns a cursor with one reference, or NULL if memory runs out. */
 struct cursor *cursor_new(struct pst_consumer *consumer, const char *topic, int32_t partition);
 void cursor_drop(struct cursor *cursor);
+/* Makes room for `count` calls of cursor_assign.  Returns false if memory runs out. */
+bool cursors_reserve(struct pst_consumer *consumer, size_t count);
+/* Takes the reference, replaces any other cursor of the partition, and seeks to `offset`. */
+void cursor_assign(struct pst_consumer *consumer, struct cursor *cursor, int64_t offset);
+void cursor_unassign(struct pst_consumer *consumer, struct cursor *cursor);
+/* Makes the prefetched records and the requests in flight stale. */
+void cursor_invalidate(struct pst_consumer *consumer, struct cursor *cursor);
+/* Discards the prefetched records, which are then fetched again. */
+void cursor_rewind(struct pst_consumer *consumer, struct cursor *cursor);
 /* Seeks to an offset or to PST_OFFSET_*. */
 void cursor_move(struct pst_consumer *consumer, struct cursor *cursor, int64_t offset);
 /* Sets a known offset, and the leader epoch of the record before it (-1 if unknown). */
@@ -63,9 +89,9 @@ void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64
 void cursor_reset(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code);
 /* Delays the cursor's next request by the retry backoff. */
 void cursor_back_off(struct pst_consumer *consumer, struct cursor *cursor);
-/* Backs off and refreshes the metadata, because the leader may have changed.  A persistent error is
- * reported once if Kafka does not call it retriable.  So is CORRUPT_MESSAGE, which only a repair of the
- * log can end. */
+/* Reports a request's error, unless it normally ends by itself. */
+void cursor_report(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code);
+/* Reports the error, backs off and refreshes the metadata, because the leader may have changed. */
 void cursor_retry(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code);
 /* Stops the cursor until the next seek, and reports the error.  `offset` and `text` are as for
  * consumer_queue_event. */
@@ -74,15 +100,18 @@ void cursor_stop(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t
 /* Returns NULL if the partition is not assigned. */
 struct cursor *cursor_find(struct pst_consumer *consumer, const char *topic, int32_t partition);
 
-/* Returns true if the consumer retries this error without the application's help. */
-bool cursor_error_is_retriable(pst_err_t code);
+/* Returns the offset up to which the consumer may read, or NO_OFFSET. */
+int64_t cursor_end(const struct pst_consumer *consumer, const struct cursor *cursor);
+struct pst_event cursor_event(const struct cursor *cursor, enum pst_event_type type, pst_err_t code,
+                              int64_t offset, int64_t new_offset);
 
 /* A partition in a request, with the cursor's state when the request was built. */
 struct part {
     struct cursor *cursor; /* NULL once its response has been handled */
-    unsigned generation;
+    uint32_t generation;
     int64_t offset; /* the fetch offset, or the timestamp or epoch to look up */
     int32_t epoch;
+    bool is_unchanged; /* the fetch session knows it, so the request leaves it out */
 };
 
 struct parts {
@@ -97,6 +126,8 @@ void parts_sort(struct parts *parts);
 bool parts_is_new_topic(const struct parts *parts, size_t i);
 /* Returns false if memory runs out. */
 bool parts_add(struct parts *parts, struct cursor *cursor, int64_t offset, int32_t epoch);
+/* Empties the list, and keeps its memory. */
+void parts_clear(struct parts *parts);
 /* Takes the consumer's lock itself. */
 void parts_free(struct pst_consumer *consumer, struct parts *parts);
 /* Finds a partition by topic id, or by name if `id` is NULL.  *hint makes this fast for responses that

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define POLL_CHECKS 10 /* in each max.poll.interval.ms */
+
 struct group_identity group_client_identity(const struct group_client *group)
 {
     const struct membership *membership = &group->membership;
@@ -44,18 +46,31 @@ static void publish_change(struct group_client *group)
     pthread_mutex_unlock(&consumer->lock);
 }
 
-/* Reports the error that ended the membership.  The next poll returns it. */
-static void group_client_fail(struct group_client *group, pst_err_t code, const char *text)
+static void withdraw_member_request(struct group_client *group)
 {
-    struct pst_consumer *consumer = group->consumer;
+    if (group->current != NULL)
+        request_withdraw(group->current);
+    group->current = NULL;
+}
 
-    publish_change(group); /* report the lost partitions before the error */
-    pthread_mutex_lock(&consumer->lock);
-    consumer->events.failure = code;
-    snprintf(consumer->events.text, sizeof consumer->events.text, "group %.100s: %.140s", group->group_id,
-             text);
-    consumer_signal_events(consumer);
-    pthread_mutex_unlock(&consumer->lock);
+void group_client_report(struct group_client *group, pst_err_t code, struct str message)
+{
+    struct pst_event event = {.type = PST_EVENT_REFUSED, .code = code};
+    struct pst_error error;
+
+    if (message.length == 0)
+        message = str_of(pst_err_text(code));
+    error_set(&error, code, "group %.100s: %.*s", group->group_id, STR_FORMAT(message));
+    if (error_action(code) == ERROR_FATAL) {
+        withdraw_member_request(group);
+        membership_stop(&group->membership, code);
+        group_client_forget_pattern(group); /* a new topic must not make the member join again */
+        publish_change(group);              /* report the lost partitions before the error */
+        consumer_queue_failure(group->consumer, code, NULL, error.text);
+    } else if (consumer_note_refusal(group->consumer, &group->refusals, event, error.text) &&
+               consumer_queue_failure(group->consumer, code, NULL, error.text)) {
+        group->refusals.returned = code;
+    }
 }
 
 /* ---- the coordinator ---- */
@@ -69,8 +84,13 @@ static void on_group_coordinator_found(struct coordinator *coordinator, pst_err_
 {
     struct group_client *group = CONTAINER_OF(coordinator, struct group_client, coordinator);
 
-    if (code != PST_ERR_NONE)
-        group_client_fail(group, code, text);
+    if (code != PST_ERR_NONE) {
+        group_client_report(group, code, str_of(text));
+        if (!consumer_error_may_pass(code))
+            group_client_settle_commits(group, code, text);
+    } else if (coordinator->node != NULL && !group->membership.wanted) {
+        group->refusals = (struct refusals){0};
+    }
     group_client_pump(group);
 }
 
@@ -84,19 +104,15 @@ static void free_member_request(struct request *request)
 void group_client_refused(struct group_client *group, enum membership_step step, pst_err_t code,
                           struct str broker_message)
 {
-    char text[PST_ERROR_TEXT_BYTES];
-
     switch (membership_refused(&group->membership, step, code, client_now_us(group->client))) {
     case MEMBERSHIP_CONTINUES:
         break;
     case MEMBERSHIP_SEEKS_COORDINATOR:
         group_client_lose_coordinator(group);
         break;
+    case MEMBERSHIP_REFUSED:
     case MEMBERSHIP_FAILED:
-        if (broker_message.length == 0)
-            broker_message = str_of(pst_err_text(code));
-        snprintf(text, sizeof text, "%.*s", STR_FORMAT(broker_message));
-        group_client_fail(group, code, text);
+        group_client_report(group, code, broker_message);
         break;
     }
 }
@@ -111,6 +127,8 @@ static void on_member_response(struct request *base, pst_err_t code, const char 
         group_client_refused(group, request->step, code, str_of(text));
     else
         request->take(request, response);
+    if (group->membership.failures == 0 && request->step == MEMBERSHIP_HEARTBEAT)
+        group->refusals = (struct refusals){0};
     group_client_pump(group);
 }
 
@@ -135,9 +153,7 @@ void group_client_send(struct group_client *group, enum membership_step step, co
     struct member_request *request = calloc(1, sizeof *request);
     struct cluster *cluster = &group->client->cluster;
 
-    if (group->current != NULL) /* a leave replaces the request in flight */
-        request_withdraw(group->current);
-    group->current = NULL;
+    withdraw_member_request(group); /* a leave replaces the request in flight */
     if (request == NULL) {
         group_client_refused(group, step, PST_ERR_NO_MEMORY, str_null());
         return;
@@ -160,20 +176,50 @@ void group_client_send(struct group_client *group, enum membership_step step, co
 
 /* ---- the pump ---- */
 
-/* Enforces max.poll.interval.ms. */
+/* Enforces max.poll.interval.ms.  After half of it, the descriptor asks an event loop for a poll. */
 static int64_t watch_polls(struct group_client *group, int64_t now_us)
 {
-    int64_t polled_us = atomic_load(&group->consumer->polled_us);
-    int64_t expires_us = polled_us == INT64_MAX
-                             ? INT64_MAX
-                             : polled_us + client_option(group->client, OPTION_POLL_INTERVAL) * 1000;
+    struct pst_consumer *consumer = group->consumer;
+    int64_t interval_us = client_option(group->client, OPTION_POLL_INTERVAL) * 1000;
+    uint64_t polls = consumer->polls;
 
-    if (now_us < expires_us)
+    if (polls != group->polls || polls % 2 == 1)
+        group->polled_us = now_us;
+    group->polls = polls;
+    if (now_us - group->polled_us >= interval_us / 2) {
+        pthread_mutex_lock(&consumer->lock);
+        consumer_signal_events(consumer);
+        pthread_mutex_unlock(&consumer->lock);
+    }
+    if (now_us - group->polled_us < interval_us)
         membership_return(&group->membership);
     else
         membership_expire(&group->membership);
-    atomic_store(&group->consumer->is_absent, group->membership.absent);
-    return group->membership.absent ? INT64_MAX : expires_us;
+    if (group->membership.absent && !consumer->is_absent)
+        events_emit(&group->client->events,
+                    (struct pst_event){.type = PST_EVENT_GROUP, .code = PST_ERR_TIMED_OUT},
+                    "group %s: the member leaves, because it has not polled for max.poll.interval.ms",
+                    group->group_id);
+    consumer->is_absent = group->membership.absent;
+    return now_us + interval_us / POLL_CHECKS;
+}
+
+static int64_t watch_group_session(struct group_client *group, int64_t now_us)
+{
+    int64_t wake_us;
+
+    if (membership_check_session(&group->membership, now_us, &wake_us))
+        return wake_us;
+    events_emit(&group->client->events,
+                (struct pst_event){.type = PST_EVENT_GROUP, .code = PST_ERR_TIMED_OUT},
+                "group %s: the member gives up its partitions, because no heartbeat has succeeded for "
+                "session.timeout.ms",
+                group->group_id);
+    withdraw_member_request(group);
+    group_client_lose_coordinator(group);
+    if (group->channel != NULL)
+        channel_break(group->channel, PST_ERR_CLOSED, "the group session has expired");
+    return wake_us;
 }
 
 /* Returns false if the step has to wait. */
@@ -216,18 +262,20 @@ static void signal_left(struct group_client *group)
         return;
     pthread_mutex_lock(&consumer->lock);
     consumer->has_left = left;
-    consumer_notify(consumer);
+    pthread_cond_signal(&consumer->arrived);
     pthread_mutex_unlock(&consumer->lock);
 }
 
 /* Returns the time of the next check. */
 static int64_t pump_group_client_once(struct group_client *group)
 {
-    int64_t now_us = client_now_us(group->client), wake_us = INT64_MAX, next_us = INT64_MAX;
+    int64_t now_us = client_now_us(group->client), wake_us = INT64_MAX, next_us;
     enum membership_step step;
 
     group->needs_coordinator = false;
-    next_us = group_client_pump_commits(group, now_us); /* first: a step may end the membership */
+    next_us = watch_group_session(group, now_us);
+    next_us = min_i64(next_us, group_client_auto_commit(group, now_us));
+    next_us = min_i64(next_us, group_client_pump_commits(group, now_us)); /* a step may end the membership */
     if (group->membership.wanted || group->pattern != NULL)
         next_us =
             min_i64(next_us, min_i64(watch_polls(group, now_us), group_client_watch_topics(group, now_us)));
@@ -305,6 +353,7 @@ static void init_membership(struct group_client *group)
         .heartbeat_interval_us = config->number[OPTION_HEARTBEAT_INTERVAL] * 1000,
         .retry_us = config->number[OPTION_RETRY] * 1000,
         .retry_us_max = config->number[OPTION_RETRY_MAX] * 1000,
+        .session_us = config->number[OPTION_SESSION_TIMEOUT] * 1000,
     };
     struct uuid id = uuid_random();
 
@@ -354,7 +403,7 @@ void group_client_detach(struct group_client *group)
     reactor_disarm(&group->client->reactor, &group->timer);
     group_client_cancel_offset_fetch(group);
     request_withdraw_all(&group->in_flight);
-    group_client_settle_commits(group);
+    group_client_settle_commits(group, PST_ERR_CLOSED, "the consumer was closed");
     channel_free(group->channel);
     group->channel = NULL;
 }
@@ -367,6 +416,7 @@ void group_client_free(struct group_client *group)
     membership_free(&group->membership);
     plan_free(group->plan);
     free(group->topics);
+    free(group->topic_errors);
     free(group->watched);
     free(group->wanted);
     free(group);

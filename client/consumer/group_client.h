@@ -50,12 +50,17 @@ struct group_client {
     struct request *current; /* the membership request in flight */
     struct list in_flight;   /* all requests in flight */
     struct timer timer;
+    struct refusals refusals;
+    uint64_t polls;    /* the consumer's count, when the reactor last looked */
+    int64_t polled_us; /* when the reactor last saw the application poll */
 
     /* the subscription */
     const char **topics; /* sorted; the names belong to the metadata cache */
     size_t topic_count;
-    char *pattern;       /* NULL without a pattern */
-    struct regex *regex; /* only in the classic protocol, where the client matches the topics */
+    pst_err_t *topic_errors;    /* the reported error of each topic; NULL if there was none */
+    uint64_t checked_responses; /* the count of Metadata responses when they were checked */
+    char *pattern;              /* NULL without a pattern */
+    struct regex *regex;        /* only in the classic protocol, where the client matches the topics */
     bool pattern_is_new;
     bool listing; /* a Metadata request for all topics is in flight */
     int64_t list_at_us;
@@ -76,6 +81,8 @@ struct group_client {
 
     struct list commits;               /* struct pending_commit */
     struct offset_fetch *offset_fetch; /* the OffsetFetch request in flight */
+    int64_t auto_commit_at_us;         /* 0 until the first interval starts */
+    int64_t recommit_at_us;            /* when to commit even without progress */
 };
 
 /* Sets *ret to NULL if group.id is not set.  Can fail with PST_ERR_INVALID_CONFIG or PST_ERR_NO_MEMORY. */
@@ -87,6 +94,8 @@ void group_client_detach(struct group_client *group);
 
 /* Does all work that is due.  Cheap if there is none. */
 void group_client_pump(struct group_client *group);
+/* Reports an error of the group.  A fatal one ends the membership. */
+void group_client_report(struct group_client *group, pst_err_t code, struct str message);
 /* Forgets the coordinator after it has moved or become unreachable. */
 void group_client_lose_coordinator(struct group_client *group);
 /* Returns the member id and generation to send with commits.  A former member still sends its old ones, so
@@ -149,8 +158,11 @@ struct pending_commit {
     struct list link;
     struct pst_commit *commits; /* one allocation that includes their strings */
     size_t count;
-    bool once;       /* is not retried */
-    bool waited_for; /* the application waits for the commit and frees it */
+    bool once;          /* is not retried */
+    bool waited_for;    /* the application waits for the commit and frees it */
+    bool is_periodic;   /* the next one makes up for it */
+    bool is_new;        /* as in struct consumer_progress */
+    bool emits_failure; /* as an event */
     bool in_flight;
     _Atomic bool settled;
     int64_t deadline_us;
@@ -164,10 +176,15 @@ struct pending_commit {
 
 /* Copies the commits and their strings.  Returns NULL if memory runs out. */
 struct pending_commit *pending_commit_new(const struct pst_commit *commits, size_t count);
+/* Any thread.  The same for what consumer_list_progress lists. */
+struct pending_commit *pending_commit_of_progress(struct pst_consumer *consumer);
 void pending_commit_free(struct pending_commit *pending);
+/* Queues the automatic commit if it is due.  Returns the time of the next one. */
+int64_t group_client_auto_commit(struct group_client *group, int64_t now_us);
 /* Sends the commits that are due.  Returns the time of the next check. */
 int64_t group_client_pump_commits(struct group_client *group, int64_t now_us);
-void group_client_settle_commits(struct group_client *group);
+/* Fails the commits that are not in flight, or all of them if the group client is closing. */
+void group_client_settle_commits(struct group_client *group, pst_err_t code, const char *text);
 /* Fetches the committed offsets of the partitions that start there.  Returns the time of the next check. */
 int64_t group_client_fetch_offsets(struct group_client *group, int64_t now_us);
 void group_client_cancel_offset_fetch(struct group_client *group);

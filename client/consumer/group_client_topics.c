@@ -3,9 +3,12 @@
 
 #include "msg/metadata.h"
 #include "protocol/api.h"
+#include "protocol/error_codes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+#define TOPIC_CREATION_US 1000000 /* a topic that is being created is unknown for a moment */
 
 /* ---- the list of topics ---- */
 
@@ -31,6 +34,9 @@ static bool replace_topics(struct group_client *group, const char **topics, size
         free(topics);
         return false;
     }
+    free(group->topic_errors);
+    group->topic_errors = NULL;
+    group->checked_responses = 0;
     free(group->topics);
     group->topics = topics;
     group->topic_count = kept;
@@ -238,10 +244,49 @@ static bool has_changed(const struct group_client *group)
     return false;
 }
 
+/* Returns false if the error must be reported later. */
+static bool report_subscribed_topic(struct group_client *group, const struct topic *topic, int64_t now_us)
+{
+    struct pst_event event = {
+        .type = PST_EVENT_REFUSED, .code = topic->error, .topic = topic->name, .partition = -1};
+    char text[PST_ERROR_TEXT_BYTES];
+
+    if (topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        if (topic->lacking_since_us == 0 || now_us - topic->lacking_since_us < TOPIC_CREATION_US)
+            return false;
+        events_emit(&group->client->events, event, "topic %s does not exist; the consumer waits for it",
+                    topic->name);
+    }
+    if (topic->error == PST_ERR_NONE || consumer_error_may_pass(topic->error))
+        return true;
+    snprintf(text, sizeof text, "%.100s: %s", topic->name, pst_err_text(topic->error));
+    return consumer_queue_failure(group->consumer, topic->error, topic->name,
+                                  text); /* the cache emits the event */
+}
+
+/* A forbidden or missing topic is never assigned, so no cursor reports it. */
+static void check_subscribed_topics(struct group_client *group, int64_t now_us)
+{
+    struct cluster *cluster = &group->client->cluster;
+
+    if (group->pattern != NULL || group->checked_responses == cluster->response_count)
+        return;
+    group->checked_responses = cluster->response_count;
+    if (group->topic_errors == NULL)
+        group->topic_errors = calloc(group->topic_count + 1, sizeof *group->topic_errors);
+    for (size_t i = 0; group->topic_errors != NULL && i < group->topic_count; i++) {
+        const struct topic *topic = cluster_topic(cluster, group->topics[i], false);
+
+        if (topic->error != group->topic_errors[i] && report_subscribed_topic(group, topic, now_us))
+            group->topic_errors[i] = topic->error;
+    }
+}
+
 int64_t group_client_watch_topics(struct group_client *group, int64_t now_us)
 {
     struct partition_list target = {0};
 
+    check_subscribed_topics(group, now_us);
     if (has_changed(group)) {
         group->watched_count = 0; /* the next group leader starts to watch again */
         membership_request_rebalance(&group->membership);
@@ -278,6 +323,7 @@ bool group_client_resolve(struct group_client *group, struct partition_list *ret
         }
     }
     partition_list_sort(ret);
+    group->membership.knows_target = !group->wanted_unknown;
     if (group->wanted_unknown && group->pattern == NULL)
         cluster_refresh(cluster);
     return true;

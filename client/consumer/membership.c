@@ -1,6 +1,9 @@
 #include "client/consumer/membership.h"
 
+#include "client/core/error.h"
+#include "common/minmax.h"
 #include "protocol/error_codes.h"
+#include "protocol/link/backoff.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,6 +84,7 @@ static void lose_all(struct membership *membership)
     membership->generation = no_generation(membership);
     membership->joined = false;
     membership->rejoin = true;
+    membership->knows_target = membership->announced = false;
     membership->changed = true;
     partition_list_free(&membership->target);
     partition_list_free(&membership->last);
@@ -95,6 +99,7 @@ void membership_subscribe(struct membership *membership, const char *const *topi
     membership->topics = topics;
     membership->topic_count = count;
     membership->wanted = true;
+    membership->fatal = PST_ERR_NONE;
     membership->rejoin = true;
     membership->changed = true;
     if (!membership->config.classic)
@@ -201,8 +206,10 @@ static void reconcile(struct membership *membership)
 {
     struct partition_list owned = {0};
 
-    if (partition_list_equal(&membership->target, &membership->owned))
+    if (partition_list_equal(&membership->target, &membership->owned) &&
+        (membership->announced || !membership->knows_target))
         return;
+    membership->announced = true;
     if (partition_list_add_rest(&owned, &membership->target, NULL))
         begin_change(membership, CHANGE_TAKE, &owned);
     partition_list_free(&owned);
@@ -247,6 +254,7 @@ void membership_sent(struct membership *membership, enum membership_step step, i
     membership->in_flight = true;
     membership->changed = false;
     membership->left = step == MEMBERSHIP_LEAVE;
+    membership->awaits_rebalance = step == MEMBERSHIP_JOIN || step == MEMBERSHIP_SYNC;
     if (step == MEMBERSHIP_JOIN)
         membership->rejoin = false;
     membership->heartbeat_at_us = now_us + membership->config.heartbeat_interval_us;
@@ -256,6 +264,7 @@ void membership_sent(struct membership *membership, enum membership_step step, i
 
 static void succeeded(struct membership *membership)
 {
+    membership->confirmed = true;
     membership->in_flight = false;
     membership->failures = 0;
     membership->not_before_us = 0;
@@ -263,9 +272,12 @@ static void succeeded(struct membership *membership)
 
 void membership_joined(struct membership *membership, struct str id, int32_t generation)
 {
+    unsigned failures = membership->failures;
+
     succeeded(membership);
     set_id(membership, id);
     take_generation(membership, generation);
+    membership->failures = failures; /* the backoff keeps growing until a sync succeeds too */
     membership->joined = true;
 }
 
@@ -325,16 +337,38 @@ void membership_left(struct membership *membership)
         membership->id[0] = '\0';
 }
 
-static enum membership_verdict try_step_later(struct membership *membership, int64_t now_us)
+void membership_stop(struct membership *membership, pst_err_t code)
 {
-    int64_t pause_us = membership->config.retry_us;
+    membership->fatal = code;
+    membership->wanted = membership->in_flight = membership->left = false;
+    lose_all(membership);
+}
 
-    for (unsigned i = 0; i < membership->failures && pause_us < membership->config.retry_us_max; i++)
-        pause_us *= 2;
-    membership->failures++;
-    membership->not_before_us = now_us + pause_us;
+bool membership_check_session(struct membership *membership, int64_t now_us, int64_t *ret_wake_us)
+{
+    const struct membership_config *config = &membership->config;
+
+    if (membership->confirmed)
+        membership->session_ends_us = now_us + max_i64(config->session_us, 2 * config->heartbeat_interval_us);
+    membership->confirmed = false;
+    *ret_wake_us = INT64_MAX;
+    if (!membership->wanted || !membership_is_in(membership) ||
+        (membership->in_flight && membership->awaits_rebalance))
+        return true;
+    if (now_us < membership->session_ends_us) {
+        *ret_wake_us = membership->session_ends_us;
+        return true;
+    }
+    membership->in_flight = membership->left = false;
+    lose_all(membership);
+    return false;
+}
+
+static void try_step_later(struct membership *membership, int64_t now_us)
+{
+    membership->not_before_us = now_us + backoff_us(membership->config.retry_us,
+                                                    membership->config.retry_us_max, membership->failures++);
     membership->heartbeat_at_us = membership->not_before_us;
-    return MEMBERSHIP_CONTINUES;
 }
 
 enum membership_verdict membership_refused(struct membership *membership, enum membership_step step,
@@ -342,12 +376,15 @@ enum membership_verdict membership_refused(struct membership *membership, enum m
 {
     membership->in_flight = false;
     membership->left = false;
-    if (step == MEMBERSHIP_JOIN)
+    if (step == MEMBERSHIP_JOIN || step == MEMBERSHIP_SYNC) { /* the leader cannot repeat its assignment */
+        membership->joined = false;
         membership->rejoin = true;
+    }
     if (!membership->config.classic)
         membership->changed = true; /* the coordinator may not have received the request */
     switch (code) {
     case KAFKA_REBALANCE_IN_PROGRESS:
+        membership->confirmed = true;
         membership->joined = false;
         membership->rejoin = true;
         return MEMBERSHIP_CONTINUES;
@@ -368,14 +405,18 @@ enum membership_verdict membership_refused(struct membership *membership, enum m
         try_step_later(membership, now_us);
         return MEMBERSHIP_SEEKS_COORDINATOR;
     default:
-        if (pst_err_is_retriable(code))
-            return try_step_later(membership, now_us);
-        if (step == MEMBERSHIP_LEAVE) { /* the session timeout will remove the member */
-            membership_left(membership);
-            return MEMBERSHIP_CONTINUES;
-        }
-        membership->wanted = false;
-        lose_all(membership);
+        break;
+    }
+    if (step == MEMBERSHIP_LEAVE && error_action(code) != ERROR_RETRY) {
+        membership_left(membership); /* the session timeout will remove the member */
+        return MEMBERSHIP_CONTINUES;
+    }
+    if (error_action(code) == ERROR_FATAL) {
+        membership_stop(membership, code);
         return MEMBERSHIP_FAILED;
     }
+    if (code == KAFKA_GROUP_ID_NOT_FOUND) /* only a join can create the group again */
+        lose_all(membership);
+    try_step_later(membership, now_us);
+    return error_action(code) == ERROR_RETRY ? MEMBERSHIP_CONTINUES : MEMBERSHIP_REFUSED;
 }

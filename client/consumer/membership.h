@@ -30,6 +30,7 @@ enum membership_step {
 enum membership_verdict {
     MEMBERSHIP_CONTINUES,
     MEMBERSHIP_SEEKS_COORDINATOR, /* the coordinator has moved or is unreachable */
+    MEMBERSHIP_REFUSED,           /* report the error; the member tries again */
     MEMBERSHIP_FAILED,            /* report the error, and stay idle until the next subscribe */
 };
 
@@ -46,6 +47,7 @@ struct membership_config {
     int64_t heartbeat_interval_us; /* consumer protocol: used until the coordinator sets it */
     int64_t retry_us;              /* the first backoff; it doubles up to retry_us_max */
     int64_t retry_us_max;
+    int64_t session_us;
 };
 
 struct membership {
@@ -57,12 +59,18 @@ struct membership {
     bool rejoin;              /* classic: a rebalance is due */
     bool joined;              /* classic: JoinGroup has succeeded, and SyncGroup has not yet */
     bool changed;             /* consumer protocol: the next heartbeat sends all fields */
+    bool awaits_rebalance;    /* the request in flight is a join or sync, which may take minutes */
     bool left;                /* the request in flight is a leave */
     char id[MEMBER_ID_BYTES]; /* "" until it has one */
     int32_t generation;       /* or member epoch; -1 (classic) or 0 (consumer) if not a member */
     int64_t heartbeat_at_us;
     int64_t not_before_us;
     unsigned failures;
+    pst_err_t fatal; /* the error that has stopped the member until the next subscribe, or 0 */
+    bool confirmed;  /* the coordinator has confirmed the membership since membership_check_session */
+    int64_t session_ends_us;
+    bool knows_target; /* consumer protocol: the owner sets it if `target` lacks no topic */
+    bool announced;    /* consumer protocol: this membership has had an assignment, perhaps an empty one */
 
     /* The membership under which the application has consumed: the current or the last one. */
     char last_id[MEMBER_ID_BYTES];
@@ -110,6 +118,13 @@ void membership_retarget(struct membership *membership, struct partition_list *t
 void membership_left(struct membership *membership);
 enum membership_verdict membership_refused(struct membership *membership, enum membership_step step,
                                            pst_err_t code, int64_t now_us);
+
+/* Ends the membership after a fatal error.  The response to any request in flight must not be reported. */
+void membership_stop(struct membership *membership, pst_err_t code);
+/* Call this after each response, and at *ret_wake_us.  Returns false if the coordinator has been silent for a
+ * whole session, and may have given the partitions to others.  The member then loses them, and the response
+ * to any request in flight must not be reported. */
+bool membership_check_session(struct membership *membership, int64_t now_us, int64_t *ret_wake_us);
 
 /* The application has applied change `number`. */
 void membership_change_done(struct membership *membership, uint64_t number, int64_t now_us);

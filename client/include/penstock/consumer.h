@@ -32,6 +32,7 @@ struct pst_message {
     int64_t offset;       /* of the record, or the end offset with PST_ERR_PARTITION_EOF */
     int64_t timestamp_ms; /* -1 if there is none */
     bool log_append_time; /* the broker set the timestamp, not the producer */
+    uint32_t generation;  /* private to the library; 0 in a message that you fill in yourself */
     const void *key;      /* NULL for a null key */
     size_t key_bytes;
     const void *value; /* NULL for a null value (a tombstone) */
@@ -53,6 +54,17 @@ PST_PUBLIC void pst_consumer_free(struct pst_consumer *consumer);
 PST_PUBLIC pst_err_t pst_consumer_assign(struct pst_consumer *consumer,
                                          const struct pst_assignment *assignments, size_t count,
                                          struct pst_error *error);
+/* Adds partitions to a manual assignment.  The others keep their positions and prefetched records.  Returns
+ * PST_ERR_INVALID_ARGUMENT, and adds none, if one of them is already assigned. */
+PST_PUBLIC pst_err_t pst_consumer_incremental_assign(struct pst_consumer *consumer,
+                                                     const struct pst_assignment *assignments, size_t count,
+                                                     struct pst_error *error);
+/* Removes partitions from a manual assignment.  With a group.id and enable.auto.commit, it first commits the
+ * records that are done, which blocks for up to request.timeout.ms.  Returns PST_ERR_UNKNOWN_PARTITION, and
+ * removes none, if one of them is not assigned. */
+PST_PUBLIC pst_err_t pst_consumer_incremental_unassign(struct pst_consumer *consumer,
+                                                       const struct pst_partition_name *partitions,
+                                                       size_t count, struct pst_error *error);
 /* Moves the position to an offset or to PST_OFFSET_*, and discards prefetched records.  Returns
  * PST_ERR_UNKNOWN_PARTITION if the partition is not assigned. */
 PST_PUBLIC pst_err_t pst_consumer_seek(struct pst_consumer *consumer, const char *topic, int32_t partition,
@@ -71,7 +83,8 @@ PST_PUBLIC pst_err_t pst_consumer_position(struct pst_consumer *consumer, const 
 PST_PUBLIC pst_err_t pst_consumer_bounds(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                          int64_t *ret_low, int64_t *ret_high, int64_t *ret_last_stable,
                                          struct pst_error *error);
-/* A paused partition is not fetched, and poll returns none of its records.  Prefetched records are kept. */
+/* A paused partition is not fetched, and poll returns none of its records.  Paused partitions keep
+ * up to half of fetch.max.bytes of prefetched records, and fetch the rest again when they resume. */
 PST_PUBLIC pst_err_t pst_consumer_pause(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                         struct pst_error *error);
 PST_PUBLIC pst_err_t pst_consumer_resume(struct pst_consumer *consumer, const char *topic, int32_t partition,
@@ -83,13 +96,13 @@ PST_PUBLIC pst_err_t pst_consumer_resume(struct pst_consumer *consumer, const ch
  * - PST_ERR_TIMED_OUT if no record arrived;
  * - PST_ERR_PARTITION_EOF, with topic, partition and offset set in *ret, once each time the consumer
  *   reaches the end of a partition (only with enable.partition.eof);
- * - any other error once, with topic and partition set in *ret.  The topic is NULL if the error does not
- *   concern one partition.
+ * - any other error, with topic and partition set in *ret, or NULL and -1 if it concerns none.
  *
- * Retriable errors are retried in the background and not returned.  Unspecific errors
- * (UNKNOWN_SERVER_ERROR, or an unknown code from a newer broker) and CORRUPT_MESSAGE (the broker's log is
- * damaged at this offset) are also retried, and are returned once if they persist.  Other errors stop the
- * partition until the next seek. */
+ * Keep polling after an error, unless pst_err_is_fatal is true for it.  The consumer retries every failed
+ * request.  Poll returns a refusal, such as a missing permission, once.  It returns UNKNOWN_SERVER_ERROR,
+ * unknown codes, malformed responses and CORRUPT_MESSAGE once if they persist, and other retriable errors
+ * never.  Only these errors stop their partition until the next seek: PST_ERR_CORRUPT, and with
+ * auto.offset.reset=none also PST_ERR_NO_OFFSET, OFFSET_OUT_OF_RANGE and PST_ERR_LOG_TRUNCATED. */
 PST_PUBLIC pst_err_t pst_consumer_poll(struct pst_consumer *consumer, int64_t timeout_ms,
                                        struct pst_message *ret, struct pst_error *error);
 /* Like pst_consumer_poll, but gets up to `room` records of one partition, which is faster for small
@@ -103,11 +116,51 @@ PST_PUBLIC void pst_consumer_wakeup(struct pst_consumer *consumer);
 /* Gets a file descriptor for poll(2), epoll or an event library.  It becomes readable when
  * pst_consumer_poll may have something to return.  Then call pst_consumer_poll with a timeout of 0 until
  * it returns PST_ERR_TIMED_OUT, which resets the descriptor.  The consumer owns the descriptor: do not
- * read or close it.  A group member must still poll within max.poll.interval.ms, and automatic commits
- * happen only during a poll. */
+ * read or close it.  It also becomes readable when a group member has to poll to stay in its group, so
+ * the loop needs no timer. */
 PST_PUBLIC pst_err_t pst_consumer_fd(struct pst_consumer *consumer, int *ret_fd, struct pst_error *error);
 /* Gets the header at `index` of a message that is still valid.  Returns false if there is no such header. */
 PST_PUBLIC bool pst_message_header(const struct pst_message *message, size_t index, struct pst_header *ret);
+
+/* Keeps a record of the last poll valid until pst_message_release, even after the client is freed.  The bytes
+ * are not copied: the record holds the whole fetch response or decompression buffer that it lies in.  Copy a
+ * record that you keep for long. */
+PST_PUBLIC pst_err_t pst_consumer_keep(struct pst_consumer *consumer, const struct pst_message *message,
+                                       const struct pst_message **ret, struct pst_error *error);
+/* Frees what pst_consumer_keep returned, on any thread.  Does not mark the record.  Accepts NULL. */
+PST_PUBLIC void pst_message_release(const struct pst_message *message);
+
+/* Offsets and the lag are -1 while they are unknown. */
+struct pst_partition_stats {
+    const char *topic;
+    int32_t partition;
+    bool paused;
+    int64_t position;
+    int64_t committed;  /* as last read or written by this consumer */
+    int64_t end;        /* what PST_OFFSET_END stood for in the last fetch response */
+    int64_t lag;        /* end - position */
+    int64_t unfinished; /* with a group.id: records that poll has returned and that are not done */
+    uint64_t prefetched_bytes;
+};
+
+/* The counters start when the consumer is created.  Later releases may append fields. */
+struct pst_consumer_stats {
+    const struct pst_partition_stats *partitions; /* the assignment, sorted by topic and partition */
+    size_t partition_count;
+    uint64_t prefetched_bytes; /* now */
+    uint64_t records;          /* that poll has returned */
+    uint64_t fetches;
+    uint64_t fetched_bytes; /* of batches, before decompression */
+    uint64_t commits;       /* that succeeded */
+    uint64_t failed_commits;
+    uint64_t rebalances; /* assignments from the group */
+    uint64_t resets;     /* positions that auto.offset.reset has replaced */
+    uint64_t truncations;
+};
+
+/* Any thread may call this while the consumer exists.  Free the result with pst_result_free. */
+PST_PUBLIC pst_err_t pst_consumer_stats(struct pst_consumer *consumer, const struct pst_consumer_stats **ret,
+                                        struct pst_error *error);
 
 /* ---- consumer groups ----
  *
@@ -117,18 +170,29 @@ PST_PUBLIC bool pst_message_header(const struct pst_message *message, size_t ind
  * Assignment changes are applied inside pst_consumer_poll, which may then exceed its timeout.
  *
  * A member that does not poll for max.poll.interval.ms loses its partitions until it polls again.  Until
- * then its commits are rejected, because other members may have consumed further.  Poll returns a fatal
- * membership error once, for example if another member has the same group.instance.id or authorization
- * fails.  Subscribe again to rejoin.
+ * then its commits are rejected, because other members may have consumed further.  A member also loses
+ * its partitions if no heartbeat succeeds for session.timeout.ms.  After a fatal error, for example if
+ * another member has the same group.instance.id, every poll returns that error until you subscribe again.
  *
  * A partition starts at the group's committed offset, or else as set by auto.offset.reset.  With
- * enable.auto.commit, positions are committed every auto.commit.interval.ms, before partitions are
- * revoked, and when the consumer is closed.  Every record that an earlier poll returned counts as
- * processed. */
+ * enable.auto.commit, the consumer commits every auto.commit.interval.ms in the background, before partitions
+ * are revoked, and when it is closed.  A failure causes PST_EVENT_COMMIT_FAILED.  A commit ends before the
+ * first record that is not done.  By default, a record is done at the next poll or close. */
+
+/* With enable.auto.offset.store=false, a record is done once it is marked.  Mark every record, in any order
+ * and on any thread, while the consumer exists.  The record's bytes need not be valid any more, so a copy of
+ * the struct is enough.  If poll has returned the offset again since, after a seek or a rebalance, the old
+ * message marks nothing.  Returns PST_ERR_UNKNOWN_PARTITION if the partition is no longer assigned; its new
+ * owner then reads the record again. */
+PST_PUBLIC pst_err_t pst_consumer_mark(struct pst_consumer *consumer, const struct pst_message *message,
+                                       struct pst_error *error);
+/* Marks the record and all earlier ones of its partition. */
+PST_PUBLIC pst_err_t pst_consumer_mark_through(struct pst_consumer *consumer,
+                                               const struct pst_message *message, struct pst_error *error);
 
 enum pst_rebalance {
     PST_REBALANCE_ASSIGNED, /* new partitions; none has been read yet, so the callback can seek */
-    PST_REBALANCE_REVOKED,  /* partitions about to be removed; the callback can still commit */
+    PST_REBALANCE_REVOKED,  /* partitions about to be removed; the callback can still mark and commit */
     PST_REBALANCE_LOST,     /* partitions that another member may already own; commits fail */
 };
 
@@ -182,7 +246,8 @@ struct pst_commit {
     }
 
 /* Commits offsets and blocks until the coordinator responds.  A consumer that has just subscribed first
- * waits until it has joined.  If commits is NULL, commits the positions of all assigned partitions.
+ * waits until it has joined.  If commits is NULL, commits the positions of all assigned partitions;
+ * with enable.auto.offset.store=false, only up to the first record that is not marked.
  * Returns the first error among the outcomes.  Kafka errors such as UNKNOWN_MEMBER_ID and
  * ILLEGAL_GENERATION mean that the partitions now belong to another member, or that the consumer has
  * unsubscribed.  A consumer that uses pst_consumer_assign is not a member, so its commits are rejected
@@ -236,9 +301,9 @@ PST_PUBLIC pst_err_t pst_consumer_membership(struct pst_consumer *consumer, cons
 
 /* Commits (with enable.auto.commit), revokes all partitions and leaves the group, so that the other
  * members need not wait for session.timeout.ms.  Blocks for at most timeout_ms; the consumer is closed
- * even if the result is PST_ERR_TIMED_OUT.  A static member (group.instance.id) stays in the group until
- * its session times out.  Afterwards, only pst_consumer_free may be called.  pst_consumer_free closes a
- * consumer that is still open, which blocks for at most a few seconds. */
+ * whatever the result, which is the error of the commit if that failed.  A static member (group.instance.id)
+ * stays in the group until its session times out.  Afterwards, only pst_consumer_free may be called.
+ * pst_consumer_free closes a consumer that is still open, which blocks for at most a few seconds. */
 PST_PUBLIC pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms,
                                         struct pst_error *error);
 

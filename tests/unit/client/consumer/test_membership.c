@@ -10,6 +10,7 @@
 
 #define INTERVAL_US 3000000
 #define RETRY_US    100000
+#define SESSION_US  45000000
 
 static const char *const topics[] = {"a", "b"};
 
@@ -24,7 +25,8 @@ static struct fixture prepare(bool classic, bool cooperative)
                                        .cooperative = cooperative,
                                        .heartbeat_interval_us = INTERVAL_US,
                                        .retry_us = RETRY_US,
-                                       .retry_us_max = 8 * RETRY_US};
+                                       .retry_us_max = 8 * RETRY_US,
+                                       .session_us = SESSION_US};
     struct fixture f = {.now_us = 1000};
 
     membership_init(&f.m, &config);
@@ -267,9 +269,7 @@ static void a_lost_heartbeat_is_repeated_soon(void **state)
 
 static void a_fatal_error_ends_the_membership_until_the_next_subscription(void **state)
 {
-    static const pst_err_t codes[] = {KAFKA_FENCED_INSTANCE_ID, KAFKA_GROUP_AUTHORIZATION_FAILED,
-                                      KAFKA_INCONSISTENT_GROUP_PROTOCOL, KAFKA_GROUP_MAX_SIZE_REACHED,
-                                      PST_ERR_UNSUPPORTED};
+    static const pst_err_t codes[] = {KAFKA_FENCED_INSTANCE_ID, KAFKA_INVALID_SESSION_TIMEOUT};
 
     (void)state;
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
@@ -281,6 +281,63 @@ static void a_fatal_error_ends_the_membership_until_the_next_subscription(void *
         assert_int_equal(next(&f), MEMBERSHIP_REST);
         membership_subscribe(&f.m, topics, 2);
         assert_int_equal(next(&f), MEMBERSHIP_JOIN);
+        membership_free(&f.m);
+    }
+}
+
+static void a_refused_member_keeps_its_partitions_and_tries_again(void **state)
+{
+    static const pst_err_t codes[] = {KAFKA_GROUP_AUTHORIZATION_FAILED, KAFKA_UNKNOWN_SERVER_ERROR,
+                                      KAFKA_GROUP_MAX_SIZE_REACHED, PST_ERR_BAD_RESPONSE};
+    struct fixture f = prepare(true, false);
+
+    (void)state;
+    join_classic(&f, 2);
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        f.now_us += INTERVAL_US;
+        assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT);
+        assert_int_equal(membership_refused(&f.m, MEMBERSHIP_HEARTBEAT, codes[i], f.now_us),
+                         MEMBERSHIP_REFUSED);
+        assert_int_equal(next(&f), MEMBERSHIP_REST);
+        assert_int_equal(f.m.owned.count, 2);
+    }
+    membership_free(&f.m);
+}
+
+static void a_failed_sync_leads_to_a_new_join_with_growing_backoff(void **state)
+{
+    struct fixture f = prepare(true, false);
+
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(next(&f), MEMBERSHIP_JOIN);
+        membership_joined(&f.m, STR_LITERAL("me"), 1);
+        assert_int_equal(next(&f), MEMBERSHIP_SYNC);
+        membership_refused(&f.m, MEMBERSHIP_SYNC, KAFKA_NOT_COORDINATOR, f.now_us);
+        f.now_us += (RETRY_US << i) - 1;
+        assert_int_equal(next(&f), MEMBERSHIP_REST);
+        f.now_us++;
+    }
+    membership_free(&f.m);
+}
+
+static void a_silent_coordinator_ends_the_session_except_during_a_join(void **state)
+{
+    (void)state;
+    for (int joins = 0; joins < 2; joins++) {
+        struct fixture f = prepare(true, true);
+        int64_t ends_us, wake_us;
+
+        join_classic(&f, 2);
+        assert_true(membership_check_session(&f.m, f.now_us, &ends_us));
+        assert_int_equal(ends_us, f.now_us + SESSION_US);
+        if (joins)
+            membership_request_rebalance(&f.m);
+        f.now_us = ends_us - 1;
+        assert_int_equal(next(&f), joins ? MEMBERSHIP_JOIN : MEMBERSHIP_HEARTBEAT);
+        assert_true(membership_check_session(&f.m, f.now_us, &wake_us));
+        assert_int_equal(membership_check_session(&f.m, ends_us, &wake_us), joins);
+        assert_int_equal(f.m.change, joins ? CHANGE_TAKE : CHANGE_LOSE);
         membership_free(&f.m);
     }
 }
@@ -456,6 +513,9 @@ int main(void)
         cmocka_unit_test(retriable_errors_are_retried_with_growing_backoff),
         cmocka_unit_test(a_lost_heartbeat_is_repeated_soon),
         cmocka_unit_test(a_fatal_error_ends_the_membership_until_the_next_subscription),
+        cmocka_unit_test(a_refused_member_keeps_its_partitions_and_tries_again),
+        cmocka_unit_test(a_failed_sync_leads_to_a_new_join_with_growing_backoff),
+        cmocka_unit_test(a_silent_coordinator_ends_the_session_except_during_a_join),
         cmocka_unit_test(leaving_does_not_wait_for_others_to_join),
         cmocka_unit_test(a_lost_leave_is_retried),
         cmocka_unit_test(a_member_that_does_not_poll_is_out_until_it_does),
