@@ -84,6 +84,39 @@ static bool is_named_partition(struct replica_query *query, const struct metadat
 
 /* ---- forwarding ---- */
 
+/* The response for all partitions leaves out those that have a leader by now. Without memory they stay out.
+ */
+static void add_elected_partitions(const struct forced_election *election,
+                                   struct elect_leaders_response_replica_election_result *listed)
+{
+    const struct metadata_topic *topic = metadata_topic_find(election->first_image, listed->topic);
+    struct elect_leaders_response_partition_result *results;
+    int32_t count = listed->partition_result_count;
+    size_t leaderless = 0;
+    bool *is_listed;
+
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++)
+        leaderless += topic->partitions[i]->leader == METADATA_NO_LEADER;
+    if (leaderless == 0)
+        return;
+    results = arena_array(election->call->arena, (size_t)count + leaderless, sizeof *results);
+    is_listed = arena_array(election->call->arena, (size_t)topic->partition_count, sizeof *is_listed);
+    if (results == NULL || is_listed == NULL)
+        return;
+    for (int32_t i = 0; i < count; i++) {
+        results[i] = listed->partition_result[i];
+        if (results[i].partition_id >= 0 && results[i].partition_id < topic->partition_count)
+            is_listed[results[i].partition_id] = true;
+    }
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        if (!is_listed[i] && topic->partitions[i]->leader == METADATA_NO_LEADER)
+            results[count++] = (struct elect_leaders_response_partition_result){.partition_id = i,
+                                                                                .error_message = str_null()};
+    }
+    listed->partition_result = results;
+    listed->partition_result_count = count;
+}
+
 /* The chosen replica asks for its election itself, so the controller finds nothing left to do. */
 static void respond_elected(struct forwarding *forwarding, int16_t error, const void *message)
 {
@@ -91,9 +124,10 @@ static void respond_elected(struct forwarding *forwarding, int16_t error, const 
     const struct elect_leaders_response *response = message;
 
     for (int32_t i = 0; error == KAFKA_NONE && i < response->replica_election_results_count; i++) {
-        const struct elect_leaders_response_replica_election_result *topic =
-            &response->replica_election_results[i];
+        struct elect_leaders_response_replica_election_result *topic = &response->replica_election_results[i];
 
+        if (election->named == NULL)
+            add_elected_partitions(election, topic);
         for (int32_t k = 0; k < topic->partition_result_count; k++) {
             struct elect_leaders_response_partition_result *result = &topic->partition_result[k];
 
