@@ -46,9 +46,7 @@ int32_t replica_log_last_epoch(const struct replica_log *log)
     return log->epoch_count == 0 ? UNKNOWN_EPOCH : log->epochs[0].epoch;
 }
 
-/* Returns the epoch of the record just below `offset`, which is unknown if that record is deleted or older
- * than the listed epochs. */
-static int32_t epoch_below(const struct replica_log *log, int64_t offset)
+int32_t replica_log_epoch_below(const struct replica_log *log, int64_t offset)
 {
     for (unsigned i = 0; i < log->epoch_count; i++) {
         if (log->epochs[i].start_offset < offset)
@@ -59,11 +57,16 @@ static int32_t epoch_below(const struct replica_log *log, int64_t offset)
 
 /* Two logs that have a record of the same epoch at the same offset are equal up to it. A record of an
  * unknown epoch is old, and counts as equal. */
+bool replica_log_reaches(const struct replica_log *log, int64_t offset, int32_t epoch)
+{
+    int32_t ours = replica_log_epoch_below(log, offset);
+
+    return offset <= log->end_offset && (ours == epoch || ours == UNKNOWN_EPOCH || epoch == UNKNOWN_EPOCH);
+}
+
 static bool has_prefix_of(const struct replica_log *log, const struct replica_log *other, int64_t offset)
 {
-    int32_t ours = epoch_below(log, offset), theirs = epoch_below(other, offset);
-
-    return offset <= log->end_offset && (ours == theirs || ours == UNKNOWN_EPOCH || theirs == UNKNOWN_EPOCH);
+    return replica_log_reaches(log, offset, replica_log_epoch_below(other, offset));
 }
 
 int64_t replica_log_surplus(const struct replica_log *log, const struct replica_log *leader)
@@ -92,7 +95,8 @@ struct committed_point {
 
 static bool has_later_commit(const struct replica_log *log, const struct replica_log *other)
 {
-    int32_t ours = epoch_below(log, log->high_watermark), theirs = epoch_below(other, other->high_watermark);
+    int32_t ours = replica_log_epoch_below(log, log->high_watermark),
+            theirs = replica_log_epoch_below(other, other->high_watermark);
 
     return ours != theirs ? ours > theirs : log->high_watermark > other->high_watermark;
 }
@@ -106,7 +110,7 @@ static struct committed_point find_committed_point(const struct replica_report *
 
         if (!replica_is_described(&reports[i]))
             continue;
-        if (epoch_below(log, log->high_watermark) == UNKNOWN_EPOCH) {
+        if (replica_log_epoch_below(log, log->high_watermark) == UNKNOWN_EPOCH) {
             if (log->high_watermark > point.deleted_offset)
                 point.deleted_offset = log->high_watermark;
         } else if (point.log == NULL || has_later_commit(log, point.log)) {

@@ -39,6 +39,7 @@ struct replica_report {
     int32_t broker_id;
     enum replica_state state;
     struct replica_log log; /* if replica_is_described */
+    bool is_covered; /* it is absent, but the asking replica has all that was committed before it left */
 };
 
 static inline bool replica_is_described(const struct replica_report *report)
@@ -54,6 +55,11 @@ void replica_report_read(struct replica_report *report,
 
 /* Returns the leader epoch of the last record, or -1 if there is no record. */
 int32_t replica_log_last_epoch(const struct replica_log *log);
+/* Returns the epoch of the record just below `offset`, or -1 if that record is deleted or older than the
+ * listed epochs. */
+int32_t replica_log_epoch_below(const struct replica_log *log, int64_t offset);
+/* Returns true if `log` begins with the log that ended at `offset` with a record of `epoch`. */
+bool replica_log_reaches(const struct replica_log *log, int64_t offset, int32_t epoch);
 /* Returns the number of offsets at the end of `log` that `leader` lacks or has with other records. */
 int64_t replica_log_surplus(const struct replica_log *log, const struct replica_log *leader);
 /* Returns the described replica with the most complete log, or NULL if none is described. Among equal logs

@@ -137,6 +137,7 @@ static enum pst_status apply_snapshot(struct quorum_metadata *quorum, struct sna
     image_change_end(&quorum->replay.change);
     quorum->is_changing = false;
     quorum->replay.in_transaction = false;
+    quorum->replay.snapshot_end = id.offset;
     status = begin_quorum_change(quorum);
     if (status == PST_OK)
         status = image_change_clear(&quorum->replay.change);
@@ -279,6 +280,7 @@ static enum pst_status load_copy(struct quorum_metadata *quorum, struct snapshot
     struct replay *replay = &quorum->replay;
     enum pst_status status = begin_quorum_change(quorum);
 
+    replay->snapshot_end = id.offset;
     if (status == PST_OK)
         status = snapshot_file_read(quorum->copy_dir, id, read_quorum_batch, replay, reason);
     if (status == PST_OK) {

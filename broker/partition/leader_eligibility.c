@@ -51,6 +51,16 @@ static bool has_replica_in_state(const struct metadata_partition *partition,
     return false;
 }
 
+const struct replica_report *replica_awaited(const struct metadata_partition *partition,
+                                             const struct replica_report *reports)
+{
+    for (int32_t i = 0; i < partition->replica_count; i++) {
+        if (reports[i].state == REPLICA_ABSENT && !reports[i].is_covered)
+            return &reports[i];
+    }
+    return NULL;
+}
+
 static bool is_marked_for_loss(const struct metadata_partition *partition, int32_t broker_id)
 {
     enum replica_mark mark = replica_mark_of(partition, broker_id);
@@ -85,7 +95,7 @@ enum replica_verdict replica_verdict_of(const struct metadata_partition *partiti
     if (has_replica_in_state(partition, reports, REPLICA_SILENT) ||
         has_replica_in_state(partition, reports, REPLICA_UNSETTLED))
         return VERDICT_WAIT;
-    if (!is_forced && has_replica_in_state(partition, reports, REPLICA_ABSENT))
+    if (!is_forced && replica_awaited(partition, reports) != NULL)
         return VERDICT_WAIT;
     best = replica_best(reports, (unsigned)partition->replica_count, last_leader);
     return best != NULL && best->broker_id == broker_id ? VERDICT_CHOSEN : VERDICT_WAIT;

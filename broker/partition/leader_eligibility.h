@@ -19,7 +19,8 @@ enum replica_mark {
     MARK_UNAVAILABLE, /* the replica must not lead now, but is not known to have lost records */
     MARK_FULL,        /* its disk is full; the leader keeps it out of the ISR */
     MARK_INCOMPLETE,  /* records are missing at the end of its log; Kafka's directory id LOST */
-    MARK_GAPS,        /* records are missing before the end, and fetching does not restore them */
+    MARK_GAPS, /* records are missing before the end, and fetching does not restore them; only an earlier
+                  release sets it, but the metadata may still have it after an upgrade */
 };
 
 /* What the comparison of the logs means for one replica of a partition without a leader. */
@@ -50,6 +51,9 @@ bool replica_is_eligible(const struct metadata_partition *partition, int32_t bro
  * order. With `is_forced`, the election does not wait for absent replicas. */
 enum replica_verdict replica_verdict_of(const struct metadata_partition *partition, int32_t broker_id,
                                         const struct replica_report *reports, bool is_forced);
+/* Returns the first absent replica for which an election must wait, or NULL. */
+const struct replica_report *replica_awaited(const struct metadata_partition *partition,
+                                             const struct replica_report *reports);
 /* Returns true if a chosen replica that has lost its mark may ask the controller for the election. That
  * request names no epoch, so the reports must show that no replica has seen a later one. */
 bool replica_may_request_election(const struct metadata_partition *partition,

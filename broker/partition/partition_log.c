@@ -1,12 +1,14 @@
 #include "broker/partition/partition_log.h"
 
 #include "broker/log/damage.h"
+#include "broker/log/files/epoch_cache.h"
 #include "broker/log/log_tier.h"
 #include "broker/log/lookup/lookup.h"
 #include "broker/partition/partition_internal.h"
 #include "broker/tier/remote/catalog.h"
 #include "common/minmax.h"
 #include "protocol/offset_times.h"
+#include "protocol/replica_log.h"
 
 /* ---- the log's state ---- */
 
@@ -135,19 +137,24 @@ bool partition_epoch_end(struct partition *partition, int32_t epoch, int32_t cur
     return true;
 }
 
-int32_t partition_last_epochs(struct partition *partition, struct epoch_entry *ret, unsigned count_max,
-                              struct log_offsets *ret_offsets)
+bool partition_describe_log(struct partition *partition, struct replica_log *ret)
 {
+    struct epoch_entry epochs[REPLICA_LOG_EPOCHS];
+    struct log_offsets offsets;
     unsigned pin;
-    struct log *log = partition_pin_log(partition, &pin);
-    unsigned count;
+    struct log *log = partition_is_stalled(partition) ? NULL : partition_pin_log(partition, &pin);
 
     if (log == NULL)
-        return -1;
-    *ret_offsets = log_offsets(log);
-    count = log_last_epochs(log, ret, count_max);
+        return false;
+    offsets = log_offsets(log);
+    ret->end_offset = offsets.end;
+    ret->high_watermark = offsets.high_watermark;
+    ret->is_damaged = (atomic_load(&partition->faults) & (PARTITION_DAMAGED | PARTITION_HAS_GAPS)) != 0;
+    ret->epoch_count = log_last_epochs(log, epochs, REPLICA_LOG_EPOCHS);
     partition_unpin_log(partition, pin);
-    return (int32_t)count;
+    for (unsigned i = 0; i < ret->epoch_count; i++)
+        ret->epochs[i] = (struct replica_epoch){epochs[i].epoch, epochs[i].start_offset};
+    return true;
 }
 
 static const struct listed_offset no_offset = {-1, -1, -1};

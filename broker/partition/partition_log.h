@@ -9,7 +9,7 @@
 
 #include "broker/partition/partition.h"
 
-struct epoch_entry;
+struct replica_log;
 struct log_lookup;
 
 /* ---- the log's state; these succeed for a log whose directory has failed too, because it is in memory ----
@@ -51,10 +51,9 @@ MUST_CHECK bool partition_offsets(struct partition *partition, struct log_offset
 MUST_CHECK enum pst_status partition_leader_offsets(struct partition *partition, struct log_offsets *ret);
 MUST_CHECK bool partition_epoch_end(struct partition *partition, int32_t epoch, int32_t current_epoch,
                                     int32_t *ret_epoch, int64_t *ret_end_offset);
-/* Lists the last epochs that have records, newest first, together with the offsets of the same log. Returns
- * their number, or -1 if the log is unusable. */
-int32_t partition_last_epochs(struct partition *partition, struct epoch_entry *ret, unsigned count_max,
-                              struct log_offsets *ret_offsets);
+/* Describes the end of the log for an election. Returns false if the log is unusable or its disk is stalled.
+ */
+MUST_CHECK bool partition_describe_log(struct partition *partition, struct replica_log *ret);
 
 /* Each field is -1 if it does not apply. */
 struct listed_offset {

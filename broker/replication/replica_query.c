@@ -97,8 +97,7 @@ static bool select_queried_partitions(struct replica_query *query)
 
 /* ---- sending ---- */
 
-/* Returns NULL if the broker has no replica of the partition. */
-static struct replica_report *report_of_broker(const struct queried_partition *queried, int32_t broker_id)
+struct replica_report *replica_query_report(const struct queried_partition *queried, int32_t broker_id)
 {
     for (int32_t i = 0; i < queried->partition->replica_count; i++) {
         if (queried->partition->replicas[i] == broker_id)
@@ -123,7 +122,7 @@ static void take_replica_logs(struct peer_request *request, link_err_t error, co
     (void)text; /* the connection has logged it */
     for (int32_t i = 0; i < query->body.topics_count && error == LINK_ERR_NONE; i++) {
         for (int32_t k = 0; k < query->body.topics[i].partitions_count; k++) {
-            struct replica_report *report = report_of_broker(queried++, sent->broker_id);
+            struct replica_report *report = replica_query_report(queried++, sent->broker_id);
 
             if (report != NULL)
                 replica_report_read(report, response, i, k);
@@ -135,7 +134,7 @@ static void take_replica_logs(struct peer_request *request, link_err_t error, co
 static bool has_queried_replica(const struct replica_query *query, int32_t broker_id)
 {
     for (size_t i = 0; i < query->count; i++) {
-        if (report_of_broker(&query->partitions[i], broker_id) != NULL)
+        if (replica_query_report(&query->partitions[i], broker_id) != NULL)
             return true;
     }
     return false;

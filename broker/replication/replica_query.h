@@ -42,5 +42,7 @@ struct replica_query {
 void replica_query_start(struct replica_query *query);
 /* Frees the results and releases the image. Call it once after each `done`. */
 void replica_query_end(struct replica_query *query);
+/* Returns NULL if the broker has no replica of the partition. */
+struct replica_report *replica_query_report(const struct queried_partition *queried, int32_t broker_id);
 
 #endif

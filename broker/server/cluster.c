@@ -4,6 +4,7 @@
 #include "broker/options/cluster_options.h"
 #include "broker/options/listeners.h"
 #include "broker/security/certificates.h"
+#include "broker/server/absences.h"
 #include "common/os/logger.h"
 
 #include <inttypes.h>
@@ -146,6 +147,7 @@ void cluster_stop(struct cluster *cluster)
 
 void cluster_close(struct cluster *cluster)
 {
+    absences_free(cluster->absences);
     if (cluster->peers == NULL)
         return;
     fetchers_free(cluster->fetchers);

@@ -22,6 +22,7 @@ struct known_broker {
 };
 
 struct cluster {
+    struct absences *absences; /* NULL until the replicas are loaded */
     const struct broker_options *options;
     struct peers *peers; /* NULL: the broker is standalone, and the other fields are unused */
     struct buf *messages;

@@ -142,6 +142,11 @@ static void log_choice(const struct queried_partition *queried, const struct par
                      partition->topic, partition->index, report->broker_id,
                      replica_log_last_epoch(&report->log), report->log.end_offset,
                      report->log.high_watermark);
+        else if (report->is_covered)
+            LOG_INFO("partition.not_awaited",
+                     "topic=%s partition=%d replica=%" PRId32
+                     " reason=\"this log has every record that was committed before that broker was fenced\"",
+                     partition->topic, partition->index, report->broker_id);
         else
             LOG_WARN("partition.forced",
                      "topic=%s partition=%d replica=%" PRId32
@@ -183,20 +188,20 @@ static void warn_of_absent_replicas(struct elections *elections)
         return;
     for (size_t i = 0; i < elections->query.count; i++) {
         const struct queried_partition *queried = &elections->query.partitions[i];
+        const struct replica_report *awaited = replica_awaited(queried->partition, queried->reports);
 
-        for (int32_t k = 0; k < queried->partition->replica_count; k++) {
-            if (queried->reports[k].state != REPLICA_ABSENT)
-                continue;
-            LOG_WARN("partition.waits",
-                     "topic=%.*s partition=%" PRId32 " broker=%" PRId32
-                     " leaderless_here=%zu reason=\"the replica "
-                     "on that broker is absent, and may have more records\" help=\"start that broker, or see "
-                     "penstock partitions elect\"",
-                     STR_FORMAT(metadata_topic_name(queried->topic)), queried->partition->index,
-                     queried->reports[k].broker_id, elections->query.count);
-            elections->warned_us = now_us;
-            return;
-        }
+        if (awaited == NULL)
+            continue;
+        LOG_WARN(
+            "partition.waits",
+            "topic=%.*s partition=%" PRId32 " broker=%" PRId32
+            " leaderless_here=%zu reason=\"the replica on that broker is absent, and this one cannot prove "
+            "that it has the same committed records\" help=\"start that broker, or see penstock partitions "
+            "elect\"",
+            STR_FORMAT(metadata_topic_name(queried->topic)), queried->partition->index, awaited->broker_id,
+            elections->query.count);
+        elections->warned_us = now_us;
+        return;
     }
 }
 
@@ -220,6 +225,7 @@ static void judge_replicas(struct worker_job *job)
 
         if (partition == NULL)
             continue;
+        absences_cover(elections->absences, elections->query.image, queried);
         has_changed |= judge_replica(elections, queried, partition);
         if (is_ready_for_election(partition, queried->partition) &&
             replica_may_request_election(queried->partition, queried->reports) &&
@@ -281,7 +287,11 @@ void elections_want(struct elections *elections)
 
 void elections_tick(struct elections *elections)
 {
-    if (elections->env->health->state != HEALTH_SERVING || atomic_exchange(&elections->is_running, true))
+    if (elections->env->health->state != HEALTH_SERVING)
+        return;
+    if (elections->absences != NULL)
+        absences_tick(elections->absences);
+    if (atomic_exchange(&elections->is_running, true))
         return;
     if (elections->serving_since_us == 0)
         elections->serving_since_us = election_now_us(elections);

@@ -10,6 +10,7 @@
 
 #include "broker/replication/replica_query.h"
 #include "broker/request/env.h"
+#include "broker/server/absences.h"
 
 #include "msg/elect_leaders.h"
 
@@ -19,6 +20,7 @@
 
 struct elections {
     const struct api_env *env;
+    struct absences *absences;                       /* borrowed; set before a member of a cluster serves */
     void (*on_verdict)(struct elections *elections); /* a verdict has changed */
     _Atomic bool is_wanted;                          /* a replica of this broker may need a round */
     _Atomic bool is_running;                         /* `job` or a request of a round is pending */

@@ -2,6 +2,7 @@
 """After an outage the most complete replica leads, with and without the controllers' eligible leader replicas.
 
 Brokers 1 to 3 have the replicas, and broker 4 has none. Broker 1 is the last leader, which Kafka would elect."""
+import base64
 import glob
 import json
 import os
@@ -122,6 +123,43 @@ def a_partition_waits_for_an_absent_replica_until_an_election_is_forced() -> Non
     assert [json.loads(line)["payload"].encode() for line in saved.splitlines()] == VALUES[20:], saved
 
 
+def an_election_for_all_partitions_lists_those_that_got_a_leader() -> None:
+    create("listed")
+    kill_followers_then_leader("listed")
+    start(2)
+    response = routes.ask(4, "ElectLeaders", 2, {"electionType": 1, "timeoutMs": 60000, "topicPartitions": None})
+    results = {topic["topic"]: topic["partitionResult"] for topic in response["replicaElectionResults"]}
+    assert [(one["partitionId"], one["errorCode"]) for one in results["listed"]] == [(0, 0)], response
+    start(1, 3)
+
+
+def a_partition_does_not_wait_for_a_broker_that_left_before_the_outage() -> None:
+    def notes(node_id: int) -> str:
+        return os.path.join(cluster.brokers[node_id].dir, "__cluster_metadata-0", "absences")
+
+    topics = "whole", "short", "idle"
+    for topic in topics:
+        create(topic)
+    write("whole", VALUES[:10])
+    write("short", VALUES[:10])
+    cluster.brokers[3].kill()
+    for topic in topics:
+        topic_id = base64.urlsafe_b64decode(routes.ask(4, "Metadata", 12, {"topics": [{"name": topic}]})["topics"][0]["topicId"] + "==")
+        eventually(lambda topic_id=topic_id: all(topic_id in disks.content(notes(node_id)) for node_id in (1, 2)), SECONDS, "the notes")
+    write("whole", VALUES[10:])
+    kill_followers_then_leader("whole")
+    for node_id in 1, 2:
+        keep_records(node_id, "whole", 20)
+        keep_records(node_id, "short", 9)
+    start(1, 2)
+    wait_for_state("idle", 1, 2)
+    wait_for_state("whole", 1, 2)
+    eventually(lambda: routes.to(1).read_all("whole") == VALUES[:20], SECONDS)
+    assert " partition.not_awaited " in cluster.brokers[1].text() and state("short")["leaderId"] == -1
+    start(3)
+    has_records("short", 3, VALUES[:10])
+
+
 for level in (1, 0):
     with Cluster(os.path.join(TMP, "cluster%d" % level), features=["eligible.leader.replicas.version=%d" % level]) as cluster:
         for node_id in (1, 2, 3, 4):
@@ -131,3 +169,5 @@ for level in (1, 0):
         routes = Routes(cluster)
         run(a_power_cut_elects_neither_the_last_leader_nor_a_stale_replica, an_empty_disk_is_not_elected,
             a_partition_waits_for_an_absent_replica_until_an_election_is_forced)
+        if level == 1:
+            run(an_election_for_all_partitions_lists_those_that_got_a_leader, a_partition_does_not_wait_for_a_broker_that_left_before_the_outage)

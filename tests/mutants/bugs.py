@@ -61,9 +61,16 @@ ISR_BUGS = {
 }
 # description: (source file, original code, mutated code)
 ELIGIBILITY, COMPARISON = "broker/partition/leader_eligibility.c", "protocol/replica_log.c"
+ABSENCE = "broker/partition/absence.c"
 ELECTION_BUGS = {
     "the last leader is elected without a comparison": (ELIGIBILITY, "return condition->verdict == VERDICT_WAIT;", "return false;"),
-    "an election does not wait for an absent replica": (ELIGIBILITY, "!is_forced && has_replica_in_state", "false && has_replica_in_state"),
+    "an election does not wait for an absent replica": (ELIGIBILITY, "!is_forced && replica_awaited", "false && replica_awaited"),
+    "an election waits for every absent replica": (ELIGIBILITY, "&& !reports[i].is_covered", ""),
+    "an absence is covered by a log that has lost its end": (ABSENCE, "log, absence->end_offset, absence->last_epoch", "log, 0 * absence->end_offset, -1"),
+    "an absence outlasts the broker's return": (ABSENCE, "absent->changed_offset <= absence->metadata_offset", "true"),
+    "a replica outside the ISR notes an absence": (ABSENCE, "partition->isr, partition->isr_count", "partition->replicas, partition->replica_count"),
+    "an absence is noted at the high watermark": (ABSENCE, ".end_offset = log->end_offset", ".end_offset = log->high_watermark"),
+    "an eligible leader replica counts as gone": (ABSENCE, "!replica_is_eligible(partition, absent->id)", "partition != NULL"),
     "an election does not wait for a silent replica": (ELIGIBILITY, "if (has_replica_in_state(partition, reports, REPLICA_SILENT) ||", "if ("),
     "logs are compared by length alone": (COMPARISON, "replica_log_last_epoch(log),", "0,"),
     "logs are compared by epoch alone": (COMPARISON, "replica_log_last_epoch(log), log->end_offset,", "replica_log_last_epoch(log), 0,"),

@@ -259,6 +259,7 @@ void model_register(struct model_controller *controller, int32_t id, bool clean)
     controller->now.brokers[id] = (struct model_registration){
         .epoch = MODEL_BROKERS_MAX + controller->version_count, /* rises like a metadata offset */
         .fenced = true,
+        .changed_version = controller->version_count,
     };
     publish(controller);
 }
@@ -267,6 +268,7 @@ void model_fence(struct model_controller *controller, int32_t id)
 {
     leave_isr(controller, id);
     controller->now.brokers[id].fenced = true;
+    controller->now.brokers[id].changed_version = controller->version_count;
     publish(controller);
 }
 

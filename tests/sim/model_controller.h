@@ -33,6 +33,7 @@ struct model_registration {
     bool fenced;
     bool leaving;
     bool lost_directory; /* the directory that holds the partition */
+    int changed_version; /* of the last registration or fencing */
 };
 
 struct model_version {

@@ -1,5 +1,7 @@
-/* What server/replica_dirs.c and server/elections.c do around the rules of leader_eligibility.h. A round asks
- * one replica per tick, so brokers crash and the metadata changes in the middle of it. */
+/* What replica_dirs.c, absences.c and elections.c of broker/server do around the rules of
+ * leader_eligibility.h and absence.h. A round asks one replica per tick, so brokers crash and the metadata
+ * changes in the middle of it. */
+#include "common/minmax.h"
 #include "tests/sim/model_world.h"
 
 static bool reaches(int32_t from, int32_t to)
@@ -17,6 +19,9 @@ void model_election_begin(struct model_broker *broker, bool has_lost_records)
                                                .forced_epoch = -1,
                                                .verdict_epoch = -1,
                                                .round_version = -1};
+    broker->absences = broker->saved_absences;
+    if (!world.peace && dice_hit(&world.dice, 5))
+        broker->snapshot_version = broker->version;
 }
 
 /* ---- marks ---- */
@@ -72,6 +77,64 @@ static void describe_model_log(const struct model_broker *broker, struct replica
         ret->epochs[i] = (struct replica_epoch){epochs[i].epoch, epochs[i].start_offset};
 }
 
+static struct metadata_broker model_registration_of(const struct model_broker *reader, int version,
+                                                    int32_t id)
+{
+    const struct model_registration *known = &world.controller.versions[version].brokers[id];
+
+    return (struct metadata_broker){.id = id,
+                                    .epoch = known->epoch,
+                                    .fenced = known->fenced,
+                                    .changed_offset =
+                                        max_i64(known->changed_version, reader->snapshot_version)};
+}
+
+static void update_model_absences(struct model_broker *broker, const struct metadata_partition *known)
+{
+    bool may_note =
+        !broker->failed && absence_may_note(known, broker->id, broker->election.condition.loss != MARK_NONE);
+    struct replica_log log;
+
+    describe_model_log(broker, &log);
+    for (int32_t id = 0; id < world.brokers; id++) {
+        const struct metadata_broker other = model_registration_of(broker, broker->version, id);
+        struct absence *absence = &broker->absences.of[id];
+        bool *is_noted = &broker->absences.is_noted[id];
+
+        if (!metadata_ids_have(known->replicas, known->replica_count, id) ||
+            !absence_has_begun(known, &other)) {
+            *is_noted = false;
+        } else if (may_note && !(*is_noted && absence_is_covered(absence, &other, &log))) {
+            TRACE("broker %d notes the absence of %d at %" PRId64, broker->id, id, log.end_offset);
+            *absence = absence_note(&other, broker->version, &log);
+            *is_noted = true;
+        } else {
+            *is_noted = *is_noted && absence_lasts(absence, &other);
+            absence->metadata_offset = broker->version;
+        }
+    }
+    if (dice_hit(&world.dice, 2))
+        broker->saved_absences = broker->absences;
+}
+
+static void cover_model_absences(struct model_broker *broker, const struct metadata_partition *queried)
+{
+    struct replica_report *reports = broker->election.reports;
+    const struct replica_log *own = NULL;
+
+    for (int32_t i = 0; i < queried->replica_count; i++)
+        if (reports[i].broker_id == broker->id && replica_is_described(&reports[i]))
+            own = &reports[i].log;
+    for (int32_t i = 0; i < queried->replica_count && own != NULL; i++) {
+        int32_t id = reports[i].broker_id;
+        const struct metadata_broker other =
+            model_registration_of(broker, broker->election.round_version, id);
+
+        reports[i].is_covered =
+            broker->absences.is_noted[id] && absence_is_covered(&broker->absences.of[id], &other, own);
+    }
+}
+
 static struct replica_report ask_model_replica(const struct model_broker *asker, int32_t id,
                                                int32_t leader_epoch)
 {
@@ -98,18 +161,20 @@ static void end_model_round(struct model_broker *broker, const struct metadata_p
     struct model_election *election = &broker->election;
     bool is_forced = election->forced_epoch == queried->leader_epoch || world.controller.elects_uncleanly;
 
-    election->round_version = -1;
     if (election->verdict_epoch != queried->leader_epoch) {
+        cover_model_absences(broker, queried);
         election->verdict = replica_verdict_of(queried, broker->id, election->reports, is_forced);
         if (election->verdict == VERDICT_CHOSEN) {
             TRACE("broker %d is chosen in epoch %d", broker->id, queried->leader_epoch);
             election->verdict_epoch = queried->leader_epoch;
+            election->verdict_version = election->round_version;
         }
     } else if (known->leader_epoch == queried->leader_epoch &&
                replica_mark_of(known, broker->id) == MARK_NONE &&
                replica_may_request_election(queried, election->reports) && reaches(broker->id, CONTROLLER)) {
         model_elect_uncleanly(&world.controller);
     }
+    election->round_version = -1;
 }
 
 static void continue_model_round(struct model_broker *broker, const struct metadata_partition *known)
@@ -141,6 +206,8 @@ void model_election_tick(struct model_broker *broker)
     }
     if (broker->version >= broker->election.assigned_version)
         report_model_mark(broker, &view.partition);
+    if (dice_hit(&world.dice, 2))
+        update_model_absences(broker, &view.partition);
     continue_model_round(broker, &view.partition);
 }
 

@@ -1,5 +1,6 @@
 #include "tests/sim/model_world.h"
 
+#include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -51,34 +52,63 @@ static bool has_published(const struct model_log *log, int64_t offset)
     return world.published[offset] != 0 && model_log_history(log, offset) == world.published[offset];
 }
 
-/* Returns a replica that has a published record which `best` lacks, or NULL. */
-static const struct model_broker *find_better_replica(const struct model_log *best)
+/* Whether no leader and no election can count on the broker in this version of the metadata. */
+static bool is_written_off(int32_t id, int version)
+{
+    const struct model_version *then = &world.controller.versions[version];
+
+    return then->brokers[id].fenced && !model_ids_have(&then->partition.isr, id) &&
+           !model_ids_have(&then->partition.elr, id);
+}
+
+/* Returns the first version of the absence in which the broker was at `version`, or INT_MAX. */
+static int absent_since(int32_t id, int version)
+{
+    int since = INT_MAX;
+
+    while (version >= 0 && is_written_off(id, version))
+        since = version--;
+    return since;
+}
+
+/* Whether `log` has a record that `best` lacks, and that was published before the metadata had `version`. */
+static bool has_more_published(const struct model_log *log, const struct model_log *best, int version)
+{
+    for (int64_t offset = log->end_offset; offset > log->start_offset; offset--)
+        if (offset > best->start_offset && has_published(log, offset) && !has_published(best, offset) &&
+            world.published_in[offset] < version)
+            return true;
+    return false;
+}
+
+static void judge_comparison(const struct model_broker *leader)
 {
     const struct model_ids *replicas = &world.controller.now.partition.replicas;
+    bool has_absent = false;
 
     for (int32_t i = 0; i < replicas->count; i++) {
-        const struct model_broker *broker = &world.broker[replicas->at[i]];
+        const struct model_broker *other = &world.broker[replicas->at[i]];
+        int since = absent_since(other->id, leader->election.verdict_version);
 
-        for (int64_t offset = broker->log.end_offset; offset > broker->log.start_offset; offset--)
-            if (offset > best->start_offset && has_published(&broker->log, offset) &&
-                !has_published(best, offset))
-                return broker;
+        if (has_more_published(&other->log, &leader->log, since))
+            judge_fails("a replica has published records that the elected one lacks", other);
+        world.has_forked |= has_more_published(&other->log, &leader->log, INT_MAX);
+        has_absent |= since != INT_MAX;
     }
-    return NULL;
+    world.compared++;
+    world.covered += has_absent;
 }
 
 void judge_unclean_election(int32_t leader)
 {
     const struct model_log *log = &world.broker[leader].log;
-    const struct model_broker *better = find_better_replica(log);
 
     TRACE("unclean election of %d, epoch %d", leader, world.controller.unclean_epoch);
     if (world.controller.elects_uncleanly ||
         world.forced_epoch == world.controller.now.partition.leader_epoch)
         world.has_forked = true;
-    if (better != NULL && !world.has_forked)
-        judge_fails("a replica has published records that the elected one lacks", better);
-    world.compared += !world.has_forked;
+    if (!world.has_forked)
+        judge_comparison(&world.broker[leader]);
     world.published_since = world.controller.unclean_epoch;
     world.published_end = world.acknowledged_end = 0;
     for (int64_t offset = 0; offset <= MODEL_RECORDS_MAX; offset++)
@@ -140,6 +170,9 @@ void judge_high_watermark(struct model_broker *broker)
         return;
     if (world.published[high_watermark] != 0 && history != 0 && world.published[high_watermark] != history)
         judge_fails("two histories below the high watermark", broker);
+    for (int64_t offset = world.published_end + 1; offset <= high_watermark; offset++)
+        if (world.published[offset] == 0)
+            world.published_in[offset] = world.controller.version_count - 1;
     if (history != 0)
         world.published[high_watermark] = history;
     if (high_watermark <= world.published_end)

@@ -6,6 +6,7 @@
 #ifndef PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 #define PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 
+#include "broker/partition/absence.h"
 #include "tests/sim/dice.h"
 #include "tests/sim/model_controller.h"
 #include "tests/sim/model_log.h"
@@ -51,9 +52,16 @@ struct model_election {
     int32_t forced_epoch;
     int32_t verdict_epoch;
     enum replica_verdict verdict;
-    int round_version; /* the metadata with which the running round began; -1: there is none */
-    int32_t asked;     /* replicas that this round has asked */
+    int verdict_version; /* the metadata by which the replica was chosen */
+    int round_version;   /* the metadata with which the running round began; -1: there is none */
+    int32_t asked;       /* replicas that this round has asked */
     struct replica_report reports[MODEL_BROKERS_MAX];
+};
+
+/* What server/absences.c keeps for one partition, by the id of the absent broker. */
+struct model_absences {
+    bool is_noted[MODEL_BROKERS_MAX];
+    struct absence of[MODEL_BROKERS_MAX];
 };
 
 struct model_broker {
@@ -82,6 +90,8 @@ struct model_broker {
     unsigned pending_ack_count;
     struct model_watched watched[MODEL_BROKERS_MAX];
     struct model_election election;
+    struct model_absences absences, saved_absences;
+    int snapshot_version; /* from which it has read the metadata at its start */
 };
 
 enum model_message_kind { FETCH, FETCHED, ENDS, ALTER, ALTERED };
@@ -129,6 +139,7 @@ extern struct world {
     /* The records that any replica has exposed to consumers. */
     uint64_t published[MODEL_RECORDS_MAX + 1]; /* the history up to each offset; 0: unknown */
     int64_t published_end;
+    int published_in[MODEL_RECORDS_MAX + 1]; /* the metadata version in which each offset was published */
     int64_t acknowledged_end;
     int32_t published_since; /* leader epoch of the last unclean election, which resets these */
     unsigned acknowledged;
@@ -136,6 +147,7 @@ extern struct world {
     /* Some disk has published records that the partition has given up, so no election can keep them all. */
     bool has_forked;
     unsigned compared; /* unclean elections that were judged */
+    unsigned covered;  /* those of them that did not wait for an absent replica */
     bool verbose;
 } world;
 
@@ -174,7 +186,8 @@ void model_force_election(void); /* as an operator does */
 
 void judge_fails(const char *what, const struct model_broker *broker);
 /* Checks that the new leader has every published record that any replica has, unless the election was forced.
- * Only the records that it has stay published. */
+ * If it did not wait for a replica, that one may have fetched further records while it was fenced. Only the
+ * records that the leader has stay published. */
 void judge_unclean_election(int32_t leader);
 void judge_candidates(void); /* every electable replica has all published records */
 void judge_high_watermark(struct model_broker *broker); /* call when the high watermark has moved */

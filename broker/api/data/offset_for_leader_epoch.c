@@ -1,6 +1,5 @@
 /* OffsetForLeaderEpoch: returns the end offset of a leader epoch, so that clients can detect truncation.
  * With the tagged field WantsReplicaLogs, any replica describes its log instead (protocol/replica_log.h). */
-#include "broker/log/files/epoch_cache.h"
 #include "broker/partition/partition_log.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
@@ -38,25 +37,20 @@ static int16_t fill_epoch_end(struct call *call, enum acl_operation operation, s
 static int16_t describe_replica_log(struct call *call, struct partition *partition,
                                     struct offset_for_leader_epoch_response_replica_log *ret)
 {
-    struct epoch_entry epochs[REPLICA_LOG_EPOCHS];
-    struct log_offsets offsets;
-    int32_t count;
+    struct replica_log log;
 
     ret->epochs = arena_array(call->arena, REPLICA_LOG_EPOCHS, sizeof *ret->epochs);
     if (ret->epochs == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
-    count = partition_is_stalled(partition)
-                ? -1
-                : partition_last_epochs(partition, epochs, REPLICA_LOG_EPOCHS, &offsets);
-    if (count < 0)
+    if (!partition_describe_log(partition, &log))
         return KAFKA_KAFKA_STORAGE_ERROR;
-    ret->end_offset = offsets.end;
-    ret->high_watermark = offsets.high_watermark;
-    ret->is_damaged = (atomic_load(&partition->faults) & (PARTITION_DAMAGED | PARTITION_HAS_GAPS)) != 0;
-    ret->epochs_count = count;
+    ret->end_offset = log.end_offset;
+    ret->high_watermark = log.high_watermark;
+    ret->is_damaged = log.is_damaged;
+    ret->epochs_count = (int32_t)log.epoch_count;
     for (int32_t i = 0; i < ret->epochs_count; i++)
-        ret->epochs[i] =
-            (struct offset_for_leader_epoch_response_epoch_start){epochs[i].epoch, epochs[i].start_offset};
+        ret->epochs[i] = (struct offset_for_leader_epoch_response_epoch_start){log.epochs[i].epoch,
+                                                                               log.epochs[i].start_offset};
     return KAFKA_NONE;
 }
 

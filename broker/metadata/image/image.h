@@ -137,6 +137,8 @@ struct metadata_broker {
     struct uuid incarnation;
     bool fenced;
     bool shutting_down;
+    /* With controllers: no record after this offset has changed the registration. Not in snapshots. */
+    int64_t changed_offset;
     struct str rack; /* null: none */
     unsigned endpoint_count;
     struct metadata_endpoint *endpoints;

@@ -428,6 +428,7 @@ enum pst_status change_put_broker(struct image_change *change, struct metadata_b
     struct metadata_image *next = change->next;
     unsigned at = image_broker_index(next, broker->id);
 
+    broker->changed_offset = change->record_offset;
     change->brokers_changed = true;
     if (at < next->broker_count && next->brokers[at]->id == broker->id) {
         broker_entry_unref(next->brokers[at]);

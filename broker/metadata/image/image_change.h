@@ -21,8 +21,9 @@ struct image_change {
     struct hashmap *configs; /* keys of the touched config resources */
     struct hashmap *opaque;  /* keys of the touched opaque records */
     bool brokers_changed;
-    bool cleared;                /* rebuilt from a snapshot: a new entry may equal the old one */
-    struct arena *arena;         /* decoded messages; cleared after each record */
+    int64_t record_offset; /* of the record that is replayed, or of the last one that its snapshot contains */
+    bool cleared;          /* rebuilt from a snapshot: a new entry may equal the old one */
+    struct arena *arena;   /* decoded messages; cleared after each record */
     char text[CHANGE_TEXT_MAX];  /* why a record was rejected */
     struct metadata_delta delta; /* filled by image_change_finish */
     struct metadata_topic_change *topic_changes;

@@ -95,6 +95,7 @@ enum pst_status replay_batch(struct replay *replay, const void *batch, const str
         return status;
     replay->change.text[0] = '\0';
     while (status == PST_OK && (status = record_walker_next(walker, &record)) == PST_OK) {
+        replay->change.record_offset = from_snapshot ? replay->snapshot_end - 1 : record.offset;
         if ((info->attributes & RECORD_BATCH_CONTROL) != 0)
             status = replay_control(replay, &record, reason);
         else

@@ -9,6 +9,8 @@
 #include "broker/metadata/image/image_change.h"
 
 struct replay {
+    int64_t
+        snapshot_end; /* the end offset of the snapshot that is read, for metadata_broker.changed_offset */
     struct image_change change;
     bool in_transaction;
     unsigned applied;      /* the number of records that may have changed the image */

@@ -72,6 +72,7 @@ void node_set_broker(int32_t id, bool is_fenced);           /* brokers 1 to 4 be
 void node_set_feature(const char *name, int16_t level);
 /* Adds the ACL with this id, or removes it if `acl` is NULL. */
 void node_set_acl(uint8_t id, const struct acl *acl);
+void node_unsubscribe_all(void); /* so that the test can free and restart a part */
 struct uuid node_topic_id(const char *topic);
 /* Ends the broker's request to create a topic, without creating it. Returns the name, or "" if there is none.
  */

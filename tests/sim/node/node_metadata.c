@@ -36,6 +36,11 @@ const struct metadata_image *metadata_acquire(struct metadata *md)
     return md->image;
 }
 
+int64_t metadata_seen_offset(const struct metadata *md)
+{
+    return md->image->offset;
+}
+
 int64_t metadata_broker_epoch(const struct metadata *md)
 {
     return metadata_broker_find(md->image, NODE_ID)->epoch;
@@ -189,6 +194,11 @@ void node_metadata_close(void)
 
 /* ---- the test's changes ---- */
 
+void node_unsubscribe_all(void)
+{
+    cluster.subscriber_count = 0;
+}
+
 struct uuid node_topic_id(const char *topic)
 {
     return metadata_topic_find(cluster.image, str_of(topic))->id;
@@ -284,11 +294,12 @@ void node_set_default(const char *name, const char *value)
 
 void node_set_broker(int32_t id, bool is_fenced)
 {
-    struct metadata_broker *broker = broker_entry_new(0, 0, STR_LITERAL(""));
+    struct metadata_broker *broker = broker_entry_new(0, 0, str_of(is_fenced ? "fenced" : ""));
 
     broker->id = id;
     broker->epoch = BROKER_EPOCH(id);
     broker->fenced = is_fenced;
+    cluster.change.record_offset = cluster.image->offset + 1;
     publish_node_change(change_put_broker(&cluster.change, broker));
 }
 

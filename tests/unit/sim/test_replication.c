@@ -2,6 +2,7 @@
  *
  * The rules are the broker's (isr.h and leader_eligibility.h in broker/partition); clock, network, disks and
  * the controller are models. A seed drives all decisions, and the printed seed repeats a run. */
+#include "common/minmax.h"
 #include "tests/sim/model_world.h"
 
 #include <setjmp.h>
@@ -14,6 +15,7 @@
 #include <cmocka.h>
 
 #define RUNS_DEFAULT 1000
+#define ABSENCE_RUNS 200
 #define CHAOS_MS     150000
 #define PEACE_MS     120000 /* by then every replica must have all records */
 /* Model followers fetch once per tick. With a smaller limit, a healthy one would sometimes leave the ISR. */
@@ -52,6 +54,7 @@ static struct {
     int32_t unclean_epoch;
     int64_t high_watermark;
     int32_t high_watermark_epoch;
+    struct model_absences absences;
     struct model_log log;
 } backup;
 
@@ -61,6 +64,7 @@ static void take_backup(const struct model_broker *broker)
     backup.unclean_epoch = world.controller.unclean_epoch;
     backup.high_watermark = broker->checkpointed_high_watermark;
     backup.high_watermark_epoch = broker->high_watermark_epoch;
+    backup.absences = broker->saved_absences;
     model_log_copy(&backup.log, &broker->log);
 }
 
@@ -73,6 +77,8 @@ static void replace_disk(struct model_broker *broker)
     broker->marker_epoch = -1;
     broker->checkpointed_high_watermark = 0;
     model_log_begin(&broker->log);
+    if (dice_hit(&world.dice, 2)) /* otherwise the metadata is on another disk */
+        broker->saved_absences = backup.broker == broker->id ? backup.absences : (struct model_absences){0};
     if (backup.broker != broker->id)
         return;
     model_log_copy(&broker->log, &backup.log);
@@ -209,7 +215,8 @@ static void run_until(int64_t end_ms)
     }
 }
 
-static void begin_run(uint64_t seed)
+/* With `is_typical` there are three brokers with a replica each. */
+static void begin_run(uint64_t seed, bool is_typical)
 {
     int replicas;
 
@@ -224,6 +231,11 @@ static void begin_run(uint64_t seed)
     replicas = 1 + (int)dice_roll(&world.dice, (uint32_t)(world.brokers < 4 ? world.brokers : 4));
     model_begin(&world.controller, world.brokers, replicas, 1 + (int32_t)dice_roll(&world.dice, 3));
     world.controller.elects_uncleanly = dice_hit(&world.dice, 10);
+    if (is_typical) {
+        world.brokers = 3;
+        world.lag_max_ms += PEACE_LAG_MS;
+        model_begin(&world.controller, 3, 3, 2);
+    }
     world.controller.on_unclean_election = judge_unclean_election;
     world.forced_epoch = -1;
     world.has_forked = false;
@@ -277,7 +289,7 @@ static void judge_laggard(void)
 static void run_seed(uint64_t seed)
 {
     fprintf(stderr, "PENSTOCK_SEED=%" PRIu64 "\n", seed);
-    begin_run(seed);
+    begin_run(seed, false);
     run_until(CHAOS_MS);
     world.peace = true;
     if (world.lag_max_ms < PEACE_LAG_MS)
@@ -311,16 +323,155 @@ static void what_was_acknowledged_stays(void **state)
     world.verbose = first != NULL && wanted == NULL;
     for (; runs > 0; runs--)
         run_seed(seed++);
+    world.verbose = false;
+    printf("%u records acknowledged, %u crashes, %u elections by comparison, %u of them without a replica\n",
+           world.acknowledged, world.crashes, world.compared, world.covered);
+}
+
+/* ---- an outage while one of three brokers is away ---- */
+
+static void run_for(int64_t ms)
+{
+    run_until(world.now_ms + ms);
+}
+
+/* The broker is paused, cut off from the controller, killed or stopped, until call_back. */
+static void send_away(struct model_broker *broker)
+{
+    switch (dice_roll(&world.dice, 4)) {
+    case 0:
+        broker->paused_ms = FREE;
+        return;
+    case 1:
+        world.link_down_ms[broker->id][CONTROLLER] = world.link_down_ms[CONTROLLER][broker->id] = FREE;
+        return;
+    default:
+        if (broker->up)
+            model_broker_stop(broker, dice_hit(&world.dice, 2));
+        broker->starts_ms = FREE;
+    }
+}
+
+static void call_back(struct model_broker *broker)
+{
+    broker->paused_ms = broker->starts_ms = 0;
+    memset(world.link_down_ms, 0, sizeof world.link_down_ms);
+}
+
+static struct model_broker *begin_absence(uint64_t seed, int32_t min_in_sync)
+{
+    struct model_broker *away = &world.broker[seed % 3];
+
+    begin_run(seed, true);
+    world.controller.min_in_sync = min_in_sync;
+    world.peace = true;
+    run_for(3000);
+    send_away(away);
+    return away;
+}
+
+static void crash_others(const struct model_broker *away, bool replaces_disks)
+{
+    for (int i = 0; i < world.brokers; i++) {
+        if (i != away->id && replaces_disks)
+            replace_disk(&world.broker[i]);
+        else if (i != away->id)
+            model_broker_stop(&world.broker[i], false);
+    }
+    run_for(50000);
+}
+
+static void end_absence(struct model_broker *away)
+{
+    call_back(away);
+    run_for(40000);
+    judge_peace();
+    for (int i = 0; i < world.brokers; i++)
+        isr_free(&world.broker[i].replication);
+}
+
+static void an_election_does_not_wait_for_a_broker_that_left_long_ago(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= ABSENCE_RUNS / 4; seed++) {
+        struct model_broker *away = begin_absence(seed, 2);
+
+        run_for(45000);
+        crash_others(away, false);
+        if (world.controller.now.partition.leader < 0)
+            judge_fails("the partition waits for a broker that left long ago", away);
+        end_absence(away);
+    }
+}
+
+/* The power fails before the others have synced what the absent broker has. */
+static void an_election_waits_for_a_broker_that_has_just_left(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= ABSENCE_RUNS; seed++) {
+        struct model_broker *away = begin_absence(seed, 2);
+
+        run_for(world.session_ms + dice_roll(&world.dice, 3000));
+        crash_others(away, false);
+        end_absence(away);
+    }
+}
+
+/* The others keep only the records that their notes require. */
+static void the_shortest_log_that_is_accepted_has_the_committed_records(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= ABSENCE_RUNS; seed++) {
+        struct model_broker *away = begin_absence(seed, 2 + (int32_t)(seed % 2));
+        int64_t end_offset = INT64_MAX;
+
+        run_for(world.session_ms + 5000);
+        for (int i = 0; i < world.brokers; i++)
+            if (world.broker[i].saved_absences.is_noted[away->id])
+                end_offset = min_i64(end_offset, world.broker[i].saved_absences.of[away->id].end_offset);
+        for (int i = 0; i < world.brokers; i++)
+            if (i != away->id && end_offset < world.broker[i].log.end_offset)
+                model_log_truncate(&world.broker[i].log, end_offset);
+        crash_others(away, false);
+        end_absence(away);
+    }
+}
+
+static void a_backup_from_an_earlier_absence_proves_nothing(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= ABSENCE_RUNS / 4; seed++) {
+        struct model_broker *away = begin_absence(seed, 2);
+
+        run_for(15000);
+        take_backup(&world.broker[(away->id + 1) % 3]);
+        call_back(away);
+        run_for(15000);
+        send_away(away);
+        run_for(15000);
+        crash_others(away, true);
+        end_absence(away);
+    }
+}
+
+static int free_logs(void **state)
+{
+    (void)state;
     for (int i = 0; i < MODEL_BROKERS_MAX; i++)
         model_log_free(&world.broker[i].log);
     model_log_free(&backup.log);
-    printf("%u records acknowledged, %u crashes, %u elections by comparison\n", world.acknowledged,
-           world.crashes, world.compared);
+    return 0;
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(what_was_acknowledged_stays)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(what_was_acknowledged_stays),
+        cmocka_unit_test(an_election_does_not_wait_for_a_broker_that_left_long_ago),
+        cmocka_unit_test(an_election_waits_for_a_broker_that_has_just_left),
+        cmocka_unit_test(the_shortest_log_that_is_accepted_has_the_committed_records),
+        cmocka_unit_test(a_backup_from_an_earlier_absence_proves_nothing),
+    };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, free_logs);
 }

@@ -5,6 +5,7 @@
 #include "broker/partition/partition_verify.h"
 #include "broker/partition/replica_health.h"
 #include "protocol/offset_times.h"
+#include "protocol/replica_log.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/network.h"
 #include "tests/sim/node/records.h"
@@ -300,7 +301,7 @@ static void expect_listed(int64_t timestamp, enum partition_view view, int64_t o
 static void a_new_leader_lists_only_offsets_that_cannot_go_back(void **state)
 {
     struct listed_offset found;
-    struct epoch_entry epochs[2];
+    struct replica_log described;
     struct log_offsets offsets = {0};
 
     (void)state;
@@ -316,8 +317,9 @@ static void a_new_leader_lists_only_offsets_that_cannot_go_back(void **state)
     fetch_as(2, 0, 1);
     expect_listed(TIME_MAX_TIMESTAMP, VIEW_HIGH_WATERMARK, 0, 0);
     expect_listed(node_wall_ms() + 1, VIEW_HIGH_WATERMARK, -1, -1);
-    assert_int_equal(partition_last_epochs(partition, epochs, 2, &offsets), 1);
-    assert_int_equal(offsets.end, 1);
+    assert_true(partition_describe_log(partition, &described));
+    assert_int_equal(described.epoch_count, 1);
+    assert_int_equal(described.end_offset, 1);
     assert_int_equal(partition_latest_epoch(partition), 2);
     assert_int_equal(partition_newest_time(partition), node_wall_ms());
     expect_woken(true, true);
@@ -346,7 +348,7 @@ static void expect_unusable(struct partition *unusable)
     assert_int_equal(partition_find_time(unusable, 0, 1, &found), PST_OFFLINE);
     assert_int_equal(partition_lookup(unusable, NULL), PST_OFFLINE);
     assert_int_equal(partition_raise_start(unusable, 0, &offsets.start), PST_OFFLINE);
-    assert_int_equal(partition_last_epochs(unusable, NULL, 0, &offsets), -1);
+    assert_false(partition_describe_log(unusable, &(struct replica_log){0}));
     assert_int_equal(partition_expired_bytes(unusable, &node.disk.config), 0);
     assert_int_equal(partition_handle_follower_fetch(unusable, &(struct follower_fetch){0}, &end),
                      KAFKA_KAFKA_STORAGE_ERROR);
