@@ -111,6 +111,32 @@ static bool set_cipher_lists(SSL_CTX *ssl, struct buf *old, struct buf *new)
     return SSL_CTX_set_ciphersuites(ssl, (const char *)new->at) == 1;
 }
 
+/* Moves AES-128 to the front of TLS 1.3's suites, if the system's policy allows it. It is as strong as the
+ * usual keys and key exchanges, and cheaper than AES-256. */
+static enum pst_status prefer_cheapest_suite(SSL_CTX *ssl)
+{
+    const STACK_OF(SSL_CIPHER) *suites = SSL_CTX_get_ciphers(ssl);
+    bool is_allowed = false;
+    struct buf names;
+    bool is_set;
+
+    buf_init(&names, CIPHERS_TEXT_MAX);
+    add_name(&names, str_of(TLS1_3_RFC_AES_128_GCM_SHA256));
+    for (int i = 0; i < sk_SSL_CIPHER_num(suites); i++) {
+        const char *name = SSL_CIPHER_get_name(sk_SSL_CIPHER_value(suites, i));
+
+        if (strcmp(name, TLS1_3_RFC_AES_128_GCM_SHA256) == 0)
+            is_allowed = true;
+        else if (text_starts_with(name, "TLS_"))
+            add_name(&names, str_of(name));
+    }
+    buf_put_u8(&names, 0);
+    is_set =
+        !is_allowed || (names.status == PST_OK && SSL_CTX_set_ciphersuites(ssl, (const char *)names.at) == 1);
+    buf_free(&names);
+    return is_set ? PST_OK : PST_NOMEM;
+}
+
 static enum pst_status set_cipher_suites(SSL_CTX *ssl, const char *names, struct buf *reason)
 {
     struct str list = str_items(str_of(names == NULL ? "" : names));
@@ -119,7 +145,7 @@ static enum pst_status set_cipher_suites(SSL_CTX *ssl, const char *names, struct
     struct str name;
 
     if (str_is_null(list))
-        return PST_OK;
+        return prefer_cheapest_suite(ssl);
     buf_init(&old, CIPHERS_TEXT_MAX);
     buf_init(&new, CIPHERS_TEXT_MAX);
     while (status == PST_OK && str_next_item(&list, &name)) {
@@ -286,8 +312,8 @@ static int verify_mode(const struct tls_settings *settings)
 static void set_behaviour(SSL_CTX *ssl, const struct tls_settings *settings)
 {
     SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_TICKET);
-    SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
-                              SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_options(ssl, SSL_OP_NO_COMPRESSION); /* tls_socket_lend relies on that */
+    SSL_CTX_set_mode(ssl, SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
     /* a peer that sends records without application data must not keep a thread inside SSL_read */
     SSL_CTX_clear_mode(ssl, SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_msg_callback(ssl, tls_on_message);

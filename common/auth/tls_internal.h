@@ -3,6 +3,7 @@
 #define PENSTOCK_COMMON_AUTH_TLS_INTERNAL_H
 
 #include "common/auth/tls.h"
+#include "common/buf.h"
 
 #include <openssl/ssl.h>
 #include <stdatomic.h>
@@ -35,17 +36,31 @@ int tls_allow_missing_ca_crl(int ok, X509_STORE_CTX *check);
 
 /* ---- tls_socket.c ---- */
 
-#define TLS_AHEAD_BYTES 2048
+#define TLS_RECORD_BYTES SSL3_RT_MAX_PLAIN_LENGTH
+#define TLS_BATCH_BYTES  (8 * TLS_RECORD_BYTES) /* for one system call; more would leave the CPU's cache */
+#define TLS_AHEAD_BYTES  2048
 
-/* The socket of one connection. The owner zeroes it and sets `fd`, which the owner also closes. */
+/* The socket of one connection. The owner zeroes it and sets `fd`. It also closes `fd` and frees `unsent`. */
 struct tls_socket {
     int fd;
-    bool more;          /* set by the owner: more records follow the one being sent */
-    bool at_end;        /* the last read found the end of the stream */
-    size_t ahead_from;  /* position in `ahead` */
+    bool collects;     /* set by the owner: records wait in `unsent` for tls_socket_flush, except with kTLS */
+    bool at_end;       /* the last read found the end of the stream */
+    struct buf unsent; /* encrypted; has memory only during a send, and while the socket is full */
+    struct iovec lent; /* see tls_socket_lend */
+    bool is_ahead_lent; /* `ahead` points into lent memory, and not into `own` */
+    const uint8_t *ahead;
     size_t ahead_bytes; /* read from the socket, but not yet by OpenSSL */
-    uint8_t ahead[TLS_AHEAD_BYTES];
+    uint8_t own[TLS_AHEAD_BYTES];
 };
+
+/* Lets the next SSL_read into `to` use the rest of that buffer for reading ahead. The caller must go on
+ * reading into the following bytes of the buffer while ahead_bytes is not 0. They always have enough room,
+ * and no record is overwritten before its turn, because records shrink when they are decrypted. */
+void tls_socket_lend(struct tls_socket *socket, uint8_t *to, size_t room);
+/* Ends the loan. Returns false if unread bytes were lost with it. */
+MUST_CHECK bool tls_socket_end_loan(struct tls_socket *socket);
+/* Sends `unsent` with one system call. Returns false, with errno, if some bytes are left. */
+MUST_CHECK bool tls_socket_flush(struct tls_socket *socket, bool more);
 
 /* Returns NULL if out of memory. */
 BIO_METHOD *tls_socket_method(void);

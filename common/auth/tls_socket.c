@@ -2,8 +2,10 @@
  *
  * The filter reads ahead in place of OpenSSL, because OpenSSL 3.5 loses or hides the bytes that it has read
  * ahead when the keys change. OpenSSL asks for a record's header and then for its body, and each system call
- * also fetches the bytes that follow. So a small request takes one call, as does each record of a stream. */
+ * also fetches the bytes that follow. The filter also collects the records that OpenSSL writes. So one call
+ * moves many records in either direction. */
 #include "common/auth/tls_internal.h"
+#include "common/minmax.h"
 
 #include <errno.h>
 #include <sys/socket.h>
@@ -11,12 +13,33 @@
 /* Gives a key to the kernel; the argument is 0 for receiving. <openssl/bio.h> has it only in a comment. */
 #define CONTROL_START_KTLS 72
 
+/* A peer may ask for records of only 512 bytes, each with its own header and tag. */
+#define UNSENT_BYTES_MAX   (2 * TLS_BATCH_BYTES)
+
+/* The start of the buffer stays free for the record of which OpenSSL may already hold a part. */
+void tls_socket_lend(struct tls_socket *socket, uint8_t *to, size_t room)
+{
+    socket->lent = (struct iovec){0};
+    if (room > TLS_RECORD_BYTES + TLS_AHEAD_BYTES)
+        socket->lent =
+            (struct iovec){to + TLS_RECORD_BYTES, min_size(room - TLS_RECORD_BYTES, TLS_BATCH_BYTES)};
+}
+
+bool tls_socket_end_loan(struct tls_socket *socket)
+{
+    socket->lent = (struct iovec){0};
+    if (!socket->is_ahead_lent || socket->ahead_bytes == 0)
+        return true;
+    socket->ahead_bytes = 0;
+    return false;
+}
+
 static size_t take_bytes_ahead(struct tls_socket *socket, char *to, size_t room)
 {
     size_t length = socket->ahead_bytes < room ? socket->ahead_bytes : room;
 
-    memcpy(to, socket->ahead + socket->ahead_from, length);
-    socket->ahead_from += length;
+    memcpy(to, socket->ahead, length);
+    socket->ahead += length;
     socket->ahead_bytes -= length;
     return length;
 }
@@ -24,29 +47,49 @@ static size_t take_bytes_ahead(struct tls_socket *socket, char *to, size_t room)
 static int read_with_lookahead(BIO *filter, char *to, int room)
 {
     struct tls_socket *socket = BIO_get_data(filter);
-    struct iovec parts[] = {{to, (size_t)room}, {socket->ahead, sizeof socket->ahead}};
+    struct iovec parts[] = {{to, (size_t)room}, {socket->own, sizeof socket->own}};
     struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
     ssize_t got;
 
     BIO_clear_retry_flags(filter);
     if (socket->ahead_bytes > 0)
         return (int)take_bytes_ahead(socket, to, (size_t)room);
+    socket->is_ahead_lent = socket->lent.iov_len > 0;
+    if (socket->is_ahead_lent)
+        parts[1] = socket->lent;
     got = recvmsg(socket->fd, &message, 0);
     socket->at_end = got == 0;
     if (got < 0 && BIO_sock_non_fatal_error(errno))
         BIO_set_retry_read(filter);
     if (got <= room)
         return (int)got;
-    socket->ahead_from = 0;
+    socket->ahead = parts[1].iov_base;
     socket->ahead_bytes = (size_t)(got - room);
     return room;
+}
+
+bool tls_socket_flush(struct tls_socket *socket, bool more)
+{
+    struct buf all = socket->unsent;
+    ssize_t sent = 0;
+
+    if (all.length > 0)
+        sent = send(socket->fd, all.at, all.length, MSG_NOSIGNAL | (more ? MSG_MORE : 0));
+    if (sent < 0)
+        return false;
+    buf_init(&socket->unsent, UNSENT_BYTES_MAX);
+    if ((size_t)sent < all.length)
+        buf_append(&socket->unsent, all.at + sent, all.length - (size_t)sent);
+    buf_free(&all);
+    errno = socket->unsent.status == PST_OK ? EAGAIN : ENOMEM;
+    return socket->unsent.length == 0 && socket->unsent.status == PST_OK;
 }
 
 /* Writes without SIGPIPE, which a library cannot ask its user to ignore. With kTLS it uses OpenSSL's own
  * function, which tells the kernel which records are alerts. */
 static int write_quietly(BIO *filter, const char *from, int length)
 {
-    const struct tls_socket *socket = BIO_get_data(filter);
+    struct tls_socket *socket = BIO_get_data(filter);
     ssize_t sent;
 
     BIO_clear_retry_flags(filter);
@@ -55,7 +98,14 @@ static int write_quietly(BIO *filter, const char *from, int length)
         BIO_copy_next_retry(filter);
         return (int)sent;
     }
-    sent = send(socket->fd, from, (size_t)length, MSG_NOSIGNAL | (socket->more ? MSG_MORE : 0));
+    if (socket->collects || socket->unsent.length > 0) { /* an alert must not overtake earlier records */
+        buf_append(&socket->unsent, from, (size_t)length);
+        if (socket->unsent.status == PST_OK)
+            return length;
+        errno = ENOMEM;
+        return -1;
+    }
+    sent = send(socket->fd, from, (size_t)length, MSG_NOSIGNAL);
     if (sent < 0 && (errno == EAGAIN || errno == EINTR))
         BIO_set_retry_write(filter);
     return (int)sent;
@@ -93,6 +143,7 @@ bool tls_socket_attach(struct tls_socket *socket, const BIO_METHOD *method, SSL 
         BIO_free(plain);
         return false;
     }
+    buf_init(&socket->unsent, UNSENT_BYTES_MAX);
     BIO_set_fd(plain, socket->fd, BIO_NOCLOSE);
     BIO_set_data(filter, socket);
     BIO_set_init(filter, 1);

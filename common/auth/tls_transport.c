@@ -3,6 +3,7 @@
 
 #include "common/auth/tls_internal.h"
 #include "common/auth/tls_name.h"
+#include "common/minmax.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -12,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define RECORD_BYTES      SSL3_RT_MAX_PLAIN_LENGTH
+#define OVERHEAD_BYTES    512u /* of the records of one batch, usually */
 #define ERROR_TEXT_MAX    1000u
 #define LATE_MESSAGES_MAX 32u /* without application data between them */
 #define PEER_NAME_MAX     65536u
@@ -225,22 +226,20 @@ static bool has_unread_bytes(const struct tls_stream *stream)
 }
 
 /* Reads records while there is room, because one system call usually fetches several. */
-static ssize_t tls_receive(struct transport *transport, void *to, size_t room)
+static ssize_t decrypt_records(struct tls_stream *stream, uint8_t *to, size_t room)
 {
-    struct tls_stream *stream = transport->state;
     enum transport_wait wait;
     size_t done = 0;
 
-    if (!is_stream_usable(stream))
-        return -1;
     stream->drained = false;
+    ERR_clear_error();
     while (done < room && !stream->ended) {
         size_t got;
         int result;
 
-        ERR_clear_error();
         errno = 0;
-        result = SSL_read_ex(stream->ssl, (uint8_t *)to + done, room - done, &got);
+        tls_socket_lend(&stream->socket, to + done, room - done);
+        result = SSL_read_ex(stream->ssl, to + done, room - done, &got);
         if (result == 1) {
             stream->late_messages = 0;
             done += got;
@@ -257,6 +256,19 @@ static ssize_t tls_receive(struct transport *transport, void *to, size_t room)
         }
     }
     return (ssize_t)done;
+}
+
+static ssize_t tls_receive(struct transport *transport, void *to, size_t room)
+{
+    struct tls_stream *stream = transport->state;
+    ssize_t done;
+
+    if (!is_stream_usable(stream))
+        return -1;
+    done = decrypt_records(stream, to, room);
+    if (!tls_socket_end_loan(&stream->socket) && stream->error == 0 && !stream->ended)
+        stream_fail(stream, EPROTO);
+    return done;
 }
 
 static size_t tls_buffered(const struct transport *transport)
@@ -290,24 +302,24 @@ static void parts_skip(struct send_cursor *parts, size_t length)
     }
 }
 
-/* Returns the content of the next record. Long parts are used without copying; short ones are gathered
- * first, because each record costs both sides as much as about a kilobyte of data. */
-static size_t next_record(struct send_cursor *parts, uint8_t gathered[RECORD_BYTES], const uint8_t **ret)
+/* Returns the content of the next records, at most `room` bytes. Long parts are used without copying; short
+ * ones are gathered first, because each record costs both sides as much as about a kilobyte of data. */
+static size_t next_records(struct send_cursor *parts, size_t room, uint8_t gathered[TLS_RECORD_BYTES],
+                           const uint8_t **ret)
 {
-    size_t length = parts->at->iov_len - parts->used;
+    size_t length = min_size(parts->at->iov_len - parts->used, room);
     size_t have = 0;
 
-    if (length >= RECORD_BYTES || parts->count == 1) {
-        length = length < RECORD_BYTES ? length : RECORD_BYTES;
+    if (length < room)
+        length -= length % TLS_RECORD_BYTES;
+    if (length > 0) {
         *ret = (const uint8_t *)parts->at->iov_base + parts->used;
         parts_skip(parts, length);
         return length;
     }
-    while (parts->count > 0 && have < RECORD_BYTES) {
-        length = parts->at->iov_len - parts->used;
-        length = length < RECORD_BYTES - have ? length : RECORD_BYTES - have;
+    for (room = min_size(room, TLS_RECORD_BYTES); have < room; have += length) {
+        length = min_size(parts->at->iov_len - parts->used, room - have);
         memcpy(gathered + have, (const uint8_t *)parts->at->iov_base + parts->used, length);
-        have += length;
         parts_skip(parts, length);
     }
     *ret = gathered;
@@ -333,40 +345,75 @@ static void look_for_alert(struct tls_stream *stream)
         keep_openssl_error(stream);
 }
 
+/* Passes the next `length` bytes of the parts to OpenSSL. This and the next function fail with errno. */
+static bool encrypt_records(struct tls_stream *stream, struct send_cursor *parts, size_t length)
+{
+    uint8_t gathered[TLS_RECORD_BYTES];
+    enum transport_wait ignored;
+    int result = 1;
+
+    ERR_clear_error();
+    errno = 0;
+    (void)!buf_reserve(&stream->socket.unsent, length + OVERHEAD_BYTES); /* the write reports a failure */
+    stream->socket.collects = true;
+    while (length > 0 && result == 1) {
+        const uint8_t *from;
+        size_t step = next_records(parts, length, gathered, &from);
+        size_t written;
+
+        result = SSL_write_ex(stream->ssl, from, step, &written);
+        length -= step;
+    }
+    stream->socket.collects = false;
+    if (result != 1 && after_failure(stream, result, &ignored) == 0)
+        stream_fail(stream, EPIPE);
+    return result == 1;
+}
+
+static bool flush_records(struct tls_stream *stream, bool more)
+{
+    if (tls_socket_flush(&stream->socket, more))
+        return true;
+    if (errno != EAGAIN && errno != EINTR)
+        stream_fail(stream, errno);
+    return false;
+}
+
+/* While encrypted bytes wait for room in the socket, their last byte does not count as sent. So the caller
+ * waits for the socket, and passes that byte again. */
 static ssize_t tls_send(struct transport *transport, const struct iovec *parts, int count, bool more)
 {
     struct tls_stream *stream = transport->state;
     struct send_cursor left = {.at = parts, .count = count};
-    uint8_t gathered[RECORD_BYTES];
-    enum transport_wait ignored;
+    size_t total = 0;
     size_t done = 0;
+    size_t batch_bytes;
 
     if (!is_stream_usable(stream))
         return -1;
+    batch_bytes = BIO_get_ktls_send(SSL_get_wbio(stream->ssl)) ? TLS_RECORD_BYTES : TLS_BATCH_BYTES;
+    for (int i = 0; i < count; i++)
+        total += parts[i].iov_len;
     parts_skip(&left, 0);
-    while (left.count > 0) {
-        const uint8_t *from;
-        size_t length = next_record(&left, gathered, &from);
-        size_t sent;
-        int result;
+    while (done < total) {
+        bool is_retry = stream->socket.unsent.length > 0;
+        size_t length = is_retry ? 1 : min_size(total - done, batch_bytes);
 
-        stream->socket.more = more || left.count > 0;
-        ERR_clear_error();
-        errno = 0;
-        result = SSL_write_ex(stream->ssl, from, length, &sent);
-        stream->socket.more = false;
-        if (result != 1) {
-            if (after_failure(stream, result, &ignored) == 0)
-                stream_fail(stream, EPIPE);
-            if (errno == EPIPE || errno == ECONNRESET) {
-                look_for_alert(stream);
-                errno = stream->error;
-            }
-            return done > 0 ? (ssize_t)done : -1;
+        if (is_retry)
+            parts_skip(&left, length);
+        else if (!encrypt_records(stream, &left, length))
+            break;
+        if (!flush_records(stream, more || done + length < total)) {
+            done += stream->error == 0 ? length - 1 : 0;
+            break;
         }
-        done += sent;
+        done += length;
     }
-    return (ssize_t)done;
+    if (stream->error == EPIPE || stream->error == ECONNRESET) {
+        look_for_alert(stream);
+        errno = stream->error;
+    }
+    return done > 0 || total == 0 ? (ssize_t)done : -1;
 }
 
 static ssize_t tls_send_file(struct transport *transport, int file, off_t position, size_t length)
@@ -408,6 +455,7 @@ static void drain_before_close(int fd)
 static void stream_free(struct tls_stream *stream)
 {
     SSL_free(stream->ssl);
+    buf_free(&stream->socket.unsent);
     tls_context_unref(stream->context);
     free(stream->name);
     free(stream->error_text);

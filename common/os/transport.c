@@ -1,6 +1,9 @@
 #include "common/os/transport.h"
 
+#include "common/minmax.h"
+
 #include <errno.h>
+#include <linux/sock_diag.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <string.h>
@@ -8,8 +11,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PAGE_BYTES      4096u
-#define FILE_STEP_BYTES (32u * 1024)
+#define PAGE_BYTES    4096u
+#define FILE_STEP_MIN (16u * 1024) /* one TLS record */
+#define FILE_STEP_MAX (8 * FILE_STEP_MIN)
 
 static ssize_t plain_receive(struct transport *transport, void *to, size_t room)
 {
@@ -63,17 +67,30 @@ static size_t like_the_page(const uint8_t *scratch, size_t scratch_bytes, off_t 
     return scratch_bytes < 4 * PAGE_BYTES ? 0 : skip;
 }
 
-/* Uses steps small enough to stay in the CPU cache between reading and sending. Bytes that the socket does
- * not accept are read again later. */
+/* Estimates how much the socket accepts now, in whole steps and at least one. */
+static size_t room_in_socket(int fd)
+{
+    uint32_t memory[SK_MEMINFO_VARS];
+    socklen_t size = sizeof memory;
+
+    if (getsockopt(fd, SOL_SOCKET, SO_MEMINFO, memory, &size) != 0 ||
+        memory[SK_MEMINFO_SNDBUF] < memory[SK_MEMINFO_WMEM_QUEUED] + FILE_STEP_MIN)
+        return FILE_STEP_MIN;
+    return (memory[SK_MEMINFO_SNDBUF] - memory[SK_MEMINFO_WMEM_QUEUED]) / FILE_STEP_MIN * FILE_STEP_MIN;
+}
+
+/* Uses steps small enough to stay in the CPU cache between reading and sending. It reads little more than the
+ * socket accepts, because the rest would have to be kept or read again. */
 static ssize_t send_read_bytes(struct transport *transport, int file, off_t position, size_t length,
                                uint8_t *scratch, size_t scratch_bytes)
 {
     size_t done = 0;
 
+    if (length > FILE_STEP_MIN)
+        length = min_size(length, room_in_socket(transport->fd));
     while (done < length) {
         size_t skip = like_the_page(scratch, scratch_bytes, position + (off_t)done);
-        size_t room = scratch_bytes - skip < FILE_STEP_BYTES ? scratch_bytes - skip : FILE_STEP_BYTES;
-        size_t step = length - done < room ? length - done : room;
+        size_t step = min_size(length - done, min_size(scratch_bytes - skip, FILE_STEP_MAX));
         struct iovec part = {.iov_base = scratch + skip};
         ssize_t got = pread(file, part.iov_base, step, position + (off_t)done);
         ssize_t sent = got;

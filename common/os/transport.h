@@ -70,7 +70,7 @@ static inline const char *transport_peer_name(const struct transport *transport)
  * right after the failure. The string lives as long as the transport. */
 const char *transport_error_text(const struct transport *transport);
 
-/* Returns 0 at the end of the stream. */
+/* Returns 0 at the end of the stream. It may change all `room` bytes, whatever it returns. */
 static inline ssize_t transport_receive(struct transport *transport, void *to, size_t room)
 {
     return transport->kind->receive(transport, to, room);
@@ -83,8 +83,8 @@ static inline size_t transport_buffered(const struct transport *transport)
     return transport->kind->buffered == NULL ? 0 : transport->kind->buffered(transport);
 }
 
-/* `more` means that more bytes follow immediately, so a partial packet may wait for them. After EAGAIN,
- * the next call must start with the same bytes and pass at least as many. */
+/* `more` means that more bytes follow immediately, so a partial packet may wait for them. After EAGAIN
+ * or a partial send, the next call must start with the same unsent bytes and pass at least as many. */
 static inline ssize_t transport_send(struct transport *transport, const struct iovec *parts, int count,
                                      bool more)
 {

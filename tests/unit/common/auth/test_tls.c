@@ -608,6 +608,33 @@ static void parts_arrive_whole_and_in_order(void **state)
     free(bytes);
 }
 
+/* The transport reads ahead into the caller's buffer, and decrypts toward its start. */
+static void records_of_any_size_arrive_in_buffers_of_any_size(void **state)
+{
+    uint8_t *bytes = pattern_bytes();
+    int socket_bytes = 200000;
+    unsigned seed = 1;
+    struct pair pair;
+
+    (void)state;
+    connect_pair(&pair, broker_context(TLS_CLIENT_AUTH_NONE), client_context(NULL), "a.example");
+    setsockopt(pair.client.fd, SOL_SOCKET, SO_SNDBUF, &socket_bytes, sizeof socket_bytes);
+    for (int round = 0; round < 20; round++) {
+        for (size_t at = 0, taken = 0; taken < BULK_BYTES;) {
+            size_t length = 1 + (size_t)rand_r(&seed) % (rand_r(&seed) % 2 == 0 ? 100 : 70000);
+            struct iovec part = {bytes + at, length < BULK_BYTES - at ? length : BULK_BYTES - at};
+            ssize_t sent = transport_send(&pair.client, &part, 1, false);
+
+            if (sent > 0)
+                at += (size_t)sent;
+            else
+                taken += take_all(&pair.broker, bytes + taken, 16000 + (size_t)rand_r(&seed) % 150000);
+        }
+    }
+    close_pair(&pair);
+    free(bytes);
+}
+
 static void buffered_bytes_are_reported(void **state)
 {
     struct pair pair;
@@ -832,6 +859,7 @@ int main(void)
         cmocka_unit_test(a_client_says_when_the_port_is_not_encrypted),
         cmocka_unit_test(a_truncated_handshake_fails_and_nothing_else),
         cmocka_unit_test(parts_arrive_whole_and_in_order),
+        cmocka_unit_test(records_of_any_size_arrive_in_buffers_of_any_size),
         cmocka_unit_test(buffered_bytes_are_reported),
         cmocka_unit_test(data_that_arrives_with_the_handshake_is_reported),
         cmocka_unit_test(an_end_is_seen_after_the_last_byte),
