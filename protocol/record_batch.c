@@ -139,7 +139,7 @@ struct record_source {
 };
 
 #define WINDOW_BYTES          65536u
-#define WHOLE_WINDOW_BYTES    (512u << 10)
+#define WHOLE_WINDOW_BYTES    (1u << 20) /* holds a batch of librdkafka's default size */
 #define UNCOUNTED_CODEC_BYTES (1u << 20)
 #define USUAL_CODEC_BYTES     (5u << 20) /* only a codec that needs more can be refused by the memory budget */
 

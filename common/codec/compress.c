@@ -357,7 +357,7 @@ static bool read_gzip_whole(struct decompressor *d, void *to, size_t room, size_
     enum libdeflate_result result;
     size_t taken = 0;
 
-    if (decompress_guess_size(COMPRESS_GZIP, input) > room || !gzip_is_one_strict_block(input))
+    if (decompress_guess_size(COMPRESS_GZIP, input) > room || !gzip_has_strict_blocks(input))
         return false;
     inflater = libdeflate_alloc_decompressor();
     if (inflater == NULL)

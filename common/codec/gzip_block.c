@@ -1,18 +1,18 @@
-/* The formats are in RFC 1952, and in section 3.2.7 of RFC 1951. */
+/* The formats are in RFC 1952, and in section 3.2 of RFC 1951. */
 #include "common/codec/gzip_block.h"
+
+#include "common/codec/deflate_skip.h"
 
 #include <stdint.h>
 #include <string.h>
 
 #define GZIP_HEADER_BYTES    10u
-#define BLOCK_KIND_BITS      3u
-#define FINAL_DYNAMIC_BLOCK  5u
-#define LITERAL_SYMBOLS_MAX  286u
-#define DISTANCE_SYMBOLS_MAX 30u
-#define HUFFMAN_BITS_MAX     15u
-#define LENGTH_SYMBOLS       19u /* of the code in which the other codes' lengths are written */
+#define GZIP_TRAILER_BYTES   8u
+#define BYTES_PER_SKIP       2048u /* a skip builds tables, so zlib is faster for smaller blocks */
+#define LENGTH_SYMBOLS       19u   /* of the code in which the other codes' lengths are written */
 #define LENGTH_CODE_BITS_MAX 7u
 
+enum { STORED_BLOCK, FIXED_BLOCK, DYNAMIC_BLOCK };
 enum { REPEAT_PREVIOUS_LENGTH = 16, FEW_ZERO_LENGTHS, MANY_ZERO_LENGTHS };
 
 struct deflate_bits {
@@ -56,15 +56,11 @@ static bool is_complete_code(const uint8_t *lengths, unsigned count)
     return used == 1u << HUFFMAN_BITS_MAX;
 }
 
-/* The stream has the most significant bit of a codeword first. */
 static void enter_codeword(struct length_code *code, unsigned symbol, unsigned codeword)
 {
     unsigned length = code->lengths[symbol];
-    unsigned reversed = 0;
 
-    for (unsigned bit = 0; bit < length; bit++)
-        reversed = reversed << 1 | (codeword >> bit & 1);
-    for (unsigned i = reversed; i < sizeof code->symbols; i += 1u << length)
+    for (unsigned i = deflate_reverse(codeword, length); i < sizeof code->symbols; i += 1u << length)
         code->symbols[i] = (uint8_t)symbol;
 }
 
@@ -119,25 +115,73 @@ static bool read_code_lengths(struct deflate_bits *bits, uint8_t *lengths, unsig
     return true;
 }
 
+/* If this succeeds, every sequence of bits in the block decodes to valid symbols. */
+static bool read_dynamic_codes(struct deflate_bits *bits, struct deflate_codes *codes)
+{
+    unsigned literals = 257 + take_deflate_bits(bits, 5);
+    unsigned distances = 1 + take_deflate_bits(bits, 5);
+
+    *codes = (struct deflate_codes){.literal_count = literals, .distance_count = distances};
+    if (literals > LITERAL_SYMBOLS_MAX || distances > DISTANCE_SYMBOLS_MAX ||
+        !read_code_lengths(bits, codes->lengths, literals + distances))
+        return false;
+    return is_complete_code(codes->lengths, literals) &&
+           is_complete_code(codes->lengths + literals, distances);
+}
+
+/* Each of these codes has two reserved symbols. */
+static void set_fixed_codes(struct deflate_codes *codes)
+{
+    codes->literal_count = LITERAL_SYMBOLS_MAX + 2;
+    codes->distance_count = DISTANCE_SYMBOLS_MAX + 2;
+    memset(codes->lengths, 8, codes->literal_count);
+    memset(codes->lengths + 144, 9, 256 - 144);
+    memset(codes->lengths + 256, 7, 280 - 256);
+    memset(codes->lengths + codes->literal_count, 5, codes->distance_count);
+}
+
+static void skip_stored_block(struct deflate_bits *bits)
+{
+    size_t length;
+
+    bits->position = (bits->position + 7) / 8 * 8;
+    length = take_deflate_bits(bits, 8);
+    length |= take_deflate_bits(bits, 8) << 8;
+    bits->position += 8 * (2 + length); /* libdeflate checks the length's complement */
+}
+
 bool gzip_is_one_block(struct str input)
+{
+    struct deflate_bits bits = {input, 8 * GZIP_HEADER_BYTES};
+
+    return peek_deflate_bits(&bits, 3) == (DYNAMIC_BLOCK << 1 | 1);
+}
+
+bool gzip_has_strict_blocks(struct str input)
 {
     static const uint8_t without_flags[] = {0x1f, 0x8b, 8, 0};
     struct deflate_bits bits = {input, 8 * GZIP_HEADER_BYTES};
+    size_t skips_left = input.length / BYTES_PER_SKIP;
 
-    return peek_deflate_bits(&bits, BLOCK_KIND_BITS) == FINAL_DYNAMIC_BLOCK &&
-           memcmp(input.at, without_flags, sizeof without_flags) == 0;
-}
-
-bool gzip_is_one_strict_block(struct str input)
-{
-    struct deflate_bits bits = {input, 8 * GZIP_HEADER_BYTES + BLOCK_KIND_BITS};
-    unsigned literals = 257 + take_deflate_bits(&bits, 5);
-    unsigned distances = 1 + take_deflate_bits(&bits, 5);
-    uint8_t lengths[LITERAL_SYMBOLS_MAX + DISTANCE_SYMBOLS_MAX] = {0};
-
-    if (!gzip_is_one_block(input) || literals > LITERAL_SYMBOLS_MAX || distances > DISTANCE_SYMBOLS_MAX)
+    if (input.length < GZIP_HEADER_BYTES || memcmp(input.at, without_flags, sizeof without_flags) != 0)
         return false;
-    if (!read_code_lengths(&bits, lengths, literals + distances))
-        return false;
-    return is_complete_code(lengths, literals) && is_complete_code(lengths + literals, distances);
+    while (bits.position / 8 + GZIP_TRAILER_BYTES < input.length) {
+        bool is_final = take_deflate_bits(&bits, 1) == 1;
+        unsigned kind = take_deflate_bits(&bits, 2);
+        struct deflate_codes codes;
+
+        if (kind == STORED_BLOCK)
+            skip_stored_block(&bits);
+        else if (kind == FIXED_BLOCK)
+            set_fixed_codes(&codes);
+        else if (kind != DYNAMIC_BLOCK || !read_dynamic_codes(&bits, &codes))
+            return false;
+        if (kind == FIXED_BLOCK || (kind == DYNAMIC_BLOCK && !is_final)) {
+            if (skips_left-- == 0 || !deflate_skip_block(&codes, input, &bits.position))
+                return false;
+        }
+        if (is_final)
+            return true;
+    }
+    return false;
 }

@@ -7,10 +7,11 @@
 #include "tests/fuzz/fuzz.h"
 
 #include <libdeflate.h>
+#include <stdlib.h>
 #include <string.h>
 #include <zlib.h>
 
-enum { GZIP_HEADER_BYTES = 10, OUTPUT_BYTES = 1 << 18 };
+enum { GZIP_HEADER_BYTES = 10, PADDING_BYTES = 1 << 14, OUTPUT_BYTES = 1 << 18 };
 
 /* Leaves out the gzip wrapper, whose CRC no mutation would pass. */
 static void compare_inflaters(const uint8_t *data, size_t size)
@@ -33,14 +34,26 @@ static void compare_inflaters(const uint8_t *data, size_t size)
     libdeflate_free_decompressor(inflater);
 }
 
+/* Only a long member may have several blocks, so the member is also checked with zeros after it. */
+static void check_gzip_member(struct str input)
+{
+    struct str padded = {.length = input.length + PADDING_BYTES};
+    uint8_t *bytes = calloc(1, padded.length);
+
+    BUG_ON(bytes == NULL);
+    padded.at = memcpy(bytes, input.at, input.length);
+    if (gzip_has_strict_blocks(input) || gzip_has_strict_blocks(padded))
+        compare_inflaters(bytes + GZIP_HEADER_BYTES, padded.length - GZIP_HEADER_BYTES);
+    free(bytes);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct str input = str_of_bytes(data, size);
     size_t lz4_bytes = lz4_content_bytes(input);
     struct buf out;
 
-    if (gzip_is_one_strict_block(input))
-        compare_inflaters(data + GZIP_HEADER_BYTES, size - GZIP_HEADER_BYTES);
+    check_gzip_member(input);
     buf_init(&out, OUTPUT_BYTES);
     if (decompress_append(COMPRESS_LZ4, input, &out) == PST_OK)
         BUG_ON(out.length != lz4_bytes);

@@ -28,14 +28,24 @@ def block(length_symbol: int = 285, distances: tuple = (1, 1), distance: str = "
     return bits + "".join(format(256 + byte, "09b") for byte in PLAIN[:-258]) + "01" + distance + "00"
 
 
+def fixed_block(length_symbol: int) -> str:
+    literals = "".join(format(0x30 + byte, "08b") if byte < 144 else format(0x100 + byte, "09b") for byte in PLAIN[:-258])
+    return "110" + literals + format(0xc0 + length_symbol - 280, "08b") + "0" * 5 + "0" * 7
+
+
 def member(bits: str, header_crc: bytes = b"") -> bytes:
     header = b"\x1f\x8b\x08" + bytes([2 if header_crc else 0]) + bytes(6) + header_crc
     return header + int(bits[::-1], 2).to_bytes((len(bits) + 7) // 8, "little") + struct.pack("<II", zlib.crc32(PLAIN), len(PLAIN))
 
 
 EMPTY_FIXED_BLOCK = "010" + "0" * 7
-VALID = [member(block()), member(block(distances=(1,))), member(EMPTY_FIXED_BLOCK + block())]
+EMPTY_STORED_BLOCKS = ("0" * 24 + "1" * 16) * 2000  # they make a member long enough for libdeflate to get its later blocks
+EMPTY_DYNAMIC_BLOCK = "0" + block()[1:-9 * len(PLAIN[:-258]) - 5] + "00"
+EARLIER_BLOCKS = EMPTY_STORED_BLOCKS + EMPTY_DYNAMIC_BLOCK + EMPTY_FIXED_BLOCK
+VALID = [member(block()), member(EARLIER_BLOCKS + block()), member(EARLIER_BLOCKS + fixed_block(285)),
+         member(block(distances=(1,))), member(EMPTY_FIXED_BLOCK + block())]
 INVALID = {"a reserved length symbol": member(block(286)), "the same in a later block": member(EMPTY_FIXED_BLOCK + block(286)),
+           "the same in a long member": member(EARLIER_BLOCKS + block(286)), "the same in a fixed block": member(EARLIER_BLOCKS + fixed_block(286)),
            "too many distance symbols": member(block(distances=(1, 1) + (0,) * 30)), "too many code lengths": member(block(overruns=True)),
            "an unassigned codeword": member(block(distances=(1,), distance="1")), "no distance code": member(block(distances=(0,))),
            "a wrong header CRC": member(block(), b"\1\1"), "a wrong CRC": VALID[0][:-8] + bytes(4) + VALID[0][-4:]}
