@@ -340,6 +340,7 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
                          .files = &posix_files,
                          .map_appends = map_always || (map_auto && options->log_map_landing_enable),
                          .map_always = map_always,
+                         .verifies_every_read = strcasecmp(options->log_verify_reads, "always") == 0,
                          .mapped_batch_max = MAPPED_BATCH_BYTES};
     broker->api.clock = &real_clock;
     broker->api.options = options;

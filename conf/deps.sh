@@ -14,7 +14,7 @@ build="build-essential pkg-config $libraries"
 images='busybox-static ca-certificates netcat-openbsd'
 tests='curl jq openssl python3'
 develop='abigail-tools clang clang-format cmake cppcheck debian-archive-keyring git kcat libclang-rt-dev librdkafka-dev lintian mold python3-venv rpm
-    python3-confluent-kafka python3-kafka python3-yaml shellcheck btrfs-progs xfsprogs e2fsprogs rsync iproute2 mandoc zsh'
+    python3-confluent-kafka python3-kafka python3-yaml shellcheck btrfs-progs xfsprogs e2fsprogs rsync iproute2 mandoc strace zsh'
 browser=chromium
 command -v npm >/dev/null || browser="$browser nodejs npm" develop="$develop nodejs npm"
 cluster=

@@ -164,6 +164,7 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
                             .position = position,
                             .size_bytes = batch->info.size_bytes};
     segment->file_used = open_files_clock();
+    intact_ranges_note_append(&segment->intact, position);
     atomic_store_explicit(&segment->size_bytes, position + batch->info.size_bytes, memory_order_release);
     atomic_store_explicit(&log->end_offset, batch->info.last_offset + 1, memory_order_release);
     pthread_mutex_unlock(&log->state_lock);

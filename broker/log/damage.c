@@ -36,6 +36,7 @@ static void mark_segment(struct log *log, struct segment *segment, int64_t offse
         segment->damage.last_offset = last_offset;
         atomic_store(&log->manifest.is_stale, true);
     }
+    intact_ranges_forget(&segment->intact, 0);
     atomic_store(&log->had_damage, true);
     if (offset >= 0)
         request_check(log, &segment->damage, offset, true);

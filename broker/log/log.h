@@ -49,6 +49,7 @@ struct log_env {
     bool replicated;
     bool map_appends;         /* if false, appends never use a mapping */
     bool map_always;          /* with map_appends: map even where writing is cheaper */
+    bool verifies_every_read; /* except for the records of the last seconds */
     int64_t mapped_batch_max; /* a log with a larger average batch size is not mapped */
 };
 

@@ -12,9 +12,9 @@ struct log_fetch {
     bool names_aborted; /* isolation.level=read_committed */
     /* out */
     struct log_slice slice;
-    /* The slice was appended within the last seconds, and so comes from memory. Any other slice may have been
-     * read from the disk, even if it is in the page cache now; see log_verify_slice. */
-    bool is_recent;
+    /* So many bytes at the start of the slice may be sent as they are. The others may come from the disk,
+     * even if they are in the page cache now, and need log_verify_slice. */
+    uint32_t intact_bytes;
     bool is_remote;       /* the offset is below the local start; a slice then comes from the chunk cache */
     int64_t verified_end; /* set by log_verify_slice: the offset after the last intact batch */
     /* The bytes between the two offsets, even if the slice is shorter. INT64_MAX if the range continues in
@@ -23,6 +23,11 @@ struct log_fetch {
     struct log_aborted_txn *aborted; /* those that overlap the slice; malloc'ed, the caller frees */
     unsigned aborted_count;
 };
+
+static inline bool log_fetch_needs_verifying(const struct log_fetch *fetch)
+{
+    return fetch->intact_bytes < fetch->slice.length_bytes;
+}
 
 /* log_fetch reads as log_read does. It shortens a slice with more aborted transactions than this, down to
  * a single batch. After a failure there is nothing to free. */

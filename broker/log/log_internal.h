@@ -27,6 +27,7 @@
 
 /* For this many seconds after their append, records are sent without a check (verify.h). */
 #define LOG_RECENT_TICKS       5u
+#define LOG_TICKS_PER_DAY      86400u
 
 struct tail_batch {
     int64_t base_offset;
@@ -174,7 +175,7 @@ struct log {
 
     _Atomic int64_t recent_from;           /* the records from here on were appended moments ago */
     int64_t recent_ends[LOG_RECENT_TICKS]; /* the end offsets at the last calls of log_age_tail */
-    unsigned recent_next;
+    unsigned tick_of_day;                  /* counts those calls */
 };
 
 /* Whether some records are only in the object store. */

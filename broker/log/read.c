@@ -19,6 +19,7 @@
 /* A slice this close to the log end is assumed to be in the page cache. */
 #define HOT_TAIL_BYTES   (16u * 1024 * 1024)
 
+#define WARM_AHEAD_BYTES (1 << 20)
 #define NO_ROOM_PAUSE_US 1000
 
 /* A position from which to scan for an offset. */
@@ -221,6 +222,21 @@ static uint32_t slice_length(struct log *log, const struct scan_start *origin, i
     return first_bytes <= fetch->length_max || fetch->first_whole ? first_bytes : 0;
 }
 
+static bool is_recent_offset(const struct log *log, int64_t offset)
+{
+    return offset >= atomic_load_explicit(&log->recent_from, memory_order_relaxed);
+}
+
+/* A consumer at the end of the log costs no system call here. */
+static uint32_t count_intact_bytes(const struct log *log, int64_t offset, const struct log_slice *slice)
+{
+    if (log->env.verifies_every_read)
+        return is_recent_offset(log, offset) ? slice->length_bytes : 0;
+    if (slice->hot && is_recent_offset(log, offset))
+        return slice->length_bytes;
+    return (uint32_t)segment_note_read(slice->segment, slice->position_bytes, slice->length_bytes);
+}
+
 static enum pst_status read_log_slice(struct log *log, int64_t offset, struct log_fetch *fetch)
 {
     struct scan_start origin;
@@ -235,6 +251,9 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
         return status;
     position = origin.position;
     batch_bytes = origin.batch_bytes;
+    /* A fast disk can complete even a read that does not wait, and the scan would not notice that. */
+    if (batch_bytes == 0 && !is_recent_offset(log, offset))
+        segment_note_read(origin.segment, position, RECORD_BATCH_HEADER_BYTES);
     if (batch_bytes == 0)
         status = scan_to(&origin, offset, false, &position, &batch_bytes);
     if (status == PST_EOF) { /* compaction left nothing from `offset` on in this segment */
@@ -257,7 +276,7 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
     fetch->slice.fd = origin.segment->fd;
     fetch->slice.position_bytes = position;
     fetch->slice.hot = origin.next_offset == INT64_MAX && origin.size_bytes - position <= HOT_TAIL_BYTES;
-    fetch->is_recent = offset >= atomic_load_explicit(&log->recent_from, memory_order_relaxed);
+    fetch->intact_bytes = count_intact_bytes(log, offset, &fetch->slice);
     fetch->slice.segment_base_offset = origin.segment->base_offset;
     fetch->slice.cold_bytes = log_dir_cold_bytes(log->dir);
     return PST_OK;
@@ -440,7 +459,8 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
         status = scan_to(&origin, offset, true, &position, &batch_bytes); /* loads the pages */
         if (status == PST_OK) {
             last_position_before(log, &origin, end_offset, true, &status);
-            readahead(origin.segment->fd, position, 1u << 20);
+            segment_note_read(origin.segment, position, WARM_AHEAD_BYTES);
+            readahead(origin.segment->fd, position, WARM_AHEAD_BYTES);
         }
         if (status == PST_CORRUPT) {
             leave_failure(log, origin.segment, offset);
@@ -464,6 +484,7 @@ static enum pst_status read_segment_batch(const struct segment *segment, int64_t
 
     if (bytes == NULL)
         return PST_NOMEM;
+    segment_note_read(segment, position, size_bytes);
     status = file_read_exactly(segment->fd, bytes, size_bytes, position);
     if (status == PST_OK)
         *ret = bytes;

@@ -147,12 +147,18 @@ static bool report_verified_damage(struct log *log, struct segment *segment, con
 
 void log_age_tail(struct log *log)
 {
-    int64_t *oldest = &log->recent_ends[log->recent_next];
+    int64_t *oldest = &log->recent_ends[log->tick_of_day % LOG_RECENT_TICKS];
 
     if (*oldest > log->recent_from || log->recent_from > log->end_offset) /* the latter after a truncation */
         atomic_store_explicit(&log->recent_from, *oldest, memory_order_relaxed);
     *oldest = log->end_offset;
-    log->recent_next = (log->recent_next + 1) % LOG_RECENT_TICKS;
+    log->tick_of_day = (log->tick_of_day + 1) % LOG_TICKS_PER_DAY;
+    if (log->tick_of_day > 0)
+        return;
+    /* Another program may have loaded the active segment from the disk, and the scrub does not read it. */
+    pthread_mutex_lock(&log->state_lock);
+    intact_ranges_forget(&log_active(log)->intact, 0);
+    pthread_mutex_unlock(&log->state_lock);
 }
 
 /* The kernel's own read-ahead uses large folios, and goes on while the slice is being sent. readahead(2)
@@ -185,8 +191,10 @@ enum pst_status log_verify_slice(struct log *log, struct log_fetch *fetch)
     prepare_cold_read(slice);
     is_intact = verify_batches(&verifier);
     fetch->verified_end = max_i64(verifier.next_offset, fetch->offset);
-    if (is_intact)
+    if (is_intact) {
+        intact_ranges_add(&slice->segment->intact, slice->position_bytes, verifier.position);
         return PST_OK;
+    }
     slice->length_bytes = (uint32_t)(verifier.position - slice->position_bytes);
     if (!report_verified_damage(log, slice->segment, &verifier, fetch->verified_end))
         return PST_AGAIN;

@@ -7,8 +7,8 @@
 
 #include "broker/log/log_fetch.h"
 
-/* Call this once a second, from one thread at a time. Records count as recent for LOG_RECENT_TICKS calls
- * after their append; see log_fetch.is_recent. */
+/* Call this once a second, from one thread at a time. For LOG_RECENT_TICKS calls after their append,
+ * records are assumed to be in the page cache. Once a day, the active segment needs verifying again. */
 void log_age_tail(struct log *log);
 
 /* Reads the slice of a successful log_fetch, and shortens it to the batches before the first damaged one.

@@ -107,6 +107,8 @@ struct response_slice {
     uint32_t length_bytes;
     bool hot;                     /* known to be in the page cache */
     void (*release)(void *owner); /* called once, when the slice is sent or dropped */
+    /* Called if the bytes at this file position have left the page cache after all. May be NULL. */
+    void (*on_cold)(void *owner, int64_t file_position);
     void *owner;
     _Atomic uint64_t *cold_bytes; /* counts the bytes read from disk; may be NULL */
 };

@@ -355,6 +355,12 @@ static void slice_was_sent(struct response_slot *slot, size_t sent)
     slot->slice_sent = 0;
 }
 
+static void report_cold_slice(const struct response_slice *slice, int64_t position)
+{
+    if (slice->on_cold != NULL)
+        slice->on_cold(slice->owner, position);
+}
+
 static enum send_result send_slice(struct conn *conn, struct response_slot *slot, size_t *budget)
 {
     const struct response_slice *slice = &slot->slices[slot->slice_index];
@@ -370,6 +376,7 @@ static enum send_result send_slice(struct conn *conn, struct response_slot *slot
         length = *budget;
     /* Check only once, because a range past the end of the file never gets into the page cache. */
     if (!slice->hot && !conn->warmed && !page_cache_holds(slice->fd, position, length)) {
+        report_cold_slice(slice, position);
         start_warming_slice(conn);
         return SEND_PAUSE;
     }
@@ -380,6 +387,7 @@ static enum send_result send_slice(struct conn *conn, struct response_slot *slot
     if (sent < 0)
         return send_refused(conn);
     if (sent == 0) {
+        report_cold_slice(slice, position);
         conn_close(conn, "a segment file was truncated while it was being sent");
         return SEND_PAUSE;
     }

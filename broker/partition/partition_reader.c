@@ -49,7 +49,7 @@ static enum pst_status keep_verified(struct reader_part *part)
     bool is_verified =
         slice->segment == verified->segment && slice->position_bytes == verified->position_bytes;
 
-    if (slice->length_bytes == 0 || part->read.fetch.is_recent)
+    if (!log_fetch_needs_verifying(&part->read.fetch))
         return PST_OK;
     if (is_verified && verified->length_bytes > 0) {
         if (slice->length_bytes > verified->length_bytes)
@@ -64,11 +64,11 @@ static enum pst_status keep_verified(struct reader_part *part)
 static bool needs_stalled_disk(const struct reader_part *part)
 {
     const struct log_slice *slice = &part->read.fetch.slice;
-    bool is_older = part->status == PST_OK && slice->length_bytes > 0 && !part->read.fetch.is_recent;
+    bool is_unverified = part->status == PST_OK && log_fetch_needs_verifying(&part->read.fetch);
 
-    if ((part->status != PST_AGAIN && !is_older) || !partition_is_stalled(part->partition))
+    if ((part->status != PST_AGAIN && !is_unverified) || !partition_is_stalled(part->partition))
         return false;
-    return !is_older || !page_cache_holds(slice->fd, slice->position_bytes, slice->length_bytes);
+    return !is_unverified || !page_cache_holds(slice->fd, slice->position_bytes, slice->length_bytes);
 }
 
 static uint32_t part_length_max(const struct reader_part *part, int64_t room)

@@ -2,8 +2,8 @@
  *
  * A reader reads its partitions in the order in which they were added. If there is too little, it parks on
  * its event loop until an append wakes it. A worker loads cold data, so the loop never blocks. The worker
- * also verifies all batches but those of the last seconds, so that a client gets no damaged batch from the
- * disk. A part below the local start waits for its download, without a worker. The reader ends when it has
+ * also verifies the batches that may come from the disk, so that a client gets no damaged
+ * one. A part below the local start waits for its download, without a worker. The reader ends when it has
  * enough bytes, when a partition cannot be read, when it times out, or when it is cancelled. With a change
  * set it also waits for all partitions of the set, but reads only those that its owner adds.
  *

@@ -34,7 +34,7 @@ enum pst_status partition_verify(struct partition *partition, struct partition_r
         read->fetch = wanted;
         status = partition_read(partition, read);
     }
-    if (status == PST_OK && read->fetch.slice.length_bytes > 0 && !read->fetch.is_remote)
+    if (status == PST_OK && log_fetch_needs_verifying(&read->fetch))
         status = verify_fetched(partition, &read->fetch);
     if (status != PST_OK)
         read->fetch.slice.length_bytes = 0;

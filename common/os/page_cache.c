@@ -42,7 +42,7 @@ bool page_cache_holds_samples(int fd, int64_t position, size_t length)
     return can_read_now(fd, position + (int64_t)length - 1);
 }
 
-bool page_cache_holds(int fd, int64_t position, size_t length)
+bool page_cache_has_pages(int fd, int64_t position, size_t length)
 {
     static _Atomic int64_t page_bytes;
     struct cache_range range = {(uint64_t)position, length};
@@ -53,9 +53,11 @@ bool page_cache_holds(int fd, int64_t position, size_t length)
         return page_cache_holds_samples(fd, position, length);
     if (page_bytes == 0)
         page_bytes = sysconf(_SC_PAGESIZE);
-    if (counts.cached < (uint64_t)(last / page_bytes - position / page_bytes + 1))
-        return false;
-    /* cachestat also counts pages that are still being read. The last page finishes
-     * last. */
-    return can_read_now(fd, last);
+    return counts.cached >= (uint64_t)(last / page_bytes - position / page_bytes + 1);
+}
+
+bool page_cache_holds(int fd, int64_t position, size_t length)
+{
+    /* Of the pages that are still being read, the last one finishes last. */
+    return page_cache_has_pages(fd, position, length) && can_read_now(fd, position + (int64_t)length - 1);
 }

@@ -1,5 +1,6 @@
 #!/usr/bin/env -S PYTHONPATH=. python3
 """Replicas repair damaged batches from each other and never lose the records after the damage.  Tiered topics are refused."""
+import contextlib
 import glob
 import os
 import struct
@@ -7,11 +8,13 @@ import struct
 from tests.cluster.nodes import Cluster, eventually
 from tests.cluster.routes import GROUP, Routes, committed_offset
 from tests.harness.batches import batch, parse_batches, raw_batches
+from tests.harness.file_systems import can_evict, evict
 from tests.harness.penstock import run
 
 VALUES = [b"%04d" % i * 250 for i in range(40)]
 HEADER, VALUE = 16, 100  # where a batch is damaged: the broker sees the first, only a CRC shows the second
-SETTINGS = ["offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=200", "penstock.log.scrub.interval.ms=1000"]
+SETTINGS = ["offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=200", "penstock.log.scrub.interval.ms=1000",
+            "penstock.log.append.mode=write" if can_evict() else "penstock.log.verify.reads=always"]  # mapped pages cannot be evicted
 CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR = 2, 56
 
 
@@ -63,7 +66,9 @@ def in_sync(topic: str) -> set[int]:
 
 
 def read(node: int, topic: str, offset: int) -> int:
-    """Fetches one batch as a consumer, from any replica.  Returns the error code."""
+    """Fetches one batch as a consumer, from the disk of any replica.  Returns the error code."""
+    with contextlib.suppress(FileNotFoundError):
+        evict(first_segment(node, topic))
     response = routes.ask(node, "Fetch", 11, {"replicaId": -1, "maxBytes": 1 << 20, "sessionEpoch": -1, "topics": [
         {"topic": topic, "partitions": [{"partition": 0, "currentLeaderEpoch": -1, "fetchOffset": offset, "partitionMaxBytes": 1}]}]})
     return response["responses"][0]["partitions"][0]["errorCode"]

@@ -24,6 +24,17 @@ def command(*words):
     return subprocess.run(words, check=True, capture_output=True, text=True, timeout=120).stdout.strip()
 
 
+def evict(path: str, position: int = 0, length: int = 0) -> None:
+    """Drops the file, or a part, from the page cache. Any user may do that. Pages stay that are mapped, in a socket or on tmpfs."""
+    with open(path, "rb") as file:
+        os.fdatasync(file.fileno())
+        os.posix_fadvise(file.fileno(), position, length, os.POSIX_FADV_DONTNEED)
+
+
+def can_evict() -> bool:
+    return command("stat", "-f", "-c", "%T", TMP) != "tmpfs"
+
+
 def limit_memory(size: int) -> None:
     """Brokers that start later take this for their container's limit, which nothing enforces."""
     enter_mount_namespace()

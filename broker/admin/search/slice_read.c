@@ -80,8 +80,10 @@ enum pst_status slice_read(const struct log_slice *slice, bool was_cold, struct 
     trail->segment_base_offset = slice->segment_base_offset;
     trail->next_position = end;
     trail->next_cached = page_cache_holds(slice->fd, end, SLICE_BYTES);
-    if (goes_on && !slice->hot && !trail->next_cached) /* most scans end within their first slice */
+    if (goes_on && !slice->hot && !trail->next_cached) { /* most scans end within their first slice */
+        segment_note_read(slice->segment, end, SLICE_BYTES);
         prefetch_in_steps(slice->fd, end);
+    }
     status = copy_slice(slice, to);
     if (was_cached)
         trail->drop_from = end;

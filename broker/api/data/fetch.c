@@ -10,6 +10,7 @@
 #include "broker/request/error_map.h"
 #include "broker/request/handlers.h"
 #include "broker/request/leader_hints.h"
+#include "broker/request/response_slice.h"
 #include "broker/request/session.h"
 #include "common/minmax.h"
 #include "protocol/error_codes.h"
@@ -206,11 +207,6 @@ static int16_t find_partition(const struct fetch *fetch, enum acl_operation oper
 
 /* ---- the response ---- */
 
-static void release_segment(void *owner)
-{
-    segment_unref(owner);
-}
-
 static bool fill_aborted(const struct fetch_part *part, struct fetch_response_partition_data *data)
 {
     const struct log_fetch *read = &part->reader_part.read.fetch;
@@ -287,19 +283,6 @@ static bool fill_endpoints(const struct fetch *fetch, struct fetch_response *res
     return true;
 }
 
-/* The response takes over the slice. */
-static void take_slice(struct log_slice *from, struct response_slice *to)
-{
-    *to = (struct response_slice){.fd = from->fd,
-                                  .file_position = from->position_bytes,
-                                  .length_bytes = from->length_bytes,
-                                  .hot = from->hot,
-                                  .cold_bytes = from->cold_bytes,
-                                  .release = release_segment,
-                                  .owner = from->segment};
-    from->segment = NULL;
-}
-
 /* Returns true if all records that are left to read are past the topic's penstock.ttl.ms. */
 static bool needs_empty_batch(const struct fetch_part *part)
 {
@@ -353,7 +336,7 @@ static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_
     if (read->fetch.slice.length_bytes > 0) {
         struct response_slice *slice = &slices[(*slice_count)++];
 
-        take_slice(&read->fetch.slice, slice);
+        *slice = response_slice_take(&read->fetch.slice);
         data->records = (struct wire_records){NULL, slice->length_bytes, slice};
         if (part->fetch->replica_id >= 0)
             copy_limits_note(part->fetch->call->env->copy_limits, THROTTLED_AS_LEADER,

@@ -3,6 +3,7 @@
 #include "broker/options/options.h"
 #include "broker/request/handlers.h"
 #include "broker/request/leader_hints.h"
+#include "broker/request/response_slice.h"
 #include "broker/request/session.h"
 #include "broker/share/share_connection.h"
 #include "broker/share/share_request.h"
@@ -22,11 +23,6 @@ struct share_call {
 };
 
 /* ---- responses ---- */
-
-static void release_share_segment(void *owner)
-{
-    segment_unref(owner);
-}
 
 static bool is_leader_error(int16_t error)
 {
@@ -152,14 +148,7 @@ static struct wire_records take_share_records(struct call *call, struct share_pa
     if (copies.length > 0)
         return (struct wire_records){(const uint8_t *)copies.at, (uint32_t)copies.length, NULL};
     slice = &slices[(*slice_count)++];
-    *slice = (struct response_slice){.fd = from->fd,
-                                     .file_position = from->position_bytes,
-                                     .length_bytes = from->length_bytes,
-                                     .hot = from->hot,
-                                     .cold_bytes = from->cold_bytes,
-                                     .release = release_share_segment,
-                                     .owner = from->segment};
-    from->segment = NULL;
+    *slice = response_slice_take(from);
     return (struct wire_records){NULL, slice->length_bytes, slice};
 }
 

@@ -4,6 +4,7 @@
 #include "broker/log/files/log_types.h"
 #include "common/array.h"
 #include "common/bug.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
@@ -52,6 +53,24 @@ void segment_unref(struct segment *segment)
         segment_free(segment);
 }
 
+/* The ranges are no part of the segment's content, so readers may change them. */
+static struct intact_ranges *intact_ranges_of(const struct segment *segment)
+{
+    return (struct intact_ranges *)(uintptr_t)&segment->intact;
+}
+
+int64_t segment_note_read(const struct segment *segment, int64_t position, int64_t length)
+{
+    int64_t end = min_i64(position + length, segment->size_bytes);
+
+    return end <= position ? 0 : intact_ranges_check(intact_ranges_of(segment), segment->fd, position, end);
+}
+
+void segment_note_cold(const struct segment *segment, int64_t position)
+{
+    intact_ranges_forget(intact_ranges_of(segment), position);
+}
+
 /* The new segment is closed and empty, and has no transaction index. */
 static struct segment *segment_new(const struct file_ops *files, const char *dir_path, int64_t base_offset,
                                    const char *ending, int64_t now_ms)
@@ -70,6 +89,7 @@ static struct segment *segment_new(const struct file_ops *files, const char *dir
     segment->first_timestamp_ms = NO_TIMESTAMP;
     segment->damage = (struct segment_damage){.last_offset = -1, .report_offset = -1, .failed_offset = -1};
     segment->ending = ending;
+    intact_ranges_init(&segment->intact);
     if (asprintf(&segment->path, "%s/%020" PRId64 ".log%s", dir_path, base_offset, ending) < 0) {
         free(segment);
         return NULL;
@@ -609,11 +629,15 @@ enum pst_status segment_read_header(const struct segment *segment, int64_t posit
         return status == PST_NOT_FOUND ? PST_CORRUPT : status;
     if (segment->fd < 0)
         return PST_AGAIN;
+    if (wait)
+        segment_note_read(segment, position, sizeof raw);
     do
         got = preadv2(segment->fd, &part, 1, position, wait ? 0 : RWF_NOWAIT);
     while (got < 0 && errno == EINTR);
     if (got < 0 && errno == EOPNOTSUPP)
         got = pread(segment->fd, raw, sizeof raw, position);
+    if (got < (ssize_t)sizeof raw) /* even a read that does not wait starts to load the page */
+        segment_note_cold(segment, position);
     if (got < 0)
         return pst_status_of_errno(errno);
     if (!wait && got < (ssize_t)sizeof raw && position + (ssize_t)sizeof raw <= end)

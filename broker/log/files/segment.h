@@ -6,6 +6,7 @@
 #ifndef PENSTOCK_BROKER_LOG_FILES_SEGMENT_H
 #define PENSTOCK_BROKER_LOG_FILES_SEGMENT_H
 
+#include "broker/log/files/intact_ranges.h"
 #include "broker/log/files/open_files.h"
 #include "broker/log/files/txn_index.h"
 #include "common/bytes.h"
@@ -72,6 +73,7 @@ struct segment {
     bool txns_damaged;         /* `txns` is empty because its file is damaged; log_recover rebuilds it */
     unsigned aborted_expected; /* of an incomplete segment: the entries that `txns` should have */
     struct segment_damage damage;
+    struct intact_ranges intact;
 };
 
 /* Returns the number of aborted transactions whose markers the segment should hold. */

@@ -1,5 +1,7 @@
 #include "broker/log/files/segment_reader.h"
 
+#include "broker/log/files/log_types.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -60,6 +62,7 @@ static enum pst_status fill_reader(struct segment_reader *reader, size_t length)
     memmove(reader->buffer, reader->buffer + reader->from, reader->to - reader->from);
     reader->to -= reader->from;
     reader->from = 0;
+    segment_note_read(reader->segment, reader->position, (int64_t)reader->capacity);
     while (reader->to < length) {
         int64_t left = reader->end - reader->position - (int64_t)reader->to;
         size_t room = reader->capacity - reader->to;

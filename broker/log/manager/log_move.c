@@ -330,8 +330,10 @@ static enum pst_status copy_part(struct log_move *move, const struct part *part)
     have = moved_file_size(move->copy_path, name);
     if (have < part->size_bytes)
         status = segment_ready(part->segment);
-    if (status == PST_OK && have < part->size_bytes)
+    if (status == PST_OK && have < part->size_bytes) {
+        segment_note_read(part->segment, max_i64(have, 0), part->size_bytes);
         status = copy_file(move, part->segment->fd, name, max_i64(have, 0), part->size_bytes);
+    }
     if (status == PST_OK && part->sealed)
         status = copy_indexes(move, part->segment);
     if (status == PST_OK)

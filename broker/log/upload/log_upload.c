@@ -54,9 +54,11 @@ static enum pst_status open_upload_segment(struct log *log, int64_t offset, stru
     if (status == PST_OK)
         status = log_check_file(log, upload->segment) ? segment_ready(upload->segment) : PST_CORRUPT;
     pthread_mutex_unlock(&log->files_lock);
-    if (status == PST_OK)
-        upload->fd = upload->segment->fd;
-    return status;
+    if (status != PST_OK)
+        return status;
+    segment_note_read(upload->segment, 0, upload->segment->size_bytes);
+    upload->fd = upload->segment->fd;
+    return PST_OK;
 }
 
 /* The tail tells how the transactions ended that are open at its end, so their markers must be durable. */

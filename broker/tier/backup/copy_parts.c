@@ -91,6 +91,7 @@ static bool has_last_header(const struct part_source *source, const struct copy_
 {
     uint8_t header[RECORD_BATCH_HEADER_BYTES];
 
+    segment_note_read(source->captured->segment, part->last_position, sizeof header);
     return file_read_exactly(source->captured->segment->fd, header, sizeof header, part->last_position) ==
                PST_OK &&
            crc32c(0, header, sizeof header) == part->last_crc;

@@ -103,7 +103,7 @@ static enum pst_status slice_chunk(const struct tier_tail *tail, const struct ob
                                       .hot = chunk->is_in_memory,
                                       .segment_base_offset = chunk->chunk.first_offset};
     fetch->readable_bytes = INT64_MAX;
-    fetch->is_recent = true; /* the download has checked it */
+    fetch->intact_bytes = fetch->slice.length_bytes; /* the download has checked it */
     fetch->verified_end = last->next_offset;
     return PST_OK;
 }

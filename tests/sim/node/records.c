@@ -221,6 +221,7 @@ void node_damage(const char *topic, int32_t index, int64_t offset)
     byte ^= 0x40;
     assert_int_equal(pwrite(fd, &byte, 1, last), 1);
     close(fd);
+    segment_note_cold(slice.segment, last); /* damage comes from the disk */
     segment_unref(slice.segment);
 }
 

@@ -776,27 +776,51 @@ static void a_gap_is_found_after_a_large_segment(void **state)
     assert_true(opens_damaged(-1, -1));
 }
 
-static bool is_recent(int64_t offset)
+static bool is_sent_unchecked(int64_t offset)
 {
     struct log_fetch fetch = {.offset = offset, .end_offset = offset + 3, .first_whole = true};
 
     log_read_warm(fixture.log, offset, fetch.end_offset);
     assert_int_equal(log_fetch_slice(fixture.log, &fetch), PST_OK);
     segment_unref(fetch.slice.segment);
-    return fetch.is_recent;
+    return !log_fetch_needs_verifying(&fetch);
 }
 
-static void only_the_last_seconds_count_as_recent(void **state)
+static void verifying_every_read_spares_only_the_last_seconds(void **state)
 {
     (void)state;
+    fixture.env.verifies_every_read = true;
     reopen(true);
     log_fixture_append(&fixture, &plain);
     for (unsigned i = 0; i < LOG_RECENT_TICKS; i++) {
         log_age_tail(fixture.log);
-        assert_true(!is_recent(END - 3) && is_recent(END));
+        assert_true(!is_sent_unchecked(END - 3) && is_sent_unchecked(END));
     }
     log_age_tail(fixture.log);
-    assert_false(is_recent(END));
+    assert_int_equal(consume(END), PST_OK);
+    assert_false(is_sent_unchecked(END));
+}
+
+static void verified_batches_are_trusted_until_damage_is_found(void **state)
+{
+    (void)state;
+    reopen(true);
+    assert_int_equal(consume(0), PST_OK);
+    assert_true(is_sent_unchecked(0) && !is_sent_unchecked(3));
+    log_report_damage(fixture.log, 3, true);
+    assert_false(is_sent_unchecked(0));
+}
+
+static void the_active_segment_is_trusted_for_a_day(void **state)
+{
+    (void)state;
+    reopen(true);
+    log_fixture_append(&fixture, &plain);
+    for (unsigned i = 1; i < LOG_TICKS_PER_DAY; i++)
+        log_age_tail(fixture.log);
+    assert_true(is_sent_unchecked(END));
+    log_age_tail(fixture.log);
+    assert_false(is_sent_unchecked(END));
 }
 
 static void an_emptied_segment_does_not_lower_the_recovery_point(void **state)
@@ -838,7 +862,9 @@ int main(void)
         CASE(a_gap_is_no_damage_in_a_log_that_once_was_compacted),
         CASE(a_gap_is_no_damage_after_the_roll_of_a_follower),
         cmocka_unit_test_teardown(a_gap_is_found_after_a_large_segment, free_log),
-        CASE(only_the_last_seconds_count_as_recent),
+        CASE(verifying_every_read_spares_only_the_last_seconds),
+        CASE(verified_batches_are_trusted_until_damage_is_found),
+        CASE(the_active_segment_is_trusted_for_a_day),
         CASE(an_emptied_segment_does_not_lower_the_recovery_point),
     };
 

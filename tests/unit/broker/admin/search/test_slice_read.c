@@ -1,5 +1,6 @@
 /* The test replaces the system calls, and plays a file of four slices and its page cache. */
 #include "broker/admin/search/slice_read.h"
+#include "broker/log/files/segment.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -57,6 +58,7 @@ int posix_fadvise(int fd, off_t position, off_t length, int advice)
 /* Returns the largest call from the slice `first_counted` on. */
 static size_t scan_file(bool is_cached, bool is_old_kernel, unsigned first_counted)
 {
+    static struct segment segment;
     struct scan_trail trail = {0};
     struct buf bytes;
 
@@ -65,7 +67,7 @@ static size_t scan_file(bool is_cached, bool is_old_kernel, unsigned first_count
     buf_init(&bytes, SLICE_BYTES);
     for (unsigned i = 0; i < SLICES; i++) {
         const struct log_slice slice = {
-            .fd = -1, .position_bytes = i * SLICE_BYTES, .length_bytes = SLICE_BYTES};
+            .segment = &segment, .fd = -1, .position_bytes = i * SLICE_BYTES, .length_bytes = SLICE_BYTES};
 
         if (i <= first_counted)
             file.largest_bytes = 0;

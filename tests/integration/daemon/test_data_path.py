@@ -1,0 +1,106 @@
+"""Counts what a produce and a fetch cost: system calls, the bytes that they copy, and hand-overs to other threads. It times nothing.
+
+A change that needs a higher limit here changes the design."""
+import collections
+import os
+import re
+import shutil
+import socket
+import ssl
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+from tests.harness.batches import batch
+from tests.harness.certificates import make_self_signed
+from tests.harness.client import Client, produce_request, produce_results
+from tests.harness.messages import encode_request
+from tests.harness.penstock import TMP, Broker, is_sanitized, left_out, run
+
+REQUESTS, BATCH, FETCHED_BATCHES = 100, batch([b"v" * 25000]), 10
+FETCHED_BYTES = FETCHED_BATCHES * len(BATCH)
+HEADERS = 1000  # bytes of a request, of a response, and of the batches' headers that locate an offset
+TRACE = Path(TMP, "trace")
+COPIES = {"recvfrom": "received", "recvmsg": "received", "sendto": "sent", "sendmsg": "sent", "pread64": "read", "preadv2": "read",
+          "pwrite64": "written", "pwritev": "written", "pwritev2": "written", "sendfile": "sendfile"}
+
+
+def cost_of(request: Callable[[], None]) -> collections.Counter:
+    """Returns the averages for one request. Bytes count in all threads, and calls in the event loop, which wakes others by futex or eventfd."""
+    for _ in range(20):  # the socket's buffers grow
+        request()
+    began, cost = TRACE.stat().st_size, collections.Counter()
+    for _ in range(REQUESTS):
+        request()
+    for thread, call, result in re.findall(r"^(\d+) +(?:<\.\.\. )?(\w+).* = (-?\d+)", TRACE.read_text()[began:], re.M):
+        if call in COPIES:
+            cost[COPIES[call]] += max(int(result), 0) / REQUESTS
+        if thread == loop and call != "clock_gettime":  # which is a system call only on some machines
+            cost["calls"] += 1 / REQUESTS
+            cost["hand_overs"] += (call in ("futex", "write", "read")) / REQUESTS
+    return cost
+
+
+def assert_at_most(cost: collections.Counter, **limits: float) -> None:
+    print({name: round(value, 1) for name, value in cost.items()})
+    assert cost["calls"] >= 2, "the trace lacks the event loop"
+    for name, limit in {**dict.fromkeys(COPIES.values(), HEADERS), "hand_overs": 0.5, **limits}.items():
+        assert cost[name] <= limit, "%s: %.1f for each request, and the limit is %.1f" % (name, cost[name], limit)
+
+
+def produce(client: Client) -> None:
+    """Sends small pieces, as librdkafka does. The cork makes them arrive together."""
+    frame = client.frame(*encode_request("Produce", 7, produce_request("new", BATCH)))
+    client.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+    for at in range(0, len(frame), 1000):
+        client.send_raw(frame[at:at + 1000])
+    client.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+    assert produce_results(client.receive_response("Produce", 7))[0]["errorCode"] == 0
+
+
+def fetch(client: Client) -> None:
+    assert len(client.fetch("old", 5, max_bytes=FETCHED_BYTES)[2]) == FETCHED_BYTES
+
+
+def encrypted_client() -> Client:
+    client = Client(broker.port_of("SSL"))
+    client.socket = ssl.create_default_context(cafile=certificate).wrap_socket(client.socket, server_hostname="127.0.0.1")
+    return client
+
+
+def a_cached_fetch_copies_nothing() -> None:
+    client = broker.client()
+    assert_at_most(cost_of(lambda: fetch(client)), calls=8.5, sendfile=1.03 * FETCHED_BYTES)
+
+
+def a_tls_fetch_reads_once_and_sends_many_records_with_a_call() -> None:
+    client, once = encrypted_client(), 1.03 * FETCHED_BYTES
+    assert_at_most(cost_of(lambda: fetch(client)), calls=13, read=once, sent=once, sendfile=once)  # sendfile is for kernel TLS
+    assert client.socket.cipher()[0] == "TLS_AES_128_GCM_SHA256"
+
+
+def a_produce_is_received_once_and_stays_on_its_loop() -> None:
+    for client in broker.client(), encrypted_client():
+        assert_at_most(cost_of(lambda client=client: produce(client)), calls=4.9, received=1.05 * len(BATCH), written=1.05 * len(BATCH))
+
+
+if __name__ == "__main__":
+    if is_sanitized():
+        print("a sanitizer makes system calls of its own")
+        sys.exit(77)
+    if not shutil.which("strace"):
+        left_out("no strace on this machine")
+        sys.exit(77)
+    certificate, key = make_self_signed(TMP)
+    Path(TMP, "broker.pem").write_text(Path(key).read_text() + Path(certificate).read_text())
+    broker = Broker(settings=["num.network.threads=1", "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "ssl.keystore.type=PEM",
+                              "ssl.keystore.location=" + os.path.join(TMP, "broker.pem")]).start()
+    writer = broker.client()
+    assert writer.create_topic("old")[0] == writer.create_topic("new")[0] == 0
+    assert all(writer.produce("old", BATCH)[0] == 0 for _ in range(100))
+    broker.stop()  # after which the records are not recent
+    broker.wrapper = ["strace", "--daemonize", "--follow-forks", "--string-limit=0", "--output", str(TRACE)]
+    broker.start()
+    (loop,) = (task.name for task in Path("/proc/%d/task" % broker.process.pid).iterdir() if (task / "comm").read_text().startswith("loop"))
+    run(a_cached_fetch_copies_nothing, a_tls_fetch_reads_once_and_sends_many_records_with_a_call, a_produce_is_received_once_and_stays_on_its_loop)
+    broker.stop()

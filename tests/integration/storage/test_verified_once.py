@@ -1,0 +1,110 @@
+"""Records are verified on their way from the disk, once. Damage reaches no consumer, whichever of the broker's reads has loaded it."""
+import os
+import re
+from pathlib import Path
+
+from tests.harness.batches import batch, raw_batches
+from tests.harness.file_systems import can_evict, evict
+from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.share_client import SETTINGS, Member, Queue, acks_of
+
+CORRUPT_MESSAGE = 2
+BATCH, COUNT, DAMAGED = batch([b"v" * 50000]), 120, 90
+TOPICS = ("written", "cold", "ahead", "middle", "searched", "reloaded")
+
+
+def segment(topic: str) -> str:
+    return "%s/%s-0/%020d.log" % (broker.dir, topic, 0)
+
+
+def copied_bytes(of: Broker) -> int:
+    """sendfile counts as read and as written."""
+    counts = dict(re.findall(r"(\w+): (\d+)", Path("/proc/%d/io" % of.process.pid).read_text()))
+    return int(counts["rchar"]) - int(counts["wchar"])
+
+
+def consume(topic: str, offset: int = 0) -> tuple[int, int, int]:
+    """Returns the offset at which the consumer stops, its error, and how many times the broker has copied the topic for it."""
+    client, before, error = broker.client(), copied_bytes(broker), 0
+    while offset < COUNT and not error:
+        error, _, data = client.fetch(topic, offset, max_bytes=300000)
+        offset += len(list(raw_batches(data)))
+    return offset, error, round((copied_bytes(broker) - before) / (COUNT * len(BATCH)))
+
+
+def damage(topic: str) -> None:
+    with open(segment(topic), "r+b") as file:
+        os.pwrite(file.fileno(), b"?", DAMAGED * len(BATCH) + 30000)
+
+
+def wait_until_records_are_old() -> None:
+    """A broker that verifies every read shows when its records, which are younger than all others, no longer count as recent."""
+    def is_verified() -> bool:
+        before = copied_bytes(strict)
+        return client.fetch("t", 0)[0] == 0 and copied_bytes(strict) - before >= len(BATCH) // 2
+    strict = Broker("strict", ["penstock.log.verify.reads=always"]).start()
+    client = strict.client()
+    for _ in range(2):  # the ticks of the two brokers are not in step
+        client.delete_topic("t")
+        assert client.create_topic("t")[0] == 0 and client.produce("t", BATCH) == (0, 0)
+        wait_for(is_verified, "the records to be verified", 60)
+    strict.stop()
+
+
+def written_records_are_not_copied() -> None:
+    assert consume("written") == (COUNT, 0, 0)
+    queue, before, jobs = queues["written"], copied_bytes(broker), []
+    member = Member(queue.client, queue.name, queue.partitions)
+    while not jobs or jobs[-1].record.offset < COUNT - 1:
+        jobs = member.fetch(acks_of(jobs), most=10, wait_ms=1000)
+    assert copied_bytes(broker) - before < COUNT * len(BATCH) / 10
+
+
+def cold_records_are_copied_for_their_first_consumer_only() -> None:
+    evict(segment("cold"))
+    assert consume("cold") == (COUNT, 0, 1)
+    assert consume("cold") == (COUNT, 0, 0)
+
+
+def what_the_kernel_reads_ahead_is_verified() -> None:
+    damage("ahead")
+    evict(segment("ahead"))
+    assert broker.client().fetch("ahead", DAMAGED - 3, max_bytes=1)[0] == 0
+    Path(segment("ahead")).read_bytes()  # as a read-ahead of any size would
+    assert consume("ahead", DAMAGED)[:2] == (DAMAGED, CORRUPT_MESSAGE)
+
+
+def an_evicted_part_is_verified() -> None:
+    damage("middle")
+    evict(segment("middle"), 4 << 20)
+    assert consume("middle")[:2] == (DAMAGED, CORRUPT_MESSAGE)
+
+
+def what_a_search_loads_is_verified() -> None:
+    damage("searched")
+    evict(segment("searched"))
+    assert broker.client().list_offset("searched", 1)[0] == 0
+    Path(segment("searched")).read_bytes()
+    assert consume("searched")[:2] == (DAMAGED, CORRUPT_MESSAGE)
+
+
+def a_new_process_trusts_nothing() -> None:
+    broker.stop()
+    damage("reloaded")
+    broker.start()
+    assert consume("reloaded")[:2] == (DAMAGED, CORRUPT_MESSAGE)
+    assert [consume("written"), consume("written")] == [(COUNT, 0, 1), (COUNT, 0, 0)]
+
+
+if __name__ == "__main__":
+    broker = Broker(settings=[*SETTINGS, "penstock.log.append.mode=write"]).start()  # mapped pages cannot be evicted
+    queues = {topic: Queue(broker, topic) for topic in TOPICS}
+    assert all(queue.client.produce(topic, BATCH)[0] == 0 for topic, queue in queues.items() for _ in range(COUNT))
+    wait_until_records_are_old()
+    Path(segment("written")).read_bytes()  # some machines evict pages after seconds without use
+    run(written_records_are_not_copied)
+    if can_evict():
+        run(cold_records_are_copied_for_their_first_consumer_only, what_the_kernel_reads_ahead_is_verified, an_evicted_part_is_verified,
+            what_a_search_loads_is_verified)
+    run(a_new_process_trusts_nothing)
+    broker.stop()
