@@ -120,8 +120,12 @@ static void try_next_controller(struct observer *observer, const char *why)
     if (now_us - observer->silent_since_us >= SILENCE_WARNING_US &&
         now_us - observer->warned_us >= SILENCE_WARNING_US) {
         observer->warned_us = now_us;
-        LOG_WARN("metadata.no_controller", "seconds=%" PRId64 " last=%s:%u reason=\"%s\"",
-                 (now_us - observer->silent_since_us) / 1000000, observer->host, observer->port, why);
+        LOG_WARN("metadata.no_controller", "seconds=%" PRId64 " last=%s:%u reason=\"%s\"%s",
+                 (now_us - observer->silent_since_us) / 1000000, observer->host, observer->port, why,
+                 options_run_controller(observer->settings.options)
+                     ? " help=\"start a majority of the controllers; if a majority have lost their logs, see "
+                       "penstock cluster recover-quorum --help\""
+                     : "");
     }
     aim_observer(observer, next->host, next->port);
     fetch_metadata_later(observer);

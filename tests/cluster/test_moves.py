@@ -154,6 +154,8 @@ def an_unclean_election_gives_a_partition_a_leader() -> None:
     cluster.brokers[3].stop()
     eventually(lambda: partitions("risky")[0]["isr"] == [2], SECONDS)
     cluster.brokers[2].stop()
+    refused = eventually(lambda: penstock("partitions", "elect", "risky", "--unclean", "--execute", status=1), SECONDS)
+    assert "no election can help 1 " in refused and "elected" not in refused, refused
     cluster.brokers[3].start()
     eventually(lambda: "has no leader" in penstock("partitions", "move", "risky", "--to", "1,3", status=1), SECONDS)
     assert "broker 2  absent" in penstock("partitions", "elect")

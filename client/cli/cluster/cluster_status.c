@@ -351,9 +351,8 @@ static void print_controllers(struct cluster_state *status)
     int64_t now_ms = quorum == NULL ? -1 : quorum_now_ms(quorum);
 
     if (status->report.counts[CHECK_NO_CONTROLLER] > 0)
-        puts(status->cli->json
-                 ? "{\"quorum\":\"unavailable\"}"
-                 : "controllers  NONE ACTIVE  no broker can fail over; start a majority of them");
+        puts(status->cli->json ? "{\"quorum\":\"unavailable\"}"
+                               : "controllers  NONE ACTIVE  no broker can fail over");
     for (size_t i = 0; quorum != NULL && i < quorum->voter_count; i++) {
         const struct pst_quorum_node *node = &quorum->voters[i];
         bool active = node->id == quorum->leader;
@@ -571,13 +570,13 @@ int cluster_status(struct cli *cli)
     if (pst_describe_cluster(cli->client, CLI_TIMEOUT_MS, &status.cluster, &error) != 0 ||
         pst_describe_topics(cli->client, NULL, 0, CLI_TIMEOUT_MS, &status.topics, &error) != 0) {
         cli_report_error(cli, "status", &error);
-    } else {
+    } else if (!count_brokers(&status) ||
+               !brokers_health_read(cli, status.cluster, &status.report, &status.health)) {
+        cli_error(cli, "out of memory");
+    } else if (find_minimums(&status)) {
+        /* This comes last: without a quorum, it holds up all later requests on its connection. */
         describe_controllers(&status);
-        if (!count_brokers(&status) ||
-            !brokers_health_read(cli, status.cluster, &status.report, &status.health))
-            cli_error(cli, "out of memory");
-        else if (find_minimums(&status))
-            code = print_cluster_status(&status);
+        code = print_cluster_status(&status);
     }
     brokers_health_free(&status.health);
     pst_result_free(status.reassignments);

@@ -13,7 +13,7 @@
 #define REPLICA_LOGS_MS 5000 /* for each broker */
 
 struct leaderless_row {
-    const struct layout_row *row;
+    struct layout_row *row;
     struct replica_report *reports; /* one for each replica, in their order */
 };
 
@@ -76,7 +76,7 @@ static void ask_for_replica_logs(struct pst_client *client, int32_t broker,
     reply_free(&reply);
 }
 
-static struct leaderless_row new_leaderless_row(const struct layout *layout, const struct layout_row *row)
+static struct leaderless_row new_leaderless_row(const struct layout *layout, struct layout_row *row)
 {
     struct replica_report *reports = layout_array(layout, row->info->replica_count, sizeof *reports);
 
@@ -98,6 +98,15 @@ static bool is_incomparable(const struct leaderless_row *one)
         has_described |= replica_is_described(&one->reports[i]);
     }
     return has_unable && has_described;
+}
+
+static bool are_all_absent(const struct leaderless_row *one)
+{
+    for (size_t i = 0; i < one->row->info->replica_count; i++) {
+        if (one->reports[i].state != REPLICA_ABSENT)
+            return false;
+    }
+    return true;
 }
 
 /* ---- printing ---- */
@@ -169,7 +178,9 @@ static void print_leaderless_row(const struct cli *cli, const struct leaderless_
         return;
     }
     cli_printf(stdout, "%s %" PRId32 "  no leader -> ", one->row->topic, info->partition);
-    if (best == NULL || is_incomparable(one))
+    if (are_all_absent(one))
+        puts("none, because no replica is online");
+    else if (best == NULL || is_incomparable(one))
         puts("any replica that is online, which may lack records");
     else
         printf("%" PRId32 ", or a replica with an equal log\n", best->broker_id);
@@ -177,11 +188,11 @@ static void print_leaderless_row(const struct cli *cli, const struct leaderless_
         print_replica_report(&one->reports[i], best);
 }
 
-struct leaderless_counts leaderless_print(const struct layout *layout)
+struct leaderless_counts leaderless_print(struct layout *layout)
 {
     struct leaderless_row *rows = layout_array(layout, layout->row_count, sizeof *rows);
     struct offset_for_leader_epoch_request request;
-    size_t count = 0, incomparable = 0;
+    size_t count = 0, incomparable = 0, without_candidate = 0;
 
     for (size_t i = 0; i < layout->row_count; i++) {
         if (layout->rows[i].is_selected && layout->rows[i].info->leader < 0)
@@ -194,6 +205,10 @@ struct leaderless_counts leaderless_print(const struct layout *layout)
         print_leaderless_row(layout->cli, &rows[i]);
         if (is_incomparable(&rows[i]))
             incomparable++;
+        if (are_all_absent(&rows[i])) {
+            rows[i].row->is_selected = false;
+            without_candidate++;
+        }
     }
-    return (struct leaderless_counts){count, incomparable};
+    return (struct leaderless_counts){count, incomparable, without_candidate};
 }

@@ -160,9 +160,9 @@ static bool needs_election(const struct layout_row *row, bool unclean)
 
     if (!row->is_selected || info->replica_count == 0)
         return false;
-    return unclean
-               ? info->leader < 0
-               : info->leader != info->replicas[0] && broker_ids_has(layout_in_sync(row), info->replicas[0]);
+    return unclean ? info->leader < 0
+                   : info->leader >= 0 && info->leader != info->replicas[0] &&
+                         broker_ids_has(layout_in_sync(row), info->replicas[0]);
 }
 
 static bool has_new_leader(const struct layout_row *old, const struct layout_row *now)
@@ -184,7 +184,7 @@ static size_t select_elections(struct layout *layout, bool unclean)
 
 static bool run_elections(struct layout *layout, bool unclean)
 {
-    size_t count = select_elections(layout, unclean), at = 0, refused = 0;
+    size_t count = select_elections(layout, unclean), at = 0, refused = 0, elected = 0;
     struct pst_election *elections = layout_array(layout, count, sizeof *elections);
     struct layout now = {0};
     struct pst_error error;
@@ -200,13 +200,18 @@ static bool run_elections(struct layout *layout, bool unclean)
         cli_report_error(layout->cli, "elect", &error);
         return false;
     }
-    for (size_t i = 0; i < count; i++)
-        if (elections[i].outcome.code != 0 && elections[i].outcome.code != KAFKA_ELECTION_NOT_NEEDED)
+    for (size_t i = 0; i < count; i++) {
+        if (elections[i].outcome.code == 0)
+            elected++;
+        else if (elections[i].outcome.code != KAFKA_ELECTION_NOT_NEEDED)
             report_refused_partition(layout->cli, elections[i].topic, elections[i].partition,
                                      &elections[i].outcome, &refused);
-    is_done = refused == 0 && await_shown(layout, &now, "still has its old leader", has_new_leader);
+    }
+    is_done = refused == 0 &&
+              await_shown(layout, &now, unclean ? "still has no leader" : "still has its old leader",
+                          has_new_leader);
     layout_free(&now);
-    print_move_outcome(layout->cli, "elected", "elected the leaders of", count - refused);
+    print_move_outcome(layout->cli, "elected", "elected the leaders of", elected);
     return is_done;
 }
 
@@ -227,17 +232,15 @@ static void print_planned_election(const struct cli *cli, const struct layout_ro
 }
 
 /* Returns false after printing an error if a forced election could take a worse replica than the best. */
-static bool show_leaderless(const struct layout *layout, bool unclean)
+static bool show_leaderless(struct layout *layout, bool unclean, struct leaderless_counts *counts)
 {
-    struct leaderless_counts counts;
-
     if (!unclean && layout->cli->json)
         return true;
-    counts = leaderless_print(layout);
-    if (!unclean && counts.all > 0)
+    *counts = leaderless_print(layout);
+    if (!unclean && counts->all > counts->without_candidate)
         puts("A partition without a leader waits for its absent replicas.  Start their brokers, or add "
              "--unclean.");
-    if (!unclean || counts.incomparable == 0)
+    if (!unclean || counts->incomparable == 0)
         return true;
     cli_error(layout->cli,
               "a replica whose log is unknown could be elected; upgrade or stop its broker, so that the best "
@@ -249,18 +252,26 @@ int moves_elect(const struct move_request *request, bool unclean)
 {
     struct cli *cli = request->cli;
     struct layout layout = {0};
+    struct leaderless_counts counts = {0};
     bool is_done = cli_connect(cli) && layout_load(&layout, cli, NULL, 0, 0) &&
                    layout_select(&layout, request->words, request->word_count);
 
-    is_done = is_done && show_leaderless(&layout, unclean);
+    is_done = is_done && show_leaderless(&layout, unclean, &counts);
     if (is_done && select_elections(&layout, unclean) > 0) {
         for (size_t i = 0; i < layout.row_count && !unclean; i++)
             if (layout.rows[i].is_selected)
                 print_planned_election(cli, &layout.rows[i]);
         is_done = !cli_executes(cli, request->execute) || run_elections(&layout, unclean);
-    } else if (is_done && !cli->json) {
+    } else if (is_done && !cli->json && counts.without_candidate == 0) {
         puts(unclean ? "every partition that this user may describe has a leader"
                      : "every preferred leader that is in sync leads already");
+    }
+    if (counts.without_candidate > 0) {
+        cli_error(cli,
+                  "no election can help %zu of these partitions: start their brokers, or, if a broker cannot "
+                  "use its log, stop it and run `penstock recover DIR`",
+                  counts.without_candidate);
+        is_done &= !(unclean && request->execute);
     }
     layout_free(&layout);
     return is_done ? CLI_OK : CLI_FAILED;
