@@ -419,11 +419,11 @@ static void broker_registered(struct metadata_op *op)
         metadata_skip_producer_ids(broker->api.metadata,
                                    logged_producers_highest_id(broker->logged_producers));
     if (status == PST_OK && broker->api.peers != NULL)
-        status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
-    if (status == PST_OK && broker->api.peers != NULL)
         status = absences_open(&broker->api, broker->log_env.files, log_dir_path(broker->metadata_home.dir),
                                &broker->cluster.absences);
     broker->replicas.dirs.elections.absences = broker->cluster.absences;
+    if (status == PST_OK && broker->api.peers != NULL)
+        status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
     if (status == PST_OK)
         status = metadata_subscribe(broker->api.metadata, options_follow, broker);
     broker->extra_sweep = (struct extra_sweep){.metadata = broker->api.metadata,

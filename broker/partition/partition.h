@@ -397,5 +397,7 @@ void partition_notify(struct partition *partition);
  * replica was `reassigned`, that is needed only after an unclean election. Errors are those of log_truncate.
  * Control thread; blocks. */
 MUST_CHECK enum pst_status partition_save_log(struct partition *partition, bool reassigned);
+/* Spares the follower of a compacted log a new copy after a short absence. Any thread. */
+void partition_set_commit_bound(struct partition *partition, struct commit_bound bound);
 
 #endif

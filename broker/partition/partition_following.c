@@ -61,6 +61,13 @@ void partition_follow_by(struct partition *partition, const void *owner)
     pthread_mutex_unlock(&partition->lock);
 }
 
+void partition_set_commit_bound(struct partition *partition, struct commit_bound bound)
+{
+    pthread_mutex_lock(&partition->lock);
+    partition->history.bound = bound;
+    pthread_mutex_unlock(&partition->lock);
+}
+
 /* ---- giving up records; the callers hold `following` ---- */
 
 static struct replica_history history_of(struct partition *partition)
@@ -273,8 +280,8 @@ static bool may_miss_removal(struct partition *partition, struct log *log,
         return false;
     config = log_config_of(log);
     history = history_of(partition);
-    return config.compact &&
-           replica_history_may_miss_removal(&history, &config, log_newest_time(log), wall_ms_of(partition));
+    return config.compact && replica_history_may_miss_removal(&history, &config, offsets.end,
+                                                              log_newest_time(log), wall_ms_of(partition));
 }
 
 /* A leader that has lost its first segments looks like one that has deleted them. Such a loss shows only

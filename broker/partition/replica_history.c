@@ -54,14 +54,24 @@ enum set_aside_kind replica_history_judge_tail(const struct replica_history *his
 
 /* A tombstone or a marker stays for delete.retention.ms after the round that removed what it refers to. For
  * a record that this replica has, that round came after the copy began. It also came after the newest record
- * was appended, which its timestamp may overstate by message.timestamp.after.max.ms. */
+ * was appended, which its timestamp may overstate by message.timestamp.after.max.ms. And it came after the
+ * tombstone was committed; there, half of the retention is left for the difference between the brokers'
+ * clocks. */
 bool replica_history_may_miss_removal(const struct replica_history *history, const struct log_config *config,
-                                      int64_t newest_ms, int64_t now_ms)
+                                      int64_t end_offset, int64_t newest_ms, int64_t now_ms)
 {
     int64_t safe_ms = config->delete_retention_ms - config->timestamp_after_max_ms;
 
+    if (history->bound.time_ms > 0 && end_offset >= history->bound.offset &&
+        now_ms >= history->bound.time_ms && now_ms - history->bound.time_ms < config->delete_retention_ms / 2)
+        return false;
     if (history->is_copying)
         return now_ms - history->copy_began_ms - COMPACTION_WAITS_FOR_REPLICAS_MS >=
                config->delete_retention_ms;
     return safe_ms <= 0 || newest_ms < 0 || now_ms - newest_ms >= safe_ms;
+}
+
+bool replica_history_needs_bound(const struct log_config *config)
+{
+    return config->compact && config->timestamp_after_max_ms > config->delete_retention_ms / 2;
 }

@@ -9,6 +9,12 @@
 #include "broker/log/log.h"
 #include "broker/metadata/image/image.h"
 
+/* At time_ms on the wall clock, no record from `offset` on was committed yet. All zeros: nothing is known. */
+struct commit_bound {
+    int64_t offset;
+    int64_t time_ms;
+};
+
 /* All zeros is the state of a log that has just been opened. */
 struct replica_history {
     bool is_in_isr;        /* according to the metadata */
@@ -18,6 +24,7 @@ struct replica_history {
     bool is_copying;       /* it is outside the ISR, and has all its records from the leader of copy_epoch */
     int32_t copy_epoch;
     int64_t copy_began_ms; /* wall clock */
+    struct commit_bound bound;
 };
 
 void replica_history_assign(struct replica_history *history, const struct metadata_partition *assigned,
@@ -36,6 +43,8 @@ enum set_aside_kind replica_history_judge_tail(const struct replica_history *his
 /* Whether the leader may have removed a tombstone or a marker that this replica needs, given that it has
  * compacted records beyond the end of this log. newest_ms is log_newest_time. */
 bool replica_history_may_miss_removal(const struct replica_history *history, const struct log_config *config,
-                                      int64_t newest_ms, int64_t now_ms);
+                                      int64_t end_offset, int64_t newest_ms, int64_t now_ms);
+/* Whether the records' timestamps prove so little about that, that a commit_bound is worth storing. */
+bool replica_history_needs_bound(const struct log_config *config);
 
 #endif

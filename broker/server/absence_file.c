@@ -7,7 +7,7 @@
 
 #define ABSENCE_VERSION     0
 #define ABSENCE_WORD_BYTES  4u /* of the version, and of the CRC */
-#define ABSENCE_ENTRY_BYTES 52u
+#define ABSENCE_ENTRY_BYTES 60u
 
 void absence_file_encode(const struct absence_list *list, struct buf *out)
 {
@@ -25,6 +25,7 @@ void absence_file_encode(const struct absence_list *list, struct buf *out)
         store_be64(bytes + 32, (uint64_t)entry->absence.metadata_offset);
         store_be64(bytes + 40, (uint64_t)entry->absence.end_offset);
         store_be32(bytes + 48, (uint32_t)entry->absence.last_epoch);
+        store_be64(bytes + 52, (uint64_t)entry->time_ms);
         buf_append(out, bytes, sizeof bytes);
     }
     if (out->status != PST_OK)
@@ -55,6 +56,7 @@ enum pst_status absence_file_parse(struct str content, struct absence_list *ret)
                                               .metadata_offset = (int64_t)load_be64(bytes + 32),
                                               .end_offset = (int64_t)load_be64(bytes + 40),
                                               .last_epoch = (int32_t)load_be32(bytes + 48)};
+        entries[i].time_ms = (int64_t)load_be64(bytes + 52);
     }
     *ret = (struct absence_list){entries, count};
     return PST_OK;

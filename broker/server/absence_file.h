@@ -12,8 +12,9 @@
 struct absence_entry {
     struct uuid topic_id;
     int32_t partition;
-    int32_t broker_id; /* of the absent replica */
+    int32_t broker_id; /* of the absent replica, or this broker's own */
     struct absence absence;
+    int64_t time_ms; /* in this broker's own entry: forms a commit_bound with absence.end_offset */
 };
 
 struct absence_list {

@@ -1,6 +1,7 @@
 #include "broker/server/absences.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/quorum_state.h"
 #include "broker/partition/partition_log.h"
 #include "broker/partition/registry.h"
 #include "broker/server/absence_file.h"
@@ -23,7 +24,8 @@ struct absences {
     _Atomic unsigned wanted;  /* calls of absences_tick that `job` has yet to serve */
     pthread_mutex_t lock;     /* only `job` replaces the list, so it reads the list without the lock */
     struct absence_list list; /* sorted */
-    int64_t refresh_at_us;    /* this and the next belong to `job` */
+    int64_t refresh_at_us;    /* this and the next two belong to `job` */
+    int64_t heard_ms;         /* of the controller's last response before a refresh; wall clock */
     enum pst_status last_status;
 };
 
@@ -32,6 +34,7 @@ struct absence_pass {
     const struct absences *absences;
     const struct metadata_image *image;
     int64_t metadata_offset; /* up to which `image` is current */
+    int64_t current_ms;      /* when it was; wall clock. 0: the commit bounds stay as they are */
     struct absence_list list;
     size_t capacity;
     bool has_new;
@@ -52,12 +55,11 @@ static int compare_absence_entries(const void *a, const void *b)
 }
 
 /* Returns NULL if the list has no entry with the ids of `key`. */
-static const struct absence *find_absence(const struct absence_list *list, const struct absence_entry *key)
+static const struct absence_entry *find_absence(const struct absence_list *list,
+                                                const struct absence_entry *key)
 {
-    const struct absence_entry *found =
-        list->count == 0 ? NULL : bsearch(key, list->at, list->count, sizeof *key, compare_absence_entries);
-
-    return found == NULL ? NULL : &found->absence;
+    return list->count == 0 ? NULL
+                            : bsearch(key, list->at, list->count, sizeof *key, compare_absence_entries);
 }
 
 static void add_absence(struct absence_pass *pass, const struct absence_entry *entry)
@@ -113,18 +115,63 @@ static void update_absence(struct absence_pass *pass, const struct metadata_topi
                            const struct metadata_partition *known, const struct metadata_broker *absent)
 {
     struct absence_entry entry = {.topic_id = topic->id, .partition = known->index, .broker_id = absent->id};
-    const struct absence *old = find_absence(&pass->absences->list, &entry);
+    const struct absence_entry *old = find_absence(&pass->absences->list, &entry);
     struct replica_log log;
 
     if (read_complete_log(pass->absences->env, &topic->id, known, &log) &&
-        (old == NULL || !absence_is_covered(old, absent, &log))) {
+        (old == NULL || !absence_is_covered(&old->absence, absent, &log))) {
         entry.absence = absence_note(absent, pass->metadata_offset, &log);
         pass->has_new = true;
         add_absence(pass, &entry);
-    } else if (old != NULL && absence_lasts(old, absent)) {
-        entry.absence = *old;
+    } else if (old != NULL && absence_lasts(&old->absence, absent)) {
+        entry.absence = old->absence;
         entry.absence.metadata_offset = pass->metadata_offset;
         add_absence(pass, &entry);
+    }
+}
+
+static bool needs_commit_bound(const struct api_env *env, const struct absence_entry *entry)
+{
+    struct partition *partition;
+    struct log_config config;
+    bool is_needed;
+
+    if (registry_find_by_id(env->registry, &entry->topic_id, entry->partition, &partition) != PST_OK)
+        return false;
+    is_needed = !partition_is_stalled(partition) && partition_log_config(partition, &config) &&
+                replica_history_needs_bound(&config);
+    partition_unref(partition);
+    return is_needed;
+}
+
+static void apply_commit_bound(const struct api_env *env, const struct absence_entry *entry)
+{
+    struct partition *partition;
+
+    if (registry_find_by_id(env->registry, &entry->topic_id, entry->partition, &partition) != PST_OK)
+        return;
+    partition_set_commit_bound(partition, (struct commit_bound){entry->absence.end_offset, entry->time_ms});
+    partition_unref(partition);
+}
+
+static void update_commit_bound(struct absence_pass *pass, const struct metadata_topic *topic,
+                                const struct metadata_partition *known)
+{
+    const struct api_env *env = pass->absences->env;
+    struct absence_entry entry = {
+        .topic_id = topic->id, .partition = known->index, .broker_id = env->node_id};
+    const struct absence_entry *old = find_absence(&pass->absences->list, &entry);
+    struct replica_log log;
+
+    if (pass->current_ms > 0 && !needs_commit_bound(env, &entry))
+        return;
+    if (pass->current_ms > 0 && read_complete_log(env, &topic->id, known, &log)) {
+        entry.absence.end_offset = log.end_offset;
+        entry.time_ms = pass->current_ms;
+        apply_commit_bound(env, &entry);
+        add_absence(pass, &entry);
+    } else if (old != NULL) {
+        add_absence(pass, old);
     }
 }
 
@@ -135,12 +182,15 @@ static bool update_absences_of(void *arg, const struct metadata_topic *topic)
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct metadata_partition *known = topic->partitions[i];
 
-        if (!metadata_ids_have(known->replicas, known->replica_count, pass->absences->env->node_id))
+        if (known->replica_count == 1 ||
+            !metadata_ids_have(known->replicas, known->replica_count, pass->absences->env->node_id))
             continue;
         for (int32_t k = 0; k < known->replica_count; k++) {
             const struct metadata_broker *other = metadata_broker_find(pass->image, known->replicas[k]);
 
-            if (absence_has_begun(known, other))
+            if (known->replicas[k] == pass->absences->env->node_id)
+                update_commit_bound(pass, topic, known);
+            else if (absence_has_begun(known, other))
                 update_absence(pass, topic, known, other);
         }
     }
@@ -156,15 +206,29 @@ static bool has_fenced_broker(const struct metadata_image *image)
     return false;
 }
 
-/* Returns true if the list has a new note. */
-static bool update_absences(struct absences *absences)
+/* Returns a time on the wall clock up to which all metadata has been applied, or 0. That is the time of the
+ * previous refresh, because the controller's last response may have waited while this process was paused. */
+static int64_t metadata_current_ms(struct absences *absences)
+{
+    int64_t before_ms = absences->heard_ms, now_ms = clock_wall_ms(absences->env->clock);
+    struct quorum_state state = quorum_state_of(absences->env->metadata);
+
+    if (state.lag_records > 0 || state.silence_us > ABSENCES_REFRESH_US / 2)
+        return 0;
+    absences->heard_ms = now_ms - state.silence_us / 1000;
+    return before_ms;
+}
+
+/* Returns true if the list has a new note of an absence. */
+static bool update_absences(struct absences *absences, bool is_refresh)
 {
     struct absence_pass pass = {.absences = absences,
-                                .metadata_offset = metadata_seen_offset(absences->env->metadata)};
+                                .metadata_offset = metadata_seen_offset(absences->env->metadata),
+                                .current_ms = is_refresh ? metadata_current_ms(absences) : 0};
 
     pass.image = metadata_acquire(absences->env->metadata);
     pass.metadata_offset = max_i64(pass.metadata_offset, metadata_image_offset(pass.image));
-    if (has_fenced_broker(pass.image))
+    if (is_refresh || absences->list.count > 0 || has_fenced_broker(pass.image))
         metadata_topic_each(pass.image, update_absences_of, &pass);
     metadata_release(pass.image);
     if (pass.has_failed) {
@@ -204,7 +268,6 @@ static void save_absences(struct absences *absences)
     if (status != PST_OK && status != absences->last_status)
         warn_of_absence_file(absences, status);
     absences->last_status = status;
-    absences->refresh_at_us = clock_monotonic_us(absences->env->clock) + ABSENCES_REFRESH_US;
 }
 
 static void load_absences(struct absences *absences)
@@ -219,6 +282,10 @@ static void load_absences(struct absences *absences)
     }
     if (status != PST_OK && status != PST_NOT_FOUND)
         warn_of_absence_file(absences, status);
+    for (size_t i = 0; i < absences->list.count; i++) {
+        if (absences->list.at[i].broker_id == absences->env->node_id)
+            apply_commit_bound(absences->env, &absences->list.at[i]);
+    }
 }
 
 static void run_absences_job(struct worker_job *job)
@@ -226,9 +293,13 @@ static void run_absences_job(struct worker_job *job)
     struct absences *absences = CONTAINER_OF(job, struct absences, job);
     unsigned served = atomic_load(&absences->wanted);
     size_t count_before = absences->list.count;
+    int64_t now_us = clock_monotonic_us(absences->env->clock);
+    bool is_refresh = now_us >= absences->refresh_at_us;
 
-    if (update_absences(absences) || absences->list.count != count_before ||
-        (count_before > 0 && clock_monotonic_us(absences->env->clock) >= absences->refresh_at_us))
+    if (is_refresh)
+        absences->refresh_at_us = now_us + ABSENCES_REFRESH_US;
+    if (update_absences(absences, is_refresh) || absences->list.count != count_before ||
+        (is_refresh && count_before > 0))
         save_absences(absences);
     if (atomic_fetch_sub(&absences->wanted, served) != served)
         workers_submit(absences->env->syncers, job);
@@ -294,11 +365,11 @@ void absences_cover(struct absences *absences, const struct metadata_image *imag
         const struct absence_entry key = {.topic_id = queried->topic->id,
                                           .partition = queried->partition->index,
                                           .broker_id = report->broker_id};
-        const struct absence *absence = find_absence(&absences->list, &key);
+        const struct absence_entry *entry = find_absence(&absences->list, &key);
 
         report->is_covered =
-            absence != NULL &&
-            absence_is_covered(absence, metadata_broker_find(image, report->broker_id), &own->log);
+            report != own && entry != NULL &&
+            absence_is_covered(&entry->absence, metadata_broker_find(image, report->broker_id), &own->log);
     }
     pthread_mutex_unlock(&absences->lock);
 }

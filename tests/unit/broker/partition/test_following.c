@@ -693,6 +693,40 @@ static void a_short_absence_needs_no_copy(void **state)
     assert_int_equal(folder_count(B), 0);
 }
 
+/* The timestamps prove nothing, because they may be ahead by the whole retention. Returns whether B copies
+ * the log again. */
+static bool returns_with_bound(int64_t offset, int64_t away_ms)
+{
+    struct commit_bound bound = {offset, clock_wall_ms(envs[B].clock)};
+
+    logs[B].config.timestamp_after_max_ms = DAY_MS;
+    delete_while_b_is_away();
+    compact_leader_for(away_ms);
+    restart(B, 2);
+    partition_set_commit_bound(partitions[B], bound);
+    catch_up();
+    assert_string_equal(value_of(B, "alice"), "deleted");
+    return folder_count(B) > 0;
+}
+
+static void a_recent_commit_bound_spares_the_copy(void **state)
+{
+    (void)state;
+    assert_false(returns_with_bound(2, HOUR_MS));
+}
+
+static void an_old_commit_bound_does_not(void **state)
+{
+    (void)state;
+    assert_true(returns_with_bound(2, DAY_MS / 2));
+}
+
+static void a_commit_bound_beyond_the_log_does_not(void **state)
+{
+    (void)state;
+    assert_true(returns_with_bound(100, HOUR_MS));
+}
+
 /* B copies an old, compacted log from the start, and has got as far as alice's value. */
 static void begin_slow_copy(void)
 {
@@ -858,6 +892,9 @@ int main(void)
         COMPACTED(a_marker_outlives_its_records_on_each_replica),
         COMPACTED(a_member_of_the_isr_keeps_its_log),
         COMPACTED(a_short_absence_needs_no_copy),
+        COMPACTED(a_recent_commit_bound_spares_the_copy),
+        COMPACTED(an_old_commit_bound_does_not),
+        COMPACTED(a_commit_bound_beyond_the_log_does_not),
         COMPACTED(a_slow_copy_gets_the_tombstone),
         COMPACTED(a_copy_that_is_too_slow_begins_again),
         COMPACTED(a_copy_begins_again_with_another_leader),

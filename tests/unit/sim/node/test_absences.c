@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static struct api_env env;
 static struct absences *absences;
@@ -129,6 +130,30 @@ static void an_old_or_damaged_file_proves_nothing(void **state)
     free(old);
 }
 
+static void a_commit_bound_is_from_the_last_time_in_the_isr(void **state)
+{
+    struct commit_bound *bound = &node_partition("t", 0)->history.bound;
+    int64_t in_sync_ms;
+
+    (void)state;
+    node_set_topic("t", "cleanup.policy", "compact");
+    tick_after(10000);
+    tick_after(10000);
+    assert_int_equal(access(file, F_OK), -1); /* the default retention needs no bound */
+    node_set_topic("t", "delete.retention.ms", "3600000");
+    in_sync_ms = node_wall_ms();
+    tick_after(10000);
+    node.silence_ms = 9000;
+    tick_after(10000);
+    node.silence_ms = 0;
+    node_assign("t", 0, "123", "2");
+    tick_after(10000);
+    *bound = (struct commit_bound){0};
+    restart();
+    assert_int_equal(bound->offset, 3);
+    assert_int_equal(bound->time_ms, in_sync_ms);
+}
+
 static void note_and_restart(void)
 {
     node_set_broker(3, true);
@@ -153,6 +178,7 @@ int main(void)
         TEST(the_log_must_reach_its_end_at_the_fencing),
         TEST(only_a_complete_replica_takes_notes),
         TEST(an_old_or_damaged_file_proves_nothing),
+        TEST(a_commit_bound_is_from_the_last_time_in_the_isr),
         TEST(a_failed_write_is_made_up_for),
     };
 
