@@ -207,6 +207,20 @@ enum pst_status record_batch_builder_add(struct record_batch_builder *builder, i
                                        header_count);
 }
 
+enum pst_status record_batch_builder_reserve(struct record_batch_builder *builder, size_t size_bytes)
+{
+    uint8_t *at;
+
+    if (size_bytes <= builder->batch.capacity)
+        return PST_OK;
+    at = size_bytes > BATCH_BYTES_MAX ? NULL : realloc(builder->batch.at, size_bytes);
+    if (at == NULL)
+        return PST_NOMEM;
+    builder->batch.at = at;
+    builder->batch.capacity = size_bytes;
+    return PST_OK;
+}
+
 int32_t record_batch_builder_count(const struct record_batch_builder *builder)
 {
     return builder->count;
@@ -251,6 +265,11 @@ static void fill_header(const struct record_batch_builder *builder, struct buf *
     store_be32(header->crc.bytes, record_batch_crc(batch->at, batch->length));
 }
 
+static struct str built_records(const struct buf *batch)
+{
+    return str_of_bytes(batch->at + RECORD_BATCH_HEADER_BYTES, batch->length - RECORD_BATCH_HEADER_BYTES);
+}
+
 enum pst_status record_batch_builder_finish(struct record_batch_builder *builder, struct str *ret)
 {
     struct buf *batch = &builder->batch;
@@ -264,14 +283,36 @@ enum pst_status record_batch_builder_finish(struct record_batch_builder *builder
         if (buf_reserve(&builder->packed, RECORD_BATCH_HEADER_BYTES) == NULL)
             return builder->packed.status;
         builder->packed.length = RECORD_BATCH_HEADER_BYTES;
-        status = compress_append(
-            builder->settings.codec, builder->settings.compress_level,
-            str_of_bytes(batch->at + RECORD_BATCH_HEADER_BYTES, batch->length - RECORD_BATCH_HEADER_BYTES),
-            &builder->packed);
+        status = compress_append(builder->settings.codec, builder->settings.compress_level,
+                                 built_records(batch), &builder->packed);
         if (status != PST_OK)
             return status;
         batch = &builder->packed;
     }
+    fill_header(builder, batch);
+    *ret = buf_view(batch);
+    return PST_OK;
+}
+
+enum pst_status record_batch_builder_finish_in_place(struct record_batch_builder *builder,
+                                                     enum compress_codec codec, int level,
+                                                     struct buf *scratch, struct str *ret)
+{
+    struct buf *batch = &builder->batch;
+    enum pst_status status;
+
+    BUG_ON(builder->count == 0 || builder->settings.codec != COMPRESS_NONE);
+    if (codec == COMPRESS_NONE || batch->status != PST_OK)
+        return record_batch_builder_finish(builder, ret);
+    buf_reset(scratch);
+    status = compress_append(codec, level, built_records(batch), scratch);
+    if (status == PST_OK)
+        status = record_batch_builder_reserve(builder, RECORD_BATCH_HEADER_BYTES + scratch->length);
+    if (status != PST_OK)
+        return status;
+    batch->length = RECORD_BATCH_HEADER_BYTES;
+    buf_append_str(batch, buf_view(scratch));
+    builder->settings.codec = codec;
     fill_header(builder, batch);
     *ret = buf_view(batch);
     return PST_OK;

@@ -51,6 +51,9 @@ struct header_changes {
 MUST_CHECK enum pst_status record_batch_builder_copy(struct record_batch_builder *builder,
                                                      const struct record *record,
                                                      const struct header_changes *changes);
+/* Grows the memory to exactly `size_bytes`, header included, if it is smaller. Can fail with PST_NOMEM. */
+MUST_CHECK enum pst_status record_batch_builder_reserve(struct record_batch_builder *builder,
+                                                        size_t size_bytes);
 int32_t record_batch_builder_count(const struct record_batch_builder *builder);
 /* Returns the uncompressed size of the batch so far, including the header. */
 size_t record_batch_builder_size(const struct record_batch_builder *builder);
@@ -63,5 +66,11 @@ void record_batch_builder_set_last_offset(struct record_batch_builder *builder, 
 /* Compresses the records and writes the header and CRC. The batch must have at least one record. *ret is
  * valid until the next reset. */
 MUST_CHECK enum pst_status record_batch_builder_finish(struct record_batch_builder *builder, struct str *ret);
+/* Like record_batch_builder_finish, for a builder without a codec. The compressed records pass through
+ * `scratch` and replace the others, so that a batch that is kept needs its memory only once. After a success,
+ * the builder can only be reset or freed. */
+MUST_CHECK enum pst_status record_batch_builder_finish_in_place(struct record_batch_builder *builder,
+                                                                enum compress_codec codec, int level,
+                                                                struct buf *scratch, struct str *ret);
 
 #endif

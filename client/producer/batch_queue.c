@@ -1,5 +1,6 @@
 #include "client/producer/batch_queue.h"
 
+#include "client/core/error.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 
@@ -171,6 +172,12 @@ static bool handle_sequence_error(struct batch_queue *queue, struct batch *batch
     }
 }
 
+/* The application learns of any other error from the delivery reports. */
+static bool is_worth_resending(pst_err_t code)
+{
+    return error_action(code) == ERROR_RETRY || code == KAFKA_CORRUPT_MESSAGE; /* damaged on its way */
+}
+
 enum batch_queue_verdict batch_queue_handle_response(struct batch_queue *queue, struct batch *batch,
                                                      pst_err_t code, bool may_retry)
 {
@@ -182,10 +189,10 @@ enum batch_queue_verdict batch_queue_handle_response(struct batch_queue *queue, 
         queue->accepted |= same_identity(&batch->identity, &queue->identity);
         return BATCH_QUEUE_DONE;
     }
-    if (code == KAFKA_MESSAGE_TOO_LARGE && batch->count > 1)
+    if ((code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_RECORD_LIST_TOO_LARGE) && batch->count > 1)
         return BATCH_QUEUE_SPLIT;
     if (may_retry &&
-        ((batch->numbered && handle_sequence_error(queue, batch, code)) || pst_err_is_retriable(code))) {
+        ((batch->numbered && handle_sequence_error(queue, batch, code)) || is_worth_resending(code))) {
         batch_queue_requeue(queue, batch);
         return BATCH_QUEUE_RETRY;
     }

@@ -36,17 +36,29 @@ struct batch_tag {
     int64_t timestamp_ms;
 };
 
+/* The result of a batch. */
+struct batch_result {
+    pst_err_t code;
+    const char *text;
+    int64_t base_offset;    /* -1 if unknown */
+    int64_t append_time_ms; /* -1 if the records keep their own timestamps */
+};
+
 struct batch_waiter; /* defined in producer.h */
 
 struct batch {
-    struct list link;  /* in its queue's waiting or in-flight list */
+    struct list link;  /* in its queue's waiting or in-flight list, or in the producer's reports */
     struct list order; /* in the producer's list of all unfinished batches */
     struct batch_queue *queue;
     uint64_t number; /* rises in creation order, which is record order within a partition */
     struct record_batch_builder *builder;
     struct str bytes;       /* null until the builder is finished */
     struct batch_tag *tags; /* NULL without a delivery callback */
-    int32_t tag_capacity;
+    size_t tag_capacity;
+    size_t capacity_bytes; /* of the builder */
+    size_t size_bytes;     /* before compression */
+    size_t size_max;
+    int32_t wanted_partition; /* as the application gave it for the first record */
     int32_t count;
     struct batch_waiter *waiters;
     size_t charged_bytes; /* counted against buffer.memory */
@@ -57,10 +69,13 @@ struct batch {
     bool closed;       /* accepts no more records */
     bool urgent;       /* ignores linger.ms */
     bool in_flight;
-    bool abandoned; /* its result was reported; the request that still sends its bytes frees it */
+    bool abandoned;      /* it has failed while a request still uses its bytes */
+    bool has_two_owners; /* that request and the report */
     bool numbered;
     struct identity identity; /* valid, like base_sequence, if `numbered` is set */
     int32_t base_sequence;
+    struct batch_result result; /* while it waits for pst_producer_poll */
+    char *result_text;          /* owns result.text; may be NULL */
 };
 
 struct batch_queue {

@@ -1,18 +1,28 @@
-/* The producer's internal state, shared by the code that accepts records (producer.c) and the code that
- * sends them (producer_send.c).
+/* The producer's internal state.
+ *
+ *   producer.c           accepts records, and has the public functions that wait
+ *   producer_topic.c     metadata, the choice of a partition, and records that wait for metadata
+ *   producer_batch.c     the contents and the memory of batches
+ *   producer_send.c      Produce requests and their responses
+ *   producer_identity.c  the id of an idempotent producer
+ *   producer_report.c    the results of records
  *
  * Threads: `lock` guards every field that is not marked otherwise.  Application threads append under the
  * lock.  The reactor drains batches under the lock, and compresses and sends them outside it.  Application
- * threads touch a batch only while it is open; a closed batch belongs to the reactor. */
+ * threads touch a batch only while it is open; a closed batch belongs to the reactor until it has a result.
+ */
 #ifndef PENSTOCK_CLIENT_PRODUCER_PRODUCER_H
 #define PENSTOCK_CLIENT_PRODUCER_PRODUCER_H
 
 #include "client/core/client.h"
+#include "client/core/ready_fd.h"
 #include "client/producer/batch_queue.h"
 #include "client/producer/partitioner.h"
 #include "client/producer/transaction.h"
 
-#define SPARE_BUILDERS_MAX 64u
+#define RECORD_OVERHEAD_BYTES 32u /* upper bound for a record's varints, without its headers */
+#define HEADER_OVERHEAD_BYTES 10u
+#define SPARE_BUILDERS_MAX    8u
 
 /* A thread that waits in pst_produce_wait.  Lives on that thread's stack. */
 struct batch_waiter {
@@ -25,6 +35,14 @@ struct batch_waiter {
     int64_t offset;
 };
 
+struct partition_queue {
+    struct batch_queue queue;
+    struct producer_topic *topic_state;
+    int32_t partition;       /* PST_PARTITION_ANY in the queue of unplaced records */
+    size_t last_batch_bytes; /* predicts the size of the next batch */
+    uint64_t joined;         /* number of the last transaction that the partition was added to */
+};
+
 struct producer_topic { /* the producer's state for one topic */
     char *name;
     struct topic *topic;
@@ -32,25 +50,14 @@ struct producer_topic { /* the producer's state for one topic */
     struct choices choices;  /* the partitions that have a leader, or all if none has one */
     pst_err_t error;
     unsigned response_count;
+    int64_t response_us;    /* when the last response was copied */
+    size_t batch_bytes_max; /* before compression; falls when the broker finds a batch too large */
+    struct partition_queue
+        unplaced; /* a batch for each record that was accepted while partition_count was 0 */
     struct partition_queue **queues; /* queue_count entries, each NULL until it is used */
     int32_t queue_count;
     int32_t sticky; /* one of the choices; -1 at first */
     size_t sticky_bytes;
-};
-
-struct partition_queue {
-    struct batch_queue queue;
-    struct producer_topic *topic_state;
-    int32_t partition;
-    uint64_t joined; /* number of the last transaction that the partition was added to */
-};
-
-/* The result of a batch. */
-struct batch_result {
-    pst_err_t code;
-    const char *text;
-    int64_t base_offset;    /* -1 if unknown */
-    int64_t append_time_ms; /* -1 if the records keep their own timestamps */
 };
 
 static inline struct partition_queue *partition_queue_of(struct batch_queue *queue)
@@ -70,14 +77,21 @@ struct pst_producer {
     struct list active; /* the batch queues that have waiting batches */
     struct list all;    /* all unfinished batches, sorted by number */
     uint64_t next_number;
-    uint64_t flush_below; /* batches with lower numbers ignore linger.ms */
-    size_t buffered_bytes;
-    unsigned room_waiters;
-    int64_t next_due_us; /* when the reactor runs next; INT64_MAX if that is not scheduled */
-    pst_err_t fatal;     /* the error that stopped the producer, or 0 */
+    uint64_t flush_below;  /* batches with lower numbers ignore linger.ms */
+    struct list reports;   /* finished batches that wait for pst_producer_poll */
+    struct ready_fd ready; /* once it is open, pst_producer_poll runs the callbacks */
+    bool polling;          /* a thread is in pst_producer_poll */
+    pst_partitioner_fn partitioner;
+    void *partitioner_arg;
+    bool has_metadata;      /* so a login has worked */
+    size_t buffered_bytes;  /* of the records that have not been reported */
+    size_t allocated_bytes; /* of all batches, with their unused space */
+    int64_t next_due_us;    /* when the reactor runs next; INT64_MAX if that is not scheduled */
+    struct pst_error fatal; /* the error that stopped the producer; its code is 0 until then */
     struct identity identity;
     struct transaction transaction;
-    struct record_batch_builder *spares[SPARE_BUILDERS_MAX];
+    struct record_batch_builder
+        *spares[SPARE_BUILDERS_MAX]; /* each has room for a batch of the default size */
     size_t spare_count;
     uint64_t random;
     struct pst_producer_stats stats;
@@ -93,6 +107,9 @@ struct pst_producer {
     bool identity_in_flight;
     int64_t identity_retry_at_us;
     unsigned identity_failures;
+    pst_err_t identity_error; /* of the last attempt */
+    struct buf scratch;       /* for compression */
+    bool calling_back;
     bool pumping;
     bool pump_again;
     bool closing;
@@ -103,6 +120,35 @@ static inline bool producer_is_transactional(const struct pst_producer *producer
     return producer->client->config->text[OPTION_TRANSACTIONAL_ID][0] != '\0';
 }
 
+/* Returns an upper bound for the size of a valid record in a batch. */
+static inline size_t producer_record_bytes(const struct pst_record *record)
+{
+    size_t bytes = RECORD_OVERHEAD_BYTES + record->key_bytes + record->value_bytes;
+
+    for (size_t i = 0; i < record->header_count; i++)
+        bytes += HEADER_OVERHEAD_BYTES + record->headers[i].key_bytes + record->headers[i].value_bytes;
+    return bytes;
+}
+
+/* The caller holds `lock`, and calls this after it has changed the queue's waiting batches. */
+static inline void producer_update_active(struct pst_producer *producer, struct batch_queue *queue)
+{
+    if (list_is_empty(&queue->waiting))
+        list_remove(&queue->link);
+    else if (list_is_empty(&queue->link))
+        list_push_back(&producer->active, &queue->link);
+}
+
+/* The caller holds `lock`.  Returns the error that stopped the producer, or 0. */
+static inline pst_err_t producer_fatal_error(const struct pst_producer *producer, struct pst_error *error)
+{
+    if (producer->fatal.code != PST_ERR_NONE && error != NULL)
+        *error = producer->fatal;
+    return producer->fatal.code;
+}
+
+/* Every public function that waits calls this first. */
+pst_err_t producer_check_blocking_call(const struct pst_producer *producer, struct pst_error *error);
 /* Reactor's thread.  Sends ready batches, fails expired ones, and schedules the next run. */
 void producer_pump(struct pst_producer *producer);
 /* Reactor's thread.  Stops sending, and fails all remaining records with PST_ERR_CLOSED. */
@@ -114,26 +160,83 @@ uint64_t producer_hurry(struct pst_producer *producer);
 /* The caller holds `lock`.  Waits for `progress`.  Returns false if the deadline has passed, or on the
  * reactor's thread, which must not block. */
 bool producer_wait_progress(struct pst_producer *producer, int64_t deadline_us);
-/* Reactor's thread.  Stops accepting records, and fails the batches that are not in flight. */
-void producer_end(struct pst_producer *producer, pst_err_t code, const char *text);
-/* Reactor's thread.  Fails the batches that are not in flight. */
-void producer_fail_queued(struct pst_producer *producer, const struct batch_result *result);
 /* Reactor's thread.  Sends InitProducerId, unless one is in flight or the backoff has not passed. */
 void producer_request_identity(struct pst_producer *producer);
 
+/* ---- producer_topic.c ---- */
+
+/* The caller holds `lock`.  Adds the topic if it is new.  Returns NULL if memory runs out. */
+struct producer_topic *producer_topic_find(struct pst_producer *producer, const char *name);
+void producer_topic_free(struct producer_topic *topic_state);
+/* The caller holds `lock`.  Returns the topic's error if it will not end by itself, or else 0. */
+pst_err_t producer_topic_refusal(const struct producer_topic *topic_state, struct pst_error *error);
+/* The caller holds `lock`.  Chooses the record's queue, which is `unplaced` if the partitions are unknown.
+ * Can fail with PST_ERR_UNKNOWN_PARTITION or PST_ERR_NO_MEMORY. */
+pst_err_t producer_topic_choose(struct pst_producer *producer, struct producer_topic *topic_state,
+                                const struct pst_record *record, struct partition_queue **ret,
+                                struct pst_error *error);
+/* Reactor's thread. */
+void producer_metadata_changed(struct cluster_listener *listener);
+
 /* ---- producer_batch.c ---- */
 
-/* The caller holds `lock`.  Returns NULL if memory runs out. */
-struct batch *producer_batch_new(struct pst_producer *producer, struct batch_queue *queue);
-void producer_batch_free(struct pst_producer *producer, struct batch *batch);
-/* The caller holds `lock`.  Replaces a batch that the broker found too large with two halves.  Returns
- * false if memory runs out. */
+/* Returns the first batch_bytes_max of a topic. */
+size_t producer_batch_bytes_max(const struct pst_producer *producer);
+/* The caller holds `lock`.  Returns true if buffer.memory has room for a record of this size. */
+bool producer_has_room(const struct pst_producer *producer, size_t record_bytes);
+/* The caller holds `lock`.  Returns a batch with this one record, in no list yet, or NULL if memory runs
+ * out.  The record's timestamp is positive or PST_TIMESTAMP_EPOCH. */
+struct batch *producer_batch_start(struct pst_producer *producer, struct partition_queue *queue,
+                                   const struct pst_record *record, void *tag);
+/* The caller holds `lock`.  Adds such a record to the queue's open batch, and returns that batch.  Returns
+ * NULL if there is none, or if the record does not fit, which closes the batch. */
+struct batch *producer_batch_extend(struct pst_producer *producer, struct partition_queue *queue,
+                                    const struct pst_record *record, void *tag);
+/* The caller holds `lock`.  Makes the waiter wait for the batch's last record. */
+void producer_batch_add_waiter(struct batch *batch, struct batch_waiter *waiter);
+/* The caller holds `lock`.  Frees the batch, unless it has a second owner. */
+void producer_batch_release(struct pst_producer *producer, struct batch *batch);
+/* The caller holds `lock`.  Replaces a batch that is too large with two waiting halves.  Returns false if
+ * memory runs out. */
 bool producer_batch_split(struct pst_producer *producer, struct batch *whole);
-/* Encodes the batch with its current producer id, epoch and sequence number. */
-MUST_CHECK enum pst_status producer_batch_seal(struct batch *batch);
-/* The caller must not hold `lock`.  Reports the result of every record and frees the batch, which must
- * already be out of its queue. */
+/* Reactor's thread.  Encodes the batch with its current producer id, epoch and sequence number. */
+MUST_CHECK enum pst_status producer_batch_seal(struct pst_producer *producer, struct batch *batch);
+
+/* Reads a batch's records back.  Set `batch` and zero the rest. */
+struct batch_records {
+    const struct batch *batch;
+    struct record_walker *walker;
+    int32_t read_count;
+    struct record last;
+    struct pst_header *headers;
+    size_t header_capacity;
+};
+
+/* `index` must not fall between calls.  *ret is valid until the next one.  Returns false if memory runs out.
+ */
+bool batch_records_get(struct batch_records *records, int32_t index, struct pst_record *ret);
+void batch_records_close(struct batch_records *records);
+
+/* ---- producer_report.c ---- */
+
+/* The caller holds `lock`.  Takes a waiting or in-flight batch out of its queue, in order to fail it. */
+void producer_batch_withdraw(struct pst_producer *producer, struct batch *batch);
+/* Reactor's thread, without `lock`.  Reports the result of every record and releases the batch, which must
+ * already be out of its queue.  Call producer_signal_progress after the last batch. */
 void producer_batch_finish(struct pst_producer *producer, struct batch *batch,
                            const struct batch_result *result);
+/* The caller must not hold `lock`.  Wakes the waiting threads and the application's event loop. */
+void producer_signal_progress(struct pst_producer *producer);
+/* The caller holds `lock`, which is released for the callbacks.  Runs those that wait for pst_producer_poll.
+ */
+void producer_run_reports(struct pst_producer *producer);
+
+enum batch_selection { BATCHES_NEVER_SENT, BATCHES_WAITING, BATCHES_ALL };
+
+/* Reactor's thread.  Fails these batches, but none that their callbacks add. */
+void producer_fail_batches(struct pst_producer *producer, enum batch_selection selection, pst_err_t code,
+                           const char *text);
+/* Reactor's thread.  Stops accepting records, and fails the waiting batches.  `code` is a fatal error. */
+void producer_end(struct pst_producer *producer, pst_err_t code, const char *text);
 
 #endif

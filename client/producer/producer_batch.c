@@ -1,113 +1,324 @@
-/* A batch's lifecycle: creation, splitting, sealing and the delivery report. */
+/* The contents and the memory of batches. */
 #include "client/producer/producer.h"
 
+#include "common/array.h"
 #include "common/crc32c.h"
+#include "common/minmax.h"
 #include "protocol/record_batch_builder.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
-/* Kafka's default level, which selects the fast compressor.  Any other level selects LZ4 HC. */
+#define DEFAULT_BATCH_BYTES  (256u << 10)
+#define BATCH_OVERHEAD_BYTES (sizeof(struct batch) + 320) /* with the builder and malloc's headers */
+#define EXCESS_BYTES_MAX     (2u << 20) /* by which the batches' memory may exceed buffer.memory */
+#define SCRATCH_BYTES_MAX    (2u << 20) /* kept between batches */
+#define HEADERS_ON_STACK     16u
 
-static void reset_builder(struct pst_producer *producer, struct record_batch_builder *builder)
+/* ---- memory ---- */
+
+static size_t buffer_memory_of(const struct pst_producer *producer)
 {
-    enum compress_codec codec = (enum compress_codec)client_option(producer->client, OPTION_COMPRESSION);
+    return (size_t)client_option(producer->client, OPTION_BUFFER_MEMORY);
+}
+
+/* Large batches cost less, but a topic may refuse them.  Only an idempotent producer always learns of that,
+ * and can send the parts without reordering records. */
+size_t producer_batch_bytes_max(const struct pst_producer *producer)
+{
+    const struct pst_config *config = producer->client->config;
+    size_t bytes = (size_t)config->number[OPTION_BATCH_SIZE];
+
+    if (!config->given[OPTION_BATCH_SIZE] && config->number[OPTION_IDEMPOTENCE] != 0)
+        bytes = max_size(bytes, min_size(DEFAULT_BATCH_BYTES, buffer_memory_of(producer) / 8));
+    return min_size(bytes, (size_t)config->number[OPTION_MAX_REQUEST]);
+}
+
+static size_t charge_for_record(const struct pst_producer *producer, size_t record_bytes)
+{
+    return record_bytes + (producer->on_delivery != NULL ? sizeof(struct batch_tag) : 0);
+}
+
+static size_t unallocated_bytes(const struct pst_producer *producer)
+{
+    size_t most = buffer_memory_of(producer) + EXCESS_BYTES_MAX;
+
+    return most - min_size(most, producer->allocated_bytes);
+}
+
+bool producer_has_room(const struct pst_producer *producer, size_t record_bytes)
+{
+    size_t most = buffer_memory_of(producer),
+           bytes = min_size(charge_for_record(producer, record_bytes), most);
+
+    return producer->buffered_bytes <= most - bytes && bytes <= unallocated_bytes(producer);
+}
+
+/* Returns how many bytes to allocate.  Space for later records must not crowd out other batches. */
+static size_t affordable_bytes(const struct pst_producer *producer, size_t needed, size_t predicted)
+{
+    bool has_much_unused =
+        producer->allocated_bytes > producer->buffered_bytes + buffer_memory_of(producer) / 4;
+    size_t wanted = has_much_unused ? needed + needed / 4 : max_size(2 * needed, predicted);
+
+    return min_size(wanted, needed + unallocated_bytes(producer) / 2);
+}
+
+/* The spares save the page faults of large blocks, which malloc returns to the system. */
+static bool open_batch_builder(struct pst_producer *producer, struct batch *batch, size_t capacity)
+{
     struct record_batch_settings settings = {
-        .codec = codec,
-        .compress_level = config_compress_level(producer->client->config),
-        .attributes = !producer_is_transactional(producer) ? 0 : RECORD_BATCH_TRANSACTIONAL,
+        .attributes = producer_is_transactional(producer) ? RECORD_BATCH_TRANSACTIONAL : 0,
         .leader_epoch = -1,
         .producer_id = NO_PRODUCER_ID,
         .producer_epoch = -1,
         .base_sequence = NO_SEQUENCE,
-        .size_max = (size_t)client_option(producer->client, OPTION_BATCH_SIZE)};
+        .size_max = batch->size_max};
 
-    record_batch_builder_reset(builder, &settings);
+    batch->builder = capacity == DEFAULT_BATCH_BYTES && producer->spare_count > 0
+                         ? producer->spares[--producer->spare_count]
+                         : record_batch_builder_new();
+    if (batch->builder != NULL)
+        record_batch_builder_reset(batch->builder, &settings);
+    return batch->builder != NULL;
 }
 
-struct batch *producer_batch_new(struct pst_producer *producer, struct batch_queue *queue)
+static bool grow_batch_records(struct pst_producer *producer, struct batch *batch, size_t needed)
 {
-    struct batch *batch = calloc(1, sizeof *batch);
+    size_t last = partition_queue_of(batch->queue)->last_batch_bytes;
+    size_t capacity =
+        max_size(needed, min_size(affordable_bytes(producer, needed, last + last / 4), batch->size_max));
+
+    if (batch->builder == NULL && !open_batch_builder(producer, batch, capacity))
+        return false;
+    if (record_batch_builder_reserve(batch->builder, capacity) != PST_OK)
+        return false;
+    producer->allocated_bytes += capacity - batch->capacity_bytes;
+    batch->capacity_bytes = capacity;
+    return true;
+}
+
+static bool grow_batch_tags(struct pst_producer *producer, struct batch *batch, size_t record_bytes)
+{
+    struct batch_tag *tags;
+    size_t predicted = batch->capacity_bytes / max_size(record_bytes - RECORD_OVERHEAD_BYTES, 64);
+    size_t capacity =
+        affordable_bytes(producer, (batch->tag_capacity + 1) * sizeof *tags, predicted * sizeof *tags) /
+        sizeof *tags;
+
+    tags = realloc(batch->tags, capacity * sizeof *tags);
+    if (tags == NULL)
+        return false;
+    producer->allocated_bytes += (capacity - batch->tag_capacity) * sizeof *tags;
+    batch->tags = tags;
+    batch->tag_capacity = capacity;
+    return true;
+}
+
+static struct batch *new_empty_batch(struct pst_producer *producer, struct batch_queue *queue,
+                                     size_t size_max)
+{
+    struct batch *batch = malloc(sizeof *batch);
 
     if (batch == NULL)
         return NULL;
-    batch->builder =
-        producer->spare_count > 0 ? producer->spares[--producer->spare_count] : record_batch_builder_new();
-    if (batch->builder == NULL) {
-        free(batch);
-        return NULL;
-    }
-    reset_builder(producer, batch->builder);
+    *batch = (struct batch){.queue = queue, .size_bytes = RECORD_BATCH_HEADER_BYTES, .size_max = size_max};
     list_init(&batch->link);
     list_init(&batch->order);
-    batch->queue = queue;
-    batch->created_us = client_now_us(producer->client);
+    producer->allocated_bytes += BATCH_OVERHEAD_BYTES;
     return batch;
 }
 
-void producer_batch_free(struct pst_producer *producer, struct batch *batch)
+void producer_batch_release(struct pst_producer *producer, struct batch *batch)
 {
-    size_t usual_bytes = 2 * (size_t)client_option(producer->client, OPTION_BATCH_SIZE);
-
+    producer->buffered_bytes -= batch->charged_bytes;
+    batch->charged_bytes = 0;
+    if (batch->has_two_owners) {
+        batch->has_two_owners = false;
+        return;
+    }
     list_remove(&batch->link);
     list_remove(&batch->order);
-    if (producer->spare_count < SPARE_BUILDERS_MAX &&
-        record_batch_builder_size(batch->builder) <= usual_bytes)
+    producer->allocated_bytes -=
+        BATCH_OVERHEAD_BYTES + batch->capacity_bytes + batch->tag_capacity * sizeof *batch->tags;
+    if (batch->capacity_bytes == DEFAULT_BATCH_BYTES && producer->spare_count < SPARE_BUILDERS_MAX)
         producer->spares[producer->spare_count++] = batch->builder;
     else
         record_batch_builder_free(batch->builder);
+    free(batch->result_text);
     free(batch->tags);
     free(batch);
+}
+
+/* ---- adding records ---- */
+
+static struct str nullable_bytes(const void *at, size_t length)
+{
+    return str_of_bytes(at, at == NULL ? 0 : length);
+}
+
+static bool encode_batch_record(struct batch *batch, const struct pst_record *record, int64_t timestamp_ms)
+{
+    struct record_header few[HEADERS_ON_STACK], *headers = record->header_count == 0 ? NULL : few;
+    enum pst_status status;
+
+    if (record->header_count > HEADERS_ON_STACK) {
+        headers = calloc(record->header_count, sizeof *headers);
+        if (headers == NULL)
+            return false;
+    }
+    for (size_t i = 0; i < record->header_count; i++) {
+        headers[i].key = str_of_bytes(record->headers[i].key, record->headers[i].key_bytes);
+        headers[i].value = nullable_bytes(record->headers[i].value, record->headers[i].value_bytes);
+    }
+    status = record_batch_builder_add(
+        batch->builder, timestamp_ms, nullable_bytes(record->key, record->key_bytes),
+        nullable_bytes(record->value, record->value_bytes), headers, (int32_t)record->header_count);
+    if (headers != NULL && headers != few)
+        free(headers);
+    return status == PST_OK;
+}
+
+/* Returns false if the batch is full or memory runs out. */
+static bool add_batch_record(struct pst_producer *producer, struct batch *batch,
+                             const struct pst_record *record, void *tag)
+{
+    int64_t timestamp_ms = record->timestamp_ms == PST_TIMESTAMP_EPOCH ? 0 : record->timestamp_ms;
+    size_t bytes = producer_record_bytes(record), needed = batch->size_bytes + bytes;
+    bool has_tags = producer->on_delivery != NULL;
+
+    if (batch->count > 0) {
+        if (batch->size_bytes + nullable_bytes(record->value, record->value_bytes).length > batch->size_max)
+            return false; /* before the batch grows in vain */
+        needed = min_size(needed, batch->size_max);
+    }
+    if (needed > batch->capacity_bytes && !grow_batch_records(producer, batch, needed))
+        return false;
+    if (has_tags && (size_t)batch->count == batch->tag_capacity && !grow_batch_tags(producer, batch, bytes))
+        return false;
+    if (!encode_batch_record(batch, record, timestamp_ms))
+        return false;
+    if (has_tags)
+        batch->tags[batch->count] = (struct batch_tag){tag, timestamp_ms};
+    batch->count++;
+    batch->size_bytes = record_batch_builder_size(batch->builder);
+    batch->charged_bytes += charge_for_record(producer, bytes);
+    producer->buffered_bytes += charge_for_record(producer, bytes);
+    return true;
+}
+
+struct batch *producer_batch_start(struct pst_producer *producer, struct partition_queue *queue,
+                                   const struct pst_record *record, void *tag)
+{
+    struct batch *batch = new_empty_batch(producer, &queue->queue, queue->topic_state->batch_bytes_max);
+
+    if (batch == NULL)
+        return NULL;
+    if (!add_batch_record(producer, batch, record, tag)) {
+        producer_batch_release(producer, batch);
+        return NULL;
+    }
+    batch->created_us = client_now_us(producer->client);
+    batch->wanted_partition = record->partition;
+    return batch;
+}
+
+struct batch *producer_batch_extend(struct pst_producer *producer, struct partition_queue *queue,
+                                    const struct pst_record *record, void *tag)
+{
+    struct batch *last;
+
+    if (list_is_empty(&queue->queue.waiting) || queue->partition == PST_PARTITION_ANY)
+        return NULL;
+    last = CONTAINER_OF(queue->queue.waiting.previous, struct batch, link);
+    if (last->closed)
+        return NULL;
+    if (add_batch_record(producer, last, record, tag))
+        return last;
+    last->closed = true;
+    queue->last_batch_bytes = last->size_bytes;
+    if (queue->queue.waiting.next == &last->link) /* otherwise it cannot be sent yet */
+        producer_wake(producer);
+    return NULL;
+}
+
+void producer_batch_add_waiter(struct batch *batch, struct batch_waiter *waiter)
+{
+    waiter->index = batch->count - 1;
+    waiter->next = batch->waiters;
+    batch->waiters = waiter;
+    batch->urgent = true;
+}
+
+/* ---- reading records back ---- */
+
+static bool open_batch_records(struct batch_records *records)
+{
+    struct str bytes = records->batch->bytes;
+
+    if (bytes.at == NULL && record_batch_builder_finish(records->batch->builder, &bytes) != PST_OK)
+        return false;
+    return record_walker_open(bytes.at, bytes.length, SIZE_MAX / 2, &records->walker) == PST_OK;
+}
+
+bool batch_records_get(struct batch_records *records, int32_t index, struct pst_record *ret)
+{
+    const struct partition_queue *queue = partition_queue_of(records->batch->queue);
+    struct record *last = &records->last;
+    struct record_header header;
+    size_t count = 0;
+
+    if (records->walker == NULL && !open_batch_records(records))
+        return false;
+    for (; records->read_count <= index; records->read_count++)
+        if (record_walker_next(records->walker, last) != PST_OK)
+            return false;
+    for (struct str rest = last->raw_headers; record_header_next(&rest, &header); count++) {
+        if (!ARRAY_RESERVE(records->headers, records->header_capacity, count + 1))
+            return false;
+        records->headers[count] =
+            (struct pst_header){header.key.at, header.key.length, header.value.at, header.value.length};
+    }
+    *ret = (struct pst_record){
+        .topic = queue->topic_state->name,
+        .partition = queue->partition >= 0 ? queue->partition : records->batch->wanted_partition,
+        .timestamp_ms = last->timestamp_ms == 0 ? PST_TIMESTAMP_EPOCH : last->timestamp_ms,
+        .key = last->key.at,
+        .key_bytes = last->key.length,
+        .value = last->value.at,
+        .value_bytes = last->value.length,
+        .headers = records->headers,
+        .header_count = count};
+    return true;
+}
+
+void batch_records_close(struct batch_records *records)
+{
+    record_walker_close(records->walker);
+    free(records->headers);
 }
 
 /* ---- splitting ---- */
 
 /* Rebuilds the records [from, to) of a batch as a batch of its own. */
-static struct batch *part_of(struct pst_producer *producer, struct batch *whole, int32_t from, int32_t to)
+static struct batch *part_of(struct pst_producer *producer, struct batch_records *records, int32_t from,
+                             int32_t to)
 {
-    struct record_walker *walker = NULL;
-    struct batch *part = producer_batch_new(producer, whole->queue);
-    struct record record;
-    bool complete = part != NULL &&
-                    record_walker_open(whole->bytes.at, whole->bytes.length, SIZE_MAX / 2, &walker) == PST_OK;
+    const struct batch *whole = records->batch;
+    struct batch *part = new_empty_batch(producer, whole->queue, SIZE_MAX);
+    struct pst_record record;
 
-    for (int32_t i = 0; complete && i < to; i++) {
-        struct record_header *headers = NULL;
-        struct str raw;
-
-        complete = record_walker_next(walker, &record) == PST_OK;
-        if (!complete || i < from)
-            continue;
-        raw = record.raw_headers;
-        if (record.header_count > 0)
-            headers = calloc((size_t)record.header_count, sizeof *headers);
-        complete = record.header_count == 0 || headers != NULL;
-        for (int32_t k = 0; complete && k < record.header_count; k++)
-            complete = record_header_next(&raw, &headers[k]);
-        /* batch.size does not limit a part: it was already applied to the whole batch */
-        complete = complete && record_batch_builder_add(part->builder, record.timestamp_ms, record.key,
-                                                        record.value, headers, record.header_count) == PST_OK;
-        free(headers);
-    }
-    if (walker != NULL)
-        record_walker_close(walker);
-    if (complete && whole->tags != NULL) {
-        part->tags = calloc((size_t)(to - from), sizeof *part->tags);
-        complete = part->tags != NULL;
-        if (complete)
-            memcpy(part->tags, whole->tags + from, (size_t)(to - from) * sizeof *part->tags);
-        part->tag_capacity = to - from;
-    }
-    if (!complete) {
-        if (part != NULL)
-            producer_batch_free(producer, part);
+    if (part == NULL)
         return NULL;
+    for (int32_t i = from; i < to; i++) {
+        if (!batch_records_get(records, i, &record) ||
+            !add_batch_record(producer, part, &record, whole->tags == NULL ? NULL : whole->tags[i].tag)) {
+            producer_batch_release(producer, part);
+            return NULL;
+        }
     }
-    part->count = to - from;
     part->number = whole->number + (uint64_t)from;
     part->created_us = whole->created_us;
     part->closed = true;
-    part->urgent = true;
     part->numbered = whole->numbered;
     part->identity = whole->identity;
     part->base_sequence = batch_queue_sequence_after(whole->base_sequence, from);
@@ -131,22 +342,24 @@ static void share_waiters(struct batch *whole, struct batch *first, struct batch
 bool producer_batch_split(struct pst_producer *producer, struct batch *whole)
 {
     int32_t middle = whole->count / 2;
-    struct batch *first = part_of(producer, whole, 0, middle);
-    struct batch *second = first == NULL ? NULL : part_of(producer, whole, middle, whole->count);
+    struct batch_records records = {.batch = whole};
+    struct batch *first, *second;
 
+    partition_queue_of(whole->queue)->last_batch_bytes = whole->size_bytes / 2;
+    first = part_of(producer, &records, 0, middle);
+    second = first == NULL ? NULL : part_of(producer, &records, middle, whole->count);
+    batch_records_close(&records);
     if (second == NULL) {
         if (first != NULL)
-            producer_batch_free(producer, first);
+            producer_batch_release(producer, first);
         return false;
     }
-    first->charged_bytes = whole->charged_bytes / 2;
-    second->charged_bytes = whole->charged_bytes - first->charged_bytes;
     share_waiters(whole, first, second);
     list_insert_after(&whole->order, &second->order);
     list_insert_after(&whole->order, &first->order);
     batch_queue_requeue(whole->queue, first);
     batch_queue_requeue(whole->queue, second);
-    producer_batch_free(producer, whole);
+    producer_batch_release(producer, whole);
     return true;
 }
 
@@ -169,8 +382,11 @@ static void restamp(struct batch *batch)
                crc32c(0, bytes + RECORD_BATCH_CRC_FROM, batch->bytes.length - RECORD_BATCH_CRC_FROM));
 }
 
-enum pst_status producer_batch_seal(struct batch *batch)
+enum pst_status producer_batch_seal(struct pst_producer *producer, struct batch *batch)
 {
+    const struct pst_config *config = producer->client->config;
+    enum pst_status status;
+
     if (batch->bytes.at != NULL) {
         restamp(batch);
         return PST_OK;
@@ -178,73 +394,9 @@ enum pst_status producer_batch_seal(struct batch *batch)
     if (batch->numbered)
         record_batch_builder_set_producer(batch->builder, batch->identity.producer_id, batch->identity.epoch,
                                           batch->base_sequence);
-    return record_batch_builder_finish(batch->builder, &batch->bytes);
-}
-
-/* ---- results ---- */
-
-static struct batch_waiter *find_waiter(const struct batch *batch, int32_t index)
-{
-    for (struct batch_waiter *waiter = batch->waiters; waiter != NULL; waiter = waiter->next)
-        if (waiter->index == index)
-            return waiter;
-    return NULL;
-}
-
-static void call_back(struct pst_producer *producer, const struct batch *batch,
-                      const struct batch_result *result)
-{
-    const struct partition_queue *queue = partition_queue_of(batch->queue);
-    struct pst_delivery delivery = {.code = result->code,
-                                    .text = result->text,
-                                    .topic = queue->topic_state->name,
-                                    .partition = queue->partition};
-
-    for (int32_t i = 0; i < batch->count; i++) {
-        if (batch->waiters != NULL && find_waiter(batch, i) != NULL)
-            continue;
-        delivery.offset = result->base_offset < 0 ? -1 : result->base_offset + i;
-        delivery.timestamp_ms =
-            result->append_time_ms >= 0 ? result->append_time_ms : batch->tags[i].timestamp_ms;
-        delivery.tag = batch->tags[i].tag;
-        producer->on_delivery(&delivery, producer->on_delivery_arg);
-    }
-}
-
-static void settle_waiters(struct batch *batch, const struct batch_result *result)
-{
-    while (batch->waiters != NULL) {
-        struct batch_waiter *waiter = batch->waiters;
-
-        batch->waiters = waiter->next;
-        waiter->code = result->code;
-        snprintf(waiter->text, sizeof waiter->text, "%s", result->text);
-        waiter->partition = partition_queue_of(batch->queue)->partition;
-        waiter->offset = result->base_offset < 0 ? -1 : result->base_offset + waiter->index;
-        waiter->settled = true; /* the waiter may vanish as soon as the lock is released */
-    }
-}
-
-void producer_batch_finish(struct pst_producer *producer, struct batch *batch,
-                           const struct batch_result *result)
-{
-    if (producer->on_delivery != NULL)
-        call_back(producer, batch, result);
-    pthread_mutex_lock(&producer->lock);
-    settle_waiters(batch, result);
-    producer->buffered_bytes -= batch->charged_bytes;
-    if (result->code == PST_ERR_NONE)
-        producer->stats.records_delivered += (uint64_t)batch->count;
-    else
-        producer->stats.records_failed += (uint64_t)batch->count;
-    if (result->code != PST_ERR_NONE) {
-        producer->transaction.has_lost |= batch->numbered;
-        transaction_fail(producer, result->code, result->text);
-    }
-    if (batch->abandoned)
-        list_remove(&batch->order);
-    else
-        producer_batch_free(producer, batch);
-    pthread_cond_broadcast(&producer->progress);
-    pthread_mutex_unlock(&producer->lock);
+    status = record_batch_builder_finish_in_place(
+        batch->builder, (enum compress_codec)config->number[OPTION_COMPRESSION],
+        config_compress_level(config), &producer->scratch, &batch->bytes);
+    buf_reset_to(&producer->scratch, SCRATCH_BYTES_MAX);
+    return status;
 }

@@ -28,18 +28,19 @@ static bool fill_identity(struct request *request, int16_t version, struct arena
 
 static void failed(struct pst_producer *producer, pst_err_t code, const char *text)
 {
-    int64_t pause_ms = client_option(producer->client, OPTION_RETRY);
+    struct pst_client *client = producer->client;
 
-    if (!error_is_transient(code) && code != PST_ERR_CLOSED && code != PST_ERR_BAD_RESPONSE &&
-        code != PST_ERR_NO_MEMORY) {
+    producer->identity_retry_at_us =
+        client_now_us(client) + config_backoff_us(client->config, producer->identity_failures++);
+    if (error_action(code) == ERROR_FATAL)
         producer_end(producer, code, text);
-        return;
-    }
-    for (unsigned i = 0;
-         i < producer->identity_failures && pause_ms < client_option(producer->client, OPTION_RETRY_MAX); i++)
-        pause_ms *= 2;
-    producer->identity_failures++;
-    producer->identity_retry_at_us = client_now_us(producer->client) + pause_ms * 1000;
+    if (error_action(code) == ERROR_REPORT && code != producer->identity_error)
+        events_emit(&client->events, (struct pst_event){.type = PST_EVENT_REFUSED, .code = code},
+                    "getting a producer id: %s", text);
+    producer->identity_error = code;
+    /* The broker would refuse the records too.  The next record makes the producer ask again. */
+    if (code == KAFKA_CLUSTER_AUTHORIZATION_FAILED || code == PST_ERR_UNSUPPORTED)
+        producer_fail_batches(producer, BATCHES_WAITING, code, text);
 }
 
 static void on_identity_response(struct request *request, pst_err_t code, const char *text,
@@ -61,6 +62,7 @@ static void on_identity_response(struct request *request, pst_err_t code, const 
         failed(producer, code, text);
     } else {
         producer->identity_failures = 0;
+        producer->identity_error = PST_ERR_NONE;
         pthread_mutex_lock(&producer->lock);
         producer->identity = (struct identity){response->producer_id, response->producer_epoch};
         pthread_mutex_unlock(&producer->lock);
@@ -82,7 +84,7 @@ void producer_request_identity(struct pst_producer *producer)
         return;
     init_request = calloc(1, sizeof *init_request);
     if (init_request == NULL) {
-        failed(producer, PST_ERR_TIMED_OUT, "out of memory"); /* a retriable code */
+        failed(producer, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY));
         return;
     }
     init_request->producer = producer;

@@ -2,10 +2,10 @@
 #include "client/producer/producer.h"
 
 #include "common/array.h"
+#include "common/minmax.h"
 #include "msg/produce.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "protocol/record_batch_builder.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,50 +26,6 @@ struct sending {
     size_t count;
     size_t next_slice;
 };
-
-static void batch_queue_settle_list(struct batch_queue *queue)
-{
-    if (list_is_empty(&queue->waiting))
-        list_remove(&queue->link);
-}
-
-static void batch_queue_activate(struct pst_producer *producer, struct batch_queue *queue)
-{
-    if (!list_is_empty(&queue->waiting) && list_is_empty(&queue->link))
-        list_push_back(&producer->active, &queue->link);
-}
-
-void producer_fail_queued(struct pst_producer *producer, const struct batch_result *result)
-{
-    for (;;) {
-        struct batch *batch = NULL;
-
-        pthread_mutex_lock(&producer->lock);
-        if (!list_is_empty(&producer->active)) {
-            struct batch_queue *queue = CONTAINER_OF(producer->active.next, struct batch_queue, link);
-
-            batch = CONTAINER_OF(queue->waiting.next, struct batch, link);
-            batch->closed = true;
-            batch_queue_drop(queue, batch);
-            batch_queue_settle_list(queue);
-        }
-        pthread_mutex_unlock(&producer->lock);
-        if (batch == NULL)
-            return;
-        producer_batch_finish(producer, batch, result);
-    }
-}
-
-void producer_end(struct pst_producer *producer, pst_err_t code, const char *text)
-{
-    struct batch_result result = {code, text, -1, -1};
-
-    pthread_mutex_lock(&producer->lock);
-    producer->fatal = code;
-    pthread_cond_broadcast(&producer->progress);
-    pthread_mutex_unlock(&producer->lock);
-    producer_fail_queued(producer, &result);
-}
 
 /* The caller holds the lock.  Handles a batch queue's request for a new epoch or producer id. */
 static void serve_epoch_request(struct pst_producer *producer, struct batch_queue *queue)
@@ -94,52 +50,61 @@ static void serve_epoch_request(struct pst_producer *producer, struct batch_queu
 
 /* ---- building a request ---- */
 
-static struct produce_request_topic_produce_data *topic_entry(struct produce_request *request,
-                                                              const struct producer_topic *topic_state,
-                                                              int16_t version,
-                                                              const struct producer_topic **owners)
+static struct producer_topic *topic_of_batch(const struct batch *batch)
 {
-    struct produce_request_topic_produce_data *entry;
+    return partition_queue_of(batch->queue)->topic_state;
+}
 
-    for (int32_t i = request->topic_data_count - 1; i >= 0; i--)
-        if (owners[i] == topic_state)
-            return &request->topic_data[i];
-    owners[request->topic_data_count] = topic_state;
-    entry = &request->topic_data[request->topic_data_count++];
-    message_init(&produce_request_topic_produce_data_schema, entry);
-    if (version >= 13)
-        entry->topic_id = topic_state->topic->id;
-    else
-        entry->name = str_of(topic_state->name);
-    return entry;
+static int compare_batch_topics(const void *a, const void *b)
+{
+    uintptr_t left = (uintptr_t)topic_of_batch(*(struct batch *const *)a);
+    uintptr_t right = (uintptr_t)topic_of_batch(*(struct batch *const *)b);
+
+    return (left > right) - (left < right);
+}
+
+static void group_batches_by_topic(struct sending *sending)
+{
+    for (size_t i = 1; i < sending->count; i++) {
+        if (topic_of_batch(sending->batches[i]) != topic_of_batch(sending->batches[0])) {
+            qsort(sending->batches, sending->count, sizeof(struct batch *), compare_batch_topics);
+            return;
+        }
+    }
 }
 
 static bool fill_request(struct sending *sending, struct arena *arena, struct produce_request *request,
                          int16_t version)
 {
-    size_t count = sending->count;
-    const struct producer_topic **owners = arena_array(arena, count, sizeof *owners);
+    struct produce_request_partition_produce_data *data = arena_array(arena, sending->count, sizeof *data);
+    struct produce_request_topic_produce_data *entry = NULL;
+    const struct producer_topic *topic_state = NULL;
 
-    request->topic_data = arena_array(arena, count, sizeof *request->topic_data);
-    if (owners == NULL || request->topic_data == NULL)
+    request->topic_data = arena_array(arena, sending->count, sizeof *request->topic_data);
+    if (data == NULL || request->topic_data == NULL)
         return false;
-    for (size_t i = 0; i < count; i++) { /* topic_entry groups the batches by topic */
-        struct partition_queue *queue = partition_queue_of(sending->batches[i]->queue);
-        struct produce_request_topic_produce_data *entry;
-        struct produce_request_partition_produce_data *data;
+    group_batches_by_topic(sending);
+    for (size_t i = 0; i < sending->count; i++) {
+        struct batch *batch = sending->batches[i];
 
-        if (sending->batches[i]->abandoned) /* it expired while the channel was connecting */
+        if (batch->abandoned) /* it failed while the channel was connecting */
             continue;
-        entry = topic_entry(request, queue->topic_state, version, owners);
-        if (entry->partition_data == NULL)
-            entry->partition_data = arena_array(arena, count, sizeof *entry->partition_data);
-        if (entry->partition_data == NULL)
-            return false;
-        data = &entry->partition_data[entry->partition_data_count++];
+        if (entry == NULL || topic_of_batch(batch) != topic_state) {
+            topic_state = topic_of_batch(batch);
+            entry = &request->topic_data[request->topic_data_count++];
+            message_init(&produce_request_topic_produce_data_schema, entry);
+            if (version >= 13)
+                entry->topic_id = topic_state->topic->id;
+            else
+                entry->name = str_of(topic_state->name);
+            entry->partition_data = data;
+        }
         message_init(&produce_request_partition_produce_data_schema, data);
-        data->index = queue->partition;
-        data->records.length = sending->batches[i]->bytes.length;
-        data->records.external = sending->batches[i];
+        data->index = partition_queue_of(batch->queue)->partition;
+        data->records.length = batch->bytes.length;
+        data->records.external = batch;
+        data++;
+        entry->partition_data_count++;
     }
     return true;
 }
@@ -183,18 +148,18 @@ static bool may_retry(const struct pst_producer *producer, const struct batch *b
 {
     if (producer_is_transactional(producer) && code == KAFKA_INVALID_PRODUCER_EPOCH)
         return false; /* the transaction is over, and a new epoch would not restore it */
-    return producer->transaction.state != TRANSACTION_ABORTING &&
+    return producer->fatal.code == PST_ERR_NONE && producer->transaction.state != TRANSACTION_ABORTING &&
            (int64_t)batch->attempts <= client_option(producer->client, OPTION_RETRIES);
 }
 
-static void set_retry_time(const struct pst_producer *producer, struct batch *batch)
+/* One large record says nothing against batches of batch.size, so the limit stays at or above that. */
+static void lower_batch_limit(const struct pst_producer *producer, const struct batch *refused)
 {
-    int64_t pause_ms = client_option(producer->client, OPTION_RETRY);
+    struct producer_topic *topic_state = topic_of_batch(refused);
+    size_t bytes =
+        max_size(refused->size_bytes / 2, (size_t)client_option(producer->client, OPTION_BATCH_SIZE));
 
-    for (unsigned i = 1; i < batch->attempts && pause_ms < client_option(producer->client, OPTION_RETRY_MAX);
-         i++)
-        pause_ms *= 2;
-    batch->retry_at_us = client_now_us(producer->client) + pause_ms * 1000;
+    topic_state->batch_bytes_max = min_size(topic_state->batch_bytes_max, bytes);
 }
 
 static void learn(struct pst_producer *producer, struct batch *batch, pst_err_t code,
@@ -224,16 +189,19 @@ static void handle_batch_response(struct pst_producer *producer, struct batch *b
     verdict =
         batch_queue_handle_response(queue, batch, result->code, may_retry(producer, batch, result->code));
     if (verdict == BATCH_QUEUE_RETRY) {
-        set_retry_time(producer, batch);
+        batch->retry_at_us = client_now_us(producer->client) +
+                             config_backoff_us(producer->client->config, batch->attempts - 1);
         batch->refusal = result->code;
         producer->stats.batches_retried++;
     }
+    if (verdict == BATCH_QUEUE_SPLIT)
+        lower_batch_limit(producer, batch);
     if (verdict == BATCH_QUEUE_SPLIT && producer_batch_split(producer, batch)) {
         producer->stats.batches_retried++;
         verdict = BATCH_QUEUE_RETRY;
     }
     serve_epoch_request(producer, queue);
-    batch_queue_activate(producer, queue);
+    producer_update_active(producer, queue);
     pthread_mutex_unlock(&producer->lock);
     if (verdict == BATCH_QUEUE_DONE) {
         struct batch_result success = *result;
@@ -242,6 +210,14 @@ static void handle_batch_response(struct pst_producer *producer, struct batch *b
         success.text = "";
         producer_batch_finish(producer, batch, &success);
     } else if (verdict != BATCH_QUEUE_RETRY) {
+        const struct partition_queue *home = partition_queue_of(queue);
+
+        events_emit(&producer->client->events,
+                    (struct pst_event){.type = PST_EVENT_REFUSED,
+                                       .code = result->code,
+                                       .topic = home->topic_state->name,
+                                       .partition = home->partition},
+                    "producing to %s-%d: %s", home->topic_state->name, home->partition, result->text);
         producer_batch_finish(producer, batch, result);
     }
 }
@@ -301,11 +277,12 @@ static void take_produce_response(struct sending *sending, const struct produce_
 
             if (batch == NULL)
                 continue;
-            if (part->error_message.length > 0)
+            if (result.code == KAFKA_PRODUCER_FENCED) /* only a coordinator can tell that for certain */
+                result.code = KAFKA_INVALID_PRODUCER_EPOCH;
+            if (part->error_message.length > 0 && result.code != KAFKA_INVALID_PRODUCER_EPOCH)
                 snprintf(text, sizeof text, "%.*s", STR_FORMAT(part->error_message));
             else
-                snprintf(text, sizeof text, "%s",
-                         transaction_error_text(sending->producer, part->error_code));
+                result.text = transaction_error_text(sending->producer, result.code);
             handle_batch_response(sending->producer, batch, &result, part);
         }
     }
@@ -320,11 +297,12 @@ static void produce_done(struct exchange *exchange, const struct exchange_result
     struct arena *arena;
 
     if (sending->producer->closing)
-        return; /* producer_detach fails the batches */
+        return; /* producer_detach has failed the batches */
     if (result->code != PST_ERR_NONE || exchange->one_way) {
-        /* A connection that was closed because of a malformed response counts as broken. */
-        complete_all_batches(sending, result->code == PST_ERR_BAD_RESPONSE ? PST_ERR_TRANSPORT : result->code,
-                             result->text);
+        /* A login has worked for the metadata, so delivery.timeout.ms decides how long it may fail. */
+        bool is_broken = result->code == PST_ERR_BAD_RESPONSE || error_is_refusal(result->code);
+
+        complete_all_batches(sending, is_broken ? PST_ERR_TRANSPORT : result->code, result->text);
         return;
     }
     arena = arena_new(RESPONSE_ARENA_BYTES);
@@ -339,7 +317,7 @@ static void produce_done(struct exchange *exchange, const struct exchange_result
 static void free_abandoned(struct pst_producer *producer, struct batch *batch)
 {
     pthread_mutex_lock(&producer->lock);
-    producer_batch_free(producer, batch);
+    producer_batch_release(producer, batch);
     pthread_mutex_unlock(&producer->lock);
 }
 
@@ -349,6 +327,7 @@ static void sending_free(struct sending *sending)
     for (size_t i = 0; i < sending->count; i++)
         if (sending->batches[i] != NULL && sending->batches[i]->abandoned)
             free_abandoned(sending->producer, sending->batches[i]);
+    producer_signal_progress(sending->producer);
     free(sending->batches);
     free(sending->slices);
     free(sending);
@@ -367,12 +346,37 @@ static void produce_release(struct exchange *exchange)
 
 /* ---- choosing what to send ---- */
 
-static bool ready(const struct pst_producer *producer, const struct batch_queue *queue,
-                  const struct batch *batch, int64_t now_us)
+/* A batch that has lingered for half its time joins a request that leaves anyway. */
+static int64_t batch_ready_us(const struct pst_producer *producer, const struct batch *batch, bool joins)
 {
-    return batch->closed || batch->urgent || batch->attempts > 0 || batch->number < producer->flush_below ||
-           producer->room_waiters > 0 || queue->waiting.previous != &batch->link ||
-           now_us >= batch->created_us + client_option(producer->client, OPTION_LINGER) * 1000;
+    if (batch->closed || batch->urgent || batch->number < producer->flush_below)
+        return 0;
+    return batch->created_us + client_option(producer->client, OPTION_LINGER) * (joins ? 500 : 1000);
+}
+
+/* The client's producers share the limit.  Each may have one request in any case, because only its own
+ * responses wake it. */
+static bool is_node_busy(const struct pst_producer *producer, const struct node *node)
+{
+    if (node->produce_in_flight < (unsigned)client_option(producer->client, OPTION_MAX_IN_FLIGHT))
+        return false;
+    LIST_FOR_EACH (link, &producer->sendings)
+        if (CONTAINER_OF(link, struct sending, link)->node == node)
+            return true;
+    return false;
+}
+
+/* Returns the queue's first batch.  Splits it if it was filled before the topic's limit fell. */
+static struct batch *first_fitting_batch(struct pst_producer *producer, struct batch_queue *queue)
+{
+    struct batch *batch;
+
+    do
+        batch = CONTAINER_OF(queue->waiting.next, struct batch, link);
+    while (batch->attempts == 0 && batch->count > 1 &&
+           batch->size_bytes > topic_of_batch(batch)->batch_bytes_max &&
+           producer_batch_split(producer, batch));
+    return batch;
 }
 
 static void due(int64_t *next_us, int64_t at_us)
@@ -389,11 +393,12 @@ struct obstacles {
 
 /* The caller holds the lock.  Returns the leader to which the queue's next batch can be sent now, or NULL. */
 static struct node *candidate(struct pst_producer *producer, struct batch_queue *queue, int64_t now_us,
-                              int64_t *next_us, struct batch **ret_batch, struct obstacles *obstacles)
+                              bool joins, int64_t *next_us, struct batch **ret_batch,
+                              struct obstacles *obstacles)
 {
     struct partition_queue *home = partition_queue_of(queue);
     struct cluster *cluster = &producer->client->cluster;
-    struct batch *first = CONTAINER_OF(queue->waiting.next, struct batch, link);
+    struct batch *first = first_fitting_batch(producer, queue);
     struct batch *batch = batch_queue_next(queue, &producer->identity, now_us);
     struct node *node;
 
@@ -403,22 +408,22 @@ static struct node *candidate(struct pst_producer *producer, struct batch_queue 
         serve_epoch_request(producer, queue);
         batch = batch_queue_next(queue, &producer->identity, now_us);
     }
-    if (batch == NULL)
+    if (batch == NULL || home->partition == PST_PARTITION_ANY)
         return NULL;
-    if (!ready(producer, queue, batch, now_us)) {
-        due(next_us, batch->created_us + client_option(producer->client, OPTION_LINGER) * 1000);
+    node = cluster_leader(cluster, home->topic_state->topic, home->partition, NULL);
+    if (now_us < batch_ready_us(producer, batch, joins)) {
+        due(next_us, batch_ready_us(producer, batch, false));
         return NULL;
     }
-    node = cluster_leader(cluster, home->topic_state->topic, home->partition, NULL);
     if (node == NULL) {
         obstacles->unsought |= !cluster_seeks_leader(home->topic_state->topic, home->partition);
         return NULL;
     }
-    if (producer_is_transactional(producer) && home->joined != producer->transaction.number) {
+    if (transaction_must_add(producer, home)) {
         obstacles->unjoined = true;
         return NULL;
     }
-    if (node->produce_in_flight >= (unsigned)client_option(producer->client, OPTION_MAX_IN_FLIGHT))
+    if (is_node_busy(producer, node))
         return NULL;
     *ret_batch = batch;
     return node;
@@ -439,12 +444,13 @@ static struct sending *collect_batches(struct pst_producer *producer, int64_t *n
     LIST_FOR_EACH (link, &producer->active) {
         struct batch_queue *queue = CONTAINER_OF(link, struct batch_queue, link);
         struct batch *batch = NULL;
-        struct node *node = candidate(producer, queue, now_us, next_us, &batch, obstacles);
-        size_t bytes = node == NULL ? 0 : record_batch_builder_size(batch->builder);
+        struct node *node = candidate(producer, queue, now_us, sending != NULL, next_us, &batch, obstacles);
+        size_t bytes = node == NULL ? 0 : batch->size_bytes;
 
-        if (node == NULL || (sending != NULL && (sending->node != node || used + bytes > room ||
-                                                 sending->count == BATCHES_PER_REQUEST)))
+        if (node == NULL || (sending != NULL && sending->node != node))
             continue;
+        if (sending != NULL && (used + bytes > room || sending->count == BATCHES_PER_REQUEST))
+            break;
         if (sending == NULL) {
             sending = calloc(1, sizeof *sending);
             if (sending == NULL)
@@ -455,6 +461,9 @@ static struct sending *collect_batches(struct pst_producer *producer, int64_t *n
         }
         if (!ARRAY_RESERVE(sending->batches, capacity, sending->count + 1))
             break;
+        if (!batch->closed)
+            partition_queue_of(queue)->last_batch_bytes = bytes;
+        producer->transaction.is_known |= producer->transaction.bumps_epochs;
         batch_queue_sent(queue, batch);
         sending->batches[sending->count++] = batch;
         used += bytes;
@@ -486,11 +495,12 @@ static void submit_batches(struct pst_producer *producer, struct sending *sendin
     bool zstd = client_option(producer->client, OPTION_COMPRESSION) == COMPRESS_ZSTD;
     enum pst_status status = PST_OK;
     uint64_t bytes = 0;
+    bool adds_partitions;
 
     sending->channel = cluster_channel(cluster, sending->node, CHANNEL_PRODUCE);
     sending->slices = calloc(sending->count, sizeof *sending->slices);
     for (size_t i = 0; i < sending->count && status == PST_OK; i++) {
-        status = producer_batch_seal(sending->batches[i]);
+        status = producer_batch_seal(producer, sending->batches[i]);
         bytes += sending->batches[i]->bytes.length;
     }
     if (status != PST_OK || sending->channel == NULL || sending->slices == NULL) {
@@ -501,13 +511,16 @@ static void submit_batches(struct pst_producer *producer, struct sending *sendin
     pthread_mutex_lock(&producer->lock);
     producer->stats.batches_sent += sending->count;
     producer->stats.bytes_sent += bytes;
+    adds_partitions = producer->transaction.bumps_epochs;
     pthread_mutex_unlock(&producer->lock);
     sending->exchange =
         (struct exchange){.api_key = API_PRODUCE,
-                          .version_min = zstd ? 7 : 3,
-                          .version_max = producer_is_transactional(producer) ? 11
-                                         : all_batches_have_ids(sending)     ? 13
-                                                                             : 12,
+                          .version_min = adds_partitions ? 12
+                                         : zstd          ? 7
+                                                         : 3,
+                          .version_max = producer_is_transactional(producer) && !adds_partitions ? 11
+                                         : all_batches_have_ids(sending)                         ? 13
+                                                                                                 : 12,
                           .deadline_us = client_now_us(producer->client) +
                                          client_option(producer->client, OPTION_REQUEST_TIMEOUT) * 1000,
                           .one_way = config_acks(producer->client->config) == 0,
@@ -536,10 +549,7 @@ static struct batch *take_late(struct pst_producer *producer)
     pthread_mutex_lock(&producer->lock);
     if (client_now_us(producer->client) >= oldest_expiry_us(producer)) {
         batch = CONTAINER_OF(producer->all.next, struct batch, order);
-        batch->closed = true;
-        batch->abandoned = batch->in_flight;
-        batch_queue_drop(batch->queue, batch);
-        batch_queue_settle_list(batch->queue);
+        producer_batch_withdraw(producer, batch);
     }
     pthread_mutex_unlock(&producer->lock);
     return batch;
@@ -554,6 +564,10 @@ static const char *obstacle_of(const struct pst_producer *producer, const struct
         return pst_err_text(batch->refusal);
     if (topic->error != 0)
         return pst_err_text(topic->error);
+    if (topic->known && partition_queue_of(batch->queue)->partition >= topic->partition_count)
+        return pst_err_text(PST_ERR_UNKNOWN_PARTITION);
+    if (producer->identity_error >= PST_ERR_BROKER_UNKNOWN && producer->identity_error != PST_ERR_NONE)
+        return pst_err_text(producer->identity_error);
     return producer->client->cluster.last_error;
 }
 
@@ -570,6 +584,7 @@ static void expire_batches(struct pst_producer *producer)
         snprintf(text, sizeof text, "%s%s%.170s", pst_err_text(result.code),
                  obstacle[0] == '\0' ? "" : "; last error: ", obstacle);
         producer_batch_finish(producer, late, &result);
+        producer_signal_progress(producer);
     }
 }
 
@@ -601,7 +616,7 @@ static void pump_producer_once(struct pst_producer *producer)
         if (sending != NULL)
             submit_batches(producer, sending);
     } while (sending != NULL);
-    if (lacks_identity(producer) && waits && producer->fatal == PST_ERR_NONE) {
+    if (lacks_identity(producer) && waits && producer->fatal.code == PST_ERR_NONE) {
         producer_request_identity(producer);
         if (!producer->identity_in_flight)
             due(&next_us, producer->identity_retry_at_us);
@@ -620,6 +635,10 @@ void producer_pump(struct pst_producer *producer)
 {
     if (producer->pumping || producer->closing) {
         producer->pump_again = true;
+        return;
+    }
+    if (producer->calling_back) { /* the callback has caused this call, and its batch is in no queue */
+        producer_wake(producer);
         return;
     }
     producer->pumping = true;
@@ -647,21 +666,15 @@ static void abandon_sendings(struct pst_producer *producer)
 
 void producer_detach(void *arg)
 {
-    struct batch_result result = {PST_ERR_CLOSED, pst_err_text(PST_ERR_CLOSED), -1, -1};
     struct pst_producer *producer = arg;
 
     producer->closing = true;
     list_remove(&producer->listener.link);
     reactor_disarm(&producer->client->reactor, &producer->timer);
     request_withdraw_all(&producer->requests);
-    abandon_sendings(producer);
     pthread_mutex_lock(&producer->lock);
-    producer->fatal = PST_ERR_CLOSED;
+    error_set_code(&producer->fatal, PST_ERR_CLOSED);
     pthread_mutex_unlock(&producer->lock);
-    while (!list_is_empty(&producer->all)) {
-        struct batch *batch = CONTAINER_OF(producer->all.next, struct batch, order);
-
-        list_remove(&batch->link);
-        producer_batch_finish(producer, batch, &result);
-    }
+    producer_fail_batches(producer, BATCHES_ALL, PST_ERR_CLOSED, pst_err_text(PST_ERR_CLOSED));
+    abandon_sendings(producer);
 }

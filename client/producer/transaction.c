@@ -17,20 +17,15 @@ static const char *transactional_id_of(const struct pst_producer *producer)
     return producer->client->config->text[OPTION_TRANSACTIONAL_ID];
 }
 
-bool transaction_error_is_fatal(pst_err_t code)
+pst_err_t transaction_coordinator_error(pst_err_t code)
 {
-    switch (code) {
-    case KAFKA_INVALID_PRODUCER_EPOCH:
-    case KAFKA_PRODUCER_FENCED:
-    case KAFKA_INVALID_PRODUCER_ID_MAPPING:
-    case KAFKA_INVALID_TXN_STATE:
-    case KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
-    case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
-    case PST_ERR_UNSUPPORTED:
-        return true;
-    default:
-        return false;
-    }
+    return code == KAFKA_INVALID_PRODUCER_EPOCH ? KAFKA_PRODUCER_FENCED : code;
+}
+
+/* Returns true if the coordinator has no such open transaction, or has forgotten the transactional.id. */
+static bool is_transaction_gone(pst_err_t code)
+{
+    return code == KAFKA_INVALID_TXN_STATE || code == KAFKA_INVALID_PRODUCER_ID_MAPPING;
 }
 
 const char *transaction_error_text(const struct pst_producer *producer, pst_err_t code)
@@ -38,6 +33,9 @@ const char *transaction_error_text(const struct pst_producer *producer, pst_err_
     if (producer_is_transactional(producer) &&
         (code == KAFKA_INVALID_PRODUCER_EPOCH || code == KAFKA_PRODUCER_FENCED))
         return "the transaction took longer than transaction.timeout.ms, or another producer has its id";
+    if (code == KAFKA_INVALID_TXN_STATE)
+        return "the transaction is not open on the broker; it may have taken longer than "
+               "transaction.timeout.ms";
     return pst_err_text(code);
 }
 
@@ -59,17 +57,28 @@ void transaction_drop_records(struct pst_producer *producer)
 {
     const struct transaction *transaction = &producer->transaction;
     char text[PST_ERROR_TEXT_BYTES];
-    struct batch_result result = {.text = text, .base_offset = -1, .append_time_ms = -1};
+    pst_err_t code = PST_ERR_NONE;
 
     if (!producer_is_transactional(producer))
         return;
     pthread_mutex_lock(&producer->lock);
     if (transaction->state == TRANSACTION_FAILED)
-        result.code = transaction->failure;
+        code = transaction->failure;
     memcpy(text, transaction->text, sizeof text);
     pthread_mutex_unlock(&producer->lock);
-    if (result.code != PST_ERR_NONE)
-        producer_fail_queued(producer, &result);
+    if (code != PST_ERR_NONE)
+        producer_fail_batches(producer, BATCHES_WAITING, code, text);
+}
+
+void transaction_handle_error(struct pst_producer *producer, pst_err_t code, const char *text)
+{
+    if (error_action(code) == ERROR_FATAL) {
+        producer_end(producer, code, text);
+    } else if (error_action(code) == ERROR_REPORT) {
+        pthread_mutex_lock(&producer->lock);
+        transaction_fail(producer, code, text);
+        pthread_mutex_unlock(&producer->lock);
+    }
 }
 
 bool transaction_is_known(struct pst_producer *producer)
@@ -101,8 +110,8 @@ static pst_err_t refuse_txn_call(const struct pst_producer *producer, struct pst
         [TRANSACTION_ABORTING] = "the transaction is being aborted: retry the abort",
     };
 
-    if (producer->fatal != PST_ERR_NONE)
-        return error_set(error, producer->fatal, "%s", transaction_error_text(producer, producer->fatal));
+    if (producer->fatal.code != PST_ERR_NONE)
+        return producer_fatal_error(producer, error);
     if (producer->transaction.state == TRANSACTION_FAILED)
         return abort_required_error(producer, error);
     return error_set(error, KAFKA_INVALID_TXN_STATE, "%s", texts[producer->transaction.state]);
@@ -121,7 +130,7 @@ static void on_txn_coordinator_found(struct coordinator *coordinator, pst_err_t 
     struct pst_producer *producer = CONTAINER_OF(coordinator, struct pst_producer, transaction.coordinator);
 
     if (code != PST_ERR_NONE)
-        producer_end(producer, code, text);
+        transaction_handle_error(producer, code, text);
     producer_pump(producer);
 }
 
@@ -148,18 +157,13 @@ void transaction_init(struct pst_producer *producer)
 static pst_err_t enter_txn_call(struct pst_producer *producer, unsigned from, enum transaction_state to,
                                 enum transaction_state *ret_before, struct pst_error *error)
 {
-    pst_err_t code;
+    pst_err_t code = producer_check_blocking_call(producer, error);
 
-    if (producer == NULL || reactor_is_here(&producer->client->reactor))
-        return error_set(
-            error, PST_ERR_INVALID_ARGUMENT,
-            "the producer is NULL, or the call comes from a delivery callback, which must not block");
-    code = client_check(producer->client, error);
     if (code != PST_ERR_NONE)
         return code;
     pthread_mutex_lock(&producer->lock);
     *ret_before = producer->transaction.state;
-    if (producer->fatal == PST_ERR_NONE && (from & IN(*ret_before)) != 0)
+    if (producer->fatal.code == PST_ERR_NONE && (from & IN(*ret_before)) != 0)
         producer->transaction.state = to;
     else
         code = refuse_txn_call(producer, error);
@@ -198,7 +202,7 @@ static pst_err_t check_txn_error(struct pst_producer *producer, pst_err_t code, 
 
     if (code == PST_ERR_NONE)
         return code;
-    if (transaction_error_is_fatal(code))
+    if (error_action(code) == ERROR_FATAL)
         reactor_run(&producer->client->reactor, end_producer, &ending);
     return error_set(error, code, "%s: %.200s", what, text);
 }
@@ -220,14 +224,24 @@ static pst_err_t call_txn_coordinator(struct pst_producer *producer, struct coor
     call->remembered = &producer->transaction.coordinator_id;
     code = coordinator_call_send(producer->client, call, deadline_us, ret, NULL, error);
     if (code != PST_ERR_NONE) {
-        if (transaction_error_is_fatal(code))
-            check_txn_error(producer, code, what, NULL);
+        check_txn_error(producer, code, what, NULL);
         return code;
     }
-    code = check_txn_error(producer, call->error_of(ret->message, ret->version), what, error);
+    code = check_txn_error(
+        producer, transaction_coordinator_error(call->error_of(ret->message, ret->version)), what, error);
     if (code != PST_ERR_NONE)
         reply_free(ret);
     return code;
+}
+
+/* The new epoch has no transaction yet, and makes the brokers reject all earlier requests. */
+static void begin_producer_epoch(struct pst_producer *producer, struct identity identity)
+{
+    pthread_mutex_lock(&producer->lock);
+    producer->identity = identity;
+    producer->transaction.has_lost = false;
+    producer->transaction.is_known = false;
+    pthread_mutex_unlock(&producer->lock);
 }
 
 /* Gets a new epoch, in which sequence numbers start at 0.  This fences any earlier producer with the
@@ -258,11 +272,7 @@ static pst_err_t bump_producer_epoch(struct pst_producer *producer, int64_t dead
     if (code != PST_ERR_NONE)
         return code;
     response = reply.message;
-    pthread_mutex_lock(&producer->lock);
-    producer->identity = (struct identity){response->producer_id, response->producer_epoch};
-    producer->transaction.has_lost = false;
-    producer->transaction.is_known = false;
-    pthread_mutex_unlock(&producer->lock);
+    begin_producer_epoch(producer, (struct identity){response->producer_id, response->producer_epoch});
     reply_free(&reply);
     return code;
 }
@@ -276,9 +286,12 @@ static pst_err_t error_of_end(const void *response, int16_t version)
 static pst_err_t send_end_txn(struct pst_producer *producer, bool commit, int64_t deadline_us,
                               struct pst_error *error)
 {
+    bool bumps_epochs = producer->transaction.bumps_epochs;
+    const struct end_txn_response *response;
     struct end_txn_request request;
     struct coordinator_call call = {.call = {.api_key = API_END_TXN,
-                                             .version_max = 4,
+                                             .version_min = bumps_epochs ? 5 : 0,
+                                             .version_max = bumps_epochs ? 5 : 4,
                                              .request_schema = &end_txn_request_schema,
                                              .request = &request,
                                              .response_schema = &end_txn_response_schema},
@@ -296,6 +309,9 @@ static pst_err_t send_end_txn(struct pst_producer *producer, bool commit, int64_
     code = call_txn_coordinator(producer, &call, deadline_us, &reply, commit ? "commit" : "abort", error);
     if (code != PST_ERR_NONE)
         return code;
+    response = reply.message;
+    if (bumps_epochs && response->producer_id != NO_PRODUCER_ID)
+        begin_producer_epoch(producer, (struct identity){response->producer_id, response->producer_epoch});
     reply_free(&reply);
     pthread_mutex_lock(&producer->lock);
     producer->transaction.is_known = false;
@@ -303,16 +319,64 @@ static pst_err_t send_end_txn(struct pst_producer *producer, bool commit, int64_
     return code;
 }
 
+static pst_err_t read_transaction_version(struct pst_producer *producer, int64_t timeout_ms,
+                                          struct pst_error *error)
+{
+    const struct pst_features *found;
+    struct pst_error why;
+    pst_err_t code = pst_describe_features(producer->client, -1, timeout_ms, &found, &why);
+
+    if (code == PST_ERR_UNSUPPORTED) /* the broker is older than features */
+        return PST_ERR_NONE;
+    if (code != PST_ERR_NONE)
+        return error_set(error, code, "%s", why.text);
+    pthread_mutex_lock(&producer->lock);
+    for (size_t i = 0; i < found->count; i++)
+        if (strcmp(found->features[i].name, "transaction.version") == 0)
+            producer->transaction.bumps_epochs = found->features[i].level >= 2;
+    pthread_mutex_unlock(&producer->lock);
+    pst_result_free(found);
+    return PST_ERR_NONE;
+}
+
+/* A new epoch also ends a transaction that the coordinator does not know.  The request names the current
+ * producer id, so it fails if another producer has taken over the transactional.id. */
+static pst_err_t abort_at_coordinator(struct pst_producer *producer, int64_t deadline_us,
+                                      struct pst_error *error)
+{
+    struct pst_error why;
+    pst_err_t code = send_end_txn(producer, false, deadline_us, &why);
+
+    if (code != PST_ERR_NONE && !is_transaction_gone(code))
+        return error_set(error, code, "%s", why.text);
+    if (code != PST_ERR_NONE && producer->transaction.may_be_committed) {
+        struct ending ending = {producer, KAFKA_PRODUCER_FENCED,
+                                "the transaction cannot be aborted, because its commit may have succeeded"};
+
+        reactor_run(&producer->client->reactor, end_producer, &ending);
+        return error_set(error, ending.code, "%s", ending.text);
+    }
+    pthread_mutex_lock(&producer->lock);
+    producer->transaction.is_known = false; /* a repeated abort must not send the old epoch again */
+    producer->transaction.has_lost |= code != PST_ERR_NONE;
+    pthread_mutex_unlock(&producer->lock);
+    return producer->transaction.has_lost ? bump_producer_epoch(producer, deadline_us, error) : PST_ERR_NONE;
+}
+
 /* ---- the transaction API ---- */
 
 pst_err_t pst_transactions_init(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
 {
     enum transaction_state before;
+    int64_t deadline_us;
     pst_err_t code = enter_txn_call(producer, IN(TRANSACTIONS_UNREADY), TRANSACTIONS_UNREADY, &before, error);
 
     if (code != PST_ERR_NONE)
         return code;
-    code = bump_producer_epoch(producer, call_deadline_us(producer->client, timeout_ms), error);
+    deadline_us = call_deadline_us(producer->client, timeout_ms);
+    code = read_transaction_version(producer, timeout_ms, error);
+    if (code == PST_ERR_NONE)
+        code = bump_producer_epoch(producer, deadline_us, error);
     if (code == PST_ERR_NONE)
         leave_txn_call(producer, TRANSACTION_READY);
     return code;
@@ -328,9 +392,10 @@ pst_err_t pst_transaction_begin(struct pst_producer *producer, struct pst_error 
     if (code != PST_ERR_NONE)
         return code;
     pthread_mutex_lock(&producer->lock);
-    if (producer->fatal == PST_ERR_NONE && producer->transaction.state == TRANSACTION_READY) {
+    if (producer->fatal.code == PST_ERR_NONE && producer->transaction.state == TRANSACTION_READY) {
         producer->transaction.state = TRANSACTION_OPEN;
         producer->transaction.number++;
+        producer->transaction.may_be_committed = false;
     } else {
         code = refuse_txn_call(producer, error);
     }
@@ -379,6 +444,9 @@ pst_err_t pst_transaction_commit(struct pst_producer *producer, int64_t timeout_
                !error_is_refusal(code)) { /* otherwise it may be committed; only a retry can tell */
         leave_txn_call(producer, TRANSACTION_OPEN);
         pthread_mutex_lock(&producer->lock);
+        producer->transaction.may_be_committed =
+            !is_transaction_gone(code) ||
+            (before == TRANSACTION_COMMITTING && code != KAFKA_INVALID_TXN_STATE);
         transaction_fail(producer, code, transaction_error_text(producer, code));
         pthread_mutex_unlock(&producer->lock);
     }
@@ -387,9 +455,7 @@ pst_err_t pst_transaction_commit(struct pst_producer *producer, int64_t timeout_
 
 static void drop_queued(void *arg)
 {
-    static const struct batch_result result = {PST_ERR_ABORTED, "the transaction was aborted", -1, -1};
-
-    producer_fail_queued(arg, &result);
+    producer_fail_batches(arg, BATCHES_WAITING, PST_ERR_ABORTED, pst_err_text(PST_ERR_ABORTED));
 }
 
 pst_err_t pst_transaction_abort(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
@@ -406,9 +472,7 @@ pst_err_t pst_transaction_abort(struct pst_producer *producer, int64_t timeout_m
     reactor_run(&producer->client->reactor, drop_queued, producer);
     code = flush_records(producer, deadline_us, error);
     if (code == PST_ERR_NONE)
-        code = send_end_txn(producer, false, deadline_us, error);
-    if (code == PST_ERR_NONE && producer->transaction.has_lost)
-        code = bump_producer_epoch(producer, deadline_us, error);
+        code = abort_at_coordinator(producer, deadline_us, error);
     if (code == PST_ERR_NONE)
         leave_txn_call(producer, TRANSACTION_READY);
     return code;
@@ -443,6 +507,8 @@ static pst_err_t announce_group(struct pst_producer *producer, const char *group
     pthread_mutex_lock(&producer->lock);
     producer->transaction.is_known = true;
     pthread_mutex_unlock(&producer->lock);
+    if (producer->transaction.bumps_epochs)
+        return PST_ERR_NONE;
     code = call_txn_coordinator(producer, &call, deadline_us, &reply, "offsets", error);
     if (code == PST_ERR_NONE)
         reply_free(&reply);
@@ -490,16 +556,18 @@ static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct ps
                                   const struct pst_commit *commits, size_t count, int64_t deadline_us,
                                   struct pst_error *error)
 {
+    bool bumps_epochs = producer->transaction.bumps_epochs;
     struct txn_offset_commit_request request;
-    struct coordinator_call call = {.call = {.api_key = API_TXN_OFFSET_COMMIT,
-                                             .version_min = 3, /* older versions have no member id */
-                                             .version_max = 4,
-                                             .request_schema = &txn_offset_commit_request_schema,
-                                             .request = &request,
-                                             .response_schema = &txn_offset_commit_response_schema},
-                                    .kind = COORDINATES_GROUP,
-                                    .key = group->group_id,
-                                    .error_of = error_of_offsets};
+    struct coordinator_call call = {
+        .call = {.api_key = API_TXN_OFFSET_COMMIT,
+                 .version_min = bumps_epochs ? 5 : 3, /* older versions have no member id */
+                 .version_max = bumps_epochs ? 5 : 4,
+                 .request_schema = &txn_offset_commit_request_schema,
+                 .request = &request,
+                 .response_schema = &txn_offset_commit_response_schema},
+        .kind = COORDINATES_GROUP,
+        .key = group->group_id,
+        .error_of = error_of_offsets};
     struct arena *arena = arena_new((size_t)1 << 28);
     struct reply reply;
     pst_err_t code;
@@ -519,9 +587,13 @@ static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct ps
     arena_free(arena);
     if (code != PST_ERR_NONE)
         return code;
-    code = check_txn_error(producer, error_of_offsets(reply.message, reply.version), group->group_id, error);
+    code = error_of_offsets(reply.message, reply.version);
     reply_free(&reply);
-    return code;
+    if (code == PST_ERR_NONE)
+        return code;
+    if (code == KAFKA_PRODUCER_FENCED) /* the abort finds out whether the transaction has only timed out */
+        code = KAFKA_INVALID_PRODUCER_EPOCH;
+    return error_set(error, code, "%s: %.200s", group->group_id, transaction_error_text(producer, code));
 }
 
 /* Called when the coordinator does not know one of the partitions.  Returns PST_ERR_NONE if its metadata

@@ -4,8 +4,9 @@
  *   transaction.c       begin, commit, abort and offsets; blocking calls on an application thread
  *   transaction_join.c  adds partitions to the transaction before their first batch; on the reactor
  *
- * The producer uses the protocol before KIP-890 (Produce up to version 11, EndTxn up to 4), which both old
- * and new brokers support.
+ * If the cluster has transaction.version 2 (KIP-890), the brokers add partitions and groups themselves, and
+ * every EndTxn returns a new epoch.  That lets the producer abort a transaction that has timed out, and go
+ * on.  Otherwise the producer uses Produce up to version 11, and EndTxn and TxnOffsetCommit up to 4.
  *
  * Threads: the producer's lock guards the fields from `state` to `text`.  `coordinator_id` belongs to the
  * one thread that makes the transaction calls.  The other fields belong to the reactor. */
@@ -14,6 +15,7 @@
 
 #include "client/core/coordinator.h"
 
+struct partition_queue;
 struct pst_producer;
 
 enum transaction_state {
@@ -29,17 +31,20 @@ enum transaction_state {
 
 struct transaction {
     enum transaction_state state;
-    uint64_t number;   /* of the open transaction; its partitions store this number */
-    bool is_known;     /* the coordinator may know about the transaction */
-    bool joining;      /* AddPartitionsToTxn is in flight */
-    bool has_lost;     /* numbered records were lost, or a request may arrive late: needs a new epoch */
-    pst_err_t failure; /* the cause of TRANSACTION_FAILED */
+    uint64_t number;       /* of the open transaction; its partitions store this number */
+    bool is_known;         /* the coordinator may know about the transaction */
+    bool bumps_epochs;     /* transaction.version 2 */
+    bool may_be_committed; /* a commit has failed in a way that does not rule out its success */
+    bool joining;          /* AddPartitionsToTxn is in flight */
+    bool has_lost;         /* numbered records were lost, or a request may arrive late: needs a new epoch */
+    pst_err_t failure;     /* the cause of TRANSACTION_FAILED */
     char text[PST_ERROR_TEXT_BYTES];
 
     int32_t coordinator_id; /* -1 if unknown */
 
     struct coordinator coordinator;
     int64_t join_at_us;
+    unsigned join_failures;
 };
 
 void transaction_init(struct pst_producer *producer);
@@ -50,8 +55,12 @@ pst_err_t transaction_check(const struct pst_producer *producer, struct pst_erro
 void transaction_fail(struct pst_producer *producer, pst_err_t code, const char *text);
 /* Any thread.  Returns true if the coordinator may know about an open transaction. */
 bool transaction_is_known(struct pst_producer *producer);
-/* Returns true if the error stops the producer, for example because another producer has fenced it. */
-bool transaction_error_is_fatal(pst_err_t code);
+/* Translates an error of the transaction coordinator, whose old versions have another code for fencing. */
+pst_err_t transaction_coordinator_error(pst_err_t code);
+/* Reactor's thread.  Handles a failed request to the coordinator, as error_action says. */
+void transaction_handle_error(struct pst_producer *producer, pst_err_t code, const char *text);
+/* The caller holds the lock.  Returns true if the queue's batches wait for AddPartitionsToTxn. */
+bool transaction_must_add(const struct pst_producer *producer, const struct partition_queue *queue);
 /* Returns a static message.  In a transaction, some Kafka codes mean more than their standard message
  * says. */
 const char *transaction_error_text(const struct pst_producer *producer, pst_err_t code);

@@ -16,6 +16,12 @@ struct joining {
     size_t count;
 };
 
+bool transaction_must_add(const struct pst_producer *producer, const struct partition_queue *queue)
+{
+    return !producer->transaction.bumps_epochs && queue->partition >= 0 &&
+           queue->joined != producer->transaction.number;
+}
+
 static struct joining *joining_of(struct request *request)
 {
     return CONTAINER_OF(request, struct joining, request);
@@ -71,7 +77,7 @@ static pst_err_t error_of(const struct add_partitions_to_txn_response *response)
             pst_err_t code = topic->results_by_partition[p].partition_error_code;
 
             if (code != PST_ERR_NONE && code != KAFKA_OPERATION_NOT_ATTEMPTED &&
-                (worst == PST_ERR_NONE || pst_err_is_retriable(worst)))
+                (worst == PST_ERR_NONE || error_action(worst) == ERROR_RETRY))
                 worst = code;
         }
     }
@@ -84,29 +90,28 @@ static void on_partitions_added(struct request *request, pst_err_t code, const c
     struct joining *joining = joining_of(request);
     struct pst_producer *producer = joining->producer;
     struct transaction *transaction = &producer->transaction;
-    int64_t pause_us = client_option(producer->client, OPTION_RETRY) * 1000;
+    int64_t pause_us = config_backoff_us(producer->client->config, transaction->join_failures);
 
     if (code == PST_ERR_NONE) {
-        code = error_of(response);
+        code = transaction_coordinator_error(error_of(response));
         text = transaction_error_text(producer, code);
     }
     if (coordinator_is_lost(code))
         transaction->coordinator.node = NULL;
     if (code == KAFKA_CONCURRENT_TRANSACTIONS && pause_us > MARKERS_PAUSE_US)
         pause_us = MARKERS_PAUSE_US;
-    if (code != PST_ERR_NONE)
+    transaction->join_failures = code == PST_ERR_NONE ? 0 : transaction->join_failures + 1;
+    if (code != PST_ERR_NONE) {
         transaction->join_at_us = client_now_us(producer->client) + pause_us;
+        transaction_handle_error(producer, code, text);
+    }
     pthread_mutex_lock(&producer->lock);
     transaction->joining = false;
     transaction->has_lost |= response == NULL; /* the request may arrive late and must have no effect then */
     pthread_cond_broadcast(&producer->progress);
     for (size_t i = 0; code == PST_ERR_NONE && i < joining->count; i++)
         joining->queues[i]->joined = joining->transaction;
-    if (code != PST_ERR_NONE && !pst_err_is_retriable(code) && code != PST_ERR_CLOSED)
-        transaction_fail(producer, code, text);
     pthread_mutex_unlock(&producer->lock);
-    if (transaction_error_is_fatal(code))
-        producer_end(producer, code, text);
     producer_pump(producer);
 }
 
@@ -126,8 +131,8 @@ static struct joining *collect_joining(struct pst_producer *producer)
     size_t count = 0;
 
     LIST_FOR_EACH (link, &producer->active)
-        count += partition_queue_of(CONTAINER_OF(link, struct batch_queue, link))->joined !=
-                 producer->transaction.number;
+        count +=
+            transaction_must_add(producer, partition_queue_of(CONTAINER_OF(link, struct batch_queue, link)));
     if (joining != NULL)
         joining->queues = calloc(count + 1, sizeof(struct partition_queue *));
     if (count == 0 || joining == NULL || joining->queues == NULL) {
@@ -139,7 +144,7 @@ static struct joining *collect_joining(struct pst_producer *producer)
     LIST_FOR_EACH (link, &producer->active) {
         struct partition_queue *queue = partition_queue_of(CONTAINER_OF(link, struct batch_queue, link));
 
-        if (queue->joined != producer->transaction.number)
+        if (transaction_must_add(producer, queue))
             joining->queues[joining->count++] = queue;
     }
     qsort(joining->queues, joining->count, sizeof(struct partition_queue *), compare_partition_queues);

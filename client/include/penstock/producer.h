@@ -35,16 +35,22 @@ struct pst_delivery {
     pst_err_t code;   /* 0 if the record was acknowledged as `acks` requires */
     const char *text; /* describes the error; never NULL */
     const char *topic;
-    int32_t partition;
+    int32_t partition;    /* PST_PARTITION_ANY if the record failed before it got one */
     int64_t offset;       /* -1 if unknown (acks=0, or the record failed) */
     int64_t timestamp_ms; /* the record's, or the broker's if the topic uses LogAppendTime */
     void *tag;            /* as passed to pst_produce */
 };
 
 /* Called once for every record that pst_produce accepted.  Successful records of a partition are reported
- * in order.  Runs on the client's background thread.  `delivery` and its strings are valid only during the
- * call. */
+ * in order.  Runs on the client's background thread, unless you use pst_producer_fd.  `delivery` and its
+ * strings are valid only during the call. */
 typedef void (*pst_delivery_fn)(const struct pst_delivery *delivery, void *arg);
+
+/* Gets the record of a report, for example to send it to a dead letter topic.  Call this only in the delivery
+ * callback, with the pointer that the callback got.  The record's bytes are valid until the callback returns.
+ * Can fail with PST_ERR_NO_MEMORY. */
+PST_PUBLIC pst_err_t pst_delivery_record(const struct pst_delivery *delivery, struct pst_record *ret,
+                                         struct pst_error *error);
 
 struct pst_producer;
 
@@ -56,13 +62,27 @@ PST_PUBLIC pst_err_t pst_producer_new(struct pst_client *client, pst_delivery_fn
  * Accepts NULL.  Must not be called from a callback. */
 PST_PUBLIC void pst_producer_free(struct pst_producer *producer);
 
+/* Returns the partition for a record with PST_PARTITION_ANY, from 0 to partition_count - 1, or
+ * PST_PARTITION_ANY to leave the choice to the `partitioner` setting.  Any other result fails the record with
+ * PST_ERR_UNKNOWN_PARTITION.  Runs in pst_produce, or on the background thread if the record has waited for
+ * metadata.  The producer is locked meanwhile, so the function must not call the library. */
+typedef int32_t (*pst_partitioner_fn)(const struct pst_record *record, int32_t partition_count, void *arg);
+
+/* Sets the partitioner for all topics.  NULL removes it. */
+PST_PUBLIC void pst_producer_set_partitioner(struct pst_producer *producer, pst_partitioner_fn partitioner,
+                                             void *arg);
+
 /* Copies the record into its partition's open batch and returns; the background thread sends it.  Blocks
- * for up to max.block.ms for the topic's metadata (on first use) and for space in buffer.memory, except in
- * a delivery callback.  If the call fails, the record was not accepted and gets no callback.  Errors:
+ * for up to max.block.ms for the topic's metadata (on first use) and for space in buffer.memory.
+ *
+ * The call never blocks in a callback, with max.block.ms=0, or after pst_producer_fd.  It then accepts a
+ * record without the topic's metadata, and the record waits for up to delivery.timeout.ms.
+ *
+ * If the call fails, the record was not accepted and gets no callback.  Errors:
  * - PST_ERR_INVALID_ARGUMENT, PST_ERR_MESSAGE_TOO_LARGE, PST_ERR_UNKNOWN_PARTITION, PST_ERR_NO_MEMORY;
  * - PST_ERR_QUEUE_FULL if buffer.memory stayed full;
  * - PST_ERR_TIMED_OUT if no metadata arrived;
- * - PST_ERR_TLS or PST_ERR_AUTHENTICATION if that is why no metadata arrives;
+ * - PST_ERR_TLS or PST_ERR_AUTHENTICATION if no login has worked yet;
  * - a Kafka error code if the topic cannot be used;
  * - the fatal error that stopped this producer. */
 PST_PUBLIC pst_err_t pst_produce(struct pst_producer *producer, const struct pst_record *record, void *tag,
@@ -76,9 +96,33 @@ PST_PUBLIC pst_err_t pst_produce_wait(struct pst_producer *producer, const struc
 
 /* Sends buffered records, ignoring linger.ms, and blocks until every record accepted before the call is
  * delivered or has failed.  The delivery callbacks report the results.  Returns PST_ERR_TIMED_OUT if some
- * records are still pending; they stay queued.  Must not be called from a callback. */
+ * records are still pending; they stay queued.  Records that the callbacks produce need another flush.  Must
+ * not be called from a callback. */
 PST_PUBLIC pst_err_t pst_producer_flush(struct pst_producer *producer, int64_t timeout_ms,
                                         struct pst_error *error);
+
+enum pst_purge {
+    PST_PURGE_UNSENT = 1, /* the records that were never part of a request, so that no broker has them */
+    PST_PURGE_ALL = 2,    /* also those that wait for a response or a retry, which a broker may still write */
+};
+
+/* Fails undelivered records with PST_ERR_PURGED.  Their callbacks run before this function returns, or in
+ * the next pst_producer_poll if you use pst_producer_fd.  The producer stays usable, but a transaction that
+ * loses a record must be aborted.  Must not be called from a callback. */
+PST_PUBLIC pst_err_t pst_producer_purge(struct pst_producer *producer, enum pst_purge which,
+                                        struct pst_error *error);
+
+/* Gets a file descriptor for poll(2), epoll or an event library.  Call this before the first record.  From
+ * then on pst_produce never blocks, and delivery callbacks run only on your thread, inside pst_producer_poll,
+ * pst_producer_flush and pst_producer_free.  Only one thread at a time may call those.
+ *
+ * When the descriptor is readable, call pst_producer_poll, and then retry any record that got
+ * PST_ERR_QUEUE_FULL.  A record uses buffer.memory until its callback has run.  The producer owns the
+ * descriptor: do not read or close it. */
+PST_PUBLIC pst_err_t pst_producer_fd(struct pst_producer *producer, int *ret_fd, struct pst_error *error);
+/* Resets the descriptor and runs the pending delivery callbacks.  Never blocks.  Returns the fatal error that
+ * stopped the producer, or 0. */
+PST_PUBLIC pst_err_t pst_producer_poll(struct pst_producer *producer, struct pst_error *error);
 
 struct pst_producer_stats {
     uint64_t records_accepted;
@@ -105,9 +149,12 @@ PST_PUBLIC void pst_producer_stats(struct pst_producer *producer, struct pst_pro
  * abort: you may repeat the call.  After a retriable error from a commit you must repeat the commit,
  * because it may have reached the broker.
  *
- * After a fatal error every call fails with that error, and the producer can only be freed.  Examples are
- * PRODUCER_FENCED and INVALID_PRODUCER_EPOCH, which mean that another producer now uses the
- * transactional.id or that the transaction timed out.
+ * You may repeat a failed init or abort, for example until a permission is granted.  An abort also recovers
+ * from a transactional.id that has expired, and from a transaction that exceeded transaction.timeout.ms.
+ *
+ * After a fatal error (see pst_err_is_fatal) the producer can only be freed.  PST_KAFKA_PRODUCER_FENCED means
+ * that another producer now uses the transactional.id.  A cluster below transaction.version 2, such as Kafka
+ * 3, also reports a timeout that way.
  *
  * Threads: these calls block, so a callback must not make them.  Only one thread at a time may make them;
  * other threads may produce meanwhile. */

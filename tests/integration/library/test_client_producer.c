@@ -362,10 +362,10 @@ static void a_topic_created_while_a_record_waits_for_it_gets_the_record(void **s
 
     MUST(pst_producer_new(impatient, NULL, NULL, &producer, &error));
     record.topic = topic.name;
-    assert_int_not_equal(pst_produce(producer, &record, NULL, &error), 0);
+    MUST(pst_produce(producer, &record, NULL, &error));
     MUST(pst_create_topics(client, &topic, 1, false, STAGE_WAIT_MS, &error));
-    WAIT_FOR(pst_produce_wait(producer, &record, NULL, &offset, &error) == PST_ERR_NONE);
-    assert_int_equal(offset, 0);
+    MUST(pst_produce_wait(producer, &record, NULL, &offset, &error));
+    assert_int_equal(offset, 1);
     pst_producer_free(producer);
     pst_client_free(impatient);
     pst_client_free(client);

@@ -38,6 +38,25 @@ static void need_transactions(const struct stage *stage)
     }
 }
 
+static bool is_old_protocol; /* writer_open makes the broker look older than KIP-890 */
+
+static enum proxy_verdict hide_transaction_version(struct proxy_frame *frame, void *arg)
+{
+    static const char name[] = "transaction.version";
+    uint8_t *found;
+
+    (void)arg;
+    while ((found = memmem(frame->bytes, frame->length, name, sizeof name - 1)) != NULL)
+        *found = 'x';
+    return PROXY_PASS;
+}
+
+static int use_old_protocol(void **state)
+{
+    is_old_protocol = ((struct stage *)*state)->daemon != NULL;
+    return 0;
+}
+
 struct writer {
     struct pst_client *client;
     struct pst_producer *producer;
@@ -54,6 +73,8 @@ static void writer_open(struct writer *writer, const struct stage *stage, const 
     snprintf(setting, sizeof setting, "transactional.id=%s", id);
     writer->client = client_open(stage, setting, "retry.backoff.ms=10", "linger.ms=0", NULL);
     MUST(pst_producer_new(writer->client, note_delivery, &writer->outcomes, &writer->producer, &error));
+    if (is_old_protocol)
+        proxy_set_hook(stage->proxy, hide_transaction_version, NULL);
     MUST(pst_transactions_init(writer->producer, STAGE_WAIT_MS, &error));
 }
 
@@ -291,16 +312,17 @@ static bool has_open_transaction(struct pst_client *client, const char *topic)
     return open;
 }
 
-/* The next record goes either to a partition that is in the transaction or to a new one. */
-static void a_transaction_that_took_too_long_fails_with_its_next_record(void **state)
+/* The next step is a record for a partition of the transaction, one for a new partition, or the commit. */
+static void a_transaction_that_took_too_long_is_aborted_and_the_next_commits(void **state)
 {
-    struct writer writers[2] = {0};
-    const char *topics[2];
+    struct writer writers[3] = {0};
+    const char *topics[3];
     struct pst_error error;
+    unsigned counts[NUMBERS_MAX];
     char setting[128];
 
     need_transactions(*state);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 3; i++) {
         struct writer *writer = &writers[i];
 
         snprintf(setting, sizeof setting, "transactional.id=%s", topic_name());
@@ -313,20 +335,57 @@ static void a_transaction_that_took_too_long_fails_with_its_next_record(void **s
         MUST(pst_producer_flush(writer->producer, STAGE_WAIT_MS, &error));
         assert_int_equal(writer->outcomes.delivered, 1);
     }
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 3; i++) {
         struct writer *writer = &writers[i];
 
         WAIT_FOR(!has_open_transaction(writer->client, topics[i]));
-        put_values(writer->producer, topics[i], i, 1, 1, VALUE_BYTES);
-        MUST(pst_producer_flush(writer->producer, STAGE_WAIT_MS,
-                                &error)); /* long before delivery.timeout.ms */
-        assert_int_equal(writer->outcomes.failed, 1);
-        assert_non_null(strstr(writer->outcomes.last_text, "transaction.timeout.ms"));
-        MUST_FAIL(writer->outcomes.last_error,
+        if (i < 2) {
+            put_values(writer->producer, topics[i], i, 1, 1, VALUE_BYTES);
+            MUST(pst_producer_flush(writer->producer, STAGE_WAIT_MS, &error));
+            assert_int_equal(writer->outcomes.failed, 1);
+            assert_non_null(strstr(writer->outcomes.last_text, "transaction.timeout.ms"));
+        }
+        MUST_FAIL(i < 2 ? writer->outcomes.last_error : KAFKA_INVALID_TXN_STATE,
                   pst_transaction_commit(writer->producer, STAGE_WAIT_MS, &error));
         assert_non_null(strstr(error.text, "transaction.timeout.ms"));
+        MUST(pst_transaction_abort(writer->producer, STAGE_WAIT_MS, &error));
+        MUST(pst_transaction_begin(writer->producer, &error));
+        put_values(writer->producer, topics[i], 0, 7, 1, VALUE_BYTES);
+        MUST(pst_transaction_commit(writer->producer, STAGE_WAIT_MS, &error));
+        WAIT_FOR(!has_open_transaction(writer->client, topics[i]));
+        assert_int_equal(count_numbers(*state, "isolation.level=read_committed", topics[i], 0, counts), 1);
+        assert_int_equal(counts[7], 1);
         writer_close(writer);
     }
+}
+
+static enum proxy_verdict deny_the_commit_afterwards(struct proxy_frame *frame, void *arg)
+{
+    enum { ERROR_CODE_AT = 9 }; /* after the header and throttle_time_ms */
+
+    (void)arg;
+    if (frame->is_response && frame->api_key == API_END_TXN)
+        memset(frame->bytes + ERROR_CODE_AT, 0xff, 2);
+    return PROXY_PASS;
+}
+
+/* The application would send the records a second time. */
+static void a_committed_transaction_is_never_reported_as_aborted(void **state)
+{
+    struct stage *stage = *state;
+    struct pst_error error;
+    struct writer writer;
+
+    stage_needs_own(stage);
+    writer_open(&writer, stage, topic_name());
+    MUST(pst_transaction_begin(writer.producer, &error));
+    put_values(writer.producer, topic_make(writer.client, 1, NULL), 0, 0, 1, VALUE_BYTES);
+    proxy_set_hook(stage->proxy, deny_the_commit_afterwards, NULL);
+    MUST_FAIL(PST_ERR_BROKER_UNKNOWN, pst_transaction_commit(writer.producer, STAGE_WAIT_MS, &error));
+    proxy_set_hook(stage->proxy, NULL, NULL);
+    MUST_FAIL(KAFKA_PRODUCER_FENCED, pst_transaction_abort(writer.producer, STAGE_WAIT_MS, &error));
+    assert_non_null(strstr(error.text, "may have succeeded"));
+    writer_close(&writer);
 }
 
 static int64_t committed(struct pst_client *client, const char *group, const char *topic)
@@ -476,7 +535,8 @@ static void offsets_of_lost_partitions_fail_their_transaction(void **state)
 static enum proxy_verdict break_offsets(struct proxy_frame *frame, void *arg)
 {
     (void)arg;
-    return frame->api_key == API_ADD_OFFSETS_TO_TXN ? PROXY_BREAK : PROXY_PASS;
+    return frame->api_key == (is_old_protocol ? API_ADD_OFFSETS_TO_TXN : API_TXN_OFFSET_COMMIT) ? PROXY_BREAK
+                                                                                                : PROXY_PASS;
 }
 
 static void offsets_without_a_response_may_be_sent_again(void **state)
@@ -553,7 +613,8 @@ static void connections_that_break_repeat_and_lose_nothing(void **state)
 
 int main(int argc, char **argv)
 {
-#define TEST(f) cmocka_unit_test_teardown(f, stage_reset)
+#define TEST(f)     cmocka_unit_test_teardown(f, stage_reset)
+#define OLD_TEST(f) cmocka_unit_test_setup_teardown(f, use_old_protocol, stage_reset) /* these come last */
     const struct CMUnitTest tests[] = {
         TEST(what_is_committed_is_seen_and_what_is_aborted_is_not),
         TEST(an_abort_takes_back_what_was_not_sent),
@@ -561,12 +622,19 @@ int main(int argc, char **argv)
         TEST(a_newer_producer_fences_the_older),
         TEST(a_record_that_fails_fails_its_transaction),
         TEST(a_record_without_a_response_in_time_is_not_forgotten),
-        TEST(a_transaction_that_took_too_long_fails_with_its_next_record),
+        TEST(a_transaction_that_took_too_long_is_aborted_and_the_next_commits),
         TEST(offsets_are_committed_with_the_records),
         TEST(offsets_of_lost_partitions_fail_their_transaction),
         TEST(offsets_of_a_deleted_topic_fail_their_transaction),
         TEST(offsets_without_a_response_may_be_sent_again),
         TEST(connections_that_break_repeat_and_lose_nothing),
+        TEST(a_committed_transaction_is_never_reported_as_aborted),
+        OLD_TEST(a_committed_transaction_is_never_reported_as_aborted),
+        OLD_TEST(an_abort_takes_back_what_was_not_sent),
+        OLD_TEST(a_newer_producer_fences_the_older),
+        OLD_TEST(a_record_that_fails_fails_its_transaction),
+        OLD_TEST(offsets_without_a_response_may_be_sent_again),
+        OLD_TEST(connections_that_break_repeat_and_lose_nothing),
     };
 
     if (argc > 1)
