@@ -146,8 +146,8 @@ PST_PUBLIC void pst_producer_stats(struct pst_producer *producer, struct pst_pro
  *
  * If a record cannot be delivered or one of these calls fails, abort the open transaction before you begin
  * the next.  Retriable errors (see pst_err_is_retriable), such as PST_ERR_TIMED_OUT, do not require an
- * abort: you may repeat the call.  After a retriable error from a commit you must repeat the commit,
- * because it may have reached the broker.
+ * abort: you may repeat the call.  After such an error or a failed login in a commit, you must repeat the
+ * commit, because it may have reached the broker.
  *
  * You may repeat a failed init or abort, for example until a permission is granted.  An abort also recovers
  * from a transactional.id that has expired, and from a transaction that exceeded transaction.timeout.ms.

@@ -330,13 +330,11 @@ static void transactions_go_on_once_they_are_allowed(void **state)
 
 static bool has_expired(const char *id)
 {
-    const struct pst_transaction_infos *infos;
-    bool expired;
+    const struct pst_transaction_info *found = NULL;
+    pst_err_t code = pst_describe_transaction(client, id, STAGE_WAIT_MS, &found, &error);
 
-    MUST(pst_describe_transactions(client, &id, 1, STAGE_WAIT_MS, &infos, &error));
-    expired = infos->transactions[0].code == KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
-    pst_result_free(infos);
-    return expired;
+    pst_result_free(found);
+    return code == KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
 }
 
 static void an_abort_renews_an_expired_id_unless_another_producer_has_it(void **state)
