@@ -11,7 +11,8 @@
 static void read_replica_log(struct replica_log *log,
                              const struct offset_for_leader_epoch_response_replica_log *from)
 {
-    *log = (struct replica_log){.end_offset = from->end_offset,
+    *log = (struct replica_log){.first_offset = from->first_offset,
+                                .end_offset = from->end_offset,
                                 .high_watermark = from->high_watermark,
                                 .is_damaged = from->is_damaged};
     for (int32_t i = 0; i < from->epochs_count && i < REPLICA_LOG_EPOCHS; i++)

@@ -20,6 +20,7 @@ struct replica_epoch {
 
 /* The end of one replica's log. */
 struct replica_log {
+    int64_t first_offset; /* the log start, or the end of oldest segments that are missing; -1: unknown */
     int64_t end_offset;
     int64_t high_watermark; /* after a crash, the checkpointed one */
     bool is_damaged;

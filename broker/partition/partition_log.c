@@ -4,6 +4,7 @@
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/log_tier.h"
 #include "broker/log/lookup/lookup.h"
+#include "broker/log/repair/lost_start.h"
 #include "broker/partition/partition_internal.h"
 #include "broker/tier/remote/catalog.h"
 #include "common/minmax.h"
@@ -147,6 +148,7 @@ bool partition_describe_log(struct partition *partition, struct replica_log *ret
     if (log == NULL)
         return false;
     offsets = log_offsets(log);
+    ret->first_offset = max_i64(offsets.start, log_lost_start_end(log));
     ret->end_offset = offsets.end;
     ret->high_watermark = offsets.high_watermark;
     ret->is_damaged = (atomic_load(&partition->faults) & (PARTITION_DAMAGED | PARTITION_HAS_GAPS)) != 0;

@@ -1,9 +1,11 @@
 #include "broker/replication/repairs.h"
 
+#include "broker/log/repair/lost_start.h"
 #include "broker/log/repair/repair.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
 #include "broker/peers/peers.h"
+#include "broker/replication/lost_starts.h"
 #include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -40,6 +42,8 @@ struct repairs {
     struct worker_job job;
     struct list tasks;
     unsigned task_count;
+    bool has_lost_start; /* the repair of a leader's oldest segments has failed */
+    struct lost_starts lost_starts;
 
     /* the repair in progress; `task` is NULL if there is none */
     struct repair_task *task;
@@ -285,13 +289,13 @@ static void report_repair(const struct repairs *repairs, const struct repaired_r
     else if (status == PST_IO)
         log_repair_fail(replica->log);
     else if (status != PST_AGAIN && status != PST_NOT_FOUND && status != PST_CLOSED)
-        LOG_ERROR("replica.repair.failed",
-                  "topic=%s partition=%d offset=%" PRId64
-                  " reason=\"%s\" effect=\"the log stays as it is, and the "
-                  "broker tries again\" help=\"start a broker that has these records, or see the guide "
-                  "recovery.md\"",
-                  partition->topic, partition->index, repairs->task->report.offset,
-                  repair_failure(repairs, status));
+        LOG_ERROR(
+            "replica.repair.failed",
+            "topic=%s partition=%d offset=%" PRId64 " reason=\"%s\" effect=\"the log stays as it is, and the "
+            "broker tries again\" help=\"start a broker that has these records, or stop this one and run "
+            "`penstock recover DIR`\"",
+            partition->topic, partition->index, repairs->task->report.offset,
+            repair_failure(repairs, status));
 }
 
 /* The task stays until a check finds nothing, because a segment may be damaged in several places. */
@@ -302,6 +306,8 @@ static void end_repair(struct repairs *repairs, enum pst_status status)
 
     if (pin_repaired_replica(repairs, &replica)) {
         report_repair(repairs, &replica, status);
+        repairs->has_lost_start |= status == PST_CORRUPT && partition_is_led(replica.partition) &&
+                                   log_lost_start_end(replica.log) >= 0;
         if (repairs->repair != NULL && (status == PST_CORRUPT || status == PST_INVALID))
             log_repair_note_no_copy(replica.log, repairs->repair, !repairs->may_have_copy);
         if (status == PST_NOT_FOUND && !is_known_damage(repairs, NULL) && !log_has_damage(replica.log))
@@ -394,13 +400,18 @@ static void run_repairs(struct worker_job *job)
 
     if (*stopping || (repairs->task != NULL && continue_repair(repairs, take_repair_response(repairs))))
         return;
+    lost_starts_apply(&repairs->lost_starts);
     if (log_damage_is_reported())
         registry_each(repairs->fetching->registry, collect_damage_reports, repairs);
     while (!*stopping && (repairs->task = next_due_task(repairs)) != NULL)
         if (continue_repair(repairs, begin_repair(repairs)))
             return;
-    if (!*stopping)
+    if (!*stopping && repairs->has_lost_start) {
+        repairs->has_lost_start = false;
+        lost_starts_query(&repairs->lost_starts);
+    } else if (!*stopping) {
         peers_post(repairs->fetching->peers, &repairs->idle);
+    }
 }
 
 /* ---- the peers' thread ---- */
@@ -464,6 +475,8 @@ struct repairs *repairs_start(struct fetcher_env *fetching)
     timer_init(&repairs->timer, poll_for_damage);
     repairs->idle.deliver = wait_for_damage;
     repairs->job.run = run_repairs;
+    repairs->lost_starts.fetching = fetching;
+    repairs->lost_starts.then = &repairs->job;
     repairs->request = (struct peer_request){.api_key = API_FETCH,
                                              .version_min = REPAIR_FETCH_VERSION,
                                              .version_max = REPAIR_FETCH_VERSION,
@@ -483,5 +496,6 @@ void repairs_free(struct repairs *repairs)
         free(CONTAINER_OF(link, struct repair_task, link));
     frame_ref_drop(repairs->frame);
     log_repair_free(repairs->repair);
+    lost_starts_end(&repairs->lost_starts);
     free(repairs);
 }

@@ -16,13 +16,18 @@ struct broker_query {
 
 /* ---- selecting ---- */
 
-static bool count_leaderless(void *arg, const struct metadata_topic *topic)
+static bool may_be_queried(const struct replica_query *query, const struct metadata_partition *partition)
 {
-    size_t *count = arg;
+    return (partition->leader != METADATA_NO_LEADER) == query->is_for_led;
+}
+
+static bool count_query_candidates(void *arg, const struct metadata_topic *topic)
+{
+    struct replica_query *query = arg;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
-        if (topic->partitions[i]->leader == METADATA_NO_LEADER)
-            (*count)++;
+        if (may_be_queried(query, topic->partitions[i]))
+            query->count++;
     }
     return true;
 }
@@ -71,7 +76,7 @@ static bool select_from_topic(void *arg, const struct metadata_topic *topic)
     for (int32_t i = 0; i < topic->partition_count && !query->has_failed; i++) {
         const struct metadata_partition *partition = topic->partitions[i];
 
-        if (partition->leader == METADATA_NO_LEADER && query->wants(query, topic, partition))
+        if (may_be_queried(query, partition) && query->wants(query, topic, partition))
             query->has_failed = !add_queried_partition(query, topic, partition);
     }
     if (query->count > first && !query->has_failed)
@@ -81,12 +86,14 @@ static bool select_from_topic(void *arg, const struct metadata_topic *topic)
 
 static bool select_queried_partitions(struct replica_query *query)
 {
-    size_t most = 0;
+    size_t most;
 
     message_init(&offset_for_leader_epoch_request_schema, &query->body);
     query->body.wants_replica_logs = true;
     query->body.forces_election = query->forces_election;
-    metadata_topic_each(query->image, count_leaderless, &most);
+    metadata_topic_each(query->image, count_query_candidates, query);
+    most = query->count;
+    query->count = 0;
     query->partitions = arena_array(query->arena, most, sizeof *query->partitions);
     query->body.topics = arena_array(query->arena, most, sizeof *query->body.topics);
     query->has_failed = query->partitions == NULL || query->body.topics == NULL;

@@ -1,4 +1,4 @@
-/* Asks the replicas of partitions without a leader to describe their logs (protocol/replica_log.h). Each
+/* Asks the replicas of some partitions to describe their logs (protocol/replica_log.h). Each
  * unfenced broker that has such a replica gets one request, this broker included.
  *
  * Thread: any may start a query. The peers thread owns it from then until `done`. */
@@ -22,7 +22,8 @@ struct replica_query {
     struct peers *peers;
     const struct metadata_image *image; /* the query takes over this reference */
     bool forces_election;
-    /* Selects among the partitions without a leader. Runs on the thread that starts the query. */
+    bool is_for_led; /* the query is about partitions with a leader, not about those without one */
+    /* Selects among those partitions. Runs on the thread that starts the query. */
     bool (*wants)(struct replica_query *query, const struct metadata_topic *topic,
                   const struct metadata_partition *partition);
     void (*done)(

@@ -30,6 +30,7 @@ message OffsetForLeaderEpochResponse response 23 2-4 flexible 4+ {
                     Epoch int32 4+
                     StartOffset int64 4+
                 }
+                FirstOffset int64 4+ tag 0 default -1
             }
         }
     }

@@ -15,7 +15,7 @@ VALUES = [b"%04d" % i * 250 for i in range(40)]
 HEADER, VALUE = 16, 100  # where a batch is damaged: the broker sees the first, only a CRC shows the second
 SETTINGS = ["offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=200", "penstock.log.scrub.interval.ms=1000",
             "penstock.log.append.mode=write" if can_evict() else "penstock.log.verify.reads=always"]  # mapped pages cannot be evicted
-CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR = 2, 56
+OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR = 1, 2, 56
 
 
 def create(topic: str, replicas: list[int], settings: dict[str, str] | None = None) -> None:
@@ -195,6 +195,24 @@ def a_segment_lost_with_the_manifest_is_repaired() -> None:
     eventually(lambda: in_sync("unlisted") == {1, 2})
 
 
+def oldest_segments_that_no_replica_has_are_skipped() -> None:
+    """Broker 1 lacks more than broker 2, and broker 3 begins with nothing."""
+    names = sorted(with_three_closed_segments("pruned"))
+    for node, count in (2, 1), (1, 2):
+        cluster.brokers[node].stop()
+        for name in names[:count]:
+            os.unlink(os.path.join(cluster.brokers[node].dir, "pruned-0", name))
+    routes.forget()
+    cluster.brokers[1].start()
+    reassign("pruned", [1, 2, 3])
+    eventually(lambda: cluster.brokers[1].text().count(" replica.repair.failed topic=pruned ") > 2, 90)
+    assert " log.start.missing " not in cluster.brokers[1].text()  # the absent replica may have the records
+    cluster.brokers[2].start()
+    eventually(lambda: in_sync("pruned") == {1, 2, 3}, 120)
+    for node in 1, 2, 3:
+        eventually(lambda node=node: [read(node, "pruned", offset) for offset in (1, 2, 6)] == [OFFSET_OUT_OF_RANGE, 0, 0], 90)
+
+
 def compaction_continues_after_a_repair() -> None:
     filled("compacted", [2, 3], {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01", "segment.bytes": "1048576"})
     damage(3, "compacted", 5, VALUE)
@@ -240,7 +258,7 @@ with cluster:
     for node_id in 1, 2, 3:
         cluster.add(node_id, SETTINGS).start()
     routes = Routes(cluster)
-    run(a_follower_repairs_itself_after_a_read, a_new_follower_waits_for_its_leaders_repair,
+    run(oldest_segments_that_no_replica_has_are_skipped, a_follower_repairs_itself_after_a_read, a_new_follower_waits_for_its_leaders_repair,
         replicas_damaged_in_different_places_repair_each_other, damage_without_a_good_copy_costs_no_other_record,
         a_kill_before_the_repair_truncates_nothing, the_scrub_repairs_a_follower_that_nobody_reads,
         replicas_that_lost_different_segments_repair_each_other, a_segment_lost_with_the_manifest_is_repaired,

@@ -44,6 +44,7 @@ static int16_t describe_replica_log(struct call *call, struct partition *partiti
         return KAFKA_UNKNOWN_SERVER_ERROR;
     if (!partition_describe_log(partition, &log))
         return KAFKA_KAFKA_STORAGE_ERROR;
+    ret->first_offset = log.first_offset;
     ret->end_offset = log.end_offset;
     ret->high_watermark = log.high_watermark;
     ret->is_damaged = log.is_damaged;
