@@ -476,6 +476,7 @@ enum pst_status broker_stop(struct broker *broker)
     /* 3. Stop the parts that submit work to the control thread: directory moves, share groups, the
      * transaction coordinator (for producer ids) and the peers thread.  The add-partitions manager sends
      * through the peers thread, so it stops before that thread.  Then the control thread can finish. */
+    txn_watch_stop(&broker->txn_watch);
     relay_stop(broker->api.relay);
     dir_moves_stop(broker->api.moves);
     shares_stop(broker->api.shares);

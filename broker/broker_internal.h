@@ -17,6 +17,7 @@
 #include "broker/server/replica_manager.h"
 #include "broker/server/socket_server.h"
 #include "broker/server/tier_parts.h"
+#include "broker/server/txn_watch.h"
 #include "broker/txn/marker_router.h"
 
 struct broker {
@@ -30,6 +31,7 @@ struct broker {
     struct cluster cluster;
     struct acl_authorizer *authorizer; /* NULL: every request is allowed */
     struct logged_producers *logged_producers;
+    struct txn_watch txn_watch;
     struct marker_router marker_router;
     struct replica_manager replicas;
     struct tier_parts tier;

@@ -14,6 +14,7 @@
 #include "broker/relay/relay.h"
 #include "broker/security/sasl/logins.h"
 #include "broker/server/leader_epochs.h"
+#include "broker/server/power_loss.h"
 #include "broker/share/shares.h"
 #include "broker/tier/backup/backup.h"
 #include "broker/txn/add_partitions.h"
@@ -213,6 +214,8 @@ static enum pst_status start_coordinators(struct broker *broker)
                                                    .groups = broker->api.groups,
                                                    .groups_topic = OFFSETS_TOPIC,
                                                    .write_offsets_marker = offset_write_marker};
+    broker->marker_router.power_restored_ms =
+        power_loss_last_ms(&broker->log_env, broker->api.logs, log_dir_path(broker->metadata_home.dir));
     marker_router_init(&broker->marker_router);
     add_partitions.txns = broker->api.txns;
     broker->api.add_partitions_manager = add_partitions_new(&add_partitions);
@@ -222,7 +225,7 @@ static enum pst_status start_coordinators(struct broker *broker)
     coordinator_image_changed(broker->api.groups, image, NULL);
     coordinator_image_changed(broker->api.txns, image, NULL);
     metadata_release(image);
-    return PST_OK;
+    return txn_watch_start(&broker->txn_watch, &broker->api);
 }
 
 /* ---- the startup steps that change the metadata ---- */
@@ -415,6 +418,8 @@ static void broker_registered(struct metadata_op *op)
     }
     if (status == PST_OK)
         status = logged_producers_read(broker->api.registry, &broker->logged_producers);
+    if (status == PST_OK)
+        status = txn_watch_doubt_all(broker->api.registry);
     if (status == PST_OK)
         metadata_skip_producer_ids(broker->api.metadata,
                                    logged_producers_highest_id(broker->logged_producers));

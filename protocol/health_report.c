@@ -30,6 +30,10 @@ static const struct {
     [CHECK_REMOTE_MISSING] = {"remote_missing", HEALTH_LEVEL_BAD, "broker does", "brokers do",
                               "not find tiered records, so consumers cannot read them: check "
                               "penstock.tier.url, and run `penstock bucket verify`"},
+    [CHECK_TXN_HANGING] =
+        {"hanging_transaction", HEALTH_LEVEL_BAD, "partition has", "partitions have",
+         "a hanging transaction, which holds back read_committed consumers: once all partitions have "
+         "leaders, run `penstock transactions hanging --older-than 0s --execute`"},
     [CHECK_UNDER_MIN_ISR] = {"under_min_insync", HEALTH_LEVEL_BAD, "partition is", "partitions are",
                              "below min.insync.replicas, so producers with acks=all are refused"},
     [CHECK_BROKER_DOWN] = {"broker_down", HEALTH_LEVEL_DEGRADED, "broker is", "brokers are", "down"},

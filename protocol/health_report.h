@@ -19,6 +19,7 @@ enum health_check {
     CHECK_NO_LEADER,
     CHECK_DAMAGED,
     CHECK_REMOTE_MISSING,
+    CHECK_TXN_HANGING,
     CHECK_UNDER_MIN_ISR,
     CHECK_BROKER_DOWN,
     CHECK_BROKER_SILENT,
@@ -115,7 +116,7 @@ enum health_check health_of_partition(const struct isr_facts *partition);
 
 /* A problem that only the replica's broker can see. */
 struct replica_problem {
-    enum health_check check; /* CHECK_DAMAGED, or CHECK_NO_LEADER for a leader whose log is offline */
+    enum health_check check; /* CHECK_NO_LEADER stands for a leader whose log is offline */
     struct str topic;
     int32_t partition;
     int32_t broker;

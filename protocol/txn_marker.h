@@ -6,6 +6,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+enum txn_marker_sync {
+    MARKER_SYNC_AS_TOPIC,
+    MARKER_SYNC_ALWAYS,
+    MARKER_SYNC_ONLY, /* the partition is synced, and no marker is written yet */
+};
+
 struct txn_marker {
     int64_t producer_id;
     int32_t coordinator_epoch;
@@ -14,6 +20,9 @@ struct txn_marker {
      * epoch. */
     int16_t version;
     bool commit; /* false: abort */
+    /* How a broker writes the marker; not stored. */
+    enum txn_marker_sync sync;
+    uint32_t guard; /* as log_append.txn_guard */
 };
 
 #define TXN_MARKER_BYTES 78u

@@ -21,7 +21,6 @@ struct slot_commit {
     int64_t first_write_us; /* when the first of the awaited writes began */
     bool is_open;
     bool is_stale;    /* the shard that started the wait is gone */
-    bool is_synced;   /* a write since the wait began needs a sync */
     int64_t begun_us; /* when the first write since the wait began started; 0 if none */
 };
 

@@ -184,7 +184,7 @@ static int16_t write_records(struct shard *shard, size_t to)
 static bool is_fencing_error(int16_t error)
 {
     return error == KAFKA_INVALID_PRODUCER_EPOCH || error == KAFKA_INVALID_TXN_STATE ||
-           error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
+           error == KAFKA_TRANSACTION_COORDINATOR_FENCED || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
 
 /* Maps a write error for the client, which must look for a coordinator rather than a partition leader. */
@@ -291,6 +291,8 @@ int16_t shard_flush(struct shard *shard)
         buf_reset_to(&shard->records, RECORDS_BYTES_KEPT);
         if (shard->failure != KAFKA_NONE)
             break;
+        if (shard->wants_sync)
+            shard_await(shard, shard->end_offset);
         if (shard->awaited_end == NOTHING_AWAITED)
             shard->committed_turn = shard->turn;
         shard->turn++;

@@ -174,6 +174,7 @@ struct shard {
     uint64_t turn;           /* the current turn, starting at 1 */
     uint64_t committed_turn; /* the last turn that is fully committed */
     int64_t awaited_end;     /* the log offset that must be committed, or NOTHING_AWAITED */
+    bool wants_sync;         /* set it to make the commit of this turn include a sync of the leader's log */
 };
 
 #define NOTHING_AWAITED (-1)
@@ -251,9 +252,9 @@ void shard_end_operation_if_large(struct shard *shard);
 
 /* These write transactional records and markers at once, after the waiting records, because the log may
  * reject them. They return KAFKA_NONE on success. KAFKA_INVALID_PRODUCER_EPOCH, KAFKA_INVALID_TXN_STATE
- * (the transaction has ended since the guard was taken), KAFKA_TRANSACTION_COORDINATOR_FENCED and
- * KAFKA_MESSAGE_TOO_LARGE mean that the write was rejected and the state must stay unchanged. Any other
- * error means that the shard has failed. */
+ * (the transaction has ended since the guard was taken), KAFKA_TRANSACTION_COORDINATOR_FENCED,
+ * KAFKA_COORDINATOR_LOAD_IN_PROGRESS (the transaction is in doubt) and KAFKA_MESSAGE_TOO_LARGE mean that the
+ * write was rejected and the state must stay unchanged. Any other error means that the shard has failed. */
 MUST_CHECK int16_t shard_commit_txn(struct shard *shard, int64_t producer_id, int16_t producer_epoch,
                                     uint32_t txn_guard);
 MUST_CHECK int16_t shard_write_marker(struct shard *shard, const struct txn_marker *marker);

@@ -110,7 +110,6 @@ void slot_unload(struct slot *slot)
     slot->shard = NULL;
     slot->touched = false;
     slot->commit.is_stale = true;
-    slot->commit.is_synced = false;
     slot->commit.begun_us = 0;
     shard_free(shard, KAFKA_NOT_COORDINATOR); /* clients can only look up the coordinator and retry */
 }

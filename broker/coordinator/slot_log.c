@@ -23,6 +23,8 @@ static int16_t error_of_write(enum append_outcome outcome)
         return KAFKA_INVALID_PRODUCER_EPOCH;
     case APPEND_INVALID_TXN_STATE:
         return KAFKA_INVALID_TXN_STATE;
+    case APPEND_TXN_IN_DOUBT:
+        return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     case APPEND_COORDINATOR_FENCED:
         return KAFKA_TRANSACTION_COORDINATOR_FENCED;
     default:
@@ -54,9 +56,9 @@ static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log
     ack = pending_ack_of(append);
     if (error == KAFKA_NONE)
         shard->end_offset = ack.end_offset;
-    if (error == KAFKA_NONE && pending_ack_must_wait(&ack)) {
+    if (error == KAFKA_NONE && (pending_ack_must_wait(&ack) || shard->wants_sync)) {
         shard_await(shard, ack.end_offset);
-        slot->commit.is_synced |= ack.synced;
+        shard->wants_sync |= ack.synced;
         slot->commit.begun_us = slot->commit.begun_us == 0 ? begun_us : slot->commit.begun_us;
     } else {
         note_write(slot, begun_us);
@@ -91,8 +93,12 @@ int16_t slot_write_marker(void *arg, struct shard *shard, const struct txn_marke
 {
     const struct coordinator *coordinator = arg;
     uint8_t batch[TXN_MARKER_BYTES];
-    struct log_append append = {.bytes = batch, .size_bytes = sizeof batch, .txn_version = marker->version};
+    struct log_append append = {.bytes = batch,
+                                .size_bytes = sizeof batch,
+                                .txn_guard = marker->guard,
+                                .txn_version = marker->version};
 
+    shard->wants_sync |= marker->sync == MARKER_SYNC_ALWAYS;
     txn_marker_encode(marker, clock_wall_ms(coordinator->settings.clock), batch);
     return append_to_slot(coordinator_slot(coordinator, shard->partition), shard, &append);
 }
@@ -110,7 +116,8 @@ static void commit_ended(struct mail *mail)
         slot->touched = shard != NULL; /* a new shard may need its own wait by now */
         return;
     }
-    note_write(slot, commit->first_write_us);
+    if (commit->first_write_us != 0)
+        note_write(slot, commit->first_write_us);
     switch (commit->error) {
     case KAFKA_NONE:
         shard_committed(shard, commit->ack.end_offset, commit->turn);
@@ -156,7 +163,7 @@ void slot_await_commit(struct slot *slot)
     }
     commit->ack = (struct pending_ack){.end_offset = slot->shard->awaited_end,
                                        .leader_epoch = slot->shard->leader_epoch,
-                                       .synced = commit->is_synced,
+                                       .synced = slot->shard->wants_sync,
                                        .replicated = true,
                                        .deadline_us = clock_monotonic_us(coordinator->settings.clock) +
                                                       REPLICATION_TIMEOUT_US,
@@ -165,7 +172,7 @@ void slot_await_commit(struct slot *slot)
     commit->turn = shard_flushed_turn(slot->shard);
     commit->first_write_us = commit->begun_us;
     commit->begun_us = 0;
-    commit->is_synced = false;
+    slot->shard->wants_sync = false;
     commit->is_stale = false;
     commit->is_open = true;
     partition_await_ack(commit->partition, &commit->ack);

@@ -19,7 +19,7 @@ static bool txn_ended_since_verification(const struct log *log, const struct app
     int64_t producer_id = batch->info.producer_id;
 
     return append->txn_guard != 0 && (batch->info.attributes & RECORD_BATCH_TRANSACTIONAL) != 0 &&
-           producer_state_txn(log->producers, producer_id, batch->info.producer_epoch) == LOG_TXN_NONE &&
+           producer_state_txn(log->producers, producer_id, batch->info.producer_epoch) != LOG_TXN_OPEN &&
            producer_state_guard(log->producers, producer_id) != append->txn_guard;
 }
 
@@ -68,6 +68,10 @@ static bool check_producer(struct log *log, struct append_batch *batch)
     case PRODUCER_INVALID_TXN_STATE:
         append_refuse(append, APPEND_INVALID_TXN_STATE,
                       "the batch is not valid in the producer's transaction state");
+        return false;
+    case PRODUCER_TXN_IN_DOUBT:
+        append_refuse(append, APPEND_TXN_IN_DOUBT,
+                      "the coordinator has not confirmed the producer's open transaction yet");
         return false;
     case PRODUCER_NOMEM:
         break;
@@ -408,6 +412,31 @@ uint32_t log_txn_guard(struct log *log, int64_t producer_id)
     guard = producer_state_guard(log->producers, producer_id);
     pthread_mutex_unlock(&log->append_lock);
     return guard;
+}
+
+enum pst_status log_open_txns(struct log *log, struct log_open_txn **ret, size_t *ret_count)
+{
+    enum pst_status status;
+
+    *ret = NULL;
+    *ret_count = 0;
+    if (atomic_load(&log->first_unstable) < 0)
+        return PST_OK;
+    pthread_mutex_lock(&log->append_lock);
+    status =
+        producer_state_open_txns(log->producers, clock_monotonic_us(log->env.clock) / 1000, ret, ret_count);
+    pthread_mutex_unlock(&log->append_lock);
+    return status;
+}
+
+bool log_doubt_txn(struct log *log, const struct log_open_txn *txn, bool is_in_doubt)
+{
+    bool is_open;
+
+    pthread_mutex_lock(&log->append_lock);
+    is_open = producer_state_doubt(log->producers, txn, is_in_doubt);
+    pthread_mutex_unlock(&log->append_lock);
+    return is_open;
 }
 
 /* `count` is at most TOGETHER_MAX. Returns how many batches precede the first that exceeds its budget. */

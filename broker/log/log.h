@@ -163,6 +163,7 @@ enum append_outcome {
     APPEND_INVALID_PRODUCER_EPOCH,
     APPEND_COORDINATOR_FENCED, /* a marker from an earlier coordinator epoch */
     APPEND_INVALID_TXN_STATE,
+    APPEND_TXN_IN_DOUBT, /* see LOG_TXN_IN_DOUBT; retry shortly */
     APPEND_STALE_LEADER, /* this broker is not the leader in that epoch, or the log has a later epoch */
     APPEND_NO_SPACE,     /* the disk is full; nothing was appended, and a retry may succeed */
     APPEND_OFFLINE,      /* an I/O error, now or earlier */
@@ -234,6 +235,10 @@ bool log_is_mapped(const struct log *log);
 enum log_txn_state log_txn_of(struct log *log, int64_t producer_id, int16_t producer_epoch);
 /* Returns a value that changes with each marker of the producer and is never 0. Call it before log_txn_of. */
 uint32_t log_txn_guard(struct log *log, int64_t producer_id);
+/* Lists the open transactions. *ret is malloc'ed. Fails with PST_NOMEM. */
+MUST_CHECK enum pst_status log_open_txns(struct log *log, struct log_open_txn **ret, size_t *ret_count);
+/* Begins or ends LOG_TXN_IN_DOUBT. Returns false if the transaction is no longer open. */
+bool log_doubt_txn(struct log *log, const struct log_open_txn *txn, bool is_in_doubt);
 
 /* ---- replication: a standalone broker calls none of these ----
  * Before the first call of log_become_leader or log_become_follower, the log accepts any append whose leader

@@ -34,7 +34,8 @@ int16_t error_of_append(enum append_outcome outcome)
     case APPEND_MOVING:
     case APPEND_BLOCKS:
         return KAFKA_NOT_LEADER_OR_FOLLOWER; /* clients retry at once */
-    case APPEND_NOMEM:                       /* nothing was written, and clients retry this error */
+    case APPEND_TXN_IN_DOUBT:
+    case APPEND_NOMEM: /* nothing was written, and clients retry this error */
         return KAFKA_NOT_ENOUGH_REPLICAS;
     }
     return KAFKA_UNKNOWN_SERVER_ERROR;

@@ -54,6 +54,7 @@ struct partition {
     _Atomic bool deleted;             /* set before the log is deleted */
     _Atomic uint8_t throttled;        /* one bit per enum throttled_side; written by the control thread */
     _Atomic bool has_schema_checks;   /* see broker/registry/schema_gate.h; written by the control thread */
+    _Atomic bool has_hanging_txn;     /* see broker/server/txn_watch.h */
     _Atomic uint64_t written_bytes;   /* batch bytes appended since startup */
     _Atomic uint64_t written_records; /* offsets assigned as the leader since startup */
     _Atomic uint64_t read_bytes;      /* batch bytes sent to consumers; written by the event loops */

@@ -357,6 +357,44 @@ bool partition_txn_of(struct partition *partition, int64_t producer_id, int16_t 
     return true;
 }
 
+int64_t partition_txn_floor(struct partition *partition, int64_t producer_id, int16_t producer_epoch)
+{
+    struct log_offsets offsets;
+    enum log_txn_state state;
+
+    /* In this order, a transaction that opens meanwhile begins at or above the offset. */
+    if (partition_leader_offsets(partition, &offsets) != PST_OK ||
+        !partition_txn_of(partition, producer_id, producer_epoch, NULL, &state))
+        return -1;
+    return state == LOG_TXN_NONE ? offsets.high_watermark : -1;
+}
+
+enum pst_status partition_open_txns(struct partition *partition, struct log_open_txn **ret, size_t *ret_count)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    enum pst_status status;
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status = log_open_txns(log, ret, ret_count);
+    partition_unpin_log(partition, pin);
+    return status;
+}
+
+bool partition_doubt_txn(struct partition *partition, const struct log_open_txn *txn, bool is_in_doubt)
+{
+    unsigned pin;
+    struct log *log = partition_pin_log(partition, &pin);
+    bool is_open;
+
+    if (log == NULL)
+        return false;
+    is_open = log_doubt_txn(log, txn, is_in_doubt);
+    partition_unpin_log(partition, pin);
+    return is_open;
+}
+
 enum pst_status partition_producers(struct partition *partition, struct log_producer **ret,
                                     unsigned *ret_count)
 {

@@ -96,6 +96,13 @@ bool partition_report_damage(struct partition *partition, int64_t offset, bool i
 /* Calls log_txn_guard, unless ret_guard is NULL, and then log_txn_of. */
 MUST_CHECK bool partition_txn_of(struct partition *partition, int64_t producer_id, int16_t producer_epoch,
                                  uint32_t *ret_guard, enum log_txn_state *ret);
+/* Returns an offset between the producer's completed transactions and its next one, or -1 if a transaction is
+ * open or the leader knows no such offset. */
+int64_t partition_txn_floor(struct partition *partition, int64_t producer_id, int16_t producer_epoch);
+/* As log_open_txns and log_doubt_txn. */
+MUST_CHECK enum pst_status partition_open_txns(struct partition *partition, struct log_open_txn **ret,
+                                               size_t *ret_count);
+bool partition_doubt_txn(struct partition *partition, const struct log_open_txn *txn, bool is_in_doubt);
 /* As log_producers. Succeeds for a log whose directory has failed too. */
 MUST_CHECK enum pst_status partition_producers(struct partition *partition, struct log_producer **ret,
                                                unsigned *ret_count);

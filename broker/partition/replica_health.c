@@ -53,6 +53,8 @@ static void find_replica_problems(struct partition *partition, void *arg)
         is_damaged = is_damaged || log_has_damage(log);
         partition_unpin_log(partition, pin);
     }
+    if (atomic_load(&partition->has_hanging_txn))
+        note_replica_problem(search, partition, CHECK_TXN_HANGING);
     if (is_damaged)
         note_replica_problem(search, partition, CHECK_DAMAGED);
     if (!is_online && partition_leader(partition) == search->node_id)

@@ -190,9 +190,14 @@ static bool fill_request_txn(struct arena *arena, const struct txn_partitions_wa
 
     if (names == NULL || arena_on_clear(arena, clear_names, names) != PST_OK)
         return false;
-    for (uint32_t i = 0; i < wanted->count; i++)
-        if (partition_names_add(names, wanted->partitions[i].topic, wanted->partitions[i].index) != PST_OK)
+    for (uint32_t i = 0; i < wanted->count; i++) {
+        const struct txn_named_partition *partition = &wanted->partitions[i];
+
+        if (partition_names_add(names, partition->topic, partition->index) != PST_OK)
             return false;
+        partition_names_find(names, partition->topic, partition->index)->floor_offset =
+            partition->floor_offset;
+    }
     message_init(&add_partitions_to_txn_request_transaction_schema, ret);
     ret->transactional_id = wanted->txn_id;
     ret->producer_id = wanted->producer_id;
@@ -206,6 +211,8 @@ static bool fill_request_txn(struct arena *arena, const struct txn_partitions_wa
         ret->topics[i].name = topics[i].name;
         ret->topics[i].partitions = topics[i].partitions;
         ret->topics[i].partitions_count = topics[i].count;
+        ret->topics[i].floor_offsets = topics[i].floor_offsets;
+        ret->topics[i].floor_offsets_count = wanted->verify_only ? topics[i].count : 0;
     }
     return true;
 }

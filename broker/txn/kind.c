@@ -41,6 +41,8 @@ static void close_txn_table(struct shard *shard, int16_t error)
 
         if (txn->waiting != NULL)
             shard_refuse(shard, txn->waiting, error);
+        if (txn->syncing != NULL)
+            shard_refuse(shard, txn->syncing, error);
         txn_free(txn);
     }
     hashmap_free(table->txns);
@@ -94,7 +96,8 @@ static void expire_txn_ids(struct shard *shard, struct shard_timer *timer)
     while (count > 0 && hashmap_next(table->txns, &cursor, NULL, &value)) {
         struct txn *txn = value;
 
-        if (txn->state != TXN_ONGOING && !txn_is_ending(txn) && txn->update_ms <= before_ms)
+        if (txn->state != TXN_ONGOING && !txn_is_ending(txn) && txn->syncing == NULL &&
+            txn->update_ms <= before_ms)
             expired[found++] = txn;
     }
     for (size_t i = 0; i < found; i++) {
@@ -125,6 +128,39 @@ static void txn_shard_loaded(struct shard *shard)
     shard_timer_start(shard, &table->expiry, shard->env->options->transaction_remove_expired_interval_ms);
 }
 
+/* A power loss may have taken records of the transaction, or its abort, and left no trace of that. */
+static bool may_be_incomplete(const struct shard *shard, const struct txn *txn)
+{
+    int64_t restored_ms = txn_context(shard)->power_restored_ms;
+
+    return txn->update_ms < restored_ms && txn_synced_partitions(shard, txn) < txn->partitions.count;
+}
+
+/* Does the part of the load that needs the topics' settings, before the first request. */
+static void resume_txns(struct shard *shard)
+{
+    struct txn_table *table = txn_table(shard);
+    size_t cursor = 0;
+    void *value;
+
+    while (!table->has_resumed && hashmap_next(table->txns, &cursor, NULL, &value)) {
+        struct txn *txn = value;
+
+        /* The previous coordinator may have ended before its sync. */
+        txn->is_synced = txn_synced_partitions(shard, txn) > 0;
+        shard->wants_sync |= txn->is_synced;
+        if (txn->state == TXN_ONGOING && may_be_incomplete(shard, txn)) {
+            LOG_WARN("txn.interrupted",
+                     "id=%s reason=\"a power loss may have taken some of its records, so the transaction is "
+                     "aborted\"",
+                     txn->id);
+            txn_fence_epoch(shard, txn, txn->epoch);
+            shard_end_operation(shard);
+        }
+    }
+    table->has_resumed = true;
+}
+
 const struct shard_kind txn_shard_kind = {
     .topic = TXN_TOPIC,
     .name = "txn",
@@ -132,5 +168,6 @@ const struct shard_kind txn_shard_kind = {
     .close = close_txn_table,
     .replay = replay_txn_record,
     .loaded = txn_shard_loaded,
+    .image_changed = resume_txns,
     .committed = txn_decisions_committed,
 };

@@ -3,6 +3,7 @@
 #include "broker/metadata/image/image.h"
 #include "broker/partition/registry.h"
 #include "broker/txn/markers.h"
+#include "broker/txn/requests.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -77,8 +78,10 @@ static void finish_pending_marker(struct pending_marker *pending, int16_t error)
 {
     pending->marked.written = is_settled(error);
     pending->marked.fenced = error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
-    pending->request =
-        (struct shard_request){.run = txn_marked, .body = &pending->marked, .sent = free_pending_marker};
+    pending->request = (struct shard_request){
+        .run = pending->marked.marker.sync == MARKER_SYNC_ONLY ? txn_partition_synced : txn_marked,
+        .body = &pending->marked,
+        .sent = free_pending_marker};
     if (coordinator_submit(pending->router->txns, pending->home, &pending->request) != KAFKA_NONE)
         free(pending);
 }
@@ -95,7 +98,7 @@ static void on_remote_marker_done(struct remote_marker *remote, int16_t error)
     struct pending_marker *pending = CONTAINER_OF(remote, struct pending_marker, remote);
 
     /* Network errors were already logged once for the whole request. */
-    if (error != KAFKA_NONE && error != KAFKA_NETWORK_EXCEPTION)
+    if (error != KAFKA_NONE && error != KAFKA_NETWORK_EXCEPTION && remote->marker.sync != MARKER_SYNC_ONLY)
         LOG_WARN("txn.marker", "id=%.*s topic=%.*s partition=%d error=%s", STR_FORMAT(pending->marked.txn_id),
                  STR_FORMAT(remote->topic), remote->index, kafka_error_name(error));
     finish_pending_marker(pending, error);
@@ -162,7 +165,7 @@ static enum txn_marking mark_here(struct marker_router *router, const struct sha
     enum append_outcome outcome = marker_write(partition, marker, router->clock, &ack);
     struct pending_marker *pending;
 
-    if (outcome != APPEND_OK)
+    if (outcome != APPEND_OK && outcome != APPEND_TXN_IN_DOUBT)
         LOG_WARN("txn.marker", "id=%.*s topic=%s partition=%d reason=\"%s\"", STR_FORMAT(txn_id),
                  partition->topic, partition->index, why_not_written(marking_of(outcome)));
     if (outcome != APPEND_OK || !pending_ack_must_wait(&ack))
@@ -206,7 +209,8 @@ static enum txn_marking write_txn_marker(void *arg, struct shard *shard, struct 
     /* Standalone, the partition was deleted. In a cluster it may not have been created here yet. */
     if (leader == router->node_id && registry_find(router->registry, topic, index, &partition) != PST_OK)
         return router->peers == NULL ? TXN_MARKED : TXN_MARK_FAILED;
-    if (partition != NULL && !str_equal_text(topic, router->groups_topic)) {
+    if (partition != NULL &&
+        (marker->sync == MARKER_SYNC_ONLY || !str_equal_text(topic, router->groups_topic))) {
         marking = mark_here(router, shard, partition, txn_id, marker);
     } else {
         pending = pending_marker_new(router, shard, txn_id, topic, index, marker);
@@ -230,7 +234,8 @@ void marker_router_init(struct marker_router *router)
                                            .logged_epoch = logged_epoch,
                                            .write_txn_marker = write_txn_marker,
                                            .flush_markers = flush_markers,
-                                           .arg = router};
+                                           .arg = router,
+                                           .power_restored_ms = router->power_restored_ms};
     marker_sender_init(&router->sender, router->peers);
     if (router->peers != NULL)
         producer_ids_prepare(router->producer_ids);

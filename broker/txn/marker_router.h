@@ -20,6 +20,7 @@ struct marker_router { /* all pointers are borrowed */
     struct registry *registry;
     struct peers *peers; /* NULL on a standalone broker */
     int32_t node_id;
+    int64_t power_restored_ms; /* as in struct txn_context */
     struct producer_ids *producer_ids;
     const struct logged_producers *logged; /* may be NULL */
     struct coordinator *txns;

@@ -44,21 +44,32 @@ static bool fill_marker_batch(struct peer_batch *batch, struct write_txn_markers
                                     .transaction_result = remote->marker.commit,
                                     .topics = topics,
                                     .coordinator_epoch = remote->marker.coordinator_epoch,
-                                    .transaction_version = (int8_t)remote->marker.version};
+                                    .transaction_version = (int8_t)remote->marker.version,
+                                    .is_synced = remote->marker.sync == MARKER_SYNC_ALWAYS};
             topic = NULL;
         }
         if (topic == NULL || !str_equal(topic->name, remote->topic)) {
             topic = topics++;
-            *topic = (topic_entry){.name = remote->topic, .partition_indexes = indexes};
+            *topic =
+                (topic_entry){.name = remote->topic, .partition_indexes = indexes, .sync_indexes = indexes};
             entry->topics_count++;
         }
         *indexes++ = remote->index;
-        topic->partition_indexes_count++;
+        if (remote->marker.sync == MARKER_SYNC_ONLY)
+            topic->sync_indexes_count++;
+        else
+            topic->partition_indexes_count++;
     }
     return true;
 }
 
 /* ---- the response ---- */
+
+/* Apache Kafka and older releases ignore a request to sync. */
+static int16_t error_if_left_out(const struct remote_marker *remote)
+{
+    return remote->marker.sync == MARKER_SYNC_ONLY ? KAFKA_UNSUPPORTED_VERSION : KAFKA_UNKNOWN_SERVER_ERROR;
+}
 
 static int16_t error_in_entry(const struct write_txn_markers_response_writable_txn_marker_result *entry,
                               const struct remote_marker *remote)
@@ -70,7 +81,7 @@ static int16_t error_in_entry(const struct write_txn_markers_response_writable_t
             if (entry->topics[i].partitions[k].partition_index == remote->index)
                 return entry->topics[i].partitions[k].error_code;
     }
-    return KAFKA_UNKNOWN_SERVER_ERROR;
+    return error_if_left_out(remote);
 }
 
 /* *at is the entry of the previous marker. The search starts there, because most entries are in request
@@ -86,7 +97,7 @@ static int16_t error_in_markers_response(const struct write_txn_markers_response
             return error_in_entry(&response->markers[here], remote);
         }
     }
-    return KAFKA_UNKNOWN_SERVER_ERROR;
+    return error_if_left_out(remote);
 }
 
 /* If `response` is NULL, all markers fail with `error`. */

@@ -28,6 +28,7 @@ static void complete_if_marked(struct shard *shard, struct txn *txn)
     shard_timer_stop(shard, &txn->timer);
     txn_complete(shard, txn);
     txn_respond_to_waiting(shard, txn);
+    txn_skip_forgotten_epoch(shard, txn);
 }
 
 /* Responds to the client now, because the partition may be unavailable for a long time. */
@@ -44,7 +45,8 @@ static void mark_partitions(struct shard *shard, struct txn *txn)
                                 .producer_epoch = txn->epoch,
                                 .coordinator_epoch = shard->leader_epoch,
                                 .version = txn->version,
-                                .commit = txn->state == TXN_PREPARE_COMMIT};
+                                .commit = txn->state == TXN_PREPARE_COMMIT,
+                                .sync = txn->is_synced ? MARKER_SYNC_ALWAYS : MARKER_SYNC_AS_TOPIC};
 
     for (uint32_t i = txn->partitions.count; i > 0; i--) {
         struct named_partition *partition = &txn->partitions.items[i - 1];

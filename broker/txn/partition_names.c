@@ -61,7 +61,8 @@ enum pst_status partition_names_add(struct partition_names *list, struct str top
     if (name == NULL)
         return PST_NOMEM;
     memmove(&items[at + 1], &items[at], (list->count - at) * sizeof *items);
-    items[at] = (struct named_partition){.topic = str_of_bytes(name, topic.length), .index = index};
+    items[at] = (struct named_partition){
+        .topic = str_of_bytes(name, topic.length), .index = index, .floor_offset = -1};
     list->count++;
     return PST_OK;
 }
@@ -86,15 +87,17 @@ struct named_topic *partition_names_by_topic(const struct partition_names *list,
 {
     struct named_topic *topics = arena_array(arena, list->count, sizeof *topics);
     int32_t *partitions = arena_array(arena, list->count, sizeof *partitions);
+    int64_t *floors = arena_array(arena, list->count, sizeof *floors);
     int32_t count = 0;
 
-    if (topics == NULL || partitions == NULL)
+    if (topics == NULL || partitions == NULL || floors == NULL)
         return NULL;
     for (uint32_t i = 0; i < list->count; i++) {
         partitions[i] = list->items[i].index;
+        floors[i] = list->items[i].floor_offset;
         if (count == 0 || !str_equal(topics[count - 1].name, list->items[i].topic))
-            topics[count++] =
-                (struct named_topic){.name = list->items[i].topic, .partitions = &partitions[i]};
+            topics[count++] = (struct named_topic){
+                .name = list->items[i].topic, .partitions = &partitions[i], .floor_offsets = &floors[i]};
         topics[count - 1].count++;
     }
     *ret_count = count;

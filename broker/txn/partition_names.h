@@ -12,7 +12,9 @@
 struct named_partition {
     struct str topic; /* allocated and owned by the list */
     int32_t index;
-    bool is_requested; /* its marker was requested but is not yet written (markers.c) */
+    bool is_requested;    /* its marker was requested but is not yet written (markers.c) */
+    bool is_unverified;   /* this shard has added it, and its leader has not asked about it since */
+    int64_t floor_offset; /* see partition_txn_floor; -1: unknown */
 };
 
 struct partition_names {
@@ -34,6 +36,7 @@ void partition_names_clear(struct partition_names *list); /* frees all memory; t
 struct named_topic {
     struct str name;
     int32_t *partitions;
+    int64_t *floor_offsets;
     int32_t count;
 };
 

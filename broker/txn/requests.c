@@ -3,6 +3,7 @@
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
 #include "broker/txn/markers.h"
+#include "common/minmax.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
@@ -87,6 +88,19 @@ void txn_start_timeout(struct shard *shard, struct txn *txn)
     shard_timer_init(&txn->timer, time_out);
     if (txn->timeout_ms != INT32_MAX) /* otherwise an external coordinator decides (two-phase commit) */
         shard_timer_start(shard, &txn->timer, left_ms < 0 ? 0 : left_ms + 1);
+}
+
+void txn_fence_epoch(struct shard *shard, struct txn *txn, int16_t epoch)
+{
+    if (epoch < txn->epoch || epoch <= txn->forgotten_epoch)
+        return;
+    txn->forgotten_epoch = epoch;
+    if (txn_is_ending(txn))
+        return;
+    if (txn->state != TXN_ONGOING)
+        txn_skip_forgotten_epoch(shard, txn);
+    else if (fence(shard, txn) != KAFKA_NONE)
+        shard_timer_start(shard, &txn->timer, NO_ID_RETRY_MS);
 }
 
 /* ---- InitProducerId ---- */
@@ -192,7 +206,7 @@ void txn_init_producer(struct shard *shard, struct shard_request *request)
 
 /* ---- partitions ---- */
 
-static int16_t verify_txn_partitions(const struct txn *txn, const struct txn_partitions_wanted *wanted)
+static int16_t verify_txn_partitions(struct txn *txn, const struct txn_partitions_wanted *wanted)
 {
     if (txn->producer_id != wanted->producer_id)
         return KAFKA_INVALID_PRODUCER_ID_MAPPING;
@@ -202,10 +216,14 @@ static int16_t verify_txn_partitions(const struct txn *txn, const struct txn_par
         return KAFKA_CONCURRENT_TRANSACTIONS;
     for (uint32_t i = 0; i < wanted->count; i++) {
         struct txn_named_partition *partition = &wanted->partitions[i];
+        struct named_partition *added =
+            partition_names_find(&txn->partitions, partition->topic, partition->index);
 
-        partition->error = partition_names_has(&txn->partitions, partition->topic, partition->index)
-                               ? KAFKA_NONE
-                               : KAFKA_TRANSACTION_ABORTABLE;
+        partition->error = added != NULL ? KAFKA_NONE : KAFKA_TRANSACTION_ABORTABLE;
+        if (added != NULL) {
+            added->is_unverified = false;
+            added->floor_offset = max_i64(added->floor_offset, partition->floor_offset);
+        }
     }
     return KAFKA_NONE;
 }
@@ -235,11 +253,15 @@ static int16_t add_txn_partitions(struct shard *shard, struct txn *txn,
     if (!shard_is_writable(shard))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     for (uint32_t i = 0; i < wanted->count; i++) {
-        if (partition_names_add(&txn->partitions, wanted->partitions[i].topic, wanted->partitions[i].index) !=
-            PST_OK) {
+        const struct txn_named_partition *partition = &wanted->partitions[i];
+        uint32_t count = txn->partitions.count;
+
+        if (partition_names_add(&txn->partitions, partition->topic, partition->index) != PST_OK) {
             shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
             return KAFKA_UNKNOWN_SERVER_ERROR;
         }
+        if (txn->partitions.count > count && wanted->version < TXN_VERSION_EPOCHS)
+            partition_names_find(&txn->partitions, partition->topic, partition->index)->is_unverified = true;
     }
     txn_partitions_added(shard, txn, wanted->version);
     if (!was_open)
@@ -306,7 +328,38 @@ static int16_t check_end_with_epochs(const struct txn *txn, const struct end_txn
     return txn->state == TXN_ONGOING || !end->committed ? KAFKA_NONE : KAFKA_INVALID_TXN_STATE;
 }
 
-void txn_end(struct shard *shard, struct shard_request *request)
+/* A commit that survives a power loss needs all its records, also the offsets and those in unsynced topics.
+ * Returns false if the decision need not wait. */
+static bool sync_before_commit(struct shard *shard, struct txn *txn, struct shard_request *request)
+{
+    const struct txn_context *context = txn_context(shard);
+    const struct txn_marker sync = {.producer_id = txn->producer_id,
+                                    .producer_epoch = txn->epoch,
+                                    .coordinator_epoch = shard->leader_epoch,
+                                    .sync = MARKER_SYNC_ONLY};
+
+    if (txn_synced_partitions(shard, txn) == 0)
+        return false;
+    txn->has_failed_sync = false;
+    for (uint32_t i = 0; i < txn->partitions.count; i++) {
+        const struct named_partition *partition = &txn->partitions.items[i];
+        enum txn_marking marking;
+
+        if (txn_topic_is_synced(shard, partition->topic))
+            continue;
+        marking = context->write_txn_marker(context->arg, shard, txn_id(txn), partition->topic,
+                                            partition->index, &sync);
+        txn->awaited_syncs += marking == TXN_MARK_PENDING;
+        txn->has_failed_sync |= marking == TXN_MARK_FAILED;
+    }
+    if (txn->awaited_syncs > 0)
+        txn->syncing = request;
+    else if (txn->has_failed_sync)
+        shard_refuse(shard, request, KAFKA_CONCURRENT_TRANSACTIONS); /* the client retries */
+    return txn->awaited_syncs > 0 || txn->has_failed_sync;
+}
+
+static void end_or_sync_txn(struct shard *shard, struct shard_request *request, bool has_synced)
 {
     const struct end_txn_request *end = request->body;
     int16_t version = request->version >= END_VERSION_EPOCHS ? TXN_VERSION_EPOCHS : 0;
@@ -318,10 +371,15 @@ void txn_end(struct shard *shard, struct shard_request *request)
         error = KAFKA_INVALID_REQUEST;
     else if (txn == NULL)
         error = KAFKA_INVALID_PRODUCER_ID_MAPPING;
+    else if (txn->syncing != NULL || txn->forgotten_epoch >= 0)
+        error = KAFKA_CONCURRENT_TRANSACTIONS;
     else if (version >= TXN_VERSION_EPOCHS)
         error = check_end_with_epochs(txn, end, &is_over);
     else
         error = check_end(txn, end, &is_over);
+    if (error == KAFKA_NONE && !is_over && end->committed && !has_synced &&
+        sync_before_commit(shard, txn, request))
+        return;
     if (error == KAFKA_NONE && !is_over)
         error = decide(shard, txn, end->committed, version);
     if (error != KAFKA_NONE) {
@@ -331,4 +389,29 @@ void txn_end(struct shard *shard, struct shard_request *request)
     txn->waiting = request;
     if (is_over)
         txn_respond_to_waiting(shard, txn);
+}
+
+void txn_end(struct shard *shard, struct shard_request *request)
+{
+    end_or_sync_txn(shard, request, false);
+}
+
+void txn_partition_synced(struct shard *shard, struct shard_request *request)
+{
+    const struct txn_marked_partition *synced = request->body;
+    struct txn *txn = txn_find(shard, synced->txn_id);
+    struct shard_request *end;
+
+    shard_done(shard, request);
+    if (synced->shard_serial != shard->serial || txn == NULL)
+        return;
+    txn->has_failed_sync |= !synced->written;
+    if (--txn->awaited_syncs > 0)
+        return;
+    end = txn->syncing;
+    txn->syncing = NULL;
+    if (txn->has_failed_sync)
+        shard_refuse(shard, end, KAFKA_CONCURRENT_TRANSACTIONS);
+    else
+        end_or_sync_txn(shard, end, true);
 }

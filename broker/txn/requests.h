@@ -13,7 +13,8 @@ void txn_init_producer(struct shard *shard, struct shard_request *request);
 struct txn_named_partition {
     struct str topic;
     int32_t index;
-    int16_t error; /* out, with verify_only: KAFKA_NONE if the partition is in the transaction */
+    int64_t floor_offset; /* with verify_only: from partition_txn_floor */
+    int16_t error;        /* out, with verify_only: KAFKA_NONE if the partition is in the transaction */
 };
 
 /* The body for txn_add_partitions: the partitions that a producer writes to. */
@@ -32,6 +33,13 @@ void txn_add_partitions(struct shard *shard, struct shard_request *request);
 
 /* Handles EndTxn. Responds when the transaction is complete, or when a marker fails or is slow. */
 void txn_end(struct shard *shard, struct shard_request *request);
+/* Takes the result of a MARKER_SYNC_ONLY that was TXN_MARK_PENDING. The body is a struct
+ * txn_marked_partition. */
+void txn_partition_synced(struct shard *shard, struct shard_request *request);
+
+/* Fences the producers up to this epoch, as soon as the shard can. A transaction that they have open never
+ * commits. */
+void txn_fence_epoch(struct shard *shard, struct txn *txn, int16_t epoch);
 
 /* Starts the timeout of an open transaction, after which it is aborted. */
 void txn_start_timeout(struct shard *shard, struct txn *txn);

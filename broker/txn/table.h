@@ -15,6 +15,7 @@ struct txn_table {
     struct hashmap *txns;      /* struct txn, by transactional id */
     struct list ending;        /* struct txn whose markers are sent once the decision is committed */
     struct shard_timer expiry; /* expires unused ids */
+    bool has_resumed;          /* the loaded transactions have been compared with a metadata image */
 };
 
 static inline struct txn_table *txn_table(const struct shard *shard)
@@ -47,6 +48,8 @@ struct txn_context {
     /* Called after the last marker of a turn. May be NULL. */
     void (*flush_markers)(void *arg);
     void *arg;
+    /* The wall-clock time of this broker's latest start after a power loss, or 0. */
+    int64_t power_restored_ms;
 };
 
 static inline const struct txn_context *txn_context(const struct shard *shard)

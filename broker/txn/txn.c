@@ -1,6 +1,8 @@
 #include "broker/txn/txn.h"
 
+#include "broker/metadata/configs/config_rows.h"
 #include "broker/metadata/image/image.h"
+#include "broker/options/options.h"
 #include "protocol/error_codes.h"
 
 #include "msg/transaction_log.h"
@@ -32,6 +34,33 @@ bool txn_state_exists(struct str name)
     return str_equal_text(name, "Dead") || str_equal_text(name, "PrepareEpochFence");
 }
 
+bool txn_topic_is_synced(const struct shard *shard, struct str topic)
+{
+    int64_t messages;
+
+    if (shard->image == NULL)
+        return false;
+    if (!str_parse_i64(config_own_value(TOPIC_FLUSH_MESSAGES,
+                                        metadata_configs_find(shard->image, METADATA_RESOURCE_TOPIC, topic)),
+                       &messages))
+        messages = OPTION_NOW(shard->env->options, log_flush_interval_messages);
+    return messages == 1;
+}
+
+uint32_t txn_synced_partitions(const struct shard *shard, const struct txn *txn)
+{
+    const struct named_partition *items = txn->partitions.items;
+    bool is_synced = false;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < txn->partitions.count; i++) {
+        if (i == 0 || !str_equal(items[i].topic, items[i - 1].topic))
+            is_synced = txn_topic_is_synced(shard, items[i].topic);
+        count += is_synced;
+    }
+    return count;
+}
+
 /* ---- lifecycle ---- */
 
 struct txn *txn_new(struct str id)
@@ -46,6 +75,7 @@ struct txn *txn_new(struct str id)
     txn->start_ms = -1;
     txn->epoch = -1;
     txn->last_epoch = -1;
+    txn->forgotten_epoch = -1;
     list_init(&txn->ending);
     txn->id_length = (uint32_t)id.length;
     memcpy(txn->id, id.at, id.length);
@@ -80,6 +110,10 @@ static bool fill_partitions(struct shard *shard, const struct txn *txn, struct t
         value->transaction_partitions[i].topic = topics[i].name;
         value->transaction_partitions[i].partition_ids = topics[i].partitions;
         value->transaction_partitions[i].partition_ids_count = topics[i].count;
+        if (txn->state == TXN_PREPARE_COMMIT && txn->version < TXN_VERSION_EPOCHS) {
+            value->transaction_partitions[i].floor_offsets = topics[i].floor_offsets;
+            value->transaction_partitions[i].floor_offsets_count = topics[i].count;
+        }
     }
     return true;
 }
@@ -155,8 +189,12 @@ enum pst_status txn_read(struct txn *txn, struct arena *scratch, struct str byte
     for (int32_t i = 0; i < value.transaction_partitions_count; i++) {
         const struct transaction_log_value_partitions_schema *topic = &value.transaction_partitions[i];
 
-        for (int32_t k = 0; k < topic->partition_ids_count && status == PST_OK; k++)
+        for (int32_t k = 0; k < topic->partition_ids_count && status == PST_OK; k++) {
             status = partition_names_add(&txn->partitions, topic->topic, topic->partition_ids[k]);
+            if (status == PST_OK && k < topic->floor_offsets_count)
+                partition_names_find(&txn->partitions, topic->topic, topic->partition_ids[k])->floor_offset =
+                    topic->floor_offsets[k];
+        }
     }
     return status;
 }
@@ -188,6 +226,7 @@ void txn_partitions_added(struct shard *shard, struct txn *txn, int16_t version)
         txn->start_ms = shard_now_ms(shard);
     txn->previous_producer_id = txn->producer_id;
     txn->version = version;
+    shard->wants_sync |= txn_synced_partitions(shard, txn) > 0;
     change(shard, txn, TXN_ONGOING);
 }
 
@@ -202,6 +241,8 @@ void txn_prepare(struct shard *shard, struct txn *txn, bool commit, int16_t vers
     txn->previous_producer_id = txn->producer_id;
     txn->next_producer_id = next_producer_id;
     txn->version = version;
+    txn->is_synced = txn_synced_partitions(shard, txn) > 0;
+    shard->wants_sync |= txn->is_synced;
     change(shard, txn, commit ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT);
 }
 
@@ -215,9 +256,20 @@ void txn_next_producer(const struct txn *txn, int64_t *ret_producer_id, int16_t 
 
 void txn_complete(struct shard *shard, struct txn *txn)
 {
+    if (txn->next_producer_id != -1)
+        txn->forgotten_epoch = -1;
     txn->previous_producer_id = txn->producer_id;
     txn_next_producer(txn, &txn->producer_id, &txn->epoch);
     txn->next_producer_id = -1;
     partition_names_clear(&txn->partitions);
     change(shard, txn, txn->state == TXN_PREPARE_COMMIT ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT);
+}
+
+void txn_skip_forgotten_epoch(struct shard *shard, struct txn *txn)
+{
+    int16_t epoch = txn->forgotten_epoch;
+
+    txn->forgotten_epoch = -1;
+    if (epoch >= 0 && epoch >= txn->epoch && epoch < INT16_MAX)
+        txn_begin_producer(shard, txn, txn->producer_id, (int16_t)(epoch + 1), epoch, txn->timeout_ms);
 }

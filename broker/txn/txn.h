@@ -37,9 +37,14 @@ struct txn {
     int64_t start_ms;             /* wall-clock start of the transaction; -1 if there was none */
     int64_t update_ms;
     int32_t timeout_ms;
-    int16_t epoch;      /* -1 if there is no producer yet */
-    int16_t last_epoch; /* the previous epoch, which identifies a retry; -1 if none */
-    int16_t version;    /* the client's transaction.version */
+    int16_t epoch;           /* -1 if there is no producer yet */
+    int16_t last_epoch;      /* the previous epoch, which identifies a retry; -1 if none */
+    int16_t version;         /* the client's transaction.version */
+    int16_t forgotten_epoch; /* a partition has aborted a forgotten transaction of this epoch; -1 if none */
+    bool is_synced;          /* while it is ending: its markers are synced */
+    bool has_failed_sync;
+    uint32_t awaited_syncs;        /* of partitions, before the decision to commit */
+    struct shard_request *syncing; /* the EndTxn request that waits for them, or NULL */
     enum txn_state state;
     struct partition_names partitions; /* while it is ending, only those without a marker */
     struct shard_timer timer;          /* the timeout while ongoing, the next attempt while ending */
@@ -70,6 +75,11 @@ const char *txn_state_name(enum txn_state state);
 /* Returns true if Kafka has a state of this name. Some of them never occur here. */
 bool txn_state_exists(struct str name);
 
+/* Returns whether the topic has flush.messages=1. */
+bool txn_topic_is_synced(const struct shard *shard, struct str topic);
+/* Returns how many of the transaction's partitions belong to such topics. */
+uint32_t txn_synced_partitions(const struct shard *shard, const struct txn *txn);
+
 /* Returns NULL if out of memory. */
 struct txn *txn_new(struct str id);
 void txn_free(struct txn *txn);
@@ -84,6 +94,8 @@ void txn_prepare(struct shard *shard, struct txn *txn, bool commit, int16_t vers
                  int64_t next_producer_id);
 /* Call it when all markers are written. */
 void txn_complete(struct shard *shard, struct txn *txn);
+/* Raises the epoch above forgotten_epoch. Call it between transactions. */
+void txn_skip_forgotten_epoch(struct shard *shard, struct txn *txn);
 /* Gets the producer id and epoch that the client has after txn_complete. */
 void txn_next_producer(const struct txn *txn, int64_t *ret_producer_id, int16_t *ret_epoch);
 

@@ -13,6 +13,7 @@ message AddPartitionsToTxnRequest request 24 0-5 flexible 3+ {
     struct AddPartitionsToTxnTopic 0+ {
         Name string 0+
         Partitions []int32 0+
+        FloorOffsets []int64 4+ tag 1000 ignorable # a Penstock extension: for each partition, an offset between this transaction and the previous one, or -1
     }
 }
 

@@ -13,6 +13,7 @@ message TransactionLogValue value 0 0-1 flexible 1+ {
     TransactionPartitions []PartitionsSchema 0+ null 0+ {
         Topic string 0+
         PartitionIds []int32 0+
+        FloorOffsets []int64 1+ tag 1000 ignorable # a Penstock extension: for each partition, as in AddPartitionsToTxn
     }
     TransactionLastUpdateTimestampMs int64 0+
     TransactionStartTimestampMs int64 0+

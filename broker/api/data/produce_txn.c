@@ -76,6 +76,8 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     case LOG_TXN_NONE:
         *ret_needs_verification = !append->txn_verified;
         break;
+    case LOG_TXN_IN_DOUBT:
+        return KAFKA_NOT_ENOUGH_REPLICAS; /* clients retry */
     case LOG_TXN_FENCED:
         return KAFKA_INVALID_PRODUCER_EPOCH;
     }
@@ -186,6 +188,7 @@ static struct verification *verification_new(struct produce *produce)
         !has_txn_batch(produce->unverified->append.bytes, produce->unverified->append.size_bytes, &batch))
         return NULL;
     wanted = &verification->txn_request.wanted;
+    wanted->verify_only = produce->call->version < VERSION_OF_ADDING;
     wanted->partitions = arena_array(arena, count, sizeof *wanted->partitions);
     if (wanted->partitions == NULL)
         return NULL;
@@ -195,12 +198,16 @@ static struct verification *verification_new(struct produce *produce)
         topic.at = arena_str_dup(arena, topic);
         if (topic.at == NULL)
             return NULL;
-        wanted->partitions[wanted->count++] = (struct txn_named_partition){.topic = topic, .index = d->index};
+        wanted->partitions[wanted->count++] = (struct txn_named_partition){
+            .topic = topic,
+            .index = d->index,
+            .floor_offset = wanted->verify_only
+                                ? partition_txn_floor(d->partition, batch.producer_id, batch.producer_epoch)
+                                : -1};
     }
     wanted->producer_id = batch.producer_id;
     wanted->producer_epoch = batch.producer_epoch;
     wanted->txn_id = str_of_bytes(txn_id, produce->txn_id.length);
-    wanted->verify_only = produce->call->version < VERSION_OF_ADDING;
     wanted->version = wanted->verify_only ? 0 : TXN_VERSION_EPOCHS;
     verification->produce = produce;
     verification->txn_request.on_response = produce_verified;

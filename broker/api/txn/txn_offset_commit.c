@@ -198,17 +198,19 @@ static void commit_verified(struct add_partitions_call *txn_request, int16_t err
         refuse_txn_commit(commit, error);
 }
 
-/* Takes the transaction guard, because a marker can overtake the response of a remote coordinator. Returns
- * true if the transaction already has offsets in this partition and needs no verification. */
-static bool begin_guard(struct txn_commit *commit, struct partition *partition)
+/* Takes the transaction guard, because a marker can overtake the response of a remote coordinator. */
+static enum log_txn_state begin_guard(struct txn_commit *commit, struct partition *partition)
 {
     const struct txn_offset_commit_request *request = commit->call->request;
+    uint32_t *guard = commit->call->env->peers != NULL ? &commit->txn_guard : NULL;
     enum log_txn_state state;
 
-    return commit->call->env->peers != NULL &&
-           partition_txn_of(partition, request->producer_id, request->producer_epoch, &commit->txn_guard,
-                            &state) &&
-           state == LOG_TXN_OPEN;
+    if (commit->txn_request.wanted.verify_only)
+        commit->named.floor_offset =
+            partition_txn_floor(partition, request->producer_id, request->producer_epoch);
+    if (!partition_txn_of(partition, request->producer_id, request->producer_epoch, guard, &state))
+        return LOG_TXN_NONE;
+    return state;
 }
 
 static void verify_commit(struct txn_commit *commit)
@@ -216,10 +218,11 @@ static void verify_commit(struct txn_commit *commit)
     struct call *call = commit->call;
     const struct txn_offset_commit_request *request = call->request;
     struct partition *partition;
-    bool is_stalled = false, is_open = false;
+    enum log_txn_state state = LOG_TXN_NONE;
+    bool is_stalled = false;
 
-    commit->named =
-        (struct txn_named_partition){.topic = STR_LITERAL(OFFSETS_TOPIC), .index = commit->partition};
+    commit->named = (struct txn_named_partition){
+        .topic = STR_LITERAL(OFFSETS_TOPIC), .index = commit->partition, .floor_offset = -1};
     commit->txn_request.on_response = commit_verified;
     commit->txn_request.wanted =
         (struct txn_partitions_wanted){.txn_id = request->transactional_id,
@@ -237,12 +240,15 @@ static void verify_commit(struct txn_commit *commit)
     if (registry_find(call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition, &partition) ==
         PST_OK) {
         is_stalled = partition_is_stalled(partition); /* begin_guard would block the event loop */
-        is_open = !is_stalled && begin_guard(commit, partition);
+        if (!is_stalled)
+            state = begin_guard(commit, partition);
         partition_unref(partition);
     }
     if (is_stalled)
         refuse_txn_commit(commit, KAFKA_NOT_COORDINATOR);
-    else if (is_open)
+    else if (state == LOG_TXN_IN_DOUBT)
+        refuse_txn_commit(commit, KAFKA_COORDINATOR_NOT_AVAILABLE);
+    else if (state == LOG_TXN_OPEN && call->env->peers != NULL) /* the guard replaces the verification */
         commit_txn_offsets(commit);
     else
         add_partitions_submit(call->env->add_partitions_manager, &commit->txn_request);

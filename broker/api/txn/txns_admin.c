@@ -3,6 +3,7 @@
 #include "broker/request/coordinator_call.h"
 #include "broker/request/handlers.h"
 #include "broker/txn/admin.h"
+#include "broker/txn/verdicts.h"
 #include "common/text/regex.h"
 #include "protocol/error_codes.h"
 
@@ -186,15 +187,61 @@ static bool read_pattern(struct call *call, struct txn_list_parts *list)
     return false;
 }
 
+/* ---- ListTransactions with OpenTxns, from a partition leader ---- */
+
+static void run_txn_verdicts(struct shard *shard, struct shard_request *request)
+{
+    const struct call_series *series = CONTAINER_OF(request, struct call_series, request);
+
+    txn_verdicts_add(shard, series->call->request, series->response);
+    shard_done(shard, request);
+}
+
+static void txn_verdicts_prepare(struct call_series *series)
+{
+    series->request.run = run_txn_verdicts;
+    series->partition = series->index;
+}
+
+static void txn_verdicts_refused(struct call_series *series, int16_t error)
+{
+    struct list_transactions_response *response = series->response;
+
+    (void)error;
+    response->coordinator_epochs[series->index] = -1;
+}
+
+static void respond_with_txn_verdicts(struct call *call, int32_t partitions)
+{
+    static const struct call_series_kind kind = {
+        .prepare = txn_verdicts_prepare, .refused = txn_verdicts_refused, .end = respond_txns};
+    struct list_transactions_response *response = txn_verdicts_new(call->arena, call->request, partitions);
+
+    if (response == NULL) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    response->error_code = call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    if (response->error_code == KAFKA_NONE)
+        txn_series_begin(call, &kind, partitions, response);
+    else
+        call_respond(call, response);
+}
+
 void api_handle_list_transactions(struct call *call)
 {
     static const struct call_series_kind kind = {.prepare = list_txns_prepare,
                                                  .on_response = on_list_txns_response,
                                                  .refused = list_txns_refused,
                                                  .end = list_txns_end};
+    const struct list_transactions_request *request = call->request;
     struct txn_list_parts *list = arena_alloc_zero(call->arena, sizeof *list);
     int32_t partitions = coordinator_partition_count(call->env->txns);
 
+    if (request->open_txns_count > 0) {
+        respond_with_txn_verdicts(call, partitions);
+        return;
+    }
     if (list != NULL) {
         message_init(&list_transactions_response_schema, &list->response);
         list->parts = arena_array(call->arena, (size_t)partitions, sizeof *list->parts);

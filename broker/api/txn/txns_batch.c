@@ -114,6 +114,8 @@ static bool take_txn(struct call *call, const struct metadata_image *image, cons
 
             partition->topic = requested->topics[i].name;
             partition->index = requested->topics[i].partitions[k];
+            partition->floor_offset =
+                k < requested->topics[i].floor_offsets_count ? requested->topics[i].floor_offsets[k] : -1;
             if (metadata_has_partition(image, partition->topic, partition->index))
                 continue;
             partition->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

@@ -139,7 +139,7 @@ static bool write_partition_marker(struct marker_writes *writes, const struct tx
         sent->writes = writes;
         sent->result = result;
         sent->marker = *marker;
-        if (str_equal_text(topic, OFFSETS_TOPIC))
+        if (str_equal_text(topic, OFFSETS_TOPIC) && marker->sync != MARKER_SYNC_ONLY)
             write_group_marker(sent);
         else
             write_log_marker(sent, partition);
@@ -154,6 +154,7 @@ static bool write_topic_markers(struct marker_writes *writes, const wanted_marke
                                 struct write_txn_markers_response_writable_txn_marker_result *ret)
 {
     struct arena *arena = writes->call->arena;
+    enum txn_marker_sync sync = wanted->is_synced ? MARKER_SYNC_ALWAYS : MARKER_SYNC_AS_TOPIC;
     struct txn_marker marker = {.producer_id = wanted->producer_id,
                                 .producer_epoch = wanted->producer_epoch,
                                 .coordinator_epoch = wanted->coordinator_epoch,
@@ -164,14 +165,19 @@ static bool write_topic_markers(struct marker_writes *writes, const wanted_marke
     if (!MESSAGE_ARRAY(arena, ret->topics, wanted->topics_count))
         return false;
     for (int32_t i = 0; i < wanted->topics_count; i++) {
-        int32_t count = wanted->topics[i].partition_indexes_count;
+        bool only_syncs = wanted->topics[i].sync_indexes_count > 0;
+        const int32_t *indexes =
+            only_syncs ? wanted->topics[i].sync_indexes : wanted->topics[i].partition_indexes;
+        int32_t count =
+            only_syncs ? wanted->topics[i].sync_indexes_count : wanted->topics[i].partition_indexes_count;
         marked_topic *topic = &ret->topics[i];
 
+        marker.sync = only_syncs ? MARKER_SYNC_ONLY : sync;
         topic->name = wanted->topics[i].name;
         if (!MESSAGE_ARRAY(arena, topic->partitions, count))
             return false;
         for (int32_t k = 0; k < count; k++) {
-            topic->partitions[k].partition_index = wanted->topics[i].partition_indexes[k];
+            topic->partitions[k].partition_index = indexes[k];
             if (!write_partition_marker(writes, &marker, topic->name, &topic->partitions[k]))
                 return false;
         }

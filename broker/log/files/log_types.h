@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_BROKER_LOG_FILES_LOG_TYPES_H
 #define PENSTOCK_BROKER_LOG_FILES_LOG_TYPES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* A compressed batch that inflates beyond this size is treated as hostile. zstd can reach such a ratio, a
@@ -22,9 +23,21 @@ enum append_origin {
 };
 
 enum log_txn_state {
-    LOG_TXN_OPEN,   /* the producer's transaction has records in this log */
-    LOG_TXN_NONE,   /* the producer's next transactional batch needs txn_verified */
-    LOG_TXN_FENCED, /* the producer id now has a higher epoch */
+    LOG_TXN_OPEN,     /* the producer's transaction has records in this log */
+    LOG_TXN_NONE,     /* the producer's next transactional batch needs txn_verified */
+    LOG_TXN_FENCED,   /* the producer id now has a higher epoch */
+    LOG_TXN_IN_DOUBT, /* open, but it accepts only an abort until its coordinator has confirmed it */
+};
+
+/* A transaction that has records in a log, and no marker. */
+struct log_open_txn {
+    int64_t producer_id;
+    int64_t first_offset;
+    int64_t age_ms;            /* since it was first listed */
+    int32_t coordinator_epoch; /* of the producer's last marker; -1: none */
+    uint32_t guard;            /* see log_txn_guard */
+    int16_t producer_epoch;
+    bool is_in_doubt;
 };
 
 /* A log's state for one producer. */

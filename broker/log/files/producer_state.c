@@ -1,5 +1,6 @@
 #include "broker/log/files/producer_state.h"
 
+#include "common/array.h"
 #include "common/bug.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
@@ -27,6 +28,8 @@ struct log_txn {
     int64_t producer_id;
     int64_t first_offset;
     int64_t last_offset; /* of the marker; -1: open */
+    int64_t listed_ms;   /* when producer_state_open_txns first listed it; 0: never */
+    bool is_in_doubt;
 };
 
 struct producer {
@@ -370,8 +373,15 @@ static bool may_begin(const struct producer_state *state, const struct record_ba
            batch->base_sequence <= awaited->sequence;
 }
 
+static bool has_txn_in_doubt(const struct producer *producer)
+{
+    return producer != NULL && producer->txn != NULL && producer->txn->is_in_doubt;
+}
+
 static enum log_txn_state txn_of(const struct producer *producer, int16_t epoch)
 {
+    if (has_txn_in_doubt(producer) && epoch >= producer->epoch)
+        return LOG_TXN_IN_DOUBT;
     if (producer == NULL || epoch > producer->epoch)
         return LOG_TXN_NONE;
     if (epoch < producer->epoch)
@@ -397,6 +407,8 @@ void producer_state_inherit_guards(struct producer_state *state, const struct pr
         struct producer *producer = CONTAINER_OF(link, struct producer, link);
 
         producer->markers = producer_state_guard(before, producer->id) - 1;
+        if (producer->txn != NULL)
+            producer->txn->is_in_doubt = has_txn_in_doubt(find_producer(before, producer->id));
     }
 }
 
@@ -409,6 +421,8 @@ enum producer_verdict producer_state_check(struct producer_state *state,
     const struct remembered_batch *known;
     bool txn_open = producer != NULL && producer->txn != NULL;
 
+    if (txn_open && producer->txn->is_in_doubt && origin != APPEND_FROM_LEADER)
+        return PRODUCER_TXN_IN_DOUBT;
     if (producer != NULL && origin == APPEND_FROM_CLIENT) {
         known = find_duplicate(producer, batch);
         if (known != NULL) {
@@ -427,6 +441,11 @@ enum producer_verdict producer_state_check(struct producer_state *state,
             return PRODUCER_OUT_OF_ORDER_SEQUENCE;
         if (txn_open && !batch_is_transactional(batch))
             return PRODUCER_INVALID_TXN_STATE;
+        /* A coordinator ends a transaction before it raises the epoch, so the marker is lost. */
+        if (txn_open && batch->producer_epoch > producer->epoch) {
+            producer->txn->is_in_doubt = true;
+            return PRODUCER_TXN_IN_DOUBT;
+        }
     }
     if (producer == NULL && origin == APPEND_FROM_CLIENT && !may_begin(state, batch, txn_version))
         return PRODUCER_OUT_OF_ORDER_SEQUENCE;
@@ -455,6 +474,8 @@ enum producer_verdict producer_state_check_marker(struct producer_state *state,
             return PRODUCER_INVALID_EPOCH;
         if (marker->coordinator_epoch < producer->coordinator_epoch)
             return PRODUCER_COORDINATOR_FENCED;
+        if (marker->commit && has_txn_in_doubt(producer))
+            return PRODUCER_TXN_IN_DOUBT;
     }
     return prepare_producer(state, producer, false) == PST_OK ? PRODUCER_OK : PRODUCER_NOMEM;
 }
@@ -629,6 +650,47 @@ void producer_state_settle(struct producer_state *state, int64_t high_watermark)
         list_remove(&txn->link);
         free(txn);
     }
+}
+
+enum pst_status producer_state_open_txns(struct producer_state *state, int64_t now_ms,
+                                         struct log_open_txn **ret, size_t *ret_count)
+{
+    struct log_open_txn *all = NULL;
+    size_t count = 0, capacity = 0;
+
+    LIST_FOR_EACH (link, &state->txns) {
+        struct log_txn *txn = CONTAINER_OF(link, struct log_txn, link);
+        const struct producer *producer = find_producer(state, txn->producer_id);
+
+        if (producer == NULL || producer->txn != txn)
+            continue;
+        if (!ARRAY_RESERVE(all, capacity, count + 1)) {
+            free(all);
+            return PST_NOMEM;
+        }
+        if (txn->listed_ms == 0)
+            txn->listed_ms = now_ms;
+        all[count++] = (struct log_open_txn){.producer_id = producer->id,
+                                             .first_offset = txn->first_offset,
+                                             .age_ms = now_ms - txn->listed_ms,
+                                             .coordinator_epoch = producer->coordinator_epoch,
+                                             .guard = producer_state_guard(state, producer->id),
+                                             .producer_epoch = producer->epoch,
+                                             .is_in_doubt = txn->is_in_doubt};
+    }
+    *ret = all;
+    *ret_count = count;
+    return PST_OK;
+}
+
+bool producer_state_doubt(struct producer_state *state, const struct log_open_txn *txn, bool is_in_doubt)
+{
+    const struct producer *producer = find_producer(state, txn->producer_id);
+
+    if (producer == NULL || producer->txn == NULL || producer->txn->first_offset != txn->first_offset)
+        return false;
+    producer->txn->is_in_doubt = is_in_doubt;
+    return true;
 }
 
 /* ---- expiry ---- */

@@ -35,6 +35,7 @@ enum producer_verdict {
     /* a non-transactional batch during a transaction, or an unverified batch that would open one */
     PRODUCER_INVALID_TXN_STATE,
     PRODUCER_COORDINATOR_FENCED, /* a marker from an earlier coordinator epoch */
+    PRODUCER_TXN_IN_DOUBT,       /* see LOG_TXN_IN_DOUBT */
     PRODUCER_NOMEM,
 };
 
@@ -59,7 +60,8 @@ void producer_state_clear(struct producer_state *state);
 enum log_txn_state producer_state_txn(const struct producer_state *state, int64_t producer_id, int16_t epoch);
 /* Returns a value that grows with each marker of the producer; 1 if it has none or is unknown. */
 uint32_t producer_state_guard(const struct producer_state *state, int64_t producer_id);
-/* Takes over the guards of the same log before it was opened again. A snapshot does not hold them. */
+/* Takes over the guards and doubts of the same log before it was opened again. A snapshot does not hold them.
+ */
 void producer_state_inherit_guards(struct producer_state *state, const struct producer_state *before);
 /* Checks a data batch that has a producer id; the offsets in `batch` are ignored. Only APPEND_FROM_CLIENT
  * batches have their sequences checked, and need txn_verified to open a transaction, which from
@@ -109,6 +111,10 @@ MUST_CHECK enum pst_status producer_state_replay(struct producer_state *state,
 int64_t producer_state_first_unstable(const struct producer_state *state);
 /* Settles the transactions whose marker is below the high watermark. */
 void producer_state_settle(struct producer_state *state, int64_t high_watermark);
+/* See log_open_txns and log_doubt_txn. */
+MUST_CHECK enum pst_status producer_state_open_txns(struct producer_state *state, int64_t now_ms,
+                                                    struct log_open_txn **ret, size_t *ret_count);
+bool producer_state_doubt(struct producer_state *state, const struct log_open_txn *txn, bool is_in_doubt);
 
 /* ---- expiry ---- */
 

@@ -1,0 +1,203 @@
+"""Transactions on a single node whose logs have lost different tails. The tests cut the files, so they need no root."""
+import glob, itertools, os, select
+from pathlib import Path
+
+from tests.harness.admin import create
+from tests.harness.batches import raw_batches
+from tests.harness.messages import ask
+from tests.harness.penstock import Broker, run, wait_for
+from tests.harness.transactions import Producer, fetch, patient, read_committed
+
+STATE, OFFSETS = "__transaction_state", "__consumer_offsets"
+HISTORY = [(b"first", True), (b"aborted", False), (b"second", True), (b"open", None)]
+STATE_BATCHES, TOPIC_BATCHES = 11, 7  # that the history writes
+
+
+def start(name, *settings, shards=1):
+    return Broker(name, ["transaction.state.log.num.partitions=%d" % shards, "offsets.topic.num.partitions=1", "penstock.log.append.mode=write",
+                         "log.flush.offset.checkpoint.interval.ms=3600000", "replica.high.watermark.checkpoint.interval.ms=3600000", *settings],
+                  http=True, faults=True).start()
+
+
+def keep_batches(broker, partition, count):
+    """A negative count drops that many."""
+    (segment,) = glob.glob(os.path.join(broker.dir, partition, "*.log"))
+    os.truncate(segment, sum(len(raw.data) for raw in list(raw_batches(Path(segment).read_bytes()))[:count]))
+
+
+def reboot(broker):
+    for path in Path(broker.dir).glob("boot-checkpoint"):
+        path.write_text(path.read_text().replace("boot ", "boot 0"))
+
+
+def commit_offset(producer, topic, offset):
+    client = producer.client
+    patient(lambda: (ask(client, "FindCoordinator", 3, {"key": "readers"})["errorCode"],), "the group coordinator")
+    if not producer.epochs:
+        assert ask(client, "AddOffsetsToTxn", 3, {**producer.who(), "groupId": "readers"})["errorCode"] == 0
+    request = {**producer.who(), "groupId": "readers", "generationId": -1, "memberId": "",
+               "topics": [{"name": topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]}]}
+    assert patient(lambda: (ask(client, "TxnOffsetCommit", 5 if producer.epochs else 3, request)["topics"][0]["partitions"][0]["errorCode"],),
+                   "the offset") == (0,)
+
+
+def stable_offset(client, topic):
+    def fetched():
+        response = ask(client, "OffsetFetch", 7, {"groupId": "readers", "requireStable": True, "topics": [{"name": topic, "partitionIndexes": [0]}]})
+        return [part["committedOffset"] for one in response["topics"] for part in one["partitions"] if not part["errorCode"] and not response["errorCode"]]
+    return wait_for(fetched, "a stable offset")[0]
+
+
+def settled(client, topic, partition=0):
+    wait_for(lambda: (part := fetch(client, topic, 0, partition))["lastStableOffset"] == part["highWatermark"], "a marker in %s-%d" % (topic, partition))
+    return read_committed(client, topic, partition)
+
+
+def send(producer, topic, value, partition=0):
+    wait_for(lambda: producer.send(topic, [value], partition)[0] == 0, "a write to %s-%d" % (topic, partition))
+
+
+def end(producer, commit=True):
+    return patient(lambda: (producer.end(commit),), "the end of the transaction")[0]
+
+
+def no_pair_of_lost_tails_commits_an_unfinished_transaction():
+    """Each pair has its own producer, shard and partition. An id of one character hashes to its code point."""
+    pairs = list(itertools.product(range(STATE_BATCHES + 1), range(1, TOPIC_BATCHES + 1)))
+    for epochs in (False, True):
+        broker = start("pairs-%s" % epochs, shards=len(pairs))
+        client = broker.client()
+        create(client, "t", partitions=len(pairs))
+        ids = [chr(10 * len(pairs) + index) for index in range(len(pairs))]
+        for index, txn_id in enumerate(ids):
+            producer = Producer(client, txn_id, epochs, 900000)
+            for value, commit in HISTORY:
+                send(producer, "t", value, index)
+                assert commit is None or end(producer, commit) == 0
+        broker.kill()
+        for index, (states, batches) in enumerate(pairs):
+            keep_batches(broker, "%s-%d" % (STATE, index), states)
+            keep_batches(broker, "t-%d" % index, batches)
+        client = broker.start().client()
+        for index, (states, batches) in enumerate(pairs):
+            producer = Producer(client, ids[index], epochs)
+            send(producer, "t", b"again", index)
+            assert end(producer) == 0
+            # A transaction is committed by its marker, or by the decision that the coordinator still has to carry out.
+            wanted = [b"first"] * (batches >= 2 or states == 3) + [b"second"] * (batches >= 6 or (states, batches) == (9, 5)) + [b"again"]
+            assert settled(client, "t", index) == wanted, (epochs, states, batches, settled(client, "t", index))
+        broker.kill()
+
+
+def forgotten_offsets_are_not_committed_by_the_next_transaction():
+    for epochs in (False, True):
+        broker = start("offsets-%s" % epochs)
+        producer = Producer(broker.client(), "app", epochs)
+        create(producer.client, "a")
+        create(producer.client, "b")
+        commit_offset(producer, "a", 1)
+        assert end(producer) == 0
+        commit_offset(producer, "a", 2)
+        broker.kill()
+        keep_batches(broker, STATE + "-0", -2)  # the first commit is carried out again
+        producer = Producer(broker.start().client(), "app", epochs)
+        commit_offset(producer, "b", 7)
+        assert end(producer) == 0
+        assert (stable_offset(producer.client, "a"), stable_offset(producer.client, "b")) == (1, 7)
+        broker.stop()
+
+
+def a_producer_cannot_commit_the_rest_of_a_forgotten_transaction():
+    for epochs in (False, True):
+        broker = start("rest-%s" % epochs)
+        producer = Producer(broker.client(), "app", epochs)
+        create(producer.client, "t", partitions=2)
+        send(producer, "t", b"debit", 0)
+        send(producer, "t", b"credit", 1)
+        broker.kill()
+        keep_batches(broker, STATE + "-0", -1)
+        producer.client = broker.start().client()
+        assert settled(producer.client, "t", 1) == [] and end(producer) != 0 and settled(producer.client, "t", 0) == []
+        broker.stop()
+
+
+def only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics():
+    broker = start("open")
+    for number, (loses_power, is_synced) in enumerate([(True, False), (False, False), (True, True)]):
+        topic = "t%d" % number
+        create(broker.client(), topic, {"flush.messages": "1"} if is_synced else {})
+        producers = [Producer(broker.client(), "app-%s" % epochs, epochs) for epochs in (False, True)]
+        for producer in producers:
+            send(producer, topic, b"debit")
+        broker.kill()
+        if loses_power:
+            reboot(broker)
+        client = broker.start().client()
+        survives = is_synced or not loses_power
+        for producer in producers:
+            producer.client = client
+            assert (end(producer) == 0) == survives, (loses_power, is_synced)
+        assert settled(client, topic) == [b"debit"] * 2 * survives
+    broker.stop()
+
+
+def a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log():
+    broker = start("synced", "penstock.log.dirs.stall.ms=600000")
+    reader = broker.client()
+    create(reader, "ledger", {"flush.messages": "1"})
+    create(reader, "plain")
+    for number, (epochs, held) in enumerate(itertools.product((False, True), (STATE, OFFSETS, "plain"))):
+        producer = Producer(broker.client(), "app", epochs)
+        commit_offset(producer, "plain", number)
+        send(producer, "plain", b"note")
+        send(producer, "ledger", b"debit")
+        broker.fail("fdatasync", held + "-0/*.log", "HOLD")
+        version = 5 if epochs else 4
+        producer.client.send_request("EndTxn", version, {**producer.who(), "committed": True})
+        assert not select.select([producer.client.socket], [], [], 0.2)[0] and len(read_committed(reader, "ledger")) == number, held
+        broker.work()
+        assert producer.client.receive_response("EndTxn", version)["errorCode"] == 0
+        assert len(settled(reader, "ledger")) == number + 1 and stable_offset(reader, "plain") == number
+    broker.stop()
+
+
+def a_transaction_on_unsynced_topics_syncs_nothing():
+    broker = start("unsynced")
+    create(broker.client(), "ledger", {"flush.messages": "1"})
+    create(broker.client(), "plain")
+    for epochs in (False, True):
+        producer = Producer(broker.client(), "app", epochs)
+        commit_offset(producer, "plain", 0)
+        send(producer, "ledger", b"debit")
+        assert end(producer) == 0
+        producer.begin_again()  # waits for the markers
+        broker.fail("fdatasync", "-0/*.log", "KILL")
+        for number in range(20):
+            send(producer, "plain", b"note")
+            commit_offset(producer, "plain", number)
+            assert end(producer, number % 2 == 0) == 0
+        broker.work()
+    broker.stop()
+
+
+def health_reports_a_transaction_that_the_broker_may_not_abort():
+    def findings():
+        return [finding["text"] for finding in broker.get("/overview")["health"] if "hanging transaction" in finding["text"]]
+    broker = start("hanging", "transaction.partition.verification.enable=false")
+    create(broker.client(), "t", partitions=2)
+    slow, lost = (Producer(broker.client(), name, False, 900000) for name in ("slow", "lost"))
+    send(slow, "t", b"slow", 1)
+    lost.added.add(("t", 0))
+    send(lost, "t", b"lost")
+    (text,) = wait_for(findings, "the finding", 60)
+    assert text.startswith("1 partition has"), text
+    broker.cli(*text.split("`")[1].split()[1:])
+    wait_for(lambda: not findings(), "good health")
+    assert end(slow) == 0 and (settled(slow.client, "t", 0), settled(slow.client, "t", 1)) == ([], [b"slow"])
+    broker.stop()
+
+
+run(no_pair_of_lost_tails_commits_an_unfinished_transaction, forgotten_offsets_are_not_committed_by_the_next_transaction,
+    a_producer_cannot_commit_the_rest_of_a_forgotten_transaction, only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics,
+    a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
+    health_reports_a_transaction_that_the_broker_may_not_abort)
