@@ -54,7 +54,9 @@ def excuse(entries: list[Acknowledged]) -> int:
 
 
 def fetch_log(routes: Routes, node_id: int, topic: str, partition: int) -> list[Batch]:
-    log = list(map(decode, raw_batches(read_replica(routes, node_id, topic, partition))))
+    """Only a single node may have given up the start of a log."""
+    start = routes.to(node_id).list_offset(topic, -2, partition)[2] if len(routes.cluster.brokers) == 1 else 0
+    log = list(map(decode, raw_batches(read_replica(routes, node_id, topic, partition, start))))
     assert None not in log, "damaged: node %d serves a batch of %s-%d with a wrong CRC" % (node_id, topic, partition)
     return log
 
@@ -67,7 +69,7 @@ def twice(name: str, node_id: int, log: list[Batch]) -> list[str]:
 def check_records(routes: Routes, writer: PipelinedWriter, survey: Survey) -> list[str]:
     """Each replica has every acknowledged record that is not excused, once and at the offset that the broker named."""
     wanted = [entry for entry in writer.acknowledged.copy() if not entry.is_excused]
-    for node_id in BROKERS:
+    for node_id in routes.cluster.brokers:
         log = fetch_log(routes, node_id, writer.topic, writer.partition)
         if found := twice(writer.name, node_id, log):
             return found
@@ -102,24 +104,29 @@ def excuse_set_aside(writer: PipelinedWriter, survey: Survey, absent: int, aside
     return excuse([entry for entry in beyond(writer, survey.held(writer.name, without=absent)) if entry.record[0] in keys])
 
 
+def fetch_offsets(routes: Routes, groups: list[str], topic: str) -> dict[str, int]:
+    """Returns each group's offset in the first partition, once no transaction is about to change it."""
+    coordinators = routes.ask_any("FindCoordinator", 4, {"keyType": GROUP, "coordinatorKeys": groups})["coordinators"]
+    assert all(found["errorCode"] == 0 for found in coordinators), "a group has no coordinator"
+    offsets = {}
+    for node_id in routes.cluster.brokers:
+        asked = [{"groupId": found["key"], "topics": [{"name": topic, "partitionIndexes": [0]}]} for found in coordinators if found["nodeId"] == node_id]
+        for group in routes.ask(node_id, "OffsetFetch", 8, {"groups": asked, "requireStable": True})["groups"] if asked else []:
+            error = group["errorCode"] or group["topics"][0]["partitions"][0]["errorCode"]
+            assert error == 0, "error %d for the group %s" % (error, group["groupId"])
+            offsets[group["groupId"]] = group["topics"][0]["partitions"][0]["committedOffset"]
+    return offsets
+
+
 def check_commits(routes: Routes, commits: Commits) -> list[str]:
     wanted = {entry.record[0].decode(): entry.offset for entry in commits.acknowledged.copy() if not entry.is_excused}
-    coordinators = routes.ask_any("FindCoordinator", 4, {"keyType": GROUP, "coordinatorKeys": list(wanted)})["coordinators"]
-    assert all(found["errorCode"] == 0 for found in coordinators), "a group has no coordinator"
-    lost = []
-    for node_id in BROKERS:
-        groups = [{"groupId": found["key"], "topics": [{"name": commits.topic, "partitionIndexes": [0]}]}
-                  for found in coordinators if found["nodeId"] == node_id]
-        for group in routes.ask(node_id, "OffsetFetch", 8, {"groups": groups})["groups"] if groups else []:
-            assert group["errorCode"] == 0, "error %d for the group %s" % (group["errorCode"], group["groupId"])
-            if group["topics"][0]["partitions"][0]["committedOffset"] != wanted[group["groupId"]]:
-                lost.append(group["groupId"])
+    lost = [group for group, offset in fetch_offsets(routes, list(wanted), commits.topic).items() if offset != wanted[group]]
     assert not lost, "lost: the offsets of %d of %d groups, for example of %s" % (len(lost), len(wanted), lost[0])
     return []
 
 
 def check_surviving_transactions(routes: Routes, workers: list[SlowTransactions], survey: Survey, aside: Callable[[str], set[Record]]) -> list[str]:
-    """Once the partitions and the coordinator have lost different tails, a transaction may be torn or stay open.
+    """Once the partitions and the coordinator have lost different tails, a transaction may be torn.
 
     Still, the records of committed transactions that a disk held are there once, and a marker that a disk held decides as it did."""
     topic = workers[0].topic

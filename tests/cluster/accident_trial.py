@@ -10,18 +10,20 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator
+from types import ModuleType
 
-from tests.cluster import accident_judge as judge, combined, disks
+from tests.cluster import accident_judge as judge, accidents, combined, disks
+from tests.cluster.accident_ledger import LEDGERS, LedgerCheck, Transfers
 from tests.cluster.accident_load import PARTITIONS, SYNCED, TOPICS, Commits, PipelinedWriter, Record, SlowTransactions, Surveys, TableWriter, abandon
-from tests.cluster.accidents import IN_CI, NAMED, Accident, draw
+from tests.cluster.accidents import Accident
 from tests.cluster.cluster_faults import say
-from tests.cluster.drives import FolderDrive, LoopDrive, copy_folder
+from tests.cluster.drives import FolderDrive, LoopDrive, can_mount, copy_folder
 from tests.cluster.history import check_transactions
 from tests.cluster.load import TRANSIENT, Worker
 from tests.cluster.nodes import free_ports
 from tests.cluster.survey import Survey, group_of, intact_batches, read_log, records_of
 from tests.cluster.testbed import BROKERS, Daemon, Testbed, Violation, sanitizer_reports
-from tests.harness import file_systems, penstock
+from tests.harness import penstock
 from tests.harness.batches import batch
 
 ROUNDS_PER_TOPIC = 4  # then new topics take over, so that a long run does not slow down
@@ -34,6 +36,26 @@ SETTINGS = ["replica.high.watermark.checkpoint.interval.ms=500", "log.flush.offs
 def is_suspended(pid: int) -> bool:
     threads = [disks.content("/proc/%d/task/%s/stat" % (pid, thread)) for thread in os.listdir("/proc/%d/task" % pid)]
     return all(stat.rpartition(b")")[2].split()[0] in b"TZ" for stat in threads)
+
+
+@contextlib.contextmanager
+def without_interruption() -> Iterator[None]:
+    """A signal must not interrupt the end of a run, or nodes would go on running and drives would stay frozen."""
+    handlers = {number: signal.signal(number, lambda *_: None) for number in (signal.SIGINT, signal.SIGTERM)}
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+
+
+def schedule(options: argparse.Namespace, catalog: ModuleType) -> Iterator:
+    """catalog: accidents or single_accidents."""
+    chance, end = random.Random(options.seed), time.monotonic() + options.seconds
+    if not options.seconds:
+        yield from options.faults or map(catalog.Accident.parse, catalog.IN_CI if options.ci else catalog.NAMED)
+    while time.monotonic() < end:
+        yield chance.choice(options.faults) if options.faults else catalog.draw(chance)
 
 
 class AccidentBed(Testbed):
@@ -90,27 +112,16 @@ class AccidentBed(Testbed):
 class AccidentTrial:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
-        self.bed = AccidentBed(options.patience, not options.plain_folders and self.can_mount())
+        self.bed = AccidentBed(options.patience, not options.plain_folders and can_mount())
         self.health = judge.HealthWatch(self.bed, self.bed.http_ports)
         self.injected: collections.Counter[str] = collections.Counter()  # accidents, by their combination of kinds
         self.counts: collections.Counter[str] = collections.Counter()
         self.writers: list[PipelinedWriter] = []
         self.commits: list[Commits] = []
         self.transactions: list[SlowTransactions] = []
+        self.ledgers: list[Transfers] = []
         self.interrupted: list[SlowTransactions] = []  # by an accident that can lose records
         self.round, self.is_forced = 0, False
-
-    @staticmethod
-    def can_mount() -> bool:
-        try:
-            file_systems.enter_mount_namespace()
-            probe = file_systems.Disk("probe", 16, "ext4")
-        except file_systems.Unavailable as reason:
-            print("%s; the run cuts tails and injects errors instead" % reason)
-            return False
-        probe.unmount()
-        os.remove(probe.image)
-        return True
 
     def run(self) -> list[str]:
         """Returns the violations."""
@@ -119,16 +130,15 @@ class AccidentTrial:
             self.bed.build(1, False, False, False, None)
             self.bed.wait_for_voters()
             self.health.start()
-            found = next(filter(None, map(self.play, self.schedule())), [])
+            found = next(filter(None, map(self.play, schedule(self.options, accidents))), [])
         except Violation as violation:
             found = [str(violation)]
         finally:
             self.end(has_failed=bool(found))
         return found + sanitizer_reports(daemon.log for daemon in self.bed.daemons.values())
 
+    @without_interruption()
     def end(self, has_failed: bool) -> None:
-        """A signal must not interrupt this, or nodes would go on running and drives would stay frozen."""
-        handlers = {number: signal.signal(number, lambda *_: None) for number in (signal.SIGINT, signal.SIGTERM)}
         try:
             self.health.ending.set()
             self.retire(self.clients())
@@ -136,21 +146,11 @@ class AccidentTrial:
                 self.save_status()
         finally:
             self.bed.close(keep=has_failed)
-            for number, handler in handlers.items():
-                signal.signal(number, handler)
 
     def save_status(self) -> None:
         if self.bed.daemons:
             with open(os.path.join(penstock.TMP, "status"), "w") as f:
                 f.write(judge.command(self.bed, "cluster", "status", seconds=10).stdout)
-
-    def schedule(self) -> Iterator[Accident]:
-        options, chance = self.options, random.Random(self.options.seed)
-        end = time.monotonic() + options.seconds
-        if not options.seconds:
-            yield from options.faults or map(Accident.parse, IN_CI if options.ci else NAMED)
-        while time.monotonic() < end:
-            yield chance.choice(options.faults) if options.faults else draw(chance)
 
     def summary(self) -> dict[str, int]:
         return {"accidents": self.round, **self.counts, "overviews that were well": self.health.verdicts[True],
@@ -159,14 +159,14 @@ class AccidentTrial:
     # ---- the load ----
 
     def clients(self) -> list[Worker]:
-        return [*self.writers, *self.commits, *self.transactions]
+        return [*self.writers, *self.commits, *self.transactions, *self.ledgers]
 
     def topics(self) -> set[str]:
         return {worker.topic for worker in self.clients()}
 
     def create_topic(self, kind: str) -> str:
         topic = "%s%d" % (kind, self.round)
-        self.bed.wait(lambda: self.bed.routes.create_topic(topic, PARTITIONS, 3, TOPICS.get(kind)) or True, "the topic " + topic)
+        self.bed.wait(lambda: self.bed.routes.create_topic(topic, PARTITIONS, 3, (TOPICS | LEDGERS).get(kind)) or True, "the topic " + topic)
         return topic
 
     def delete_topics(self, topics: Iterable[str]) -> None:
@@ -195,6 +195,7 @@ class AccidentTrial:
             self.writers = [(TableWriter if kind == "table" else PipelinedWriter)(cluster, topic, partition)
                             for kind, topic in topics.items() for partition in range(PARTITIONS)]
             self.commits, self.transactions = [Commits(cluster, topics["plain"])], []
+            self.ledgers = [Transfers(cluster, topic, epochs) for topic in map(self.create_topic, LEDGERS) for epochs in (False, True)]
             new += self.clients()
         if not self.transactions:
             topic = self.create_topic("txn")
@@ -316,6 +317,8 @@ class AccidentTrial:
             if (self.chance.random() < 0.8 or node_id in accident.late) and node_id not in accident.stall:
                 self.bed.drives[node_id].sync()
             time.sleep(self.chance.uniform(0.4, 0.9))
+        for node_id in sorted(set(accident.power) - set(accident.stall)):
+            disks.write_back_some(self.bed.daemons[node_id].disks, random.Random(self.options.seed + self.round))
 
     def strike(self, accident: Accident) -> None:
         bed = self.bed
@@ -395,7 +398,7 @@ class AccidentTrial:
         bed = self.bed
         if accident.hits_one_node() and accident.down():
             self.serving("while only node %d is down" % min(accident.down()))
-        if accident.can_lose_records():  # the transactional producers may be stuck for good, as with Kafka
+        if accident.can_lose_records():  # their transactions may be torn
             self.interrupted, self.transactions = self.transactions, []
         if len(accident.new_voters()) > 1:
             self.found_quorum(accident)
@@ -469,6 +472,9 @@ class AccidentTrial:
     def check(self, accident: Accident, survey: Survey) -> list[str]:
         bed, routes = self.bed, self.bed.routes
         bed.wait_until_in_sync()
+        for ledger in self.ledgers if accident.can_lose_records() or self.is_forced else []:
+            if not ledger.topic.startswith(SYNCED) or accident.new_voters() or self.is_forced:  # only a coordinator's leader syncs
+                ledger.excuse()
         self.serving("after the accident")
         if accident.can_lose_records():
             self.counts["records on no disk"] += sum(judge.excuse_records(writer, survey) for writer in self.writers)
@@ -477,6 +483,7 @@ class AccidentTrial:
             self.excuse_set_aside(accident, survey)
         checks = [lambda writer=writer: judge.check_records(routes, writer, survey) for writer in self.writers]
         checks += [lambda: judge.check_commits(routes, self.commits[0]), lambda: judge.check_controllers(bed)]
+        checks += [LedgerCheck(routes, ledger) for ledger in self.ledgers]
         found = next(filter(None, map(bed.verdict, checks)), []) or self.check_transactions(survey)
         if found:
             return found

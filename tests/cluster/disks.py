@@ -1,4 +1,5 @@
 """Changes to the log directories of a broker while it is down."""
+import contextlib
 import glob
 import os
 import random
@@ -82,12 +83,27 @@ def lose_tails(disks: list[str], zeros: bool) -> None:
                 os.truncate(segment, middle)
 
 
-def lose_unsynced_tail(folder: str, chance: random.Random) -> None:
-    """Truncates the active segment at any byte above the recovery point."""
+def lose_unsynced_tail(folder: str, chance: random.Random, synced_topic: str) -> None:
+    """Truncates the active segment at any byte above the recovery point. A coordinator has also synced what concerns a synced topic."""
     for segment in segments(folder)[-1:]:
         batches, synced = list(raw_batches(content(segment))), recovery_point(folder)
+        producers = {raw.producer for raw in batches if synced_topic.encode() in raw.data} - {-1}
+        synced = max([synced, *(raw.end for raw in batches if synced_topic.encode() in raw.data or raw.producer in producers)])
         safe = sum(len(raw.data) for raw in batches if raw.base < synced)
         os.truncate(segment, chance.randint(safe, sum(len(raw.data) for raw in batches)))
+
+
+def write_back_some(disks: list[str], chance: random.Random) -> None:
+    """Syncs about half of the active segments of a running broker, as the kernel may do in any order."""
+    for folder in partition_folders(disks):
+        for segment in segments(folder)[-1:] if chance.random() < 0.5 else []:
+            with contextlib.suppress(OSError), open(segment, "rb") as f:
+                os.fdatasync(f)
+
+
+def pretend_reboot(disks: list[str]) -> None:
+    for path in filter(os.path.exists, (os.path.join(disk, "boot-checkpoint") for disk in disks)):
+        overwrite(path, len("boot "), b"earlier")
 
 
 def spoil_segment(segment: str, how: str) -> None:

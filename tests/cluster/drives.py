@@ -19,12 +19,25 @@ def copy_folder(source: str, target: str) -> None:
     subprocess.run(["cp", "-a", "--sparse=always", source, target], stderr=subprocess.DEVNULL)  # a running node may remove files meanwhile
 
 
-class LoopDrive:
-    """ext4 on a loop device, which holds the data of the broker and of its controller."""
+def can_mount() -> bool:
+    try:
+        file_systems.enter_mount_namespace()
+        probe = file_systems.Disk("probe", 16, "ext4")
+    except file_systems.Unavailable as reason:
+        print("%s; the run cuts tails and injects errors instead" % reason)
+        return False
+    probe.unmount()
+    os.remove(probe.image)
+    return True
 
-    def __init__(self, daemon: Daemon) -> None:
+
+class LoopDrive:
+    """ext4 or XFS on a loop device, which holds the data of the broker and of its controller."""
+
+    def __init__(self, daemon: Daemon, kind: str = "ext4") -> None:
+        """The file system is mounted at daemon.dir, and holds daemon.disks[0]."""
         self.daemon, self.is_stalled = daemon, False
-        self.disk = file_systems.Disk(os.path.basename(daemon.dir), MEGABYTES, "ext4")
+        self.disk = file_systems.Disk(os.path.basename(daemon.dir), MEGABYTES, kind)
 
     def control(self, request: int, argument: int = 0) -> None:
         descriptor = os.open(self.disk.path, os.O_RDONLY)
@@ -89,7 +102,8 @@ class FolderDrive:
     def restore_power(self, chance: random.Random) -> None:
         for folder in disks.partition_folders(self.daemon.disks):
             if not os.path.basename(folder).startswith(self.synced_topic):
-                disks.lose_unsynced_tail(folder, chance)
+                disks.lose_unsynced_tail(folder, chance, self.synced_topic)
+        disks.pretend_reboot(self.daemon.disks)
 
     def fill(self) -> None:
         self.is_full = True
