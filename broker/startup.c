@@ -514,6 +514,8 @@ enum pst_status broker_join(struct broker *broker, struct buf *messages)
     completion_init(&start.ended);
     workers_submit(broker->api.control, &start.job);
     completion_wait(&start.ended);
+    if (start.status == PST_OK && broker->api.peers == NULL) /* spares the first producers a retry */
+        txn_watch_await(&broker->txn_watch);
     return start.status;
 }
 

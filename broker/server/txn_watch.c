@@ -20,6 +20,7 @@
 #define IDLE_PAUSE_MS  2500
 #define DOUBT_PAUSE_MS 250  /* the longest pause while a transaction is in doubt */
 #define OLD_TXN_MS     5000 /* from this age on, and this often, the watch asks about any transaction */
+#define SETTLE_WAIT_MS 2000
 #define PASS_BYTES_MAX (256u << 20)
 #define TXN_SCAN_BYTES (1u << 20)
 
@@ -318,6 +319,10 @@ static int64_t run_txn_pass(void *arg)
         partition_unref(pass.partitions[i]);
     free(pass.partitions);
     free(pass.txns);
+    if (watch->settle_by_ms != 0 && (!pass.has_doubts || now_ms >= watch->settle_by_ms)) {
+        watch->settle_by_ms = 0;
+        completion_signal(&watch->settled);
+    }
     watch->pause_ms = pass.has_doubts ? min_i64(2 * watch->pause_ms + 1, DOUBT_PAUSE_MS) : IDLE_PAUSE_MS;
     return clock_monotonic_us(&real_clock) + watch->pause_ms * 1000;
 }
@@ -325,7 +330,14 @@ static int64_t run_txn_pass(void *arg)
 enum pst_status txn_watch_start(struct txn_watch *watch, const struct api_env *api)
 {
     *watch = (struct txn_watch){.api = api, .ticker = {.tick = run_txn_pass, .arg = watch}};
+    watch->settle_by_ms = clock_monotonic_us(&real_clock) / 1000 + SETTLE_WAIT_MS;
+    completion_init(&watch->settled);
     return ticker_start(&watch->ticker, "txn-watch") ? PST_OK : PST_NOMEM;
+}
+
+void txn_watch_await(struct txn_watch *watch)
+{
+    completion_wait(&watch->settled);
 }
 
 void txn_watch_stop(struct txn_watch *watch)

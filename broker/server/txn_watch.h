@@ -4,6 +4,7 @@
 #define PENSTOCK_BROKER_SERVER_TXN_WATCH_H
 
 #include "broker/server/ticker.h"
+#include "common/os/completion.h"
 #include "common/status.h"
 
 struct api_env;
@@ -13,7 +14,9 @@ struct registry;
 struct txn_watch {
     const struct api_env *api;
     struct ticker ticker;
-    int64_t pause_ms; /* after the last pass */
+    struct completion settled;
+    int64_t settle_by_ms; /* monotonic; 0 once `settled` is signaled */
+    int64_t pause_ms;     /* after the last pass */
     int64_t
         full_pass_ms; /* the monotonic time of the next pass that includes transactions that are merely old */
 };
@@ -23,6 +26,8 @@ struct txn_watch {
 MUST_CHECK enum pst_status txn_watch_doubt_all(struct registry *registry);
 /* The coordinators must run from the start to the stop. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status txn_watch_start(struct txn_watch *watch, const struct api_env *api);
+/* Waits until no transaction is in doubt, for about two seconds at most. Call it once or never. */
+void txn_watch_await(struct txn_watch *watch);
 void txn_watch_stop(struct txn_watch *watch); /* does nothing if the watch has not started */
 
 #endif

@@ -147,7 +147,6 @@ def restore_and_judge(directory, steps):
     try:
         client = GroupClient(broker.port)
         patient(lambda: (ask(client, "ListTransactions", 0, {})["errorCode"],), "the transaction coordinator")
-        penstock(broker, "transactions", "hanging", "--older-than", "0s", "--execute")
         transactional = [Producer(client, "new-protocol"), Producer(client, "old-protocol", epochs=False)]
         expect_records(client, steps)
         for producer in transactional:

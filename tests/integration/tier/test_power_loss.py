@@ -176,7 +176,6 @@ class Trial:
     def check(self, may_lose_tail=False):
         """Returns the committed values of each topic."""
         Producer(self.broker.client(), "load")
-        self.broker.cli("transactions", "hanging", "--older-than", "0s", "--execute")
         for topic in TOPICS:
             self.check_records(topic, may_lose_tail)
         return [self.committed_values(topic) for topic in TOPICS]
