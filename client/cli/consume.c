@@ -1,30 +1,32 @@
 /* penstock consume: prints records from chosen partitions, or as a member of a group. */
 #include "client/cli/consume.h"
-#include "client/cli/core/when.h"
-#include "common/os/output.h"
-#include "protocol/error_codes.h"
+#include "client/cli/core/interrupt.h"
+#include "common/array.h"
+#include "common/hashmap.h"
+#include "common/text/regex.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define POLL_RECORDS 512
-#define POLL_MS      200
-
-static const char usage[] = "usage: penstock consume TOPIC [OPTION]...\n"
-                            "       penstock consume -G GROUP TOPIC... [OPTION]...\n"
-                            "       penstock consume --share GROUP TOPIC... [OPTION]...\n"
-                            "\n"
-                            "Prints the value of each record, followed by a newline, or with -J each record "
-                            "as a JSON object.  With -G\n"
-                            "it joins a consumer group and continues from the group's committed offsets.\n";
+static const char usage[] =
+    "usage: penstock consume TOPIC... [OPTION]...\n"
+    "       penstock consume -G GROUP TOPIC... [OPTION]...\n"
+    "       penstock consume --share GROUP TOPIC... [OPTION]...\n"
+    "\n"
+    "Prints the value of each record, followed by a newline, or with -J each record "
+    "as a JSON object.  With -G\n"
+    "it joins a consumer group and continues from the group's committed offsets.  It commits a record\n"
+    "once the reader of its output has taken it, and exits with 1 if a printed record is not committed.\n"
+    "A TOPIC that starts with ^ is a regular expression, which must match a topic's whole name.\n";
 
 static const char examples[] =
     "  penstock consume orders -o beginning -e             # all existing records\n"
     "  penstock consume orders -o -10 -e                   # the last ten of each partition\n"
     "  penstock consume orders -f '%p %o %k=%s\\n'\n"
+    "  penstock consume orders -p 0 -o 5:10 -e -f '%T{iso} %s{hex}\\n'   # offsets 5 to 9\n"
+    "  penstock consume orders '^pay.*' -f '%t %s\\n'\n"
     "  penstock consume orders -o s@-1h -e                 # the last hour\n"
     "  penstock consume orders -s auto -K ' '              # decode numbers, UUIDs, MessagePack\n"
     "  penstock consume orders -s value=avro -r http://127.0.0.1:8081\n"
@@ -32,34 +34,65 @@ static const char examples[] =
     "  penstock consume --share workers orders             # a queue: each record goes to one member\n"
     "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";
 
-static volatile sig_atomic_t interrupted;
-
-static void on_consume_interrupt(int signal_number)
+bool consume_add_name(struct consume *consume, const char *text)
 {
-    (void)signal_number;
-    interrupted = 1;
+    char reason[REGEX_ERROR_BYTES] = "out of memory";
+    struct regex *pattern = NULL;
+
+    for (size_t i = 0; i < consume->name_count; i++)
+        if (strcmp(consume->texts[i], text) == 0)
+            return true;
+    if (!ARRAY_RESERVE(consume->names, consume->name_capacity, consume->name_count + 1) ||
+        !ARRAY_RESERVE(consume->texts, consume->text_capacity, consume->name_count + 1) ||
+        (text[0] == '^' && regex_new(str_of(text), &pattern, reason) != PST_OK)) {
+        cli_error(&consume->cli, "%s: %s", text, reason);
+        return false;
+    }
+    consume->texts[consume->name_count] = text;
+    consume->names[consume->name_count++] = (struct consumed_name){.text = text, .pattern = pattern};
+    consume->has_pattern |= pattern != NULL;
+    return true;
 }
 
-void consume_catch_signals(bool is_member)
+bool consume_add_range(struct consume *consume, int64_t first, int64_t last)
 {
-    signal(SIGINT, on_consume_interrupt);
-    signal(SIGTERM, on_consume_interrupt);
-    if (is_member)
-        signal(SIGPIPE, SIG_IGN); /* the member must leave its group even if the reader has exited */
+    if (!ARRAY_RESERVE(consume->ranges, consume->range_capacity, consume->range_count + 1)) {
+        cli_error(&consume->cli, "out of memory");
+        return false;
+    }
+    consume->ranges[consume->range_count++] = (struct partition_range){first, last};
+    return true;
 }
 
-/* "e@WHEN" sets where to stop; any other value sets where to start. */
-static bool take_offset(void *arg, const char *value)
+static bool take_consumed_topic(void *consume, const char *value)
+{
+    return consume_add_name(consume, value);
+}
+
+static bool take_consumed_partitions(void *arg, const char *value)
 {
     struct consume *consume = arg;
-    if (!text_starts_with(value, "e@")) {
-        consume->start = value;
-        return true;
+    struct str list = str_of(value), item, start;
+    int64_t first, last;
+
+    while (str_next_item(&list, &item)) {
+        if (!str_next_part(&item, '-', &start) || !str_parse_i64(start, &first) ||
+            !str_parse_i64(str_is_null(item) ? start : item, &last) || last < first || last > INT32_MAX) {
+            cli_error(&consume->cli, "--partition %s: expected numbers or ranges, such as 0,2,4-7", value);
+            return false;
+        }
+        if (!consume_add_range(consume, first, last))
+            return false;
     }
-    if (when_parse(value + 2, &consume->stop_ms))
-        return true;
-    cli_error(&consume->cli, "-o %s: expected e@" WHEN_FORMS, value);
-    return false;
+    return true;
+}
+
+static bool take_short_uncommitted(void *cli, const char *value)
+{
+    (void)value;
+    cli_error(cli, "-u adds the records of open and aborted transactions, unlike kcat's -u; write "
+                   "--uncommitted, or omit it: the output is never held back");
+    return cli_set(cli, "isolation.level", "read_uncommitted");
 }
 
 static bool take_deserializer(void *arg, const char *value)
@@ -70,26 +103,28 @@ static bool take_deserializer(void *arg, const char *value)
 }
 
 static const struct cli_flag flags[] = {
-    {'t', "topic", "TOPIC", CLI_TEXT(struct consume, topic), NULL, "the same as the TOPIC argument"},
-    {'G', "group", "GROUP", CLI_TEXT(struct consume, group), NULL,
-     "join this consumer group; a topic that starts with ^ is a pattern"},
+    {'t', "topic", "TOPIC", CLI_CALL(take_consumed_topic), NULL, "the same as a TOPIC argument"},
+    {'G', "group", "GROUP", CLI_TEXT(struct consume, group), NULL, "join this consumer group"},
     {0, "share", "GROUP", CLI_TEXT(struct consume, share), NULL,
      "join this share group, in which each record goes to one member; -e exits when the group has no lag"},
     {0, "ack", "HOW", CLI_TEXT(struct consume, ack), NULL,
      "with --share: accept (default), release or reject each record once the reader has taken it"},
-    {'p', "partition", "N", CLI_NUMBER(struct consume, partition, 0, INT32_MAX), NULL,
-     "read only this partition (default: all)"},
-    {'o', "offset", "WHERE", CLI_CALL(take_offset), NULL,
-     "start at beginning, end (default), N, -N (N before the end) or s@WHEN, or stop at e@WHEN. WHEN is "
-     "2024-05-01T13:00, -1h or milliseconds since 1970. With -G only beginning or end, for partitions "
-     "without a "
-     "committed offset"},
+    {'p', "partition", "LIST", CLI_CALL(take_consumed_partitions), NULL,
+     "read only these partitions, such as 0,2,4-7 (default: all, also those that are added later)"},
+    {'o', "offset", "WHERE", CLI_CALL(consume_take_offset), NULL,
+     "start at beginning, end (default), stored, N, -N (N before the end) or s@WHEN; stop before :N, :end or "
+     "e@WHEN; "
+     "or both, as in 5:10. WHEN is 2024-05-01T13:00, -1h or milliseconds since 1970. With -G, beginning and "
+     "end "
+     "apply only to partitions without a committed offset"},
     {'c', "count", "N", CLI_NUMBER(struct consume, count, 1, INT64_MAX), NULL, "exit after N records"},
     {'e', "exit", NULL, CLI_SWITCH(struct consume, exit_at_end), NULL,
      "exit when the end of every partition is reached"},
     {'f', "format", "FORMAT", CLI_TEXT(struct consume, printer.format), NULL,
-     "%t topic, %p partition, %o offset, %T timestamp, %k key, %s value, %K and %S their lengths (-1: null), "
-     "%R value length as 4 bytes, %h headers, %% percent, and the escapes \\n \\r \\t \\0 \\xNN"},
+     "%t topic, %p partition, %o offset, %T timestamp, %k key, %s or %v value, %K and %S their lengths (-1: "
+     "null), "
+     "%R value length as 4 bytes, %h headers, %% percent, and the escapes \\n \\r \\t \\0 \\xNN. "
+     "{hex} or {base64} may follow %k, %s and %h. %T{iso} and %T{strftime:%H:%M} are dates in UTC"},
     {'K', "key-delimiter", "S", CLI_TEXT(struct consume, printer.key_delimiter), NULL,
      "print the key and S before the value"},
     {'D', "delimiter", "S", CLI_TEXT(struct consume, printer.delimiter), NULL,
@@ -108,236 +143,70 @@ static const struct cli_flag flags[] = {
      "with --proto: the message in the values, or TOPIC=NAME,... for several topics"},
     {0, "key-message", "NAME", CLI_TEXT(struct consume, deserializers.messages[RECORD_KEY]), NULL,
      "with --proto: the message in the keys"},
-    {'u', "uncommitted", NULL, CLI_SETTING("isolation.level", "read_uncommitted"), NULL,
+    {0, "uncommitted", NULL, CLI_SETTING("isolation.level", "read_uncommitted"), NULL,
      "include records of open and aborted transactions"},
+    {'u', "uncommitted", NULL, CLI_CALL(take_short_uncommitted), NULL, NULL},
 };
 
-/* Returns false after printing an error. */
-static bool assign_consumer(struct consume *consume)
+static int configure_consume(struct consume *consume)
 {
-    struct pst_error error;
+    struct cli *cli = &consume->cli;
+    int code = consume->group != NULL ? consume_configure_group(consume) : consume_read_start(consume);
+    bool has_group_id = pst_config_get(cli->config, "group.id")[0] != '\0';
 
-    if (pst_consumer_assign(consume->consumer, consume->assigned, consume->assigned_count, &error) == 0)
-        return true;
-    cli_report_error(&consume->cli, "assign", &error);
-    return false;
-}
-
-/* ---- reading ---- */
-
-static void end_part(struct consume *consume, struct consumed_partition *part)
-{
-    consume->ended_count += !part->ended;
-    part->ended = true;
-}
-
-/* Reports records that were deleted before they were read: otherwise a copy would lack them unnoticed. */
-static void report_offset_gap(const struct consume *consume, const struct consumed_partition *part,
-                              int64_t offset)
-{
-    int64_t low;
-
-    if (consume->cli.quiet || part->next < 0 || offset == part->next)
-        return;
-    if (offset < part->next)
-        cli_error(
-            &consume->cli,
-            "%s %d: the log ends below offset %lld, so it was truncated or recreated; continuing at %lld",
-            part->topic, part->partition, (long long)part->next, (long long)offset);
-    else if (pst_consumer_bounds(consume->consumer, part->topic, part->partition, &low, NULL, NULL, NULL) ==
-                 0 &&
-             low > part->next) /* otherwise compaction or a transaction marker caused the gap */
-        cli_error(&consume->cli,
-                  "%s %d: offsets %lld to %lld were skipped, because the log now starts at %lld", part->topic,
-                  part->partition, (long long)part->next, (long long)offset - 1, (long long)low);
-}
-
-/* An open transaction holds back all later records, so the partition may look shorter than it is. */
-static void report_open_transaction(const struct consume *consume, struct consumed_partition *part)
-{
-    int64_t high, stable;
-
-    if (consume->cli.quiet || !consume->exit_at_end || part->ended ||
-        strcmp(pst_config_get(consume->cli.config, "isolation.level"), "read_committed") != 0 ||
-        pst_consumer_bounds(consume->consumer, part->topic, part->partition, NULL, &high, &stable, NULL) !=
-            0 ||
-        stable < 0 || stable >= high || stable >= part->stop)
-        return;
-    cli_error(&consume->cli,
-              "%s %d: offsets %lld to %lld are not shown, because the transaction at offset %lld is still "
-              "open; -u shows them",
-              part->topic, part->partition, (long long)stable, (long long)high - 1, (long long)stable);
-}
-
-static void report_poll_error(const struct consume *consume, const struct pst_message *about,
-                              const struct pst_error *error)
-{
-    cli_report_error(&consume->cli, "consume", error);
-    if ((error->code == KAFKA_CORRUPT_MESSAGE || error->code == PST_ERR_CORRUPT) && about->topic != NULL)
-        cli_error(&consume->cli,
-                  "%s %d is damaged at offset %lld; on the broker, penstock dump --verify shows the damage",
-                  about->topic, about->partition, (long long)about->offset);
-}
-
-/* All records belong to one partition. Returns false if memory runs out. */
-static bool print_consumed(struct consume *consume, const struct pst_message *messages, size_t count)
-{
-    struct consumed_partition *part = consume_find_part(consume, messages[0].topic, messages[0].partition);
-
-    if (part != NULL) {
-        report_offset_gap(consume, part, messages[0].offset);
-        part->next = messages[count - 1].offset + 1;
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (part != NULL && messages[i].offset >= part->stop) {
-            end_part(consume, part);
-            return true;
-        }
-        printer_write(&consume->printer, &messages[i]);
-        if (consume->group != NULL && part != NULL &&
-            !output_tracker_note(&consume->tracker, part->id, messages[i].offset))
-            return false;
-        consume->printed++;
-        consume->printed_bytes += messages[i].key_bytes + messages[i].value_bytes;
-    }
-    return true;
-}
-
-/* Must be called before the next poll, which may commit the records of this one. Returns false if the
- * output cannot be written. */
-static bool write_consumed(struct consume *consume, size_t count)
-{
-    if (consume->group == NULL)
-        return (count == POLL_RECORDS && ferror(stdout) == 0) || output_flush(); /* main reports the error */
-    if (output_tracker_write(&consume->tracker))
-        return true;
-    if (errno != EPIPE) /* EPIPE only means that the reader has exited */
-        cli_error(&consume->cli, "standard output could not be written: %s", strerror(errno));
-    return false;
-}
-
-static bool is_done(const struct consume *consume)
-{
-    return interrupted || (consume->count > 0 && consume->printed >= consume->count) ||
-           (consume->exit_at_end && consume->part_count > 0 && consume->ended_count == consume->part_count);
-}
-
-static int read_all(struct consume *consume)
-{
-    struct pst_message messages[POLL_RECORDS];
-    struct pst_error error;
-    int64_t active_us = cli_now_us();
-
-    while (!is_done(consume)) {
-        size_t room = POLL_RECORDS;
-        size_t count = 0;
-        pst_err_t code;
-
-        if (consume->count > 0 && consume->count - consume->printed < (int64_t)room)
-            room = (size_t)(consume->count - consume->printed);
-        code = pst_consumer_poll_batch(consume->consumer, POLL_MS, messages, room, &count, &error);
-        if (code == PST_ERR_PARTITION_EOF) {
-            struct consumed_partition *part =
-                consume_find_part(consume, messages[0].topic, messages[0].partition);
-
-            if (part != NULL) {
-                report_offset_gap(consume, part, messages[0].offset);
-                part->next = messages[0].offset;
-                report_open_transaction(consume, part);
-                end_part(consume, part);
-            }
-        } else if (code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && consume->group == NULL &&
-                   !consume->exit_at_end) {
-            consume->topic_gone = true; /* a new topic with this name will be read too */
-        } else if (code != 0 && code != PST_ERR_TIMED_OUT) {
-            report_poll_error(consume, &messages[0], &error);
-            return CLI_FAILED;
-        }
-        if (count > 0 && !print_consumed(consume, messages, count)) {
-            pst_consumer_seek(consume->consumer, messages[0].topic, messages[0].partition, messages[0].offset,
-                              NULL);
-            cli_error(&consume->cli, "out of memory");
-            return CLI_FAILED;
-        }
-        if (!write_consumed(consume, count) || !consume_watch_topics(consume, count == 0))
-            return CLI_FAILED;
-        cli_progress_show(&consume->progress, (uint64_t)consume->printed, consume->printed_bytes,
-                          (uint64_t)consume->printed, (uint64_t)consume->count);
-        if (count > 0)
-            active_us = cli_now_us();
-        else if (consume->idle_ms > 0 && cli_now_us() - active_us >= consume->idle_ms * 1000)
-            break;
-    }
-    return CLI_OK;
-}
-
-/* Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
-static int prepare_consume(struct consume *consume)
-{
-    struct pst_error error;
-    int code = CLI_OK;
-
-    if (consume->group == NULL && consume->topic == NULL && consume->cli.argc > 0) {
-        consume->topic = *consume->cli.argv++;
-        consume->cli.argc--;
-    }
-    if (consume->group != NULL)
-        code = consume_configure_group(consume);
-    else if (consume->topic == NULL)
-        return cli_usage(&consume->cli, "no topic given");
-    else if (consume->cli.argc > 0)
-        return cli_usage(&consume->cli, "%s: reading several topics requires -G GROUP", consume->cli.argv[0]);
-    else
-        code = consume_read_start(consume);
-    consume->names = &consume->topic;
-    consume->name_count = 1;
     if (code != CLI_OK)
         return code;
+    if (consume->group == NULL)
+        cli_warn_of_unused_settings(
+            cli, has_group_id ? CLI_MEMBER_SETTINGS : CLI_MEMBER_SETTINGS "," CLI_COMMIT_SETTINGS,
+            "without -G");
+    consume->commits =
+        has_group_id && strcasecmp(pst_config_get(cli->config, "enable.auto.commit"), "true") == 0;
     /* If retention deletes unread records, continue at the log start instead of skipping to the end. */
-    if (consume->group == NULL && !cli_has_setting(&consume->cli, "auto.offset.reset") &&
-        !cli_set(&consume->cli, "auto.offset.reset", "earliest"))
+    if (consume->group == NULL && !cli_has_setting(cli, "auto.offset.reset") &&
+        !cli_set(cli, "auto.offset.reset", "earliest"))
         return CLI_FAILED;
-    if (!cli_set(&consume->cli, "enable.partition.eof", "true") || !cli_connect(&consume->cli) ||
-        (consume->group == NULL && !consume_choose(consume)))
-        return CLI_FAILED;
-    if (pst_consumer_new(consume->cli.client, &consume->consumer, &error) != 0) {
-        cli_report_error(&consume->cli, "consumer", &error);
-        code = CLI_FAILED;
-    }
-    return code;
+    return cli_override(cli, "enable.partition.eof", "true", "on this command") &&
+                   cli_override(cli, "enable.auto.offset.store", "false", "on this command")
+               ? CLI_OK
+               : CLI_FAILED;
 }
 
 static int run_consume(struct consume *consume)
 {
-    int code = prepare_consume(consume);
+    struct pst_error error = {PST_ERR_NO_MEMORY, "out of memory"};
+    int code = configure_consume(consume);
 
     if (code != CLI_OK)
         return code;
-    if (consume->group != NULL) {
-        if (!output_tracker_open(&consume->tracker)) {
-            cli_error(&consume->cli, "out of memory");
-            return CLI_FAILED;
-        }
-        consume->printer.out = consume->tracker.out;
-    }
-    if (!(consume->group != NULL ? consume_subscribe(consume) : assign_consumer(consume)))
+    if (!cli_connect(&consume->cli))
         return CLI_FAILED;
-    consume_catch_signals(consume->group != NULL);
+    consume->parts = hashmap_new();
+    if (consume->parts == NULL || pst_consumer_new(consume->cli.client, &consume->consumer, &error) != 0) {
+        cli_report_error(&consume->cli, "consumer", &error);
+        return CLI_FAILED;
+    }
+    if (!consume_check_topics(consume) || (consume->group != NULL && !consume_subscribe(consume)))
+        return CLI_FAILED;
+    interrupt_catch();
+    if (consume->group != NULL || consume->commits)
+        signal(SIGPIPE, SIG_IGN); /* it must commit and leave its group even if the reader has exited */
     if (!isatty(STDOUT_FILENO))
         cli_progress_start(&consume->progress, &consume->cli);
-    code = read_all(consume);
-    if (consume->group != NULL && !output_tracker_drain(&consume->tracker))
-        consume_rewind_unread(consume);
+    code = consume_read(consume);
     cli_progress_end(&consume->progress);
-    return code;
+    return !consume->commits || consume_close(consume) ? code : CLI_FAILED;
 }
 
-static const struct cli_syntax syntax = {
-    .command = "consume", .usage = usage, .examples = examples, CLI_FLAGS(flags)};
+static const struct cli_syntax syntax = {.command = "consume",
+                                         .usage = usage,
+                                         .examples = examples,
+                                         CLI_FLAGS(flags),
+                                         .repeatable = "topic,partition,offset,decode"};
 
 int cli_consume(int argc, char **argv)
 {
-    struct consume consume = {.partition = -1, .stop_ms = -1, .printer = {.out = stdout, .delimiter = "\\n"}};
+    struct consume consume = {0};
     int code;
 
     /* Hide aborted records, unless -u or -X overrides this. */
@@ -348,25 +217,47 @@ int cli_consume(int argc, char **argv)
     return consume_run_and_free(&consume, code);
 }
 
-int consume_run_and_free(struct consume *consume, int code)
+static int prepare_consume(struct consume *consume)
 {
-    consume->printer.json = consume->cli.json;
-    if (code == CLI_OK)
-        code = deserializers_open(&consume->deserializers, &consume->cli);
+    int code;
+
+    for (int i = 0; i < consume->cli.argc; i++)
+        if (!consume_add_name(consume, consume->cli.argv[i]))
+            return CLI_USAGE;
+    if (consume->name_count == 0)
+        return cli_usage(&consume->cli, "no topic given");
+    cli_warn_of_unused_settings(&consume->cli, CLI_PRODUCER_SETTINGS, "on a consumer");
+    if (!printer_open(&consume->printer, &consume->cli))
+        return CLI_FAILED;
+    output_tracker_open(&consume->tracker, &consume->cli);
+    code = deserializers_open(&consume->deserializers, &consume->cli);
     if (consume->deserializers.cli != NULL)
         consume->printer.deserializers = &consume->deserializers;
+    return code;
+}
+
+int consume_run_and_free(struct consume *consume, int code)
+{
+    struct consumed_partition *part;
+
     if (code == CLI_OK)
-        code = consume->share != NULL || consume->ack != NULL ? consume_share(consume, &interrupted)
-                                                              : run_consume(consume);
+        code = prepare_consume(consume);
+    if (code == CLI_OK)
+        code = consume->share != NULL || consume->ack != NULL ? consume_share(consume) : run_consume(consume);
     if (code == CLI_OK && consume->deserializers.failures > 0)
         code = CLI_FAILED;
     deserializers_close(&consume->deserializers);
     pst_consumer_free(consume->consumer);
-    while (consume->part_count > 0)
-        consume_remove_part(consume, consume->parts);
+    for (size_t cursor = 0; (part = consume_next_part(consume, &cursor)) != NULL;)
+        free(part);
+    hashmap_free(consume->parts);
+    for (size_t i = 0; i < consume->name_count; i++)
+        regex_free(consume->names[i].pattern);
+    free(consume->names);
+    free(consume->texts);
+    free(consume->ranges);
     output_tracker_close(&consume->tracker);
-    free(consume->assigned);
-    free(consume->parts);
+    printer_close(&consume->printer);
     cli_end(&consume->cli);
     return code;
 }

@@ -1,4 +1,5 @@
-/* Shared by the files of `penstock consume`. */
+/* Shared by the files of `penstock consume`.  Main thread.  Unless a comment says otherwise, a function
+ * returns false or NULL after printing an error, and an int is an exit status. */
 #ifndef PENSTOCK_CLIENT_CLI_CONSUME_H
 #define PENSTOCK_CLIENT_CLI_CONSUME_H
 
@@ -7,86 +8,136 @@
 #include "client/cli/records/deserializers.h"
 #include "client/cli/records/printer.h"
 
-#include <signal.h>
+#define CONSUME_POLL_MS 200
 
-/* A partition being read. */
+/* A topic or a pattern from the command line. */
+struct consumed_name {
+    const char *text;
+    struct regex *pattern; /* NULL for a topic */
+    bool is_missing;       /* and the user knows it */
+};
+
+/* A partition that is read, or was.  It lives until the command ends. */
 struct consumed_partition {
-    uint64_t id; /* unique for each assignment of the partition */
-    char *topic;
     int32_t partition;
-    int64_t next;   /* offset of the next record; -1: not known yet */
-    int64_t stop;   /* first offset not to print; INT64_MAX: no limit */
-    int64_t unread; /* first offset that was printed but that the reader did not take; -1: none */
-    bool ended;
+    bool assigned, ended;
+    int64_t stop; /* first offset not to print; INT64_MAX: no limit */
+
+    /* only if the command commits */
+    uint32_t generation; /* changes when the reading starts anew, so that older output is not committed */
+    int64_t first, next; /* the offsets that this generation has printed; -1: none */
+    int64_t taken;       /* the offset after the last record that the reader took; -1: none */
+    int64_t last_ms;     /* the timestamp of the last printed record */
+    bool resumes;       /* it was revoked before the reader had taken its records; see consume_skip_printed */
+    int64_t resumed_at; /* the first offset that was polled since; -1: none */
+
+    char topic[];
 };
 
 struct consume {
     struct cli cli;
     struct printer printer;
     struct deserializers deserializers;
-    const char *topic;
-    const char *group; /* NULL: none */
-    const char *share; /* the share group; NULL: none */
-    const char *ack;   /* NULL: not given */
-    int64_t partition; /* -1: all */
-    const char *start; /* NULL: not given */
+    struct consumed_name *names;
+    const char **texts; /* of the names */
+    size_t name_count, name_capacity, text_capacity;
+    bool has_pattern;
+    struct partition_range {
+        int64_t first, last;
+    } * ranges; /* of -p; none: all partitions */
+    size_t range_count, range_capacity;
+    const char *group;    /* NULL: none */
+    const char *share;    /* the share group; NULL: none */
+    const char *ack;      /* NULL: not given */
+    const char *start;    /* NULL: not given */
+    char range_start[32]; /* the START of -o START:END */
     enum { FROM_OFFSET, FROM_BEFORE_END, FROM_TIME } from;
     int64_t from_value; /* an offset (or PST_OFFSET_*), a record count, or milliseconds since 1970 */
-    int64_t stop_ms;    /* -1: none */
-    int64_t count;      /* 0: no limit */
-    int64_t idle_ms;    /* the reading ends after this time without a record; 0: never */
+    enum { UNTIL_STOPPED, UNTIL_OFFSET, UNTIL_TIME } until;
+    int64_t until_value; /* an offset, or milliseconds since 1970 (or PST_TIME_LATEST) */
+    int64_t count;       /* 0: no limit */
+    int64_t idle_ms;     /* the reading ends after this time without a record; 0: never */
     bool exit_at_end;
-    const char *const *names; /* topics that are read, or a pattern */
-    size_t name_count;
-    bool missing_reported; /* a missing topic has been reported */
-    bool topic_gone;       /* without a group: the topic was deleted, and fetching has stopped */
-    int64_t silent_us;     /* time of the last record, or of the last check for the topics */
+
     struct pst_consumer *consumer;
-    struct pst_assignment *assigned;
-    size_t assigned_count;
-    struct output_tracker tracker; /* the printer's output when consuming in a group */
-    struct consumed_partition *parts;
-    size_t part_count;
-    size_t ended_count;
-    uint64_t part_ids; /* the last ID given to a partition */
+    bool commits;
+    bool has_joined;                        /* the group has made an assignment, which may be empty */
+    bool has_read;                          /* a poll has returned a record, or the end of a partition */
+    bool is_skipping;                       /* the last poll returned only records that were printed before */
+    bool has_failed;                        /* in a callback, which has printed the error */
+    int64_t topic_check_us, spare_check_us; /* when each is due */
+    size_t partition_total;                 /* of the topics, at the last check */
+    struct output_tracker tracker;
+    struct hashmap *parts;
+    size_t assigned_count, ended_count;
     struct cli_progress progress;
     int64_t printed;
     uint64_t printed_bytes;
 };
 
-/* Runs the command if `code`, the result of parsing its flags, is CLI_OK. Frees all that `consume` owns, and
- * returns the exit status. */
+/* Returns whether only a signal ends the command. */
+static inline bool consume_is_endless(const struct consume *consume)
+{
+    return !consume->exit_at_end && consume->until == UNTIL_STOPPED && consume->count == 0 &&
+           consume->idle_ms == 0;
+}
+
+/* consume.c: the command line. */
+
+/* Runs the command if `code`, the result of parsing its flags, is CLI_OK.  Frees all that `consume` owns. */
 int consume_run_and_free(struct consume *consume, int code);
+/* Adds a topic, or a pattern that starts with ^.  `text` is borrowed. */
+bool consume_add_name(struct consume *consume, const char *text);
+bool consume_add_range(struct consume *consume, int64_t first, int64_t last);
 
-/* Returns NULL if this consumer does not read the partition. */
-struct consumed_partition *consume_find_part(struct consume *consume, const char *topic, int32_t partition);
-/* Returns false after printing an error. */
-bool consume_add_part(struct consume *consume, const char *topic, int32_t partition);
-void consume_remove_part(struct consume *consume, struct consumed_partition *part);
+/* consume_read.c: polling and printing. */
 
-/* Configures the client as a group member from the command line. Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
-int consume_configure_group(struct consume *consume);
-/* Returns false after printing an error. */
-bool consume_subscribe(struct consume *consume);
-/* Reports subscribed topics that do not exist, because the member would wait forever on a misspelt name.
- * Returns false if -e is given and none of the topics exists. */
+int consume_read(struct consume *consume);
+
+/* consume_topics.c: the topics and their partitions. */
+
+/* Finds or adds the partition. */
+struct consumed_partition *consume_part(struct consume *consume, const char *topic, int32_t partition);
+void consume_set_part(struct consume *consume, struct consumed_partition *part, bool assigned, bool ended);
+/* Iterates from *cursor = 0.  Returns NULL at the end. */
+struct consumed_partition *consume_next_part(const struct consume *consume, size_t *cursor);
+/* Returns whether the command line names the topic. */
+bool consume_wants_topic(const struct consume *consume, const char *topic, bool internal);
+/* Reports missing topics.  Without a group, it also assigns the partitions that are not read yet.  Sets
+ * topic_check_us to the time of the next call. */
 bool consume_check_topics(struct consume *consume);
-/* Call after each poll, with `silent` set if the poll returned no records. After a few silent seconds,
- * checks again whether the topics exist. Returns false if -e is given and all of them were deleted. */
-bool consume_watch_topics(struct consume *consume, bool silent);
-/* Seeks back to the records that were printed but not read from the pipe, so that the group does not
- * commit them. */
-void consume_rewind_unread(struct consume *consume);
 
-/* Makes SIGINT and SIGTERM end the reading. */
-void consume_catch_signals(bool is_member);
-/* Runs the whole command for --share until *interrupted is set. Returns the exit status. */
-int consume_share(struct consume *consume, const volatile sig_atomic_t *interrupted);
+/* consume_start.c: where a consumer without a group starts and stops. */
 
-/* Parses -o for a consumer without a group. Returns CLI_OK or CLI_USAGE. */
+/* Takes the value of -o. */
+bool consume_take_offset(void *arg, const char *value);
 int consume_read_start(struct consume *consume);
-/* Chooses the partitions and the start and stop offsets from -p and -o, for a consumer without a group.
- * Returns false after printing an error. */
-bool consume_choose(struct consume *consume);
+/* Starts to read these partitions.  -o replaces their offsets, unless they were created after the command
+ * started. */
+bool consume_assign(struct consume *consume, struct pst_assignment *partitions, size_t count, bool are_new);
+
+/* consume_group.c: membership and commits. */
+
+int consume_configure_group(struct consume *consume);
+bool consume_subscribe(struct consume *consume);
+/* Remembers the record that was just printed. */
+void consume_track(struct consume *consume, struct consumed_partition *part,
+                   const struct pst_message *message);
+/* A partition that comes back after a rebalance starts at its committed offset, so it would repeat the
+ * records that were in the pipe.  Returns how many of these polled records to leave out.  `count` is 0 at the
+ * partition's end. Sets is_skipping if the caller must ignore the whole poll. */
+size_t consume_skip_printed(struct consume *consume, struct consumed_partition *part,
+                            const struct pst_message *messages, size_t count);
+/* Lets the library commit the records that the reader has taken since the last call.  Returns their number.
+ */
+size_t consume_mark_taken(struct consume *consume);
+/* Returns true, and says so, if the group has given every partition to other members. */
+bool consume_is_spare(struct consume *consume);
+/* Commits and leaves the group.  Fails unless every printed record is committed. */
+bool consume_close(struct consume *consume);
+
+/* consume_share.c: the whole command for --share. */
+
+int consume_share(struct consume *consume);
 
 #endif

@@ -1,13 +1,14 @@
 /* penstock consume as a member of a share group. It acknowledges a record only when the reader of standard
  * output has taken it. */
 #include "client/cli/consume.h"
+#include "client/cli/core/interrupt.h"
 #include "protocol/error_codes.h"
 
-#include <errno.h>
+#include <signal.h>
 #include <string.h>
 
 #define SHARE_RECORDS_MAX 512
-#define SHARE_POLL_MS     200
+#define RENEW_MS          1000
 /* It takes more records at a time while the reader needs less than this for them, and otherwise fewer. So a
  * slow reader does not hold records that other members could work on. */
 #define QUICK_READER_US   100000
@@ -16,7 +17,7 @@ struct share_reader {
     struct consume *consume;
     struct pst_share_consumer *consumer;
     enum pst_acknowledgement ack;
-    const volatile sig_atomic_t *interrupted;
+    bool has_failed; /* to acknowledge a record */
     bool may_renew;
     struct pst_share_message messages[SHARE_RECORDS_MAX];
     size_t count;
@@ -27,13 +28,12 @@ static int configure_share_reader(struct share_reader *reader)
 {
     struct consume *consume = reader->consume;
     const char *ack = consume->ack == NULL ? "accept" : consume->ack;
-    size_t count = (size_t)consume->cli.argc;
 
     if (consume->share == NULL)
         return cli_usage(&consume->cli, "--ack needs --share GROUP");
-    if (consume->group != NULL || consume->partition >= 0)
+    if (consume->group != NULL || consume->range_count > 0)
         return cli_usage(&consume->cli, "-G and -p cannot be used with --share");
-    if (consume->start != NULL || consume->stop_ms >= 0)
+    if (consume->start != NULL || consume->until != UNTIL_STOPPED)
         return cli_usage(
             &consume->cli,
             "-o cannot be used with --share; set the group's position first, as in: penstock groups "
@@ -41,24 +41,20 @@ static int configure_share_reader(struct share_reader *reader)
             consume->share);
     if (strcmp(pst_config_get(consume->cli.config, "isolation.level"), "read_committed") != 0)
         return cli_usage(&consume->cli,
-                         "with --share, the group's setting share.isolation.level replaces -u");
+                         "with --share, the group's setting share.isolation.level replaces --uncommitted");
     if (strcmp(ack, "accept") != 0 && strcmp(ack, "release") != 0 && strcmp(ack, "reject") != 0)
         return cli_usage(&consume->cli, "--ack is accept, release or reject, not %s", ack);
     reader->ack = ack[0] == 'a'                 ? PST_ACK_ACCEPT
                   : strcmp(ack, "release") == 0 ? PST_ACK_RELEASE
                                                 : PST_ACK_REJECT;
-    if (consume->topic != NULL) /* argv has room, because -t came from it */
-        consume->cli.argv[count++] = (char *)(uintptr_t)consume->topic;
-    if (count == 0)
-        return cli_usage(&consume->cli, "no topic given");
-    consume->names = (const char *const *)consume->cli.argv;
-    consume->name_count = count;
-    for (size_t i = 0; i < count; i++)
-        if (consume->names[i][0] == '^')
+    cli_warn_of_unused_settings(
+        &consume->cli, CLI_COMMIT_SETTINGS "," CLI_MEMBER_SETTINGS ",auto.offset.reset", "with --share");
+    for (size_t i = 0; i < consume->name_count; i++)
+        if (consume->texts[i][0] == '^')
             return cli_usage(&consume->cli, "%s: a share group cannot subscribe to a pattern",
-                             consume->names[i]);
-    return cli_set(&consume->cli, "group.id", consume->share) &&
-                   cli_set(&consume->cli, "allow.auto.create.topics", "false")
+                             consume->texts[i]);
+    return cli_override(&consume->cli, "group.id", consume->share, "with --share") &&
+                   cli_override(&consume->cli, "allow.auto.create.topics", "false", "with --share")
                ? CLI_OK
                : CLI_USAGE;
 }
@@ -73,7 +69,7 @@ static bool is_share_queue_empty(const struct consume *consume)
         return false; /* the next poll reports an error that lasts */
     for (size_t i = 0; i < found->count; i++) {
         for (size_t k = 0; k < consume->name_count; k++) {
-            if (strcmp(found->offsets[i].topic, consume->names[k]) != 0)
+            if (strcmp(found->offsets[i].topic, consume->texts[k]) != 0)
                 continue;
             has_any = true;
             is_empty &= found->offsets[i].lag == 0;
@@ -86,20 +82,22 @@ static bool is_share_queue_empty(const struct consume *consume)
 /* Returns how many records the reader has not taken yet. */
 static size_t acknowledge_taken_records(struct share_reader *reader)
 {
-    size_t unread;
+    size_t taken;
 
-    output_tracker_unread(&reader->consume->tracker, &unread);
-    while (reader->acknowledged + unread < reader->count)
+    output_tracker_taken(&reader->consume->tracker, &taken);
+    while (taken-- > 0)
         pst_share_acknowledge(reader->consumer, &reader->messages[reader->acknowledged++], reader->ack, NULL);
-    return unread;
+    return reader->count - reader->acknowledged;
 }
 
 static void commit_share_records(struct share_reader *reader)
 {
     struct pst_error error;
 
-    if (pst_share_commit(reader->consumer, CLI_TIMEOUT_MS, &error) != 0)
-        cli_report_error(&reader->consume->cli, "acknowledge", &error);
+    if (pst_share_commit(reader->consumer, CLI_TIMEOUT_MS, &error) == 0)
+        return;
+    cli_report_error(&reader->consume->cli, "acknowledge", &error);
+    reader->has_failed = true;
 }
 
 /* A group may forbid renewals. Then they fail, and so would all acknowledgements that are sent with them. */
@@ -115,27 +113,25 @@ static void renew_share_records(struct share_reader *reader)
 static bool pass_share_records(struct share_reader *reader)
 {
     struct consume *consume = reader->consume;
-    bool has_reader = true;
+    struct output_tracker *tracker = &consume->tracker;
 
     reader->acknowledged = 0;
     reader->may_renew = true;
     for (size_t i = 0; i < reader->count; i++) {
-        const struct pst_message *record = &reader->messages[i].record;
-
-        printer_write(&consume->printer, record);
-        if (!output_tracker_note(&consume->tracker, 0, record->offset)) {
-            cli_error(&consume->cli, "out of memory");
-            return false;
-        }
+        printer_write(&consume->printer, &reader->messages[i].record, &tracker->out);
+        output_tracker_note(tracker, (struct output_tracker_record){0});
         consume->printed++;
     }
-    if (!output_tracker_write(&consume->tracker) &&
-        errno != EPIPE) /* EPIPE only means that the reader has exited */
-        cli_error(&consume->cli, "standard output could not be written: %s", strerror(errno));
     for (;;) {
-        has_reader = output_tracker_drain(&consume->tracker);
-        if (acknowledge_taken_records(reader) == 0 || !has_reader || *reader->interrupted)
-            return has_reader;
+        output_tracker_drain(tracker, RENEW_MS);
+        if (acknowledge_taken_records(reader) == 0 || tracker->failed)
+            return !tracker->failed;
+        if (interrupt_signal() != 0)
+            output_tracker_discard(tracker);
+        if (interrupt_signal() != 0 && output_tracker_write(tracker, 0)) {
+            cli_error(&consume->cli, "the reader has not taken the last records, so they were released");
+            return false;
+        }
         renew_share_records(reader);
     }
 }
@@ -145,7 +141,7 @@ static int read_share_records(struct share_reader *reader)
     struct consume *consume = reader->consume;
     size_t room = 1;
 
-    while (!*reader->interrupted && (consume->count == 0 || consume->printed < consume->count)) {
+    while (interrupt_signal() == 0 && (consume->count == 0 || consume->printed < consume->count)) {
         struct pst_error error;
         int64_t began_us;
         pst_err_t code;
@@ -153,13 +149,15 @@ static int read_share_records(struct share_reader *reader)
         if (consume->count > 0 && consume->count - consume->printed < (int64_t)room)
             room = (size_t)(consume->count - consume->printed);
         code =
-            pst_share_poll(reader->consumer, SHARE_POLL_MS, reader->messages, room, &reader->count, &error);
+            pst_share_poll(reader->consumer, CONSUME_POLL_MS, reader->messages, room, &reader->count, &error);
         if (code == PST_ERR_TIMED_OUT && consume->exit_at_end && is_share_queue_empty(consume))
             break;
         if (code == PST_ERR_TIMED_OUT)
             continue;
         if (code != 0) {
             cli_report_error(&consume->cli, "consume", &error);
+            if (consume->printed > 0 && consume_is_endless(consume) && !pst_err_is_fatal(code))
+                continue;
             return CLI_FAILED;
         }
         began_us = cli_now_us();
@@ -173,9 +171,9 @@ static int read_share_records(struct share_reader *reader)
     return CLI_OK;
 }
 
-int consume_share(struct consume *consume, const volatile sig_atomic_t *interrupted)
+int consume_share(struct consume *consume)
 {
-    struct share_reader reader = {.consume = consume, .interrupted = interrupted};
+    struct share_reader reader = {.consume = consume};
     struct pst_error error = {PST_ERR_NO_MEMORY, "out of memory"};
     int code = configure_share_reader(&reader);
 
@@ -183,20 +181,19 @@ int consume_share(struct consume *consume, const volatile sig_atomic_t *interrup
         return code;
     if (!cli_connect(&consume->cli) || !consume_check_topics(consume))
         return CLI_FAILED;
-    if (!output_tracker_open(&consume->tracker) ||
-        pst_share_consumer_new(consume->cli.client, &reader.consumer, &error) != 0 ||
-        pst_share_subscribe(reader.consumer, consume->names, consume->name_count, &error) != 0) {
+    if (pst_share_consumer_new(consume->cli.client, &reader.consumer, &error) != 0 ||
+        pst_share_subscribe(reader.consumer, consume->texts, consume->name_count, &error) != 0) {
         cli_report_error(&consume->cli, "subscribe", &error);
         pst_share_consumer_free(reader.consumer);
         return CLI_FAILED;
     }
-    consume->printer.out = consume->tracker.out;
-    consume_catch_signals(true);
+    interrupt_catch();
+    signal(SIGPIPE, SIG_IGN); /* the member must leave its group even if the reader has exited */
     code = read_share_records(&reader);
     if (consume->printed > 0 && pst_share_consumer_close(reader.consumer, CLI_TIMEOUT_MS, &error) != 0) {
         cli_report_error(&consume->cli, "acknowledge", &error);
         code = CLI_FAILED;
     }
     pst_share_consumer_free(reader.consumer);
-    return code;
+    return reader.has_failed ? CLI_FAILED : code;
 }

@@ -450,7 +450,7 @@ static int examine(struct doctor *doctor)
 {
     struct pst_error error;
 
-    if (pst_client_new(doctor->cli.config, &doctor->cli.client, &error) != 0) {
+    if (cli_new_client(&doctor->cli, &error) != 0) {
         report_step(doctor, false, "settings", "%s", error.text);
         return CLI_FAILED;
     }

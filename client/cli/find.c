@@ -23,6 +23,7 @@ struct find_command {
     int64_t from;
     int64_t count;
     struct printer printer;
+    struct buf text; /* of one record */
 
     char *field;
     const char *value;
@@ -168,7 +169,13 @@ static bool print_found_records(struct find_command *find, int32_t partition)
         while (code == 0 && message.offset < find->offsets[i])
             code = pst_consumer_poll(find->consumer, CLI_TIMEOUT_MS, &message, &error);
         if (code == 0 && message.offset == find->offsets[i]) {
-            printer_write(&find->printer, &message);
+            buf_reset(&find->text);
+            printer_write(&find->printer, &message, &find->text);
+            if (find->text.status != PST_OK) {
+                cli_error(&find->cli, "out of memory");
+                return false;
+            }
+            fwrite(buf_view(&find->text).at, 1, find->text.length, stdout);
             find->printed++;
         }
     }
@@ -232,8 +239,7 @@ int cli_find(int argc, char **argv)
 {
     static const struct cli_syntax syntax = {
         .command = "find", .usage = usage, .examples = examples, CLI_FLAGS(flags)};
-    struct find_command find = {
-        .partition = -1, .count = INT64_MAX, .printer = {.out = stdout, .delimiter = "\\n"}};
+    struct find_command find = {.partition = -1, .count = INT64_MAX};
     int code;
 
     /* Hide aborted records, unless -u or -X overrides this. */
@@ -241,11 +247,13 @@ int cli_find(int argc, char **argv)
     if (find.cli.config != NULL)
         cli_set(&find.cli, "isolation.level", "read_committed");
     code = cli_read(&find.cli, &syntax, argc, argv, &find);
-    find.printer.json = find.cli.json;
+    buf_init(&find.text, SIZE_MAX / 4);
     if (find.printer.format == NULL && !find.cli.json)
         find.printer.format = "%p\\t%o\\t%s\\n";
     if (code == CLI_OK)
-        code = run_find(&find);
+        code = printer_open(&find.printer, &find.cli) ? run_find(&find) : CLI_FAILED;
+    printer_close(&find.printer);
+    buf_free(&find.text);
     pst_consumer_free(find.consumer);
     free(find.field);
     cli_end(&find.cli);

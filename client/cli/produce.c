@@ -2,10 +2,13 @@
 #include "client/cli/produce.h"
 
 #include "client/cli/core/escape.h"
+#include "client/cli/core/interrupt.h"
 #include "client/cli/core/lines.h"
 #include "client/cli/core/print.h"
 #include "client/cli/core/when.h"
+#include "client/cli/produce_offsets.h"
 #include "client/cli/records/json_record.h"
+#include "client/cli/records/scanner.h"
 #include "client/cli/records/serializers.h"
 #include "common/buf.h"
 #include "protocol/error_codes.h"
@@ -23,7 +26,7 @@
 #define CHECKED_BYTES_MAX 4096 /* later topics of -J are not checked */
 
 static const char usage[] =
-    "usage: penstock produce -t TOPIC [OPTION]... [FILE]...\n"
+    "usage: penstock produce TOPIC [OPTION]... [FILE]...\n"
     "       penstock produce -J [-t TOPIC] [OPTION]... [FILE]...\n"
     "\n"
     "Sends each line of standard input as a record, or each FILE as one record (- stands for the lines of\n"
@@ -38,12 +41,12 @@ static const char usage[] =
     "The first record that does not match its schema ends the command.\n"
     "\n"
     "The command exits when the broker has acknowledged every record, with status 1 if a record was not\n"
-    "delivered.  After Ctrl-C it still delivers what it has read.  With -X transactional.id=NAME all "
-    "records\n"
-    "form one transaction.\n";
+    "delivered.  After Ctrl-C it still delivers the complete lines that it has read.  With\n"
+    "the setting transactional.id, all records form one transaction.\n";
 
 static const char examples[] =
-    "  echo hello | penstock produce -t greetings\n"
+    "  echo hello | penstock produce greetings\n"
+    "  echo 'ann 00ff' | penstock produce users -f '%k %s{hex}\\n' --offsets\n"
     "  penstock produce -t users -K : < users.txt         # key:value lines\n"
     "  penstock produce -t photos picture.jpg             # a file is a record\n"
     "  echo remind | penstock produce -t orders.later --delay 15m   # needs penstock.deliver.to\n"
@@ -51,13 +54,6 @@ static const char examples[] =
     "  echo '{\"id\":7}' | penstock produce -t bills -s value=avro -r http://127.0.0.1:9644/registry\n"
     "  penstock consume orders -o beginning -e -J > backup\n"
     "  penstock produce -J < backup                       # appends every record again\n";
-
-static volatile sig_atomic_t interrupted; /* the signal's number */
-
-static void on_produce_interrupt(int signal_number)
-{
-    interrupted = signal_number;
-}
 
 struct produce {
     struct cli cli;
@@ -72,11 +68,16 @@ struct produce {
     char schedule[48]; /* the header of --delay or --deliver-at as NAME=VALUE; empty: none */
     bool null_empty;
     bool lines;
+    const char *input_format; /* -f; NULL: none */
+    struct scanner scanner;
+    bool prints_offsets;
+    struct produce_offsets offsets;
     struct json_record json;
     struct serializers serializers;
     struct line_format *format; /* NULL: the flags give the format */
     bool keyless_reported;
     bool odd_time_reported;
+    bool tombstone_reported;
     bool has_several_partitions; /* the last topic that topic_is_there has looked up */
     struct buf checked;          /* the topics that topic_is_there has seen, separated by commas */
     struct pst_producer *producer;
@@ -119,7 +120,7 @@ static bool set_partition(void *arg, const char *value)
     struct produce *produce = arg;
     produce->partition_chosen = true;
     produce->partition = PST_PARTITION_ANY;
-    return strcmp(value, "any") == 0 ||
+    return strcmp(value, "any") == 0 || strcmp(value, "-1") == 0 ||
            cli_number(&produce->cli, "--partition", value, 0, INT32_MAX, &produce->partition);
 }
 
@@ -178,14 +179,20 @@ static bool take_serializer(void *arg, const char *value)
 }
 
 static const struct cli_flag flags[] = {
-    {'t', "topic", "TOPIC", CLI_TEXT(struct produce, topic), NULL, "the topic to send to"},
+    {'t', "topic", "TOPIC", CLI_TEXT(struct produce, topic), NULL,
+     "the topic to send to; all arguments are then FILEs"},
     {'p', "partition", "N", CLI_CALL(set_partition), NULL,
      "the partition, or any (default): chosen by key, sticky without a key"},
-    {'k', "key", "KEY", CLI_TEXT(struct produce, key), NULL, "the key of every record"},
+    {'k', "key", "KEY", CLI_TEXT(struct produce, key), NULL,
+     "the key of every record, or with -K of the lines without one"},
     {'K', "key-delimiter", "S", CLI_CALL(take_key_delimiter), NULL,
      "split each line at S into key and value; S may use the escapes \\t \\n \\r \\0 \\xNN"},
     {'D', "delimiter", "S", CLI_CALL(take_record_delimiter), NULL,
      "records end with S, and nothing else is removed: -D '\\n' keeps a CR"},
+    {'f', "format", "FORMAT", CLI_TEXT(struct produce, input_format), NULL,
+     "read records as consume -f prints them, such as '%k %s{base64}\\n' or '%R%s'; %o skips a field"},
+    {'O', "offsets", NULL, CLI_SWITCH(struct produce, prints_offsets), NULL,
+     "print the topic, partition and offset of each delivered record, and its number in the input"},
     {'H', "header", "NAME=VALUE", CLI_CALL(add_header), NULL, "a header for every record; may be repeated"},
     {0, "delay", "DURATION", CLI_CALL(take_produce_delay), NULL,
      "deliver each record this much later to the topic that TOPIC's penstock.deliver.to names"},
@@ -222,6 +229,8 @@ static void produce_delivered(const struct pst_delivery *delivery, void *arg)
 {
     struct produce *produce = arg;
 
+    if (delivery->code == 0 && produce->prints_offsets)
+        produce_offsets_add(&produce->offsets, delivery);
     if (delivery->code == 0)
         return;
     produce->failed++;
@@ -236,17 +245,18 @@ static bool send_record(struct produce *produce, const struct pst_record *record
 {
     struct pst_error error;
 
-    if (pst_produce(produce->producer, record, NULL, &error) != 0) {
+    if (pst_produce(produce->producer, record, (void *)(uintptr_t)(produce->sent + 1), &error) != 0) {
         cli_report_error(&produce->cli, "record refused", &error);
         advise_on_permission(error.code, record->topic);
-        if (error.code == PST_ERR_UNKNOWN_PARTITION && produce->cli.json && !produce->partition_chosen)
+        if (error.code == PST_ERR_UNKNOWN_PARTITION && !produce->partition_chosen)
             fputs("With -p any, the record's key chooses an existing partition.\n", stderr);
         return false;
     }
     produce->sent++;
     produce->sent_bytes += record->key_bytes + record->value_bytes;
-    cli_progress_show(&produce->progress, produce->sent, produce->sent_bytes, produce->read_bytes,
-                      produce->input_bytes);
+    if (produce->progress.shown)
+        cli_progress_show(&produce->progress, produce->sent, produce->sent_bytes, produce->read_bytes,
+                          produce->input_bytes);
     return true;
 }
 
@@ -291,16 +301,16 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
                send_record(produce, &produce->format->record);
     if (delimiter.at == NULL)
         return send_parts(produce, lines, str_of(produce->key), line);
-    found = memmem(line.at, line.length, delimiter.at, delimiter.length);
+    found = lines_find(line, delimiter);
     if (found != NULL)
         return send_parts(produce, lines, str_of_bytes(line.at, (size_t)(found - line.at)),
                           str_of_bytes(found + delimiter.length,
                                        line.length - (size_t)(found - line.at) - delimiter.length));
-    if (!produce->keyless_reported && !produce->cli.quiet) /* warn only once, because there may be millions */
+    if (produce->key == NULL && !produce->keyless_reported && !produce->cli.quiet)
         cli_error(&produce->cli, "%s, line %llu: no key delimiter; such lines are sent without a key",
                   lines->name, (unsigned long long)lines->number);
     produce->keyless_reported = true;
-    return send_parts(produce, lines, str_null(), line);
+    return send_parts(produce, lines, str_of(produce->key), line);
 }
 
 /* Checks each topic once, and says so if the broker is going to create it.  Without this check the first
@@ -344,17 +354,9 @@ static void warn_of_odd_time(struct produce *produce, const struct lines *lines,
         lines->name, (unsigned long long)lines->number, (long long)ms);
 }
 
-static bool send_json(struct produce *produce, const struct lines *lines, char *line, size_t length)
+/* Sends a record of -J or -f.  -t and -p override its fields. */
+static bool send_parsed(struct produce *produce, const struct lines *lines, struct pst_record *record)
 {
-    struct pst_record *record = &produce->json.record;
-
-    if (json_record_is_blank(line, length))
-        return true;
-    if (!json_record_read(&produce->json, line, length)) {
-        cli_error(&produce->cli, "%s, line %llu: %s", lines->name, (unsigned long long)lines->number,
-                  produce->json.problem);
-        return false;
-    }
     warn_of_odd_time(produce, lines, record->timestamp_ms);
     if (produce->topic != NULL)
         record->topic = produce->topic;
@@ -369,55 +371,148 @@ static bool send_json(struct produce *produce, const struct lines *lines, char *
            encode_and_send(produce, lines, record);
 }
 
-static bool send_lines(struct produce *produce, FILE *input, const char *name)
+static bool send_json(struct produce *produce, const struct lines *lines, char *line, size_t length)
 {
-    struct lines lines = {.cli = &produce->cli, .file = input, .name = name, .delimiter = produce->delimiter};
+    struct pst_record *record = &produce->json.record;
+
+    if (json_record_is_blank(line, length))
+        return true;
+    if (!json_record_read(&produce->json, line, length)) {
+        cli_error(&produce->cli, "%s, line %llu: %s", lines->name, (unsigned long long)lines->number,
+                  produce->json.problem);
+        return false;
+    }
+    if (produce->json.lacks_value && !produce->tombstone_reported && !produce->cli.quiet)
+        cli_error(&produce->cli, "%s, line %llu: no value; such lines are sent as tombstones", lines->name,
+                  (unsigned long long)lines->number);
+    produce->tombstone_reported |= produce->json.lacks_value;
+    return send_parsed(produce, lines, record);
+}
+
+/* The flags supply the fields that the format lacks. */
+static bool send_scanned(struct produce *produce, const struct lines *lines, enum scanner_result result)
+{
+    struct pst_record *record = &produce->scanner.record;
+
+    if (result != SCANNER_DONE) {
+        cli_error(&produce->cli, "%s, %s %llu: %s", lines->name, produce->scanner.by_line ? "line" : "record",
+                  (unsigned long long)lines->number,
+                  result == SCANNER_INVALID ? produce->scanner.problem : "the input ends within this record");
+        return false;
+    }
+    if (produce->key != NULL) {
+        record->key = produce->key;
+        record->key_bytes = strlen(produce->key);
+    }
+    if (produce->header_count > 0) {
+        record->headers = produce->headers;
+        record->header_count = produce->header_count;
+    }
+    if (produce->null_empty && record->key_bytes == 0)
+        record->key = NULL;
+    if (produce->null_empty && record->value_bytes == 0)
+        record->value = NULL;
+    return send_parsed(produce, lines, record);
+}
+
+static bool send_lines(struct produce *produce, struct lines *lines)
+{
     enum lines_result result = LINES_END;
     uint64_t before = produce->read_bytes;
     bool sent = true;
-    size_t length;
+    size_t length, used;
     char *line;
 
-    while (sent && !interrupted && (result = lines_next(&lines, &line, &length)) == LINES_MORE) {
-        produce->read_bytes = before + lines.bytes;
-        sent = produce->cli.json ? send_json(produce, &lines, line, length)
-                                 : send_line(produce, &lines, str_of_bytes(line, length));
+    while (sent && (result = lines_next(lines, &line, &length)) == LINES_MORE) {
+        produce->read_bytes = before + lines->bytes;
+        if (produce->cli.json)
+            sent = send_json(produce, lines, line, length);
+        else if (produce->input_format != NULL)
+            sent = send_scanned(produce, lines, scanner_read(&produce->scanner, line, length, &used));
+        else
+            sent = send_line(produce, lines, str_of_bytes(line, length));
     }
-    lines_free(&lines);
     return sent && result != LINES_FAILED;
 }
 
-#define FILE_RECORD_BYTES_MAX (1u << 30)
+/* For a format of -f whose records are not lines. */
+static bool send_framed_records(struct produce *produce, struct lines *lines)
+{
+    enum lines_result result = lines_read_more(lines);
+
+    while (result == LINES_MORE || (result == LINES_END && lines->unread_bytes > 0)) {
+        size_t used = 0;
+        enum scanner_result scanned =
+            scanner_read(&produce->scanner, lines->unread, lines->unread_bytes, &used);
+
+        if (scanned == SCANNER_INCOMPLETE && result == LINES_MORE) {
+            result = lines_read_more(lines);
+            continue;
+        }
+        lines_take(lines, used);
+        produce->read_bytes += used;
+        if (!send_scanned(produce, lines, scanned))
+            return false;
+    }
+    return result != LINES_FAILED;
+}
+
+/* Reads to the end, because pipes and the files in /proc do not report their size. */
+static bool send_whole_file(struct produce *produce, struct lines *lines)
+{
+    enum lines_result result;
+    struct stat info;
+
+    if (fstat(fileno(lines->file), &info) == 0 && info.st_size > LINES_RECORD_BYTES_MAX) {
+        cli_error(&produce->cli, "%s: too large for one record; -l sends its lines", lines->name);
+        return false;
+    }
+    while ((result = lines_read_more(lines)) == LINES_MORE)
+        continue;
+    if (result != LINES_END)
+        return result == LINES_INTERRUPTED;
+    produce->read_bytes += lines->unread_bytes;
+    return send_parts(produce, lines, str_of(produce->key), str_of_bytes(lines->unread, lines->unread_bytes));
+}
+
+/* Returns whether more reports will come. */
+static bool print_delivered_offsets(void *arg)
+{
+    struct produce *produce = arg;
+
+    return produce->prints_offsets &&
+           produce_offsets_print(&produce->offsets) + produce->failed < produce->sent;
+}
+
+static bool is_one_record(const struct produce *produce, const char *name)
+{
+    return strcmp(name, "-") != 0 && !produce->lines && !produce->cli.json && produce->input_format == NULL;
+}
 
 static bool send_file(struct produce *produce, const char *name)
 {
-    bool is_input = strcmp(name, "-") == 0;
-    FILE *file = is_input ? NULL : fopen(name, "rb");
-    struct stat info;
-    char *content = NULL;
-    bool sent = false;
+    bool is_input = strcmp(name, "-") == 0, sent;
+    struct lines lines = {.cli = &produce->cli,
+                          .file = is_input ? stdin : fopen(name, "rb"),
+                          .name = is_input ? "standard input" : name,
+                          .delimiter = produce->delimiter,
+                          .before_wait = print_delivered_offsets,
+                          .arg = produce};
 
-    if (is_input)
-        return send_lines(produce, stdin, "standard input");
-    if (file == NULL || fstat(fileno(file), &info) != 0) {
-        cli_error(&produce->cli, "%s: %s", name, strerror(errno));
-    } else if (S_ISDIR(info.st_mode)) {
-        cli_error(&produce->cli, "%s: %s", name, strerror(EISDIR));
-    } else if (produce->lines || produce->cli.json) {
-        sent = send_lines(produce, file, name);
-    } else if (info.st_size > FILE_RECORD_BYTES_MAX) {
-        cli_error(&produce->cli, "%s: too large for one record; -l sends its lines", name);
-    } else if ((content = malloc((size_t)info.st_size + 1)) != NULL &&
-               fread(content, 1, (size_t)info.st_size, file) == (size_t)info.st_size) {
-        produce->read_bytes += (uint64_t)info.st_size;
-        sent = send_parts(produce, &(struct lines){.name = name}, str_of(produce->key),
-                          str_of_bytes(content, (size_t)info.st_size));
-    } else {
-        cli_error(&produce->cli, "%s: cannot be read", name);
+    if (lines.file == NULL) {
+        cli_error(&produce->cli, "%s: %s%s", name, strerror(errno),
+                  produce->topic == NULL ? "; give a new topic with -t" : "");
+        return false;
     }
-    free(content);
-    if (file != NULL)
-        fclose(file);
+    if (is_one_record(produce, name))
+        sent = send_whole_file(produce, &lines);
+    else if (produce->input_format != NULL && !produce->scanner.by_line)
+        sent = send_framed_records(produce, &lines);
+    else
+        sent = send_lines(produce, &lines);
+    if (!is_input)
+        fclose(lines.file);
+    lines_free(&lines);
     return sent;
 }
 
@@ -437,15 +532,6 @@ static void measure_input(struct produce *produce)
         bytes += (uint64_t)info.st_size;
     }
     produce->input_bytes = bytes;
-}
-
-/* The first signal stops reading, and the second ends the program. */
-static void catch_interrupts(void)
-{
-    struct sigaction action = {.sa_handler = on_produce_interrupt, .sa_flags = (int)SA_RESETHAND};
-
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
 }
 
 /* Returns false after printing an error. */
@@ -474,6 +560,62 @@ static bool end_produce_transaction(struct produce *produce, bool commit)
     return false;
 }
 
+/* Returns CLI_OK or CLI_USAGE. */
+static int open_input_format(struct produce *produce)
+{
+    if (produce->cli.json || produce->key_delimiter.at != NULL || produce->delimiter.at != NULL)
+        return cli_usage(&produce->cli,
+                         "-J, -K and -D cannot be used with -f, which describes the whole record");
+    if (!scanner_open(&produce->scanner, produce->input_format))
+        return cli_usage(&produce->cli, "-f: %s", produce->scanner.problem);
+    if (produce->key != NULL && scanner_has(&produce->scanner, 'k'))
+        return cli_usage(&produce->cli, "-k cannot be used with a format that has %%k");
+    if (produce->header_count > 0 && scanner_has(&produce->scanner, 'h'))
+        return cli_usage(&produce->cli,
+                         "-H, --delay and --deliver-at cannot be used with a format that has %%h");
+    return CLI_OK;
+}
+
+static bool input_names_topics(const struct produce *produce)
+{
+    return produce->cli.json || scanner_has(&produce->scanner, 't');
+}
+
+/* Without -t, the first argument is the topic, or a file if the records name their topics.  If the file
+ * system contradicts that, the argument counts as a topic only if the topic exists.  So neither a forgotten
+ * topic nor a misspelt file creates a topic. */
+static void take_topic_argument(struct produce *produce)
+{
+    struct cli *cli = &produce->cli;
+    const struct pst_topics *found = NULL;
+    bool is_file, is_topic;
+    const char *name;
+    struct stat info;
+
+    if (produce->topic != NULL || cli->argc == 0 || strcmp(cli->argv[0], "-") == 0)
+        return;
+    name = cli->argv[0];
+    is_file = stat(name, &info) == 0 && !S_ISDIR(info.st_mode);
+    is_topic = is_file != input_names_topics(produce) &&
+               pst_describe_topics(cli->client, &name, 1, CLI_TIMEOUT_MS, &found, NULL) == 0 &&
+               found->count == 1 && found->topics[0].code == 0;
+    pst_result_free(found);
+    if (is_topic || (!is_file && !input_names_topics(produce))) {
+        produce->topic = *cli->argv++;
+        cli->argc--;
+    }
+}
+
+static void warn_of_unused_delimiters(const struct produce *produce)
+{
+    for (int i = 0; i < produce->cli.argc; i++)
+        if (!is_one_record(produce, produce->cli.argv[i]))
+            return;
+    if (produce->cli.argc > 0 && (produce->key_delimiter.at != NULL || produce->delimiter.at != NULL))
+        cli_error(&produce->cli,
+                  "-K and -D have no effect, because each file is one record; -l splits the files");
+}
+
 /* Rejects conflicting or missing flags. Returns CLI_OK or CLI_USAGE. */
 static int check_options(const struct produce *produce)
 {
@@ -485,8 +627,8 @@ static int check_options(const struct produce *produce)
          produce->delimiter.at != NULL || produce->header_count > 0))
         return cli_usage(&produce->cli, "-k, -K, -D, -H and -Z cannot be used with -J, where each line has "
                                         "its own key, value and headers");
-    if (produce->topic == NULL && !produce->cli.json)
-        return cli_usage(&produce->cli, "no topic: give -t TOPIC");
+    if (produce->topic == NULL && produce->cli.argc == 0 && !input_names_topics(produce))
+        return cli_usage(&produce->cli, "no topic given");
     return CLI_OK;
 }
 
@@ -539,21 +681,38 @@ static bool is_changed_offset_ambiguous(const struct produce *produce)
     return false;
 }
 
+/* Connects, and checks the command line and the topic.  Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
+static int prepare_produce(struct produce *produce)
+{
+    int code = check_options(produce);
+
+    if (code != CLI_OK)
+        return code;
+    if (!cli_connect(&produce->cli))
+        return CLI_FAILED;
+    take_topic_argument(produce);
+    if (produce->topic == NULL && !input_names_topics(produce))
+        return cli_usage(&produce->cli, "%s is a file and not a topic; give -t TOPIC", produce->cli.argv[0]);
+    if (produce->topic == NULL && produce->schedule[0] != '\0')
+        return cli_usage(&produce->cli, "--delay and --deliver-at need -t TOPIC");
+    warn_of_unused_delimiters(produce);
+    if (!topic_is_there(produce, produce->topic) || !topic_can_schedule(produce))
+        return CLI_FAILED;
+    if (is_changed_offset_ambiguous(produce))
+        return cli_usage(&produce->cli,
+                         "an offset names a waiting record only within its partition; give -p N");
+    return CLI_OK;
+}
+
 static int run_produce(struct produce *produce)
 {
     bool in_transaction = pst_config_get(produce->cli.config, "transactional.id")[0] != '\0';
-    int code = check_options(produce);
+    int code = prepare_produce(produce);
     struct pst_error error;
     bool sent = true;
 
     if (code != CLI_OK)
         return code;
-    if (!cli_connect(&produce->cli) || !topic_is_there(produce, produce->topic) ||
-        !topic_can_schedule(produce))
-        return CLI_FAILED;
-    if (is_changed_offset_ambiguous(produce))
-        return cli_usage(&produce->cli,
-                         "an offset names a waiting record only within its partition; give -p N");
     if (pst_producer_new(produce->cli.client, produce_delivered, produce, &produce->producer, &error) != 0) {
         cli_report_error(&produce->cli, "producer", &error);
         return CLI_FAILED;
@@ -563,17 +722,20 @@ static int run_produce(struct produce *produce)
         return CLI_FAILED;
     }
     measure_input(produce);
-    catch_interrupts();
-    cli_progress_start(&produce->progress, &produce->cli);
+    interrupt_catch();
+    signal(SIGPIPE, SIG_IGN); /* the records must be delivered even if the reader of the output has exited */
+    if (!produce->prints_offsets || !isatty(STDOUT_FILENO))
+        cli_progress_start(&produce->progress, &produce->cli);
     if (produce->cli.argc == 0)
-        sent = send_lines(produce, stdin, "standard input");
-    for (int i = 0; i < produce->cli.argc && sent && !interrupted; i++)
+        sent = send_file(produce, "-");
+    for (int i = 0; i < produce->cli.argc && sent && interrupt_signal() == 0; i++)
         sent = send_file(produce, produce->cli.argv[i]);
     while (pst_producer_flush(produce->producer, CLI_TIMEOUT_MS, &error) != 0)
         continue; /* delivery.timeout.ms limits the wait */
+    print_delivered_offsets(produce);
     cli_progress_end(&produce->progress);
     if (in_transaction)
-        sent = end_produce_transaction(produce, sent && produce->failed == 0 && !interrupted);
+        sent = end_produce_transaction(produce, sent && produce->failed == 0 && interrupt_signal() == 0);
     pst_producer_free(produce->producer);
     if (produce->failed > 0)
         cli_error(&produce->cli, "%llu of %llu records were not delivered",
@@ -596,11 +758,14 @@ int produce_formatted_lines(const struct cli *cli, struct line_format *format)
     code = run_produce(&produce);
     buf_free(&produce.checked);
     cli_disconnect(&produce.cli);
-    return interrupted ? 128 + interrupted : code;
+    return interrupt_signal() != 0 ? 128 + interrupt_signal() : code;
 }
 
-static const struct cli_syntax syntax = {
-    .command = "produce", .usage = usage, .examples = examples, CLI_FLAGS(flags)};
+static const struct cli_syntax syntax = {.command = "produce",
+                                         .usage = usage,
+                                         .examples = examples,
+                                         CLI_FLAGS(flags),
+                                         .repeatable = "header,encode"};
 
 int cli_produce(int argc, char **argv)
 {
@@ -608,19 +773,32 @@ int cli_produce(int argc, char **argv)
     int code = cli_read(&produce.cli, &syntax, argc, argv, &produce);
 
     buf_init(&produce.checked, CHECKED_BYTES_MAX);
+    produce_offsets_open(&produce.offsets, produce.cli.json);
+    if (code == CLI_OK)
+        cli_warn_of_unused_settings(
+            &produce.cli, CLI_FETCH_SETTINGS "," CLI_MEMBER_SETTINGS "," CLI_COMMIT_SETTINGS ",group.id",
+            "on a producer");
+    if (code == CLI_OK && produce.input_format != NULL)
+        code = open_input_format(&produce);
     if (code == CLI_OK)
         code = serializers_open(&produce.serializers, &produce.cli);
     if (code == CLI_OK)
         code = run_produce(&produce);
+    if (produce.offsets.incomplete) {
+        cli_error(&produce.cli, "out of memory, so some offsets were not printed");
+        code = CLI_FAILED;
+    }
+    produce_offsets_close(&produce.offsets);
+    scanner_free(&produce.scanner);
     serializers_close(&produce.serializers);
     buf_free(&produce.checked);
     free((char *)(uintptr_t)produce.key_delimiter.at);
     free((char *)(uintptr_t)produce.delimiter.at);
     json_record_free(&produce.json);
     cli_end(&produce.cli);
-    if (interrupted) { /* die from the signal, so that a shell loop stops too */
-        signal(interrupted, SIG_DFL);
-        raise(interrupted);
+    if (interrupt_signal() != 0) { /* die from the signal, so that a shell loop stops too */
+        signal(interrupt_signal(), SIG_DFL);
+        raise(interrupt_signal());
     }
     return code;
 }

@@ -43,7 +43,8 @@ _penstock()
     local before=${COMP_WORDS[COMP_CWORD - 1]} words names=
 
     case "$command ${COMP_WORDS[2]}" in
-        "topics create" | "produce "* | "configs "* | "cluster "* | "perf "* | "dump "* | "recover "* | "certs "* | "restore "* | "bucket "* | \
+        "produce "*) [ "$COMP_CWORD" -gt 2 ] || [[ $word == */* ]] || names=topics ;;
+        "topics create" | "configs "* | "cluster "* | "perf "* | "dump "* | "recover "* | "certs "* | "restore "* | "bucket "* | \
             "acls "* | "quotas "* | "profiles "* | "transactions "* | "users add") ;;
         "groups "*) names=groups ;;
         "users "*) names=users ;;
@@ -66,7 +67,7 @@ _penstock()
     elif [[ $before == -* && $before != *=* ]]; then
         names= # the flag's value
     elif [ "$COMP_CWORD" -eq 2 ]; then # a verb, as in "topics list", if the command has verbs
-        words=$("$program" "$command" --help 2>/dev/null | sed -nE "s/^(usage:|      ) penstock $command ([a-z-]+).*/\2/p")
+        words=$("$program" "$command" --help 2>/dev/null | sed -nE "s/^(usage:|      ) penstock $command ([a-z][a-z-]*).*/\2/p")
         [ -z "$words" ] || names=
     elif [ "$command" = acls ]; then
         _penstock_acls

@@ -14,11 +14,13 @@ void cli_error(const struct cli *cli, const char *format, ...)
 {
     va_list arguments;
 
+    flockfile(stderr);
     fprintf(stderr, "penstock %s: ", cli->command);
     va_start(arguments, format);
     cli_vprintf(stderr, format, arguments);
     va_end(arguments);
     fputc('\n', stderr);
+    funlockfile(stderr);
 }
 
 void cli_hint(const struct cli *cli, const char *text)
@@ -77,12 +79,14 @@ void cli_report_code(const struct cli *cli, pst_err_t code, const char *text, co
 {
     va_list arguments;
 
+    flockfile(stderr);
     fprintf(stderr, "penstock %s: ", cli->command);
     va_start(arguments, format);
     cli_vprintf(stderr, format, arguments);
     va_end(arguments);
     cli_printf(stderr, ": %s (%s)\n", text != NULL ? text : pst_err_text(code), pst_err_name(code));
     fputs(advice_for(code), stderr);
+    funlockfile(stderr);
 }
 
 void cli_report_error(const struct cli *cli, const char *what, const struct pst_error *error)

@@ -43,6 +43,9 @@ struct cli_syntax {
     const char *without; /* letters of the common flags that the command rejects (P: --profile); NULL: none */
     const struct cli_verb *verbs; /* ends with a NULL name; NULL if the command has no verbs */
     bool is_kafka_tool;           /* the common flags have Kafka's names, and no flag has a letter */
+    /* The long names of the flags whose values add up.  Repeating another causes a warning, unless this is
+     * NULL. */
+    const char *repeatable;
 };
 
 /* The state that every subcommand has, including the common flags. */
@@ -53,13 +56,17 @@ struct cli {
     struct pst_client *client; /* created by cli_connect */
     bool json;                 /* -J */
     bool quiet;                /* -q */
+    int verbosity;             /* how often -v was given */
     bool help;                 /* -h */
     bool broker_named;         /* -b */
     char address_source[256];  /* the flag, variable or file that gave bootstrap.servers */
     /* the command's own flags that were given, one bit per row of syntax->flags */
     uint64_t given;
-    struct cli_watcher *watcher; /* see connect.c */
-    char **keys;                 /* keys of the client settings that -X and -F set */
+    struct event_log *events; /* created by cli_connect */
+    struct cli_key {
+        char *name;   /* never an alias */
+        bool is_flag; /* it came from -X */
+    } * keys;         /* the client settings that -X and -F set */
     int key_count;
     int argc; /* the arguments that are not flags */
     char **argv;
@@ -73,7 +80,7 @@ struct cli_command {
 
 extern const struct cli_command cli_commands[]; /* ends with a NULL name */
 
-/* Parses the common flags (-b, -F, --profile, -X, -J, -q, -t, -h) into `cli`, and the command's own flags
+/* Parses the common flags (-b, -F, --profile, -X, -J, -q, -v, -t, -h) into `cli`, and the command's own flags
  * into `arg`. Other arguments, and everything after "--", are collected in cli->argv. Returns CLI_OK if the
  * command should run; otherwise an error or the help has been printed. cli->config must be NULL or an
  * existing configuration, whose settings are kept. */
@@ -98,10 +105,30 @@ bool cli_load_settings(struct cli *cli, const char *path);
 bool cli_load_profile(struct cli *cli, const char *name);
 /* Returns whether -X, -F or a profile has set this key. */
 bool cli_has_setting(const struct cli *cli, const char *key);
+/* Returns the value of a numeric client setting. */
+int64_t cli_setting_number(const struct cli *cli, const char *key);
+/* Warns of each key in this list that -X has set.  Files are exempt, because several commands share them.
+ * `when` completes the message "... has no effect". */
+void cli_warn_of_unused_settings(const struct cli *cli, const char *keys, const char *when);
+#define CLI_PRODUCER_SETTINGS                                                                                \
+    "acks,batch.size,buffer.memory,compression.type,compression.level,compression.gzip.level,compression."   \
+    "lz4.level,"                                                                                             \
+    "compression.zstd.level,delivery.timeout.ms,enable.idempotence,linger.ms,max.request.size,partitioner,"  \
+    "retries,transaction.timeout.ms,transactional.id"
+#define CLI_FETCH_SETTINGS                                                                                   \
+    "auto.offset.reset,check.crcs,enable.partition.eof,fetch.max.bytes,fetch.max.wait.ms,fetch.min.bytes,"   \
+    "isolation.level,max.partition.fetch.bytes,max.poll.interval.ms"
+#define CLI_MEMBER_SETTINGS                                                                                  \
+    "group.instance.id,group.protocol,group.remote.assignor,heartbeat.interval.ms,"                          \
+    "partition.assignment.strategy,session.timeout.ms"
+#define CLI_COMMIT_SETTINGS "auto.commit.interval.ms,enable.auto.commit"
+/* Like cli_set, with such a warning if -X has set another value. */
+bool cli_override(const struct cli *cli, const char *key, const char *value, const char *when);
 void cli_note_address_source(struct cli *cli, const char *source);
 void cli_forget_settings(struct cli *cli);
-/* Creates cli->client and waits for a broker to respond. Unless -q is given, a background thread then
- * reports when brokers become unreachable. Returns false after printing an error. */
+/* Creates cli->client, whose events are printed (event_log.h). */
+pst_err_t cli_new_client(struct cli *cli, struct pst_error *error);
+/* Creates cli->client and waits for a broker to respond. Returns false after printing an error. */
 bool cli_connect(struct cli *cli);
 /* Returns whether the client authenticates as this user. */
 bool cli_authenticates_as(const struct cli *cli, const char *user);

@@ -2,6 +2,7 @@
 #include "client/cli/core/cli.h"
 
 #include "client/cli/core/profile.h"
+#include "client/core/config.h"
 #include "common/str.h"
 
 #include <stdlib.h>
@@ -52,6 +53,15 @@ static bool take_topic_word(void *arg, const char *topic)
     return true;
 }
 
+static bool take_verbose(void *arg, const char *value)
+{
+    struct cli *cli = arg;
+
+    (void)value;
+    cli->verbosity++;
+    return true;
+}
+
 static const struct cli_flag common_flags[] = {
     {'b', "bootstrap-server", "HOST:PORT", CLI_CALL(take_broker), NULL,
      "the broker (default: from -F or --profile, else $PENSTOCK_BROKER, else the current profile, "
@@ -66,6 +76,8 @@ static const struct cli_flag common_flags[] = {
     {'J', "json", NULL, CLI_SWITCH(struct cli, json), NULL,
      "print one JSON object per line; produce reads such lines"},
     {'q', "quiet", NULL, CLI_SWITCH(struct cli, quiet), NULL, "print no hints and no progress"},
+    {'v', "verbose", NULL, CLI_CALL(take_verbose), NULL,
+     "trace connections, refusals and rebalances on standard error; -vv adds every request"},
     {'t', "topic", "TOPIC", CLI_CALL(take_topic_word), NULL,
      "the same as a TOPIC argument, for commands that take topics"},
     {'h', "help", NULL, CLI_SWITCH(struct cli, help), NULL, "show the command's help, with examples"},
@@ -99,7 +111,7 @@ static char letter_of(const struct cli_flag *flag)
 
 static bool accepts_common(const struct cli_syntax *syntax, char letter)
 {
-    if (letter == 'P' && !accepts_common(syntax, 'F'))
+    if ((letter == 'P' || letter == 'v') && !accepts_common(syntax, 'F'))
         return false;
     return syntax->without == NULL || strchr(syntax->without, letter) == NULL;
 }
@@ -115,7 +127,7 @@ static void print_command_help(const struct cli_syntax *syntax)
         return;
     }
     fputs("  ", stdout);
-    for (const char *letter = "bFXJq"; *letter != '\0'; letter++)
+    for (const char *letter = "bFXJqv"; *letter != '\0'; letter++)
         if (accepts_common(syntax, *letter))
             printf("-%c, ", *letter);
     printf("%s-h   see penstock --help\n\nExamples:\n%s", accepts_common(syntax, 'P') ? "--profile, " : "",
@@ -156,11 +168,29 @@ struct flag_parser {
     bool skips_profile; /* a flag names the cluster, or asks for help */
 };
 
-/* The command line is parsed in several passes, so that -q is known before files are read, and so that flags
+/* The command line is parsed in several passes, so that -v is known before files are read, and so that flags
  * override files, and files a profile, wherever they appear. The last pass also takes the arguments and the
  * command's own flags. */
-static const char *const rounds[] = {"q", "P", "F", "bXJth"};
+static const char *const rounds[] = {"qv", "P", "F", "bXJth"};
 #define LAST_ROUND (rounds[3])
+
+static bool sets_bootstrap_servers(const char *pair)
+{
+    char key[64];
+
+    snprintf(key, sizeof key, "%.*s", (int)strcspn(pair, "="), pair);
+    return str_equal_text(STR_LITERAL("bootstrap.servers"), config_canonical_key(key));
+}
+
+static void note_given_flag(struct cli *cli, const struct cli_flag *flag)
+{
+    uint64_t bit = UINT64_C(1) << (flag - cli->syntax->flags);
+
+    if ((cli->given & bit) != 0 && flag->value != NULL && cli->syntax->repeatable != NULL &&
+        !str_list_has(str_of(cli->syntax->repeatable), str_of(flag->name)))
+        cli_error(cli, "--%s is given more than once; only the last counts", flag->name);
+    cli->given |= bit;
+}
 
 /* Parses one flag. `rest` is the remainder of its argument, or NULL or "" if there is none. Sets *ret_used
  * if the flag takes a value. Returns the same codes as take_common. */
@@ -187,15 +217,14 @@ static int read_option(struct flag_parser *parser, char letter, struct str name,
             return cli_usage(parser->cli, "option '%s' needs a value", parser->argv[parser->at]);
         value = parser->argv[++parser->at];
     }
-    if (is_common &&
-        (strchr("bFPh", letter_of(option)) != NULL ||
-         (option->letter == 'X' && strncmp(value, "bootstrap.servers=", strlen("bootstrap.servers=")) == 0)))
+    if (is_common && (strchr("bFPh", letter_of(option)) != NULL ||
+                      (option->letter == 'X' && sets_bootstrap_servers(value))))
         parser->skips_profile = true;
     if (is_common ? strchr(parser->round, letter_of(option)) == NULL : parser->round != LAST_ROUND)
         return CLI_OK;
     if (is_common)
         return take_common(parser->cli, option, value);
-    parser->cli->given |= UINT64_C(1) << (option - syntax->flags);
+    note_given_flag(parser->cli, option);
     return cli_flag_apply(parser->cli, option, *ret_used ? value : NULL, parser->arg) ? CLI_OK : CLI_USAGE;
 }
 

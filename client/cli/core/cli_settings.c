@@ -2,6 +2,7 @@
 #include "client/cli/core/cli.h"
 #include "client/cli/core/profile.h"
 #include "client/cli/core/registry_settings.h"
+#include "client/core/config.h"
 #include "common/auth/jaas.h"
 
 #include "broker/options/option_value.h"
@@ -22,23 +23,43 @@ void cli_note_address_source(struct cli *cli, const char *source)
 /* Returns false if memory runs out. */
 static bool remember_key(struct cli *cli, const char *key, const char *source)
 {
-    char **keys = realloc(cli->keys, ((size_t)cli->key_count + 1) * sizeof *keys);
+    const char *name = config_canonical_key(key) != NULL ? config_canonical_key(key) : key;
+    struct cli_key *keys = realloc(cli->keys, ((size_t)cli->key_count + 1) * sizeof *keys);
 
     if (keys == NULL)
         return false;
-    if (str_list_has(STR_LITERAL("bootstrap.servers,metadata.broker.list"), str_of(key)))
+    if (strcmp(name, "bootstrap.servers") == 0)
         cli_note_address_source(cli, source);
     cli->keys = keys;
-    keys[cli->key_count] = strdup(key);
-    return keys[cli->key_count++] != NULL;
+    keys[cli->key_count] = (struct cli_key){strdup(name), strcmp(source, "-X") == 0};
+    return keys[cli->key_count++].name != NULL;
 }
 
 bool cli_has_setting(const struct cli *cli, const char *key)
 {
     for (int i = 0; i < cli->key_count; i++)
-        if (cli->keys[i] != NULL && strcmp(cli->keys[i], key) == 0)
+        if (str_equal_text(str_of(cli->keys[i].name), key))
             return true;
     return false;
+}
+
+int64_t cli_setting_number(const struct cli *cli, const char *key)
+{
+    return strtoll(pst_config_get(cli->config, key), NULL, 10);
+}
+
+void cli_warn_of_unused_settings(const struct cli *cli, const char *keys, const char *when)
+{
+    for (int i = 0; i < cli->key_count; i++)
+        if (cli->keys[i].is_flag && str_list_has(str_of(keys), str_of(cli->keys[i].name)))
+            cli_error(cli, "the setting %s has no effect %s", cli->keys[i].name, when);
+}
+
+bool cli_override(const struct cli *cli, const char *key, const char *value, const char *when)
+{
+    if (!str_equal_text(str_of(value), pst_config_get(cli->config, key)))
+        cli_warn_of_unused_settings(cli, key, when);
+    return cli_set(cli, key, value);
 }
 
 bool cli_authenticates_as(const struct cli *cli, const char *user)
@@ -65,7 +86,7 @@ bool cli_authenticates_as(const struct cli *cli, const char *user)
 void cli_forget_settings(struct cli *cli)
 {
     for (int i = 0; i < cli->key_count; i++)
-        free(cli->keys[i]);
+        free(cli->keys[i].name);
     free(cli->keys);
     cli->keys = NULL;
     cli->key_count = 0;
@@ -88,6 +109,17 @@ bool cli_set_acks(void *cli, const char *acks)
     return (is_all || cli_set(cli, "enable.idempotence", "false")) && cli_set(cli, "acks", acks);
 }
 
+/* Returns false, and prints nothing, unless the key only tunes librdkafka.  This does not wait for the
+ * library's event, because some commands create no client. */
+static bool report_rdkafka_tuning(const struct cli *cli, const char *source, const char *key)
+{
+    int index = rdkafka_ignored_index(key);
+
+    if (index >= 0)
+        cli_error(cli, "%s: %s has no effect: %s", source, key, rdkafka_ignored_reason(index));
+    return index >= 0;
+}
+
 bool cli_set_pair(struct cli *cli, const char *pair)
 {
     const char *equals = strchr(pair, '=');
@@ -102,9 +134,9 @@ bool cli_set_pair(struct cli *cli, const char *pair)
     }
     key = str_dup(str_of_bytes(pair, (size_t)(equals - pair)));
     value = key == NULL ? "" : cli_setting_value(cli, key, equals + 1, number);
-    if (value == NULL) {
+    if (value == NULL || (key != NULL && report_rdkafka_tuning(cli, "-X", key))) {
         free(key);
-        return false;
+        return value != NULL;
     }
     set = key != NULL &&
           (cli_registry_set(key, str_of(value)) || pst_config_set(cli->config, key, value, &error) == 0);
@@ -139,7 +171,8 @@ static const char *const harmless_keys[] = {"auto.include.jmx.reporter",
                                             "metadata.recovery.",
                                             "metric.",
                                             "metrics.",
-                                            "partitioner.",
+                                            "partitioner.adaptive.",
+                                            "partitioner.availability.",
                                             "sasl.kerberos.",
                                             "sasl.login.connect.timeout.ms",
                                             "sasl.login.read.timeout.ms",
@@ -184,7 +217,7 @@ static bool is_harmless_setting(const char *key, const char *value)
            (strcmp(key, "ssl.trustmanager.algorithm") == 0 && strcmp(value, "PKIX") == 0);
 }
 
-/* Reports a key that the library does not know, even with -q if it is about security.  `text` is the
+/* Reports a key that the library does not know, even with -q.  `text` is the
  * library's message, which names the most similar key. */
 static void report_unknown_setting(const struct cli *cli, const char *path, unsigned line, const char *key,
                                    const char *text)
@@ -195,7 +228,7 @@ static void report_unknown_setting(const struct cli *cli, const char *path, unsi
         (guess != NULL && begins_with_any(guess + strlen("did you mean "), security_keys)))
         cli_error(cli, "%s:%u: %s; ignored, so the connection may be less secure than the file intends", path,
                   line, text);
-    else if (!cli->quiet)
+    else
         cli_error(cli, "%s:%u: %s; ignored", path, line, text);
 }
 
@@ -215,14 +248,19 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
 
     if (text == NULL)
         return PST_NOMEM;
-    if (cli_registry_set(key, str_of(text)) ||
-        pst_config_set(cli->config, key, units_convert_or_keep(key, text, number), &error) == 0) {
+    if (rdkafka_ignored_index(key) >= 0) {
+        if (cli->verbosity > 0 || !is_harmless_setting(key, text))
+            report_rdkafka_tuning(cli, loading->path, key);
+    } else if (cli_registry_set(key, str_of(text)) ||
+               pst_config_set(cli->config, key, units_convert_or_keep(key, text, number), &error) == 0) {
         loading->failed |= !remember_key(cli, key, loading->path);
     } else if (pst_config_get(cli->config, key) != NULL) {
         cli_error(cli, "%s:%u: %s", loading->path, line, error.text);
         loading->failed = true;
     } else if (!is_harmless_setting(key, text)) {
         report_unknown_setting(cli, loading->path, line, key, error.text);
+    } else if (cli->verbosity > 0) {
+        cli_error(cli, "%s:%u: %s has no effect on this client", loading->path, line, key);
     }
     explicit_bzero(text, strlen(text));
     free(text);

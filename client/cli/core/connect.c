@@ -1,100 +1,14 @@
-/* Connects to the brokers, and reports connection errors while a command waits. */
+/* Connects to the brokers. */
 #include "client/cli/core/cli.h"
-#include "common/os/monotonic_cond.h"
-
+#include "client/cli/core/event_log.h"
 #include "common/str.h"
 
-#include <pthread.h>
-#include <stdlib.h>
 #include <string.h>
-#include <time.h>
-
-/* Library calls retry silently until they time out. The watcher thread tells the user why. */
-struct cli_watcher {
-    const struct cli *cli;
-    pthread_t thread;
-    pthread_mutex_t lock;
-    pthread_cond_t change;
-    bool ended; /* guarded by `lock` */
-};
-
-#define WATCH_US       200000
-#define ERROR_DELAY_US 1000000 /* a restarting broker is back within this time */
 
 /* Returns whether the client or the broker rejected the other, so that retrying cannot help. */
 static bool is_refusal(pst_err_t code)
 {
     return code == PST_ERR_TLS || code == PST_ERR_AUTHENTICATION;
-}
-
-/* The caller holds `lock`, which is released during the wait. Returns false once the watcher is stopped. */
-static bool wait_a_little(struct cli_watcher *watcher)
-{
-    monotonic_cond_wait_for(&watcher->change, &watcher->lock, WATCH_US);
-    return !watcher->ended;
-}
-
-/* The watcher thread. Reports once that the brokers are unreachable, and once that they are back. */
-static void *watch(void *arg)
-{
-    struct cli_watcher *watcher = arg;
-    int64_t since_us = 0; /* when the error began; 0 if there is none */
-    bool reported = false;
-
-    pthread_mutex_lock(&watcher->lock);
-    while (wait_a_little(watcher)) {
-        struct pst_error client_error;
-        pst_err_t code = pst_client_trouble(watcher->cli->client, &client_error);
-
-        if (is_refusal(code))
-            continue; /* the waiting call returns and reports this error */
-        if (code == PST_ERR_NONE) {
-            if (reported)
-                cli_error(watcher->cli, "the broker is back");
-            reported = false;
-            since_us = 0;
-        } else if (since_us == 0) {
-            since_us = cli_now_us();
-        } else if (!reported && cli_now_us() - since_us >= ERROR_DELAY_US) {
-            cli_error(watcher->cli, "%s; retrying", client_error.text);
-            reported = true;
-        }
-    }
-    pthread_mutex_unlock(&watcher->lock);
-    return NULL;
-}
-
-/* Ignores failure, because commands also work without a watcher. */
-static void start_watcher(struct cli *cli)
-{
-    struct cli_watcher *watcher = calloc(1, sizeof *watcher);
-
-    if (watcher == NULL)
-        return;
-    watcher->cli = cli;
-    pthread_mutex_init(&watcher->lock, NULL);
-    monotonic_cond_init(&watcher->change);
-    if (pthread_create(&watcher->thread, NULL, watch, watcher) == 0)
-        cli->watcher = watcher;
-    else
-        free(watcher);
-}
-
-static void stop_watcher(struct cli *cli)
-{
-    struct cli_watcher *watcher = cli->watcher;
-
-    if (watcher == NULL)
-        return;
-    pthread_mutex_lock(&watcher->lock);
-    watcher->ended = true;
-    pthread_cond_signal(&watcher->change);
-    pthread_mutex_unlock(&watcher->lock);
-    pthread_join(watcher->thread, NULL);
-    pthread_cond_destroy(&watcher->change);
-    pthread_mutex_destroy(&watcher->lock);
-    free(watcher);
-    cli->watcher = NULL;
 }
 
 /* Returns the timeout for the first response: the smaller of request.timeout.ms and max.block.ms, if the
@@ -111,22 +25,34 @@ static int64_t connect_ms(const struct cli *cli)
     return least == INT64_MAX ? CLI_CONNECT_MS : least;
 }
 
+pst_err_t cli_new_client(struct cli *cli, struct pst_error *error)
+{
+    cli->events = event_log_new(cli);
+    if (cli->events == NULL ||
+        (cli->verbosity > 1 && pst_config_set(cli->config, "debug", "protocol", NULL) != 0)) {
+        *error = (struct pst_error){PST_ERR_NO_MEMORY, "out of memory"};
+        return error->code;
+    }
+    if (cli->verbosity > 0)
+        cli_error(cli, "bootstrap.servers=%s, from %s", pst_config_get(cli->config, "bootstrap.servers"),
+                  cli->address_source);
+    pst_config_on_event(cli->config, event_log_write, cli->events);
+    return pst_client_new(cli->config, &cli->client, error);
+}
+
 bool cli_connect(struct cli *cli)
 {
     const struct pst_api_versions *versions;
     struct pst_error error, client_error;
 
-    if (pst_client_new(cli->config, &cli->client, &error) != 0) {
+    if (cli_new_client(cli, &error) != 0) {
         cli_error(cli, "%s", error.text);
         return false;
     }
-    if (!cli->quiet)
-        start_watcher(cli);
     if (pst_api_versions(cli->client, -1, connect_ms(cli), &versions, &error) == 0) {
         pst_result_free(versions);
         return true;
     }
-    stop_watcher(cli);
     if (pst_client_trouble(cli->client, &client_error) != 0)
         error = client_error;
     cli_error(cli, "%s", error.text);
@@ -142,9 +68,10 @@ bool cli_connect(struct cli *cli)
 
 void cli_disconnect(struct cli *cli)
 {
-    stop_watcher(cli);
     pst_client_free(cli->client);
+    event_log_free(cli->events);
     cli->client = NULL;
+    cli->events = NULL;
 }
 
 bool cli_auto_creates_topics(const struct cli *cli)

@@ -18,14 +18,21 @@ struct buf *json_line_begin(void)
     return &line;
 }
 
-void json_line_end(FILE *out)
+struct str json_line_finish(void)
 {
     buf_append(&line, "}\n", 2);
     if (line.status != PST_OK) {
         fputs("penstock: out of memory\n", stderr);
         exit(EXIT_FAILURE);
     }
-    fwrite(line.at, 1, line.length, out);
+    return buf_view(&line);
+}
+
+void json_line_end(FILE *out)
+{
+    struct str text = json_line_finish();
+
+    fwrite(text.at, 1, text.length, out);
 }
 
 void json_put_fixed(struct buf *to, const char *name, double value, int decimals)

@@ -14,6 +14,8 @@
 struct buf *json_line_begin(void);
 /* Closes the object and writes the line.  Exits with status 1 if memory ran out. */
 void json_line_end(FILE *out);
+/* The same, but returns the line, which is valid until the next one begins. */
+struct str json_line_finish(void);
 
 /* Writes a number with a fixed count of decimals. */
 void json_put_fixed(struct buf *to, const char *name, double value, int decimals);

@@ -1,35 +1,17 @@
 #include "client/cli/core/lines.h"
 
+#include "client/cli/core/interrupt.h"
+#include "common/array.h"
+
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-/* getdelim takes a single byte, so this joins pieces that end with the delimiter's last byte. Returns the
- * length, or -1 if memory runs out. */
-static ssize_t read_pieces(struct lines *lines)
-{
-    int last = (unsigned char)lines->delimiter.at[lines->delimiter.length - 1];
-    size_t length = 0;
-
-    do {
-        ssize_t more = getdelim(&lines->piece, &lines->piece_capacity, last, lines->file);
-
-        if (more <= 0)
-            break;
-        if (length + (size_t)more > lines->capacity) {
-            size_t capacity = (length + (size_t)more) * 2;
-            char *larger = realloc(lines->line, capacity);
-
-            if (larger == NULL)
-                return -1;
-            lines->line = larger;
-            lines->capacity = capacity;
-        }
-        memcpy(lines->line + length, lines->piece, (size_t)more);
-        length += (size_t)more;
-    } while (!str_has_suffix(str_of_bytes(lines->line, length), lines->delimiter));
-    return (ssize_t)length;
-}
+#define READ_BYTES    (128u << 10)
+#define SHORT_WAIT_MS 5
+#define LONG_WAIT_MS  500 /* a signal that arrives just before the wait is noticed after it */
 
 static enum lines_result fail_lines(const struct lines *lines, const char *reason)
 {
@@ -56,29 +38,85 @@ static bool trim(const struct lines *lines, char **line, size_t *length)
     return true;
 }
 
+static bool make_room_for_input(struct lines *lines)
+{
+    bool has_room;
+
+    if (lines->unread != lines->buffer)
+        memmove(lines->buffer, lines->unread, lines->unread_bytes);
+    has_room =
+        ARRAY_RESERVE(lines->buffer, lines->capacity, (lines->unread_bytes / READ_BYTES + 2) * READ_BYTES);
+    lines->unread = lines->buffer;
+    return has_room;
+}
+
+enum lines_result lines_read_more(struct lines *lines)
+{
+    struct pollfd input = {.fd = fileno(lines->file), .events = POLLIN};
+
+    if (lines->unread_bytes > LINES_RECORD_BYTES_MAX)
+        return fail_lines(lines, "too large for one record");
+    if (!make_room_for_input(lines))
+        return fail_lines(lines, "out of memory");
+    while (!lines->at_end && interrupt_signal() == 0) {
+        bool is_short = lines->before_wait != NULL && lines->before_wait(lines->arg);
+        int ready = poll(&input, 1, is_short ? SHORT_WAIT_MS : LONG_WAIT_MS);
+        ssize_t count;
+
+        if (ready == 0)
+            continue;
+        count = ready < 0 ? -1 : read(input.fd, lines->unread + lines->unread_bytes, READ_BYTES);
+        if (count > 0) {
+            lines->unread_bytes += (size_t)count;
+            return LINES_MORE;
+        }
+        if (count < 0 && errno != EINTR && errno != EAGAIN)
+            return fail_lines(lines, strerror(errno));
+        lines->at_end = count == 0;
+    }
+    if (interrupt_signal() == 0) /* otherwise the same signal may have ended the writer of the pipe */
+        return LINES_END;
+    if (lines->unread_bytes > 0)
+        cli_error(lines->cli, "%s: interrupted within a record; its first %zu bytes were dropped",
+                  lines->name, lines->unread_bytes);
+    return LINES_INTERRUPTED;
+}
+
+void lines_take(struct lines *lines, size_t bytes)
+{
+    lines->number++;
+    lines->bytes += bytes;
+    lines->unread += bytes;
+    lines->unread_bytes -= bytes;
+}
+
 enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_length)
 {
     struct str end = lines->delimiter.at == NULL ? STR_LITERAL("\n") : lines->delimiter;
-    ssize_t length = end.length == 1
-                         ? getdelim(&lines->line, &lines->capacity, (unsigned char)end.at[0], lines->file)
-                         : read_pieces(lines);
+    const char *found = NULL;
 
-    if (length <= 0 && ferror(lines->file) && errno != EINTR)
-        return fail_lines(lines, strerror(errno));
-    if (length < 0 && !feof(lines->file) && !ferror(lines->file))
-        return fail_lines(lines, "out of memory");
-    if (length <= 0)
-        return LINES_END;
-    lines->number++;
-    lines->bytes += (uint64_t)length;
-    *ret_line = lines->line;
-    *ret_length =
-        (size_t)length - (str_has_suffix(str_of_bytes(lines->line, (size_t)length), end) ? end.length : 0);
+    for (size_t searched = 0;;) {
+        enum lines_result result;
+
+        if (lines->unread_bytes >= end.length) {
+            found = lines_find(str_of_bytes(lines->unread + searched, lines->unread_bytes - searched), end);
+            if (found != NULL)
+                break;
+            searched = lines->unread_bytes - end.length;
+        }
+        result = lines_read_more(lines);
+        if (result == LINES_END && lines->unread_bytes > 0)
+            break;
+        if (result != LINES_MORE)
+            return result;
+    }
+    *ret_line = lines->unread;
+    *ret_length = found == NULL ? lines->unread_bytes : (size_t)(found - lines->unread);
+    lines_take(lines, *ret_length + (found == NULL ? 0 : end.length));
     return lines->delimiter.at != NULL || trim(lines, ret_line, ret_length) ? LINES_MORE : LINES_FAILED;
 }
 
 void lines_free(struct lines *lines)
 {
-    free(lines->line);
-    free(lines->piece);
+    free(lines->buffer);
 }

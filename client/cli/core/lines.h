@@ -1,30 +1,55 @@
-/* Reads delimited records from a file or a pipe. */
+/* Reads delimited records from a file or a pipe.  Main thread. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_LINES_H
 #define PENSTOCK_CLIENT_CLI_CORE_LINES_H
 
 #include "client/cli/core/cli.h"
 #include "common/str.h"
 
+#define LINES_RECORD_BYTES_MAX (1u << 30)
+
 struct lines {
     const struct cli *cli; /* for error messages */
-    FILE *file;
-    const char *name; /* the file's name in error messages */
+    FILE *file;            /* read through its descriptor, so stdio must not have read from it */
+    const char *name;      /* the file's name in error messages */
     /* If null, the input is text that may come from Windows: CR LF ends a line as LF does, a byte
      * order mark is skipped, and UTF-16 is rejected. Otherwise the bytes are not changed. */
     struct str delimiter;
+    /* Called before each wait for input; may be NULL.  Returns true to be called again in a few milliseconds.
+     */
+    bool (*before_wait)(void *arg);
+    void *arg;
     uint64_t number; /* of the last line, from 1 */
-    uint64_t bytes;  /* read so far */
-    char *line;
+    uint64_t bytes;  /* taken so far */
+    char *unread;    /* the bytes that were read and not yet taken */
+    size_t unread_bytes;
+    char *buffer;
     size_t capacity;
-    char *piece; /* part of a line whose delimiter has several bytes */
-    size_t piece_capacity;
+    bool at_end;
 };
 
-enum lines_result { LINES_END, LINES_MORE, LINES_FAILED /* an error was printed */ };
+enum lines_result {
+    LINES_END,
+    LINES_MORE,
+    LINES_INTERRUPTED, /* see interrupt.h; an unfinished record was dropped and reported */
+    LINES_FAILED,      /* an error was printed */
+};
 
 /* Reads the next line, without its delimiter. The line is valid until the next call, and the caller may
- * modify it. Returns LINES_END if a signal interrupts the read. */
+ * modify it. After a signal it still returns the complete lines that it has read. */
 enum lines_result lines_next(struct lines *lines, char **ret_line, size_t *ret_length);
+
+/* For records that are not lines: adds to the unread bytes, which may move. */
+enum lines_result lines_read_more(struct lines *lines);
+/* Takes one record of this size from the unread bytes. */
+void lines_take(struct lines *lines, size_t bytes);
+
 void lines_free(struct lines *lines);
+
+/* Like memmem, but faster for a delimiter of one byte. */
+static inline const char *lines_find(struct str text, struct str delimiter)
+{
+    return delimiter.length == 1 ? memchr(text.at, delimiter.at[0], text.length)
+                                 : memmem(text.at, text.length, delimiter.at, delimiter.length);
+}
 
 #endif

@@ -1,34 +1,36 @@
 #include "client/cli/core/output_tracker.h"
 
+#include "common/array.h"
+
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define DRAIN_STEP_MS 10
-#define DRAIN_STEPS   100
 
-bool output_tracker_open(struct output_tracker *tracker)
+void output_tracker_open(struct output_tracker *tracker, const struct cli *cli)
 {
     struct stat info;
 
     if (fstat(STDOUT_FILENO, &info) != 0)
         info.st_mode = 0;
-    *tracker =
-        (struct output_tracker){.is_pipe = S_ISFIFO(info.st_mode), .is_socket = S_ISSOCK(info.st_mode)};
-    tracker->out = open_memstream(&tracker->bytes, &tracker->length);
-    return tracker->out != NULL;
+    *tracker = (struct output_tracker){.cli = cli, .is_socket = S_ISSOCK(info.st_mode)};
+    if (S_ISFIFO(info.st_mode)) {
+        int bytes = fcntl(STDOUT_FILENO, F_GETPIPE_SZ);
+
+        tracker->pipe_bytes = bytes > 0 ? bytes : PIPE_BUF;
+    }
+    buf_init(&tracker->out, SIZE_MAX / 4);
 }
 
 void output_tracker_close(struct output_tracker *tracker)
 {
-    if (tracker->out != NULL)
-        fclose(tracker->out);
-    free(tracker->bytes);
+    buf_free(&tracker->out);
     free(tracker->records);
 }
 
@@ -37,91 +39,153 @@ void output_tracker_close(struct output_tracker *tracker)
 static void note_taken(struct output_tracker *tracker)
 {
     struct pollfd reader = {.fd = STDOUT_FILENO};
-    int held;
+    int held = 0;
 
-    if (tracker->is_socket && ioctl(STDOUT_FILENO, TIOCOUTQ, &held) == 0 && poll(&reader, 1, 0) == 0 &&
-        tracker->written - held > tracker->taken)
+    if (tracker->taken == tracker->written ||
+        (tracker->is_socket && (ioctl(STDOUT_FILENO, TIOCOUTQ, &held) != 0 || poll(&reader, 1, 0) != 0)) ||
+        (tracker->pipe_bytes > 0 && ioctl(STDOUT_FILENO, FIONREAD, &held) != 0))
+        return;
+    if (tracker->written - held > tracker->taken)
         tracker->taken = tracker->written - held;
 }
 
-static int64_t unread_bytes(const struct output_tracker *tracker)
+void output_tracker_note(struct output_tracker *tracker, struct output_tracker_record record)
 {
-    int unread = 0;
-
-    if (tracker->is_socket)
-        return tracker->written - tracker->taken;
-    return tracker->is_pipe && ioctl(STDOUT_FILENO, FIONREAD, &unread) == 0 ? unread : 0;
-}
-
-static bool grow_tracker(struct output_tracker *tracker)
-{
-    size_t capacity = tracker->capacity == 0 ? 1024 : tracker->capacity * 2;
-    struct output_tracker_record *larger = realloc(tracker->records, capacity * sizeof *larger);
-
-    if (larger == NULL)
-        return false;
-    tracker->records = larger;
-    tracker->capacity = capacity;
-    return true;
-}
-
-bool output_tracker_note(struct output_tracker *tracker, uint64_t part, int64_t offset)
-{
-    if (tracker->count == tracker->capacity) { /* drop the records that were read */
-        size_t unread;
-        const struct output_tracker_record *first = output_tracker_unread(tracker, &unread);
-
-        if (unread > 0)
-            memmove(tracker->records, first, unread * sizeof *first);
-        tracker->count = unread;
-        if (unread * 2 >= tracker->capacity && !grow_tracker(tracker))
-            return false;
+    if (tracker->first > tracker->count / 2) {
+        tracker->count -= tracker->first;
+        memmove(tracker->records, tracker->records + tracker->first, tracker->count * sizeof record);
+        tracker->first = 0;
     }
-    tracker->records[tracker->count++] =
-        (struct output_tracker_record){tracker->written + (int64_t)ftello(tracker->out), part, offset};
-    return true;
+    if (tracker->count == tracker->capacity &&
+        !ARRAY_RESERVE(tracker->records, tracker->capacity, tracker->count + 1))
+        tracker->out.status = PST_NOMEM;
+    record.end = tracker->start + (int64_t)tracker->out.length;
+    if (tracker->out.status == PST_OK)
+        tracker->records[tracker->count++] = record;
 }
 
-bool output_tracker_write(struct output_tracker *tracker)
+/* Returns the index of the first record that ends beyond this many bytes of output. */
+static size_t find_record_beyond(const struct output_tracker *tracker, int64_t bytes)
 {
-    size_t done = 0;
+    size_t low = tracker->first, high = tracker->count;
 
-    if (fflush(tracker->out) != 0)
-        return false;
-    while (done < tracker->length) {
-        ssize_t written = write(STDOUT_FILENO, tracker->bytes + done, tracker->length - done);
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
 
-        if (written < 0 && errno != EINTR) {
-            tracker->failed = true;
-            return false;
-        }
-        done += written < 0 ? 0 : (size_t)written;
-        tracker->written += written < 0 ? 0 : written;
-        note_taken(tracker);
+        if (tracker->records[middle].end <= bytes)
+            low = middle + 1;
+        else
+            high = middle;
     }
-    return fseeko(tracker->out, 0, SEEK_SET) == 0;
+    return low;
 }
 
-bool output_tracker_drain(struct output_tracker *tracker)
+/* Returns up to where a writable pipe or socket takes the output without blocking.  O_NONBLOCK is no option,
+ * because other processes share it.  The write ends with a record if it can, so that a kill leaves no partial
+ * one. */
+static int64_t end_of_next_write(struct output_tracker *tracker)
 {
+    int64_t room, end;
+    size_t beyond;
+
+    note_taken(tracker);
+    /* The pages of a pipe are at least half full, apart from the first and the last. */
+    room = tracker->pipe_bytes - 2 * (tracker->written - tracker->taken + sysconf(_SC_PAGESIZE));
+    end = tracker->written + (room > PIPE_BUF ? room : PIPE_BUF);
+    beyond = find_record_beyond(tracker, end);
+    return beyond > tracker->first && tracker->records[beyond - 1].end > tracker->written
+               ? tracker->records[beyond - 1].end
+               : end;
+}
+
+static void fail_output(struct output_tracker *tracker, int reason)
+{
+    if (!tracker->failed && reason != EPIPE &&
+        reason != ECONNRESET) /* these mean that the reader has exited */
+        cli_error(tracker->cli, "standard output could not be written: %s", strerror(reason));
+    tracker->failed = true;
+}
+
+static bool await_writable_output(int64_t deadline_us)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO, .events = POLLOUT};
+    int64_t left_ms = (deadline_us - cli_now_us()) / 1000;
+
+    return poll(&output, 1, left_ms > 0 ? (int)left_ms : 0) > 0;
+}
+
+static void drop_written_output(struct output_tracker *tracker)
+{
+    size_t done = (size_t)(tracker->written - tracker->start);
+
+    if (done <= tracker->out.length / 2)
+        return;
+    tracker->out.length -= done;
+    memmove(tracker->out.at, tracker->out.at + done, tracker->out.length);
+    tracker->start = tracker->written;
+}
+
+bool output_tracker_write(struct output_tracker *tracker, int timeout_ms)
+{
+    bool is_paced = output_tracker_pending(tracker) > 0 && (tracker->pipe_bytes > 0 || tracker->is_socket);
+    int64_t end = tracker->start + (int64_t)tracker->out.length;
+    int64_t deadline_us = cli_now_us() + (int64_t)timeout_ms * 1000;
+    bool must_wait = is_paced;
+
+    if (tracker->out.status != PST_OK)
+        fail_output(tracker, ENOMEM);
+    while (!tracker->failed && tracker->written < end && (!must_wait || await_writable_output(deadline_us))) {
+        ssize_t count = write(STDOUT_FILENO, tracker->out.at + (tracker->written - tracker->start),
+                              (size_t)((is_paced ? end_of_next_write(tracker) : end) - tracker->written));
+
+        if (count >= 0)
+            tracker->written += count;
+        else if (errno == EAGAIN || errno == EINTR)
+            must_wait = true;
+        else
+            fail_output(tracker, errno);
+    }
+    drop_written_output(tracker);
+    return !tracker->failed && tracker->written == end;
+}
+
+bool output_tracker_drain(struct output_tracker *tracker, int timeout_ms)
+{
+    int64_t deadline_us = cli_now_us() + (int64_t)timeout_ms * 1000;
     struct pollfd reader = {.fd = STDOUT_FILENO};
 
-    for (int i = 0; i < DRAIN_STEPS && !tracker->failed && unread_bytes(tracker) > 0; i++) {
-        if (poll(&reader, 1, DRAIN_STEP_MS) > 0 && (reader.revents & (POLLERR | POLLHUP)) != 0)
-            return unread_bytes(tracker) == 0;
+    if (!output_tracker_write(tracker, timeout_ms))
+        return false;
+    note_taken(tracker);
+    while (tracker->taken < tracker->written && !tracker->failed && cli_now_us() < deadline_us) {
+        bool has_exited = poll(&reader, 1, DRAIN_STEP_MS) > 0;
+
         note_taken(tracker);
+        tracker->failed = has_exited && tracker->taken < tracker->written;
     }
-    return !tracker->failed;
+    return tracker->taken == tracker->written;
 }
 
-const struct output_tracker_record *output_tracker_unread(const struct output_tracker *tracker,
-                                                          size_t *ret_count)
+bool output_tracker_discard(struct output_tracker *tracker)
 {
-    int64_t read = tracker->written - unread_bytes(tracker);
-    size_t at = 0;
+    size_t kept = find_record_beyond(tracker, tracker->written);
 
-    while (at < tracker->count && tracker->records[at].end <= read)
-        at++;
-    *ret_count = tracker->count - at;
-    return tracker->records + at;
+    if (kept == tracker->first || tracker->records[kept - 1].end < tracker->written)
+        kept++; /* a part of this one may be written */
+    if (kept >= tracker->count)
+        return false;
+    tracker->count = kept;
+    tracker->out.length = (size_t)(tracker->records[kept - 1].end - tracker->start);
+    return true;
+}
+
+const struct output_tracker_record *output_tracker_taken(struct output_tracker *tracker, size_t *ret_count)
+{
+    size_t first = tracker->first;
+
+    if (first < tracker->count)
+        note_taken(tracker);
+    tracker->first = find_record_beyond(tracker, tracker->taken);
+    *ret_count = tracker->first - first;
+    return *ret_count == 0 ? NULL : tracker->records + first;
 }

@@ -1,50 +1,58 @@
-/* Tracks the standard output of a group member, so that records which the reader never took are not
- * committed.
+/* Writes the standard output of a consumer, and finds out which records its reader has taken, so that only
+ * those are committed.  Main thread.
  *
- * A pipe buffers some thousand records. When the reader exits (`| head -3`), the kernel still reports how
- * many bytes are left in the pipe, and this module finds the records that they belong to. For a socket the
- * kernel reports this only while the reader is connected, so some records that were read may count as
- * unread. */
+ * A pipe buffers some thousand records.  The kernel reports how many bytes are left in it, even after the
+ * reader has exited (`| head -3`).  For a socket the kernel reports this only while the reader is connected,
+ * so some records that were read may count as unread.  A file or a terminal takes a record when it is
+ * written. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_OUTPUT_TRACKER_H
 #define PENSTOCK_CLIENT_CLI_CORE_OUTPUT_TRACKER_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
+#include "client/cli/core/cli.h"
+#include "common/buf.h"
 
 struct output_tracker_record {
-    int64_t end; /* bytes of output up to the end of this record */
-    uint64_t part;
+    int64_t end; /* bytes of output up to the end of this record; the other fields are the caller's */
+    void *owner;
     int64_t offset;
+    uint32_t generation;
 };
 
 struct output_tracker {
-    FILE *out; /* records are printed here, and buffered in memory until output_tracker_write */
-    char *bytes;
-    size_t length;
-    bool is_pipe;
-    bool is_socket;                        /* Node.js gives its child processes sockets */
-    bool failed;                           /* a write has failed */
-    int64_t written;                       /* bytes written to standard output */
-    int64_t taken;                         /* a lower bound of the bytes that a socket's reader has taken */
-    struct output_tracker_record *records; /* the records that may still be in the pipe, oldest first */
-    size_t count, capacity;
+    struct buf out; /* the caller prints records here; it is empty once all are written */
+    bool failed;    /* the reader has exited, or an error was printed; nothing more is written */
+
+    /* private */
+    const struct cli *cli;
+    int64_t pipe_bytes; /* the pipe's capacity; 0 if the output is no pipe */
+    bool is_socket;     /* Node.js gives its child processes sockets */
+    int64_t start;      /* bytes of output before `out` */
+    int64_t written;
+    int64_t taken;                         /* a lower bound of the bytes that the reader has taken */
+    struct output_tracker_record *records; /* from `first` on, those that were not yet returned as taken */
+    size_t first, count, capacity;
 };
 
-/* Returns false if memory runs out. */
-bool output_tracker_open(struct output_tracker *tracker);
+void output_tracker_open(struct output_tracker *tracker, const struct cli *cli);
+/* Also accepts a tracker that is all zeros. */
 void output_tracker_close(struct output_tracker *tracker);
-/* Remembers the record that was just printed. `part` is the caller's ID for its partition. Returns false
- * if memory runs out. */
-bool output_tracker_note(struct output_tracker *tracker, uint64_t part, int64_t offset);
-/* Writes everything printed since the last call. Returns false and sets errno on failure. */
-bool output_tracker_write(struct output_tracker *tracker);
-/* Waits up to a second for the reader to empty the pipe. Returns false if the reader exited before it took
- * everything, or if a write has failed. */
-bool output_tracker_drain(struct output_tracker *tracker);
-/* Returns the records that did not reach the reader, oldest first. */
-const struct output_tracker_record *output_tracker_unread(const struct output_tracker *tracker,
-                                                          size_t *ret_count);
+/* Remembers the record that was just printed.  If memory runs out, the next write fails. */
+void output_tracker_note(struct output_tracker *tracker, struct output_tracker_record record);
+/* Writes what was printed.  If records were noted and the reader is slow, it returns after about timeout_ms.
+ * Returns whether everything is written. */
+bool output_tracker_write(struct output_tracker *tracker, int timeout_ms);
+/* Writes, and waits for up to timeout_ms until the reader has taken everything.  Returns whether it has. */
+bool output_tracker_drain(struct output_tracker *tracker, int timeout_ms);
+/* Forgets the noted records of which no byte is written yet.  Returns whether there were any. */
+bool output_tracker_discard(struct output_tracker *tracker);
+/* Returns the records that the reader has taken since the last call, oldest first.  They are valid until the
+ * next record is noted. */
+const struct output_tracker_record *output_tracker_taken(struct output_tracker *tracker, size_t *ret_count);
+
+/* Returns how many noted records output_tracker_taken has not returned. */
+static inline size_t output_tracker_pending(const struct output_tracker *tracker)
+{
+    return tracker->count - tracker->first;
+}
 
 #endif

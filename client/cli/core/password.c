@@ -32,8 +32,8 @@ static char *read_first_line(const struct cli *cli, FILE *in, const char *name)
         cli_error(cli, "%s: the password contains a NUL byte; save the file as UTF-8", name);
     else if (result == LINES_MORE)
         password = strndup(line, length);
-    if (lines.line != NULL)
-        explicit_bzero(lines.line, lines.capacity);
+    if (lines.buffer != NULL)
+        explicit_bzero(lines.buffer, lines.capacity);
     lines_free(&lines);
     return password;
 }

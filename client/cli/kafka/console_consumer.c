@@ -14,7 +14,8 @@ static const char examples[] = "  kafka-console-consumer --bootstrap-server loca
 
 struct console_consumer {
     struct consume consume;
-    const char *include;
+    const char *topic, *include;
+    int64_t partition; /* -1: all */
     bool from_beginning;
     bool prints_timestamp, prints_partition, prints_offset, prints_headers, prints_key, prints_value;
     const char *key_separator, *line_separator, *headers_separator, *null_literal;
@@ -53,13 +54,13 @@ static bool take_formatter_property(void *consumer, const char *pair)
 }
 
 static const struct cli_flag flags[] = {
-    {0, "topic", "TOPIC", TEXT(consume.topic), NULL, "the topic to read"},
+    {0, "topic", "TOPIC", TEXT(topic), NULL, "the topic to read"},
     {0, "include", "PATTERN", TEXT(include), NULL, "read the topics that match a regular expression"},
     {0, "whitelist", "PATTERN", TEXT(include), NULL, NULL},
     {0, "group", "GROUP", TEXT(consume.group), NULL, "join this group, and commit offsets"},
     {0, "from-beginning", SWITCH(from_beginning), NULL,
      "start at the oldest record if no offset is committed"},
-    {0, "partition", "N", CLI_NUMBER(struct console_consumer, consume.partition, 0, INT32_MAX), NULL,
+    {0, "partition", "N", CLI_NUMBER(struct console_consumer, partition, 0, INT32_MAX), NULL,
      "read only this partition"},
     {0, "offset", "WHERE", TEXT(consume.start), NULL, "with --partition: earliest, latest or a number"},
     {0, "max-messages", "N", CLI_NUMBER(struct console_consumer, consume.count, 1, INT64_MAX), NULL,
@@ -79,7 +80,7 @@ static const struct cli_flag flags[] = {
 
 struct console_line {
     const struct console_consumer *consumer;
-    FILE *out;
+    struct buf *out;
     bool has_column;
 };
 
@@ -87,7 +88,7 @@ struct console_line {
 static bool begin_column(struct console_line *line, bool is_wanted)
 {
     if (is_wanted && line->has_column)
-        fputs(line->consumer->key_separator, line->out);
+        buf_append_text(line->out, line->consumer->key_separator);
     line->has_column |= is_wanted;
     return is_wanted;
 }
@@ -95,9 +96,9 @@ static bool begin_column(struct console_line *line, bool is_wanted)
 static void write_nullable(const struct console_line *line, const void *bytes, size_t length)
 {
     if (bytes == NULL)
-        fputs(line->consumer->null_literal, line->out);
+        buf_append_text(line->out, line->consumer->null_literal);
     else
-        fwrite(bytes, 1, length, line->out);
+        buf_append(line->out, bytes, length);
 }
 
 static void write_header_column(const struct console_line *line, const struct pst_message *message)
@@ -107,27 +108,28 @@ static void write_header_column(const struct console_line *line, const struct ps
 
     for (; pst_message_header(message, count, &header); count++) {
         if (count > 0)
-            fputs(line->consumer->headers_separator, line->out);
+            buf_append_text(line->out, line->consumer->headers_separator);
         write_nullable(line, header.key, header.key_bytes);
-        putc(':', line->out);
+        buf_put_u8(line->out, ':');
         write_nullable(line, header.value, header.value_bytes);
     }
     if (count == 0)
-        fputs("NO_HEADERS", line->out);
+        buf_append_text(line->out, "NO_HEADERS");
 }
 
-static void write_console_line(const struct printer *printer, const struct pst_message *message)
+static void write_console_line(const struct printer *printer, const struct pst_message *message,
+                               struct buf *out)
 {
     const struct console_consumer *consumer = CONTAINER_OF(printer, struct console_consumer, consume.printer);
-    struct console_line line = {consumer, printer->out};
+    struct console_line line = {consumer, out};
 
     if (begin_column(&line, consumer->prints_timestamp))
-        fprintf(line.out, "%s:%" PRId64, message->log_append_time ? "LogAppendTime" : "CreateTime",
-                message->timestamp_ms);
+        buf_printf(line.out, "%s:%" PRId64, message->log_append_time ? "LogAppendTime" : "CreateTime",
+                   message->timestamp_ms);
     if (begin_column(&line, consumer->prints_partition))
-        fprintf(line.out, "Partition:%d", message->partition);
+        buf_printf(line.out, "Partition:%d", message->partition);
     if (begin_column(&line, consumer->prints_offset))
-        fprintf(line.out, "Offset:%" PRId64, message->offset);
+        buf_printf(line.out, "Offset:%" PRId64, message->offset);
     if (begin_column(&line, consumer->prints_headers))
         write_header_column(&line, message);
     if (begin_column(&line, consumer->prints_key))
@@ -135,7 +137,7 @@ static void write_console_line(const struct printer *printer, const struct pst_m
     if (begin_column(&line, consumer->prints_value))
         write_nullable(&line, message->value, message->value_bytes);
     if (line.has_column)
-        fputs(consumer->line_separator, line.out);
+        buf_append_text(line.out, consumer->line_separator);
 }
 
 /* Returns a malloc'ed text, or NULL after printing an error. */
@@ -171,32 +173,35 @@ static int prepare_console_consumer(struct console_consumer *consumer)
     const struct cli *cli = &consume->cli;
     bool has_group = consume->group != NULL || cli_has_setting(cli, "group.id");
 
-    if ((consume->topic == NULL) == (consumer->include == NULL))
+    if ((consumer->topic == NULL) == (consumer->include == NULL))
         return cli_usage(cli, "give exactly one of --topic and --include");
-    if (consume->partition >= 0 && (has_group || consumer->include != NULL))
+    if (consumer->partition >= 0 && (has_group || consumer->include != NULL))
         return cli_usage(cli, "--partition cannot be used with a group or with --include");
-    if (consume->start != NULL && (consume->partition < 0 || consumer->from_beginning))
+    if (consume->start != NULL && (consumer->partition < 0 || consumer->from_beginning))
         return cli_usage(cli, "--offset needs --partition, and cannot be used with --from-beginning");
     if (consumer->from_beginning)
         consume->start = "beginning";
     if (consumer->include != NULL)
-        consume->topic = consumer->pattern = with_prefix(cli, "^", consumer->include);
-    if (consume->topic == NULL || !tool_set_default(cli, "client.id", "console-consumer"))
+        consumer->topic = consumer->pattern = with_prefix(cli, "^", consumer->include);
+    if (consumer->partition >= 0 && !consume_add_range(consume, consumer->partition, consumer->partition))
         return CLI_FAILED;
-    return consume->partition >= 0 || consume->group != NULL || choose_console_group(consumer) ? CLI_OK
-                                                                                               : CLI_FAILED;
+    if (consumer->topic == NULL || !consume_add_name(consume, consumer->topic) ||
+        !tool_set_default(cli, "client.id", "console-consumer"))
+        return CLI_FAILED;
+    return consumer->partition >= 0 || consume->group != NULL || choose_console_group(consumer) ? CLI_OK
+                                                                                                : CLI_FAILED;
 }
 
 int kafka_console_consumer(int argc, char **argv)
 {
     static const struct cli_syntax syntax = {KAFKA_TOOL("kafka-console-consumer"), CLI_FLAGS(flags)};
-    struct console_consumer consumer = {
-        .consume = {.partition = -1, .stop_ms = -1, .printer = {.out = stdout, .write = write_console_line}},
-        .prints_value = true,
-        .key_separator = "\t",
-        .line_separator = "\n",
-        .headers_separator = ",",
-        .null_literal = "null"};
+    struct console_consumer consumer = {.consume = {.printer = {.write = write_console_line}},
+                                        .partition = -1,
+                                        .prints_value = true,
+                                        .key_separator = "\t",
+                                        .line_separator = "\n",
+                                        .headers_separator = ",",
+                                        .null_literal = "null"};
     int code = tool_read(&consumer.consume.cli, &syntax, argc, argv, &consumer);
 
     if (code == CLI_OK)

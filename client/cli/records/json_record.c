@@ -13,6 +13,7 @@ struct record_parser {
     struct json_record *it;
     struct json_reader reader;
     unsigned seen;
+    bool has_offset;
 };
 
 /* Skips white space and returns the next character, or '\0' at the end of the line. */
@@ -217,6 +218,7 @@ static bool read_record_field(struct record_parser *parser, struct str name)
         return read_partition(reader, &record->partition);
     if (str_equal_text(name, "ts") || str_equal_text(name, "timestamp"))
         return read_timestamp(reader, &record->timestamp_ms);
+    parser->has_offset |= str_equal_text(name, "offset");
     if (str_equal_text(name, "offset") || str_equal_text(name, "tstype") || str_equal_text(name, "broker"))
         return json_skip(reader); /* the broker assigns these */
     if (str_equal_text(name, "fields"))
@@ -244,7 +246,8 @@ bool json_record_read(struct json_record *it, char *line, size_t length)
     while (json_more(reader, '}') && json_name(reader, &name))
         if (!read_record_field(&parser, name))
             failed = name;
-    if (json_end(reader) && (parser.seen & (FIELD_VALUE | FIELD_VALUE_BYTES)) != 0)
+    it->lacks_value = (parser.seen & (FIELD_VALUE | FIELD_VALUE_BYTES)) == 0;
+    if (json_end(reader) && (!it->lacks_value || (parser.has_offset && !it->parts[1].is_undecoded)))
         return true;
     if (failed.at != NULL)
         snprintf(it->problem, sizeof it->problem, "\"%.*s\": %s",

@@ -22,6 +22,7 @@ struct json_part {
 struct json_record {
     struct json_part parts[2]; /* the key and the value */
     struct pst_record record;  /* an omitted topic, partition or timestamp is as in PST_RECORD_INIT */
+    bool lacks_value;          /* the line is a tombstone as rpk prints it: it has an offset and no value */
     struct pst_header *headers;
     size_t header_capacity;
     char problem[200]; /* why the last line was rejected; it may quote the line */

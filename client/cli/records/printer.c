@@ -4,63 +4,140 @@
 #include "broker/decode/decoded_line.h"
 #include "client/cli/core/escape.h"
 #include "client/cli/records/deserializers.h"
-#include "common/bytes.h"
+#include "common/base64.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
-static void write_part(const struct printer *printer, const void *part, size_t length)
+bool printer_open(struct printer *printer, const struct cli *cli)
 {
-    if (part == NULL && printer->show_null)
-        fputs("NULL", printer->out);
-    else if (length > 0)
-        fwrite(part, 1, length, printer->out);
+    bool has_delimiter = printer->key_delimiter != NULL || printer->delimiter != NULL;
+
+    printer->json = cli->json;
+    printer->after_key = escape_expand(printer->key_delimiter == NULL ? "" : printer->key_delimiter);
+    printer->after_value = escape_expand(printer->delimiter == NULL ? "\n" : printer->delimiter);
+    if (str_is_null(printer->after_key) || str_is_null(printer->after_value) ||
+        (printer->format != NULL && !format_parse(&printer->parsed, printer->format))) {
+        cli_error(cli, "out of memory");
+        return false;
+    }
+    if (printer->json && (printer->format != NULL || has_delimiter || printer->show_null))
+        cli_error(cli, "-f, -K, -D and -Z have no effect with -J");
+    else if (printer->format != NULL && has_delimiter)
+        cli_error(cli, "-K and -D have no effect with -f; put the delimiters into the format");
+    if (!printer->json && !str_is_null(printer->parsed.unknown))
+        cli_error(
+            cli,
+            "-f: %.*s is not a format code, and is printed as text; penstock consume --help lists the codes",
+            STR_FORMAT(printer->parsed.unknown));
+    return true;
+}
+
+void printer_close(struct printer *printer)
+{
+    format_free(&printer->parsed);
+    free((char *)(uintptr_t)printer->after_key.at);
+    free((char *)(uintptr_t)printer->after_value.at);
+}
+
+/* buf_append without its calls, which cost more than the copy of a small record. */
+static inline void print_bytes(struct buf *out, struct str bytes)
+{
+    if (bytes.length == 0 ||
+        (bytes.length > out->capacity - out->length && buf_reserve(out, bytes.length) == NULL))
+        return;
+    if (bytes.length == 1)
+        out->at[out->length] = (uint8_t)bytes.at[0];
+    else
+        memcpy(out->at + out->length, bytes.at, bytes.length);
+    out->length += bytes.length;
+}
+
+static void print_decimal(struct buf *out, int64_t number)
+{
+    uint64_t rest = number < 0 ? -(uint64_t)number : (uint64_t)number;
+    char digits[20];
+    size_t at = sizeof digits;
+
+    do {
+        digits[--at] = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (number < 0)
+        digits[--at] = '-';
+    print_bytes(out, str_of_bytes(digits + at, sizeof digits - at));
+}
+
+static void print_encoded(struct buf *out, struct str bytes, enum format_style style)
+{
+    static const char digits[] = "0123456789abcdef";
+    const uint8_t *from = (const uint8_t *)bytes.at;
+    char group[4];
+
+    for (size_t i = 0; style == FORMAT_BASE64 && i < bytes.length; i += 3) {
+        base64_encode(from + i, bytes.length - i, group);
+        print_bytes(out, str_of_bytes(group, sizeof group));
+    }
+    for (size_t i = 0; style == FORMAT_HEX && i < bytes.length; i++)
+        print_bytes(out, str_of_bytes((const char[]){digits[from[i] >> 4], digits[from[i] & 15]}, 2));
+}
+
+static inline void write_part(const struct printer *printer, struct str bytes, enum format_style style,
+                              struct buf *out)
+{
+    if (str_is_null(bytes) && printer->show_null)
+        buf_append_text(out, "NULL");
+    else if (style == FORMAT_PLAIN)
+        print_bytes(out, bytes);
+    else
+        print_encoded(out, bytes, style);
 }
 
 /* `parts` is NULL without deserializers. */
-static void write_key_or_value(const struct printer *printer, const struct pst_message *message,
-                               const struct deserialized *parts, enum record_part part)
+static struct str key_or_value(const struct pst_message *message, const struct deserialized *parts,
+                               enum record_part part)
 {
     if (parts != NULL && !str_is_null(parts[part].text))
-        write_part(printer, parts[part].text.at, parts[part].text.length);
-    else if (part == RECORD_KEY)
-        write_part(printer, message->key, message->key_bytes);
-    else
-        write_part(printer, message->value, message->value_bytes);
+        return parts[part].text;
+    return part == RECORD_KEY ? str_of_bytes(message->key, message->key_bytes)
+                              : str_of_bytes(message->value, message->value_bytes);
 }
 
-/* `at` is a backslash. Returns the number of characters consumed. */
-static size_t write_escape(const struct printer *printer, const char *at)
-{
-    char byte;
-    size_t used = escape_read(at, &byte);
-
-    putc(byte, printer->out);
-    return used;
-}
-
-static void write_escaped(const struct printer *printer, const char *text)
-{
-    while (*text != '\0') {
-        if (*text == '\\')
-            text += write_escape(printer, text);
-        else
-            putc(*text++, printer->out);
-    }
-}
-
-static void write_headers(const struct printer *printer, const struct pst_message *message)
+static void write_headers(const struct printer *printer, const struct pst_message *message,
+                          enum format_style style, struct buf *out)
 {
     struct pst_header header;
 
     for (size_t i = 0; pst_message_header(message, i, &header); i++) {
         if (i > 0)
-            putc(',', printer->out);
-        fwrite(header.key, 1, header.key_bytes, printer->out);
-        putc('=', printer->out);
-        write_part(printer, header.value, header.value_bytes);
+            buf_put_u8(out, ',');
+        print_bytes(out, str_of_bytes(header.key, header.key_bytes));
+        buf_put_u8(out, '=');
+        write_part(printer, str_of_bytes(header.value, header.value_bytes), style, out);
     }
+}
+
+/* Dates are in UTC.  A record without a timestamp has -1 in every style. */
+static void print_record_time(struct buf *out, int64_t ms, const struct format_piece *piece)
+{
+    const char *pattern = piece->style == FORMAT_ISO ? "%Y-%m-%dT%H:%M:%S" : piece->text.at;
+    size_t room = 64 + 16 * piece->text.length;
+    time_t seconds = (time_t)(ms / 1000);
+    struct tm date;
+
+    if (piece->style == FORMAT_PLAIN || ms < 0 || gmtime_r(&seconds, &date) == NULL) {
+        print_decimal(out, ms);
+        return;
+    }
+    if (buf_reserve(out, room) == NULL)
+        return;
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral" /* strftime reads no arguments */
+    out->length += strftime((char *)out->at + out->length, room, pattern, &date);
+#pragma GCC diagnostic pop
+    if (piece->style == FORMAT_ISO)
+        buf_printf(out, ".%03dZ", (int)(ms % 1000));
 }
 
 static int64_t length_of(const void *part, size_t length)
@@ -68,63 +145,44 @@ static int64_t length_of(const void *part, size_t length)
     return part == NULL ? -1 : (int64_t)length;
 }
 
-static void write_directive(const struct printer *printer, const struct pst_message *message,
-                            const struct deserialized *parts, char letter)
+static void write_format_piece(const struct printer *printer, const struct pst_message *message,
+                               const struct deserialized *parts, const struct format_piece *piece,
+                               struct buf *out)
 {
-    uint8_t length[4];
-
-    switch (letter) {
+    switch (piece->code) {
     case 't':
-        fputs(message->topic, printer->out);
+        buf_append_text(out, message->topic);
         break;
     case 'p':
-        fprintf(printer->out, "%d", message->partition);
+        print_decimal(out, message->partition);
         break;
     case 'o':
-        fprintf(printer->out, "%" PRId64, message->offset);
+        print_decimal(out, message->offset);
         break;
     case 'T':
-        fprintf(printer->out, "%" PRId64, message->timestamp_ms);
+        print_record_time(out, message->timestamp_ms, piece);
         break;
     case 'k':
     case 's':
-        write_key_or_value(printer, message, parts, letter == 'k' ? RECORD_KEY : RECORD_VALUE);
+        write_part(printer,
+                   key_or_value(message, piece->style == FORMAT_PLAIN ? parts : NULL,
+                                piece->code == 'k' ? RECORD_KEY : RECORD_VALUE),
+                   piece->style, out);
         break;
     case 'K':
-        fprintf(printer->out, "%" PRId64, length_of(message->key, message->key_bytes));
+        print_decimal(out, length_of(message->key, message->key_bytes));
         break;
     case 'S':
-        fprintf(printer->out, "%" PRId64, length_of(message->value, message->value_bytes));
+        print_decimal(out, length_of(message->value, message->value_bytes));
         break;
     case 'R':
-        store_be32(length, (uint32_t)length_of(message->value, message->value_bytes));
-        fwrite(length, 1, sizeof length, printer->out);
+        buf_put_be32(out, (uint32_t)length_of(message->value, message->value_bytes));
         break;
     case 'h':
-        write_headers(printer, message);
-        break;
-    case '%':
-        putc('%', printer->out);
+        write_headers(printer, message, piece->style, out);
         break;
     default:
-        fprintf(printer->out, "%%%c", letter);
-    }
-}
-
-static void write_formatted(const struct printer *printer, const struct pst_message *message,
-                            const struct deserialized *parts)
-{
-    const char *at = printer->format;
-
-    while (*at != '\0') {
-        if (*at == '%' && at[1] != '\0') {
-            write_directive(printer, message, parts, at[1]);
-            at += 2;
-        } else if (*at == '\\') {
-            at += write_escape(printer, at);
-        } else {
-            putc(*at++, printer->out);
-        }
+        print_bytes(out, piece->text);
     }
 }
 
@@ -170,8 +228,7 @@ static void put_json_part(struct buf *json, struct str bytes, const struct deser
         json_put_text(json, names[part][1], str_of(it->decoded.problem));
 }
 
-static void write_json(const struct printer *printer, const struct pst_message *message,
-                       const struct deserialized *parts)
+static void write_json(const struct pst_message *message, const struct deserialized *parts, struct buf *out)
 {
     struct buf *json = json_line_begin();
 
@@ -184,27 +241,28 @@ static void write_json(const struct printer *printer, const struct pst_message *
         print_record_headers(json, "headers_base64", message, json_put_base64);
     put_json_part(json, str_of_bytes(message->key, message->key_bytes), parts, RECORD_KEY);
     put_json_part(json, str_of_bytes(message->value, message->value_bytes), parts, RECORD_VALUE);
-    json_line_end(printer->out);
+    print_bytes(out, json_line_finish());
 }
 
-void printer_write(const struct printer *printer, const struct pst_message *message)
+void printer_write(const struct printer *printer, const struct pst_message *message, struct buf *out)
 {
     struct deserialized decoded[2], *parts = printer->deserializers == NULL ? NULL : decoded;
 
     if (parts != NULL)
         deserializers_run(printer->deserializers, message, parts);
     if (printer->write != NULL) {
-        printer->write(printer, message);
+        printer->write(printer, message, out);
     } else if (printer->json) {
-        write_json(printer, message, parts);
+        write_json(message, parts, out);
     } else if (printer->format != NULL) {
-        write_formatted(printer, message, parts);
+        for (size_t i = 0; i < printer->parsed.count; i++)
+            write_format_piece(printer, message, parts, &printer->parsed.pieces[i], out);
     } else {
         if (printer->key_delimiter != NULL) {
-            write_key_or_value(printer, message, parts, RECORD_KEY);
-            write_escaped(printer, printer->key_delimiter);
+            write_part(printer, key_or_value(message, parts, RECORD_KEY), FORMAT_PLAIN, out);
+            print_bytes(out, printer->after_key);
         }
-        write_key_or_value(printer, message, parts, RECORD_VALUE);
-        write_escaped(printer, printer->delimiter);
+        write_part(printer, key_or_value(message, parts, RECORD_VALUE), FORMAT_PLAIN, out);
+        print_bytes(out, printer->after_value);
     }
 }

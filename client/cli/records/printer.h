@@ -1,26 +1,35 @@
-/* Prints a record for `penstock consume`: unchanged, by a format string, or as JSON. */
+/* Prints a record for `penstock consume`: unchanged, by a format string, or as JSON.  Main thread. */
 #ifndef PENSTOCK_CLIENT_CLI_RECORDS_PRINTER_H
 #define PENSTOCK_CLIENT_CLI_RECORDS_PRINTER_H
 
-#include "client/include/penstock/penstock.h"
-
-#include <stdio.h>
+#include "client/cli/core/cli.h"
+#include "client/cli/records/format.h"
+#include "common/buf.h"
 
 struct deserializers;
 
 /* The format and the delimiters may contain the escapes of escape.h. */
 struct printer {
-    FILE *out;
     const char *format;                  /* directives as in kcat; NULL: key, delimiter, value */
     const char *key_delimiter;           /* NULL: no key */
-    const char *delimiter;               /* after each record */
+    const char *delimiter;               /* after each record; NULL: a newline */
     bool show_null;                      /* print NULL for a null key or value */
     bool json;                           /* one object per line, with kcat's field names */
     struct deserializers *deserializers; /* open; NULL: print the bytes */
     /* prints each record in place of the formats above; may be NULL */
-    void (*write)(const struct printer *printer, const struct pst_message *message);
+    void (*write)(const struct printer *printer, const struct pst_message *message, struct buf *out);
+
+    /* private */
+    struct format parsed;
+    struct str after_key, after_value;
 };
 
-void printer_write(const struct printer *printer, const struct pst_message *message);
+/* Call once the command line is read.  Warns of flags and format codes that have no effect.  Returns false
+ * after printing an error. */
+bool printer_open(struct printer *printer, const struct cli *cli);
+/* Also accepts a printer that was not opened. */
+void printer_close(struct printer *printer);
+/* Appends the record to `out`, whose status reports a lack of memory. */
+void printer_write(const struct printer *printer, const struct pst_message *message, struct buf *out);
 
 #endif

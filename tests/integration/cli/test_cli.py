@@ -627,7 +627,7 @@ def a_transaction_is_atomic():
     assert b"aborted" in produce(b"three\n" + b"x" * 2000 + b"\n", status=1)
     produce(b"four\n")
     assert penstock("consume", name, "-o", "beginning", "-e") == b"one\ntwo\nfour\n"
-    assert b"three\n" in penstock("consume", name, "-o", "beginning", "-e", "-u")
+    assert b"three\n" in penstock("consume", name, "-o", "beginning", "-e", "--uncommitted")
 
 
 def an_interrupted_producer_delivers_what_it_has_read():

@@ -128,7 +128,7 @@ def consume_reports_an_open_transaction():
         penstock("produce", "-t", "open", data="after\n")
         out, errors = penstock("consume", "open", "-o", "beginning", "-e")
         assert out == "before\n" and "offsets 1 to 2 are not shown" in errors, errors
-        assert penstock("consume", "open", "-o", "beginning", "-e", "-u") == ("before\npending\nafter\n", "")
+        assert penstock("consume", "open", "-o", "beginning", "-e", "--uncommitted") == ("before\npending\nafter\n", "")
     assert producer.returncode == 0
 
 

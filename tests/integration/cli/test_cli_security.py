@@ -94,7 +94,9 @@ def a_bad_file_is_named_with_its_line():
     strange = write("strange", open(ADMIN).read() + "securty.protocol=SSL\n")
     result = subprocess.run([PROGRAM, "topics", "list", "-F", strange], capture_output=True, text=True, timeout=SECONDS)
     assert result.returncode == 0 and "strange:7:" in result.stderr and "security.protocol" in result.stderr, result
-    assert penstock("topics", "list", "-F", write("odd", open(ADMIN).read() + "colour=red\n"), "-q") == "orders\n"
+    result = subprocess.run([PROGRAM, "topics", "list", "-q", "-F", write("odd", open(ADMIN).read() + "colour=red\n")],
+                            capture_output=True, text=True, timeout=SECONDS)
+    assert result.stdout == "orders\n" and "colour" in result.stderr, result
 
 
 # ---- users ----

@@ -1,0 +1,274 @@
+"""`produce` and `consume` in pipelines: signals, slow readers, refusals, formats, and the habits of kcat and rpk."""
+import contextlib, fcntl, json, os, select, signal, struct, subprocess, termios
+
+from tests import ROOT
+from tests.harness.penstock import BUILD, TMP, Broker, reserve_port, run, wait_for
+
+PROGRAM = os.path.abspath(os.path.join(BUILD, "penstock"))
+SECONDS = 60
+QUICK = "-X auto.commit.interval.ms=50 -X heartbeat.interval.ms=100 -X metadata.max.age.ms=200"
+broker = Broker("records", ["group.initial.rebalance.delay.ms=0", "allow.everyone.if.no.acl.found=true",
+                            "group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=100",
+                            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
+os.environ.update(PENSTOCK_BROKER="127.0.0.1:%d" % broker.port)
+
+
+def command(line):
+    return ["bash", "-c", 'exec "$0" ' + line, PROGRAM]
+
+
+def penstock(line, data=b"", status=0, says=None):
+    """Returns standard output. Standard error must contain `says`, or be empty."""
+    done = subprocess.run(command(line), input=data, capture_output=True, timeout=SECONDS, cwd=TMP)
+    assert done.returncode == status and (says.encode() in done.stderr if says else not done.stderr), done
+    return done.stdout
+
+
+@contextlib.contextmanager
+def running(line, hangup=signal.SIG_DFL):
+    """The pipes are unbuffered, so the test takes exactly the lines that it reads."""
+    with subprocess.Popen(command(line), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0,
+                          preexec_fn=lambda: signal.signal(signal.SIGHUP, hangup)) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def next_line(pipe):
+    assert select.select([pipe], [], [], SECONDS)[0], "no output"
+    return pipe.readline()
+
+
+def await_message(process, text):
+    while text.encode() not in (line := next_line(process.stderr)):
+        assert line, "the command has ended without saying: " + text
+
+
+def unread(pipe):
+    return struct.unpack("i", fcntl.ioctl(pipe, termios.FIONREAD, b"    "))[0]
+
+
+def numbers(*bounds):
+    return b"".join(b"%d\n" % number for number in range(*bounds))
+
+
+def fill(topic, count=0, partitions=1):
+    penstock("topics create %s -p %d" % (topic, partitions))
+    for partition in range(partitions if count else 0):
+        penstock("produce -t %s -p %d" % (topic, partition), numbers(count))
+
+
+def content(topic, flags=""):
+    return penstock("consume %s -o beginning -e %s" % (topic, flags))
+
+
+def committed(group):
+    return [json.loads(line)["committed"] for line in penstock("groups describe -J " + group).splitlines()]
+
+
+# ---- produce ----
+
+def a_pipe_is_one_whole_record():
+    fill("pipes")
+    penstock("produce -t pipes <(seq 0 49999) /dev/stdin /proc/sys/kernel/ostype /dev/null", b"a\0b")
+    assert content("pipes", "-D '|'") == numbers(50000) + b"|a\0b|Linux\n||"
+
+
+def a_signal_drops_an_unfinished_record():
+    fill("halves")
+    for number, flags in (signal.SIGTERM, ""), (signal.SIGHUP, r"-D '0\n'"), (signal.SIGINT, "/dev/stdin"), (signal.SIGTERM, "-f '%s,'"):
+        with running("produce -t halves -X linger.ms=30000 " + flags) as process:
+            process.stdin.write(b"ann,70\nbob,12")
+            wait_for(lambda: unread(process.stdin) == 0, "the input to be read", SECONDS)
+            process.send_signal(number)
+            assert process.wait(SECONDS) == -number and b"dropped" in process.stderr.read()
+    assert content("halves", "-D '|'") == b"ann,70|ann,7|ann|70\nbob|"
+
+
+def offsets_are_printed_as_records_are_delivered():
+    fill("placed", 3, 2)
+    with running("produce placed -p 1 --offsets", hangup=signal.SIG_IGN) as process:
+        for number in 1, 2:
+            process.stdin.write(b"x\n")
+            assert next_line(process.stdout) == b"placed\t1\t%d\t%d\n" % (number + 2, number)
+            process.send_signal(signal.SIGHUP)  # as under nohup
+        process.stdin.close()
+        assert process.wait(SECONDS) == 0
+    assert json.loads(penstock("produce placed -JO", b'{"payload":"","partition":0,"ts":1714568400000}')) == {
+        "topic": "placed", "partition": 0, "offset": 3, "ts": 1714568400000, "record": 1}
+    penstock("produce placed -O > /dev/full", b"x", 1, "No space left")
+
+
+def a_file_is_not_mistaken_for_a_topic():
+    open(os.path.join(TMP, "notes.txt"), "w").close()
+    penstock("produce notes.txt", status=2, says="is a file")
+    penstock("produce -J notes.tx", status=1, says="No such file")
+    script = '. "$1"; COMP_WORDS=("$0" produce comple); COMP_CWORD=2; _penstock; echo "${COMPREPLY[@]}"'
+    fill("completed")
+    wait_for(lambda: subprocess.check_output(["bash", "-c", script, PROGRAM, os.path.join(ROOT, "conf/completion/penstock.bash")])
+             == b"completed\n", "the completion, which has a time limit of its own")
+
+
+def keys_and_tombstones_are_read_as_by_kcat_and_rpk():
+    fill("habits")
+    penstock("produce -t habits -K : -k other", b"a:1\n2\n")
+    penstock("produce -J", b'{"topic":"habits","key":"a","timestamp":1714568400000,"partition":0,"offset":7}', says="tombstones")
+    assert content("habits", "-Z -f '%k=%v '") == b"a=1 other=2 a=NULL "
+
+
+def produce_reads_the_formats_that_consume_prints():
+    fill("shapes")
+    penstock(r"produce -f '%t %T %h %k %s{hex}\n'", b"\xef\xbb\xbfshapes 2024-05-01T13:00:00.007Z a=1,b= k 000aFF\r\n")
+    assert content("shapes", "-f '%T %T{iso} %T{strftime:%d. %H} %h{hex} %k{hex} %s{base64} %t{p=%p}'") == \
+        b"1714568400007 2024-05-01T13:00:00.007Z 01. 13 a=31,b= 6b AAr/ shapes{p=0}"
+    penstock(r"produce shapes -Z -f '%k\n%s\n'", b"\xef\xbb\xbfgone\r\n\r\n")
+    penstock("produce shapes <(seq 60000) /dev/null")
+    for number, shape in enumerate(["%T %h;%K %k%R%s", r"%o %p %T{iso} %h{base64} %K %S %k{hex}%s{base64}\n"]):
+        fill("shapes%d" % number)
+        penstock("produce shapes%d -f '%s'" % (number, shape), content("shapes", "-f '%s'" % shape))
+        assert content("shapes%d" % number, "-J").replace(b"shapes%d" % number, b"shapes") == content("shapes", "-J")
+    assert content("shapes", "-c2 -Z -f '%k %S '") == b"k 3 gone -1 "
+    for shape, data, says in ((r"%k:%s\n", b"a:1\nb\nc:3\n", "line 2: expected ':'"), ("%s{hex}", b"abc", "hexadecimal"),
+                              ("%R%s", b"\0\0\0\5abc", "ends within"), ("%S %s", b"-2 ", "not a length"), ("%p %s", b"x y", "partition")):
+        penstock("produce shapes -f '%s'" % shape, data, 1, says)
+    for shape, says in ("%k%s", "marks its end"), ("%k", "no value"), ("%s{hx}", "not a format code"), ("%s %S ", "must come before"):
+        penstock("produce shapes -f '%s'" % shape, status=2, says=says)
+
+
+# ---- flags and settings ----
+
+def nothing_is_ignored_without_a_word():
+    fill("words", 1)
+    fill("words.eu")
+    with open(os.path.join(TMP, "odd.conf"), "w") as f:
+        f.write("partitioner.class=Mine\n")
+    for line, says in (("consume words -e -u", "aborted"), ("consume words -e -f %z", "%z is not"), ("consume words -eJ -f %s", "no effect"),
+                       ("consume words -e -f %s -K :", "no effect"), ("consume words -e -o 0 -o 1", "more than one start"),
+                       ("consume words -e -X compression.codec=lz4", "compression.type has no effect"),
+                       ("consume words -e -X group.protocol=consumer", "without -G"), ("consume ^words -e", "does not match words.eu"),
+                       ("consume -G words words -e -o end -X auto.offset.reset=earliest", "auto.offset.reset has no effect"),
+                       ("consume -G words wrods -e", "subscribing creates it"), ("produce -t a -t words", "more than once"),
+                       ("produce words -K : /dev/null", "-l splits"), ("produce words -X group.id=g", "no effect"),
+                       ("produce words -X batch.num.messages=5", "no effect"), ("produce words -F odd.conf", "partitioner.class")):
+        penstock(line + " -q", says=says)
+
+
+def a_kcat_file_names_the_broker():
+    with reserve_port() as closed, open(os.path.join(TMP, "kcat.conf"), "w", buffering=1) as f:
+        address = "127.0.0.1:%d" % closed.getsockname()[1]
+        f.write("metadata.broker.list=%s\nsocket.timeout.ms=200\n" % address)
+        penstock("produce -q -t astray -F kcat.conf", b"x", 1, "No broker responds at " + address)
+
+
+def a_trace_shows_connections_and_requests():
+    penstock("topics list -v", says="connected: 127.0.0.1:%d" % broker.port)
+
+
+# ---- consume ----
+
+def topics_partitions_and_ranges_add_up():
+    def places(flags):
+        return " ".join(sorted(penstock("consume -f '%t/%p/%o ' " + flags).decode().split()))
+
+    for topic in "m.a", "m.b", "mxa":
+        fill(topic, 3, 4)
+    assert places("-t m.a -t m.b -p 0 -p 3 -o -1 -e") == "m.a/0/2 m.a/3/2 m.b/0/2 m.b/3/2"
+    assert places("'^m.a' m.a -p 1 -o :1") == "m.a/1/0 mxa/1/0"
+    assert places("m.a -p 0,2-3 -o 1:2") == "m.a/0/1 m.a/2/1 m.a/3/1"
+    assert places("m.a -p 0 -o 2:end") == places("m.a -p 0 -o 2:9 -e") == "m.a/0/2"
+    assert set(content("-G mixed m.a '^m.[b]'", r"-f '%t\n'").split()) == {b"m.a", b"m.b"}
+    with running("consume m.a -p 0 -o 2:5") as process:
+        assert next_line(process.stdout) == b"2\n"
+        penstock("produce m.a -p 0", numbers(3, 9))
+        assert process.communicate(timeout=SECONDS) == (numbers(3, 5), b"") and process.returncode == 0
+    for flags in "-p 2-1", "-p 1,", "-o 5:2", "-o 1:x", "-o stored":
+        penstock("consume m.a " + flags, status=2, says=flags[:2])
+
+
+def added_partitions_and_topics_are_read():
+    fill("grows", 1)
+    for count, name in (2, "grows"), (3, "'^grows.*'"):
+        with running("consume %s -o -1 -X metadata.max.age.ms=200" % name) as process:
+            for _ in range(count - 1):
+                next_line(process.stdout)
+            process.send_signal(signal.SIGSTOP)
+            penstock("topics partitions grows %d" % count)
+            penstock("produce -t grows -p %d" % (count - 1), b"a\nb\n")
+            process.send_signal(signal.SIGCONT)
+            assert next_line(process.stdout) + next_line(process.stdout) == b"a\nb\n"
+            if "^" in name:
+                fill("grows.too", 1)
+                assert next_line(process.stdout) == b"0\n"
+
+
+def stored_leaves_the_start_to_the_setting():
+    fill("stored", 5)
+    assert penstock("consume -G stored stored -o stored -X auto.offset.reset=earliest -e -c 3") == numbers(3)
+    assert penstock("consume stored -o stored -X group.id=stored -e") == numbers(3, 5) and committed("stored") == [5]
+
+
+def records_in_the_pipe_are_not_committed():
+    fill("jobs", 40000)  # more than the pipe holds
+    for group, flags, number in ("killed", "", signal.SIGKILL), ("hung-up", "", signal.SIGHUP), ("finished", "-c 9", signal.SIGTERM):
+        with running("consume -G %s jobs -o beginning %s %s" % (group, QUICK, flags)) as process:
+            for count in 1, 2:
+                next_line(process.stdout)
+                wait_for(lambda: (committed(group)[0] or 0) >= count, "a commit", SECONDS)
+            process.send_signal(number)
+            assert process.wait(SECONDS) == (-number if number == signal.SIGKILL else 1)
+            assert committed(group) == [2] and process.stdout.read().endswith(b"\n")
+
+
+def a_rebalance_does_not_repeat_the_records_in_the_pipe():
+    fill("slow", 1000)
+    fill("other")
+    with running("consume -G slow slow -o beginning " + QUICK) as process:
+        assert next_line(process.stdout) == b"0\n"
+        penstock("consume -G slow other -e " + QUICK)
+        penstock("produce -t slow", b"1000\n")
+        assert b"".join(next_line(process.stdout) for _ in range(1000)) == numbers(1, 1001)
+        wait_for(lambda: 1001 in committed("slow"), "the commit", SECONDS)
+
+
+def a_member_without_partitions_exits():
+    fill("single", 1)
+    for group, setting in ("spare", "partition.assignment.strategy=cooperative-sticky -X heartbeat.interval.ms=100"), ("new", "group.protocol=consumer"):
+        line = "consume -G %s single -o beginning -X %s" % (group, setting)
+        with running(line) as first:
+            next_line(first.stdout)
+            penstock(line + " -e", says="other members")
+
+
+def a_forbidden_topic_is_reported_and_read_once_it_is_allowed():
+    fill("secret", 1)
+    penstock("acls allow alice read topic secret")  # which shuts out everybody else
+    for flags in "-G secret -e", "-G secret -c 1", "", "--share secrets -e":
+        penstock("consume secret " + flags, status=1, says="TOPIC_AUTHORIZATION_FAILED")
+    with running("consume -G secret secret -o beginning " + QUICK) as process:
+        await_message(process, "TOPIC_AUTHORIZATION_FAILED")
+        penstock("acls delete alice read topic secret")
+        assert next_line(process.stdout) == b"0\n"
+
+
+def a_refused_commit_is_a_failure():
+    fill("unsaved", 2)
+    with running("consume -G unsaved unsaved -q -o beginning -X auto.commit.interval.ms=50") as process:
+        next_line(process.stdout)
+        penstock("acls allow '*' describe topic unsaved")
+        next_line(process.stdout)
+        await_message(process, "commit")
+        process.terminate()
+        assert process.wait(SECONDS) == 1 and b"may not be committed" in process.stderr.read()
+
+
+try:
+    run(a_pipe_is_one_whole_record, a_signal_drops_an_unfinished_record, offsets_are_printed_as_records_are_delivered,
+        a_file_is_not_mistaken_for_a_topic, keys_and_tombstones_are_read_as_by_kcat_and_rpk, produce_reads_the_formats_that_consume_prints,
+        nothing_is_ignored_without_a_word, a_kcat_file_names_the_broker, a_trace_shows_connections_and_requests,
+        topics_partitions_and_ranges_add_up, added_partitions_and_topics_are_read, stored_leaves_the_start_to_the_setting,
+        records_in_the_pipe_are_not_committed, a_rebalance_does_not_repeat_the_records_in_the_pipe, a_member_without_partitions_exits,
+        a_forbidden_topic_is_reported_and_read_once_it_is_allowed, a_refused_commit_is_a_failure)
+    broker.stop()
+finally:
+    broker.kill()
