@@ -195,16 +195,16 @@ $(CLIENT_LIB): $(BASE_OBJ) $(CLIENT_OBJ)
 	$(Q)$(AR) rcs $@ $^
 
 # The library for users: one object in which only pst_* symbols are global, so that none clashes with the application's.
-$(CLIENT_A): $(BASE_OBJ) $(CLIENT_OBJ)
+$(CLIENT_A): $(CLIENT_OBJ) $(BASE_LIB)
 	@rm -f $@
 	$(call say,AR)
 	$(Q)$(LD) -r -o $(BUILD)/penstock.o $^
 	$(Q)$(OBJCOPY) --wildcard --keep-global-symbol='pst_*' $(BUILD)/penstock.o
 	$(Q)$(AR) rcs $@ $(BUILD)/penstock.o
 
-$(CLIENT_SO): $(BASE_OBJ) $(CLIENT_OBJ)
+$(CLIENT_SO): $(CLIENT_OBJ) $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -shared -Wl,-soname,libpenstock.so.$(SOVERSION) -o $@.$(SOVERSION) $^ $(ALL_LDFLAGS) $(BASE_LIBS)
+	$(Q)$(CC) -shared -Wl,--as-needed,-soname,libpenstock.so.$(SOVERSION) -o $@.$(SOVERSION) $^ $(ALL_LDFLAGS) $(BASE_LIBS)
 	$(Q)ln -sf $(@F).$(SOVERSION) $@
 
 $(BUILD)/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
@@ -476,6 +476,7 @@ install-files:
 	    client/penstock.pc.in | sed 's|@STATIC_LIBS@|$(BASE_STATIC_LIBS)|' >$(LIB)/pkgconfig/penstock.pc
 	sed "s|@INCLUDE@|$$(realpath -ms --relative-to=$(LIBDIR) $(PREFIX)/include)|" client/PenstockConfig.cmake.in \
 	    >$(LIB)/cmake/Penstock/PenstockConfig.cmake
+	sed 's|@VERSION@|$(VERSION)|' client/PenstockConfigVersion.cmake.in >$(LIB)/cmake/Penstock/PenstockConfigVersion.cmake
 	for page in $(MANUALS); do install -m 644 $$page $(DATA)/man/man$${page##*.}/ || exit 1; done
 	install -m 644 conf/completion/penstock.bash $(DATA)/bash-completion/completions/penstock
 	ln -sf penstock $(DATA)/bash-completion/completions/penstockd

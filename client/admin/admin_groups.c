@@ -77,7 +77,7 @@ static pst_err_t list_of(struct pst_client *client, int32_t broker, int64_t dead
         if (code == PST_ERR_NONE && !take_list(collector, response))
             code = PST_ERR_NO_MEMORY;
         reply_free(&reply);
-        if (code != KAFKA_COORDINATOR_LOAD_IN_PROGRESS)
+        if (error_action(code) != ERROR_RETRY)
             return code == PST_ERR_NONE ? code : error_set_code(error, code);
         code = call_pause(client, attempt, deadline_us, pst_err_text(code), error);
         if (code != PST_ERR_NONE)

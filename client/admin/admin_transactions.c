@@ -58,7 +58,7 @@ static pst_err_t list_broker_transactions(struct pst_client *client, int32_t bro
             return code;
         code = take_transaction_listings(&reply, arena, listings, &why);
         reply_free(&reply);
-        if (code != KAFKA_COORDINATOR_LOAD_IN_PROGRESS && code != KAFKA_COORDINATOR_NOT_AVAILABLE)
+        if (error_action(code) != ERROR_RETRY)
             return code == PST_ERR_NONE ? code : error_set(error, code, "%s", why.text);
         code = call_pause(client, attempt, deadline_us, why.text, error);
         if (code != PST_ERR_NONE)

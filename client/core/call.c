@@ -128,6 +128,7 @@ static struct sync_call *new_sync(struct pst_client *client, const struct call *
                                        .version_min = call->version_min,
                                        .version_max = call->version_max,
                                        .deadline_us = call->deadline_us,
+                                       .keeps_deadline = true,
                                        .encode = encode_sync,
                                        .done = sync_done,
                                        .release = sync_release};
@@ -202,19 +203,16 @@ int64_t call_deadline_us(const struct pst_client *client, int64_t timeout_ms)
 pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadline_us, const char *what,
                      struct pst_error *error)
 {
-    const struct pst_config *config = client->config;
     struct cluster *cluster = &client->cluster;
-    int64_t now_us = client_now_us(client), pause_ms = config->number[OPTION_RETRY];
+    int64_t now_us = client_now_us(client);
     char last_error[PST_ERROR_TEXT_BYTES];
     int64_t until_us;
     pst_err_t code;
 
-    for (unsigned i = 0; i < attempt && pause_ms < config->number[OPTION_RETRY_MAX]; i++)
-        pause_ms *= 2;
     pthread_mutex_lock(&cluster->lock);
     memcpy(last_error, cluster->last_error, sizeof last_error);
     if (now_us < deadline_us) {
-        until_us = now_us + pause_ms * 1000;
+        until_us = now_us + config_backoff_us(client->config, attempt);
         monotonic_cond_wait(&cluster->changed, &cluster->lock,
                             until_us < deadline_us ? until_us : deadline_us);
     }

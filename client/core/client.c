@@ -1,6 +1,7 @@
 #include "client/core/client.h"
 
 #include "client/core/security.h"
+#include "protocol/api.h"
 
 #include <stdlib.h>
 #include <sys/random.h>
@@ -53,6 +54,36 @@ static struct link_settings link_settings_of(const struct pst_config *config)
     };
 }
 
+static void report_throttle(struct channel_env *env, const char *address, int32_t throttle_ms)
+{
+    struct pst_event event = {.type = PST_EVENT_THROTTLED, .address = address, .duration_ms = throttle_ms};
+
+    events_emit(CONTAINER_OF(env, struct cluster, env)->events, event, "%s: a quota delays requests by %d ms",
+                address, throttle_ms);
+}
+
+static void trace_response(struct channel_env *env, const struct exchange *exchange,
+                           const struct exchange_result *result)
+{
+    int64_t took_us = reactor_now_us(env->reactor) - exchange->sent_us;
+    struct pst_event event = {
+        .type = PST_EVENT_REQUEST, .address = result->address, .duration_ms = took_us / 1000};
+
+    /* the size of a login would reveal the length of the password */
+    if (exchange->api_key != API_SASL_AUTHENTICATE)
+        events_emit(CONTAINER_OF(env, struct cluster, env)->events, event,
+                    "%s: %s v%d: sent %zu bytes, received %zu after %.1f ms", result->address,
+                    api_find(exchange->api_key)->name, exchange->version, exchange->total_bytes,
+                    (size_t)result->frame->length, (double)took_us / 1000);
+}
+
+static bool traces_requests(const struct pst_config *config)
+{
+    struct str debug = str_of(config->text[OPTION_DEBUG]);
+
+    return str_list_has(debug, STR_LITERAL("protocol")) || str_list_has(debug, STR_LITERAL("all"));
+}
+
 static void report_ignored_settings(struct pst_client *client)
 {
     for (int i = 0; i < RDKAFKA_IGNORED_MAX; i++)
@@ -87,6 +118,8 @@ pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **re
     events_open(&client->events, &client->reactor, client->config);
     client->cluster.events = &client->events;
     client->cluster.config = client->config;
+    client->cluster.env.on_throttle = report_throttle;
+    client->cluster.env.on_response = traces_requests(config) ? trace_response : NULL;
     client->cluster.env.random = seed();
     code = cluster_cache_open(&client->cluster, error);
     if (code != PST_ERR_NONE)
@@ -115,6 +148,37 @@ pst_err_t pst_client_trouble(struct pst_client *client, struct pst_error *error)
     pst_err_t code = client_check(client, error);
 
     return code != PST_ERR_NONE ? code : cluster_last_error(&client->cluster, error);
+}
+
+struct client_stats_copy {
+    const struct link_stats *from;
+    struct pst_client_stats to;
+};
+
+static void copy_client_stats(void *arg)
+{
+    struct client_stats_copy *copy = arg;
+    const struct link_stats *from = copy->from;
+
+    copy->to = (struct pst_client_stats){.connections_open = from->open,
+                                         .connections_opened = from->opened,
+                                         .connections_failed = from->failed,
+                                         .requests = from->requests,
+                                         .responses = from->responses,
+                                         .bytes_sent = from->bytes_sent,
+                                         .bytes_received = from->bytes_received,
+                                         .response_time_us = from->response_us,
+                                         .throttled_ms = from->throttled_us / 1000};
+}
+
+void pst_client_stats(struct pst_client *client, struct pst_client_stats *ret, size_t size_bytes)
+{
+    struct client_stats_copy copy = {.from = &client->cluster.env.stats};
+
+    if (client_check(client, NULL) == PST_ERR_NONE)
+        reactor_run(&client->reactor, copy_client_stats, &copy);
+    memset(ret, 0, size_bytes);
+    memcpy(ret, &copy.to, size_bytes < sizeof copy.to ? size_bytes : sizeof copy.to);
 }
 
 void pst_client_free(struct pst_client *client)

@@ -1,5 +1,6 @@
 #include "client/core/cluster.h"
 
+#include "common/minmax.h"
 #include "common/os/monotonic_cond.h"
 #include "msg/metadata.h"
 #include "protocol/api.h"
@@ -15,8 +16,7 @@
 #define POLL_INTERVAL_MS_MAX 10000  /* longest interval between polls for a missing topic or leader */
 #define SLOW_BOOTSTRAP_US    500000 /* after this time without a connection, all bootstrap servers are tried */
 #define ADVERTISED_HINT      " (the brokers' advertised.listeners name this address)"
-
-static void send_metadata_request(struct cluster *cluster);
+#define BEHIND_US            3000000 /* a broker may lag for this long before its lower epochs suggest a restore */
 
 /* ---- nodes ---- */
 
@@ -163,33 +163,43 @@ static void cluster_topic_free(struct topic *topic)
     free(topic);
 }
 
+/* Sets the timer for the next Metadata request. */
+static void arm_metadata_refresh(struct cluster *cluster)
+{
+    int64_t due_us;
+
+    if (cluster->refreshing)
+        return;
+    if (atomic_exchange(&cluster->wants_all, false))
+        cluster->all_at_us =
+            min_i64(cluster->all_at_us, cluster->last_request_us + config_backoff_us(cluster->config, 0));
+    due_us = min_i64(cluster->all_at_us, cluster->poll_at_us);
+    if (atomic_load(&cluster->urgent))
+        due_us = 0;
+    if (due_us != INT64_MAX)
+        reactor_arm(cluster->env.reactor, &cluster->refresh, due_us);
+}
+
 static void deliver_cluster_wake(struct mail *mail)
 {
     struct cluster *cluster = CONTAINER_OF(mail, struct cluster, wake);
 
     atomic_store(&cluster->wake_posted, false);
-    cluster_refresh(cluster);
+    arm_metadata_refresh(cluster);
+}
+
+static void wake_metadata_cache(struct cluster *cluster)
+{
+    if (reactor_is_here(cluster->env.reactor))
+        arm_metadata_refresh(cluster);
+    else if (!atomic_exchange(&cluster->wake_posted, true))
+        reactor_post(cluster->env.reactor, &cluster->wake);
 }
 
 void cluster_refresh(struct cluster *cluster)
 {
-    int64_t soonest_us;
-
-    if (!reactor_is_here(cluster->env.reactor)) {
-        if (!atomic_exchange(&cluster->wake_posted, true))
-            reactor_post(cluster->env.reactor, &cluster->wake);
-        return;
-    }
-    if (cluster->refreshing) {
-        cluster->again = true;
-        return;
-    }
-    soonest_us = cluster->last_request_us + cluster->config->number[OPTION_RETRY] * 1000;
-    if (atomic_load(&cluster->urgent) || cluster->last_request_us == 0 ||
-        reactor_now_us(cluster->env.reactor) >= soonest_us)
-        send_metadata_request(cluster);
-    else if (!timer_is_armed(&cluster->refresh) || cluster->refresh.node.key > soonest_us)
-        reactor_arm(cluster->env.reactor, &cluster->refresh, soonest_us);
+    atomic_store(&cluster->wants_all, true);
+    wake_metadata_cache(cluster);
 }
 
 static struct topic *add_cluster_topic(struct cluster *cluster, const char *name)
@@ -221,11 +231,13 @@ struct topic *cluster_topic(struct cluster *cluster, const char *name, bool may_
         topic->may_create = true;
         fresh |= !topic->known;
     }
-    pthread_mutex_unlock(&cluster->lock);
     if (fresh) {
+        topic->is_due = true;
         atomic_store(&cluster->urgent, true);
-        cluster_refresh(cluster);
     }
+    pthread_mutex_unlock(&cluster->lock);
+    if (fresh)
+        wake_metadata_cache(cluster);
     return topic;
 }
 
@@ -303,30 +315,31 @@ void cluster_learn_leader(struct cluster *cluster, struct topic *topic, int32_t 
 struct metadata_refresh {
     struct exchange exchange;
     struct cluster *cluster;
-    bool creating; /* requests only the topics that may be auto-created */
 };
 
-static bool may_create(const struct topic *topic)
+static bool may_create(const struct cluster *cluster, const struct topic *topic)
 {
-    return topic->may_create && !topic->known;
+    return topic->may_create && !topic->known && cluster->config->number[OPTION_ALLOW_AUTO_CREATE] != 0;
 }
 
 /* One flag enables auto-creation for the whole request.  Topics that may be auto-created therefore get a
- * request of their own, which alternates with the request for all topics. */
+ * request of their own, and the two kinds of request take turns.  The caller holds `lock`. */
 static bool choose_creating(struct cluster *cluster)
 {
-    bool creating = false;
+    bool has_creatable = false, has_others = false;
     size_t cursor = 0;
     struct str name;
     void *value;
 
-    if (cluster->last_was_creating || cluster->config->number[OPTION_ALLOW_AUTO_CREATE] == 0)
-        return false;
-    pthread_mutex_lock(&cluster->lock);
-    while (!creating && hashmap_next(cluster->topics, &cursor, &name, &value))
-        creating = may_create(value);
-    pthread_mutex_unlock(&cluster->lock);
-    return creating;
+    while (hashmap_next(cluster->topics, &cursor, &name, &value)) {
+        const struct topic *topic = value;
+
+        has_creatable |= topic->is_due && may_create(cluster, topic);
+        has_others |= topic->is_due && !may_create(cluster, topic);
+    }
+    atomic_store(&cluster->urgent, has_creatable && has_others);
+    cluster->last_was_creating = has_creatable && !(has_others && cluster->last_was_creating);
+    return cluster->last_was_creating;
 }
 
 static enum pst_status encode_metadata_refresh(struct exchange *exchange, int16_t version, struct buf *out)
@@ -336,19 +349,21 @@ static enum pst_status encode_metadata_refresh(struct exchange *exchange, int16_
     struct metadata_request_topic *topics;
     struct metadata_request request;
     enum pst_status status;
+    bool creating;
     size_t cursor = 0;
     struct str name;
     void *value;
 
     message_init(&metadata_request_schema, &request);
     pthread_mutex_lock(&cluster->lock);
-    atomic_store(&cluster->urgent, false);
+    creating = choose_creating(cluster);
     topics = calloc(hashmap_count(cluster->topics) + 1, sizeof *topics);
     while (topics != NULL && hashmap_next(cluster->topics, &cursor, &name, &value)) {
-        const struct topic *topic = value;
+        struct topic *topic = value;
 
-        if (refresh->creating && !may_create(topic))
+        if (!topic->is_due || may_create(cluster, topic) != creating)
             continue;
+        topic->is_due = false;
         message_init(&metadata_request_topic_schema, &topics[request.topics_count]);
         topics[request.topics_count++].name = str_of(topic->name);
     }
@@ -356,7 +371,7 @@ static enum pst_status encode_metadata_refresh(struct exchange *exchange, int16_
     if (topics == NULL)
         return PST_NOMEM;
     request.topics = topics;
-    request.allow_auto_topic_creation = version < 4 || refresh->creating;
+    request.allow_auto_topic_creation = version < 4 || creating;
     status = message_encode(&metadata_request_schema, version, &request, out);
     free(topics);
     return status;
@@ -374,6 +389,7 @@ static void apply_broker(struct cluster *cluster, const struct metadata_response
         if (!add_node(cluster, node))
             return;
     }
+    node->listed_in = cluster->response_count;
     if (!str_equal(broker->rack, str_of(node->rack))) {
         free(node->rack);
         node->rack = str_dup(broker->rack);
@@ -435,7 +451,49 @@ static void forget_deleted_topic(struct topic *topic)
     topic->racks = 0;
 }
 
-static void apply_topic_metadata(struct cluster *cluster, const struct metadata_response_topic *from)
+/* Returns a cached leader for which the response has a lower epoch, or NULL. */
+static const struct leader *find_newer_leader(const struct topic *topic,
+                                              const struct metadata_response_topic *from)
+{
+    for (int32_t i = 0; i < from->partitions_count; i++) {
+        int32_t partition = from->partitions[i].partition_index, epoch = from->partitions[i].leader_epoch;
+
+        if (partition >= 0 && partition < topic->partition_count && epoch >= 0 &&
+            epoch < topic->leaders[partition].epoch)
+            return &topic->leaders[partition];
+    }
+    return NULL;
+}
+
+/* Lower epochs come from a broker that lags, or from a cluster that was restored from an older copy.  If they
+ * persist, the cached leader decides, unless it has left the cluster. */
+static bool was_topic_restored(struct cluster *cluster, struct topic *topic,
+                               const struct metadata_response_topic *from, const struct channel *source)
+{
+    const struct leader *newer = find_newer_leader(topic, from);
+    int64_t now_us = reactor_now_us(cluster->env.reactor);
+    struct node *node;
+
+    if (newer == NULL) {
+        topic->behind_since_us = 0;
+        return false;
+    }
+    if (topic->behind_since_us == 0)
+        topic->behind_since_us = now_us;
+    if (now_us - topic->behind_since_us < BEHIND_US)
+        return false;
+    node = cluster_node(cluster, newer->node_id);
+    if (node != NULL && node->listed_in == cluster->response_count &&
+        node->channels[CHANNEL_CONTROL] != source) {
+        cluster->ask_next = node;
+        return false;
+    }
+    topic->behind_since_us = 0;
+    return true;
+}
+
+static void apply_topic_metadata(struct cluster *cluster, const struct metadata_response_topic *from,
+                                 const struct channel *source)
 {
     struct topic *topic = hashmap_get(cluster->topics, from->name);
     struct leader *leaders;
@@ -445,6 +503,13 @@ static void apply_topic_metadata(struct cluster *cluster, const struct metadata_
         return;
     was_missing = topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     topic->response_count++;
+    if (from->error_code != topic->error && from->error_code != 0 &&
+        error_action(from->error_code) != ERROR_RETRY)
+        events_emit(
+            cluster->events,
+            (struct pst_event){
+                .type = PST_EVENT_REFUSED, .code = from->error_code, .topic = topic->name, .partition = -1},
+            "topic %s: %s", topic->name, pst_err_text(from->error_code));
     topic->error = from->error_code;
     if (from->error_code != 0) {
         /* requires two responses in a row, because one broker may not know the topic yet */
@@ -453,6 +518,8 @@ static void apply_topic_metadata(struct cluster *cluster, const struct metadata_
         return;
     }
     if (!uuid_equal(&topic->id, &from->topic_id)) /* the topic was recreated, so its epochs start again */
+        topic->partition_count = 0;
+    if (was_topic_restored(cluster, topic, from, source))
         topic->partition_count = 0;
     topic->id = from->topic_id;
     topic->internal = from->is_internal;
@@ -510,13 +577,14 @@ static bool names_unreachable(const struct cluster *cluster, const struct metada
     return false;
 }
 
-static void apply_metadata_response(struct cluster *cluster, const struct metadata_response *response)
+static void apply_metadata_response(struct cluster *cluster, const struct metadata_response *response,
+                                    const struct channel *source)
 {
     pthread_mutex_lock(&cluster->lock);
     for (int32_t i = 0; i < response->brokers_count; i++)
         apply_broker(cluster, &response->brokers[i]);
     for (int32_t i = 0; i < response->topics_count; i++)
-        apply_topic_metadata(cluster, &response->topics[i]);
+        apply_topic_metadata(cluster, &response->topics[i], source);
     cluster->controller_id = response->controller_id;
     if (response->cluster_id.at != NULL && cluster->cluster_id == NULL)
         cluster->cluster_id = str_dup(response->cluster_id);
@@ -527,10 +595,11 @@ static void apply_metadata_response(struct cluster *cluster, const struct metada
     pthread_mutex_unlock(&cluster->lock);
 }
 
-/* Returns true if the topic, a needed partition or a leader is missing and may still appear. */
+/* Returns true if the topic, a needed partition or a leader is missing or forbidden, and that may change. */
 static bool is_lacking(const struct topic *topic)
 {
-    if (topic->response_count == 0 || (topic->error != 0 && error_is_transient(topic->error)))
+    if (topic->response_count == 0 || topic->behind_since_us != 0 ||
+        (topic->error != 0 && topic->error != KAFKA_INVALID_TOPIC_EXCEPTION))
         return true;
     if (topic->known && topic->partition_count < topic->sought_count)
         return true;
@@ -571,26 +640,47 @@ static int64_t missing_poll_interval_us(struct cluster *cluster)
     return pause_us > shortest_us ? pause_us : shortest_us;
 }
 
+static void mark_due_topics(struct cluster *cluster, int64_t now_us)
+{
+    bool all = now_us >= cluster->all_at_us;
+    size_t cursor = 0;
+    struct str name;
+    void *value;
+
+    if (!all && now_us < cluster->poll_at_us)
+        return;
+    pthread_mutex_lock(&cluster->lock);
+    while (hashmap_next(cluster->topics, &cursor, &name, &value)) {
+        struct topic *topic = value;
+
+        topic->is_due |= all || topic->lacking_since_us != 0;
+    }
+    pthread_mutex_unlock(&cluster->lock);
+    cluster->poll_at_us = INT64_MAX;
+    if (all)
+        cluster->all_at_us = INT64_MAX;
+}
+
 static void schedule_next(struct cluster *cluster, bool failed)
 {
-    const int64_t *options = cluster->config->number;
-    int64_t pause_us = options[OPTION_METADATA_AGE] * 1000,
-            poll_us = failed ? INT64_MAX : missing_poll_interval_us(cluster);
+    int64_t now_us = reactor_now_us(cluster->env.reactor);
 
-    if (!failed && !cluster->again) {
-        cluster->failures = 0;
+    cluster->refreshing = false;
+    if (failed) { /* the retry covers all topics */
+        atomic_store(&cluster->urgent, false);
+        atomic_store(&cluster->wants_all, false);
+        cluster->all_at_us = now_us + config_backoff_us(cluster->config, cluster->failures++);
+        cluster->poll_at_us = INT64_MAX;
     } else {
-        pause_us = options[OPTION_RETRY] * 1000;
-        for (unsigned i = 0; i < cluster->failures && pause_us < options[OPTION_RETRY_MAX] * 1000; i++)
-            pause_us *= 2;
-        cluster->failures++;
+        int64_t poll_us = missing_poll_interval_us(cluster);
+
+        cluster->failures = 0;
+        cluster->all_at_us =
+            min_i64(cluster->all_at_us, now_us + cluster->config->number[OPTION_METADATA_AGE] * 1000);
+        cluster->poll_at_us =
+            poll_us == INT64_MAX ? INT64_MAX : min_i64(cluster->poll_at_us, now_us + poll_us);
     }
-    if (poll_us < pause_us)
-        pause_us = poll_us;
-    if (!failed && atomic_load(&cluster->urgent))
-        pause_us = 0;
-    cluster->again = false;
-    reactor_arm(cluster->env.reactor, &cluster->refresh, reactor_now_us(cluster->env.reactor) + pause_us);
+    arm_metadata_refresh(cluster);
 }
 
 static void metadata_refresh_done(struct exchange *exchange, const struct exchange_result *result)
@@ -601,11 +691,13 @@ static void metadata_refresh_done(struct exchange *exchange, const struct exchan
     struct metadata_response response;
     bool failed = true;
 
-    cluster->refreshing = false;
-    if (result->code == PST_ERR_NONE && arena != NULL &&
-        message_decode(&metadata_response_schema, result->version, &reader, arena, &response) == PST_OK) {
-        apply_metadata_response(cluster, &response);
-        failed = false;
+    if (result->code == PST_ERR_NONE && arena != NULL) {
+        failed =
+            message_decode(&metadata_response_schema, result->version, &reader, arena, &response) != PST_OK;
+        if (failed) /* reports it, and gives another broker the next turn */
+            channel_break(result->channel, LINK_ERR_TRANSPORT, "its Metadata response cannot be decoded");
+        else
+            apply_metadata_response(cluster, &response, result->channel);
     }
     arena_free(arena);
     if (result->code == PST_ERR_CLOSED && cluster->env.reactor->stop)
@@ -628,9 +720,10 @@ static void send_metadata_request(struct cluster *cluster)
 {
     int64_t now_us = reactor_now_us(cluster->env.reactor);
     struct metadata_refresh *refresh = calloc(1, sizeof *refresh);
-    struct node *node = cluster_any_node(cluster);
+    struct node *node = cluster->ask_next != NULL ? cluster->ask_next : cluster_any_node(cluster);
     struct channel *channel = cluster_channel(cluster, node, CHANNEL_CONTROL);
 
+    cluster->ask_next = NULL;
     cluster->last_request_us = now_us;
     if (refresh == NULL || channel == NULL) {
         free(refresh);
@@ -639,8 +732,7 @@ static void send_metadata_request(struct cluster *cluster)
     }
     reactor_disarm(cluster->env.reactor, &cluster->refresh);
     refresh->cluster = cluster;
-    refresh->creating = choose_creating(cluster);
-    cluster->last_was_creating = refresh->creating;
+    mark_due_topics(cluster, now_us);
     refresh->exchange =
         (struct exchange){.api_key = API_METADATA,
                           .version_min = 1,
@@ -755,6 +847,7 @@ pst_err_t cluster_cache_open(struct cluster *cluster, struct pst_error *error)
     timer_init(&cluster->slow_bootstrap, on_slow_bootstrap);
     cluster->wake.deliver = deliver_cluster_wake;
     cluster->controller_id = -1;
+    cluster->all_at_us = cluster->poll_at_us = INT64_MAX;
     cluster->env.on_error = on_connection_error;
     cluster->env.on_up = note_up;
     cluster->topics = hashmap_new();

@@ -28,6 +28,7 @@ struct node {
     char *rack;                                  /* NULL if not reported */
     struct channel *channels[CHANNEL_USE_COUNT]; /* NULL until first used */
     unsigned produce_in_flight;                  /* requests of all producers together */
+    uint64_t listed_in;                          /* the last Metadata response that named it */
 };
 
 struct leader {
@@ -48,10 +49,12 @@ struct topic {
     bool known;      /* the topic exists, according to the last responses */
     bool internal;   /* such as __consumer_offsets */
     bool may_create; /* a Metadata request may auto-create it */
+    bool is_due;     /* the next Metadata request includes it; always needs the lock */
 
     /* used only by the reactor */
     int32_t sought_count;     /* the highest partition whose leader is needed, plus 1 */
     int64_t lacking_since_us; /* since when the topic or a leader is missing; 0 if nothing is */
+    int64_t behind_since_us;  /* since when responses have lower epochs than the cache; 0 if they do not */
 };
 
 /* Callbacks on the reactor's thread. */
@@ -88,8 +91,11 @@ struct cluster {
     struct timer refresh;
     bool refreshing; /* a Metadata request is in flight */
     bool last_was_creating;
-    bool again;          /* another refresh was requested meanwhile */
-    _Atomic bool urgent; /* a new topic has not been requested yet, so skip the backoff */
+    _Atomic bool urgent;    /* a topic is due */
+    _Atomic bool wants_all; /* cluster_refresh was called */
+    int64_t all_at_us;      /* when all topics become due; INT64_MAX for never */
+    int64_t poll_at_us;     /* the same for the topics that lack something */
+    struct node *ask_next;  /* gets the next Metadata request; NULL for any node */
     int64_t last_request_us;
     unsigned failures; /* consecutive */
     struct mail wake;
@@ -102,14 +108,14 @@ pst_err_t cluster_cache_open(struct cluster *cluster, struct pst_error *error);
 void cluster_cache_close(struct cluster *cluster);
 
 /* Any thread.  Returns the topic's entry, whether or not the topic exists, or NULL if memory runs out.  A
- * new name triggers a Metadata request, which auto-creates the topic if may_create and
+ * new name triggers a Metadata request for it alone, which auto-creates the topic if may_create and
  * allow.auto.create.topics are set. */
 struct topic *cluster_topic(struct cluster *cluster, const char *name, bool may_create);
 /* Any thread.  Returns the leader epoch to send for a commit that the application has filled in.  An epoch
  * of 0 may be a field that was never set, and would rewind the group's next consumer to the end of epoch
  * 0.  So 0 becomes -1, unless the partition is known to be in epoch 0. */
 int32_t cluster_commit_epoch(struct cluster *cluster, const struct pst_commit *commit);
-/* Any thread.  Refreshes the metadata soon, but at most once per retry.backoff.ms. */
+/* Any thread.  Refreshes the metadata of all topics soon, but at most once per retry.backoff.ms. */
 void cluster_refresh(struct cluster *cluster);
 
 /* Any thread.  Returns the current connection error, or PST_ERR_NONE. */

@@ -274,6 +274,12 @@ void pst_config_on_event(struct pst_config *config, pst_event_fn on_event, void 
     config->event_arg = arg;
 }
 
+void pst_config_on_login(struct pst_config *config, pst_login_fn on_login, void *arg)
+{
+    config->on_login = on_login;
+    config->login_arg = arg;
+}
+
 int64_t config_backoff_us(const struct pst_config *config, unsigned earlier_failures)
 {
     return backoff_us(config->number[OPTION_RETRY] * 1000, config->number[OPTION_RETRY_MAX] * 1000,

@@ -22,6 +22,8 @@ struct pst_config {
     bool ignored[RDKAFKA_IGNORED_MAX]; /* were set, but have no effect */
     pst_event_fn on_event;             /* may be NULL */
     void *event_arg;
+    pst_login_fn on_login; /* may be NULL */
+    void *login_arg;
 };
 
 /* Makes a copy and resolves the settings that depend on each other.  For example, idempotence is disabled

@@ -18,13 +18,10 @@ static struct coordinator *sought_coordinator(struct request *request)
 
 static void seek_later(struct coordinator *coordinator)
 {
-    const int64_t *options = coordinator->client->config->number;
-    int64_t pause_ms = options[OPTION_RETRY];
+    const struct pst_client *client = coordinator->client;
 
-    for (unsigned i = 0; i < coordinator->failures && pause_ms < options[OPTION_RETRY_MAX]; i++)
-        pause_ms *= 2;
-    coordinator->failures++;
-    coordinator->seek_at_us = client_now_us(coordinator->client) + pause_ms * 1000;
+    coordinator->seek_at_us =
+        client_now_us(client) + config_backoff_us(client->config, coordinator->failures++);
 }
 
 static bool fill_find_coordinator(struct request *request, int16_t version, struct arena *arena,
@@ -71,7 +68,7 @@ static void on_find_coordinator_response(struct request *request, pst_err_t code
     }
     if (coordinator->node == NULL)
         seek_later(coordinator);
-    if (error_is_transient(code) || code == PST_ERR_CLOSED)
+    if (error_action(code) == ERROR_RETRY)
         code = PST_ERR_NONE;
     coordinator->on_response(coordinator, code, message == NULL ? text : pst_err_text(code));
 }

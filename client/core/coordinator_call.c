@@ -66,10 +66,11 @@ static pst_err_t lookup_coordinator(struct pst_client *client, const struct coor
     return code;
 }
 
+/* A missing topic is the result for one item, and does not hold up the call. */
 static bool coordinator_error_is_retriable(pst_err_t code)
 {
-    return coordinator_is_lost(code) || code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
-           code == KAFKA_CONCURRENT_TRANSACTIONS;
+    return error_action(code) == ERROR_RETRY && !pst_err_is_fatal(code) &&
+           code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION && code != KAFKA_UNKNOWN_TOPIC_ID;
 }
 
 /* Makes one attempt.  The reply is valid if this returns 0. */

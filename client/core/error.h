@@ -13,7 +13,7 @@ enum error_action {
     ERROR_FATAL,  /* stop, and return the error from every later call */
 };
 
-/* `code` is not 0. */
+/* For 0, the result is neither ERROR_RETRY nor ERROR_FATAL. */
 enum error_action error_action(pst_err_t code);
 
 /* Stores the code and the message, unless `error` is NULL, and returns the code. */

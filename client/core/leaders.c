@@ -22,15 +22,19 @@ static pst_err_t find_leader(struct cluster *cluster, struct leader_item *item, 
 {
     struct topic *topic = cluster_topic(cluster, item->topic, false);
     pst_err_t code = PST_ERR_NONE;
+    bool is_current;
 
     *ret_node = NO_NODE;
     if (topic == NULL)
         return PST_ERR_NO_MEMORY;
     pthread_mutex_lock(&cluster->lock);
-    if (topic->response_count > 0 && topic->error != 0 &&
-        (topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? pass > 0 : !error_is_transient(topic->error)))
+    if (pass == 0)
+        item->response_count = topic->response_count;
+    is_current = topic->response_count != item->response_count; /* a cached error may be over */
+    if (is_current && topic->error != 0 &&
+        (topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || !error_is_transient(topic->error)))
         code = topic->error;
-    else if (topic->known && topic->error == 0 && item->partition >= topic->partition_count && pass > 0)
+    else if (topic->known && topic->error == 0 && item->partition >= topic->partition_count && is_current)
         code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     else if (topic->known && item->partition < topic->partition_count) {
         *ret_node = topic->leaders[item->partition].node_id;
@@ -63,7 +67,7 @@ static pst_err_t do_node(struct pst_client *client, struct leader_work *work, st
         for (size_t i = 0; i < count; i++) {
             struct leader_item *item = &items[chosen[i]];
 
-            item->open = item->outcome->code > 0 && pst_err_is_retriable(item->outcome->code);
+            item->open = error_action(item->outcome->code) == ERROR_RETRY;
         }
         reply_free(&reply);
     }

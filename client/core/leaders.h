@@ -13,6 +13,7 @@ struct leader_item {
     struct pst_outcome *outcome;
     bool open; /* has no final outcome yet */
     int32_t leader_epoch;
+    unsigned response_count; /* of its topic, when the call began */
 };
 
 /* The parts that are specific to one API.  `arg` is passed to the callbacks. */

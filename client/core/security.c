@@ -1,5 +1,6 @@
 #include "client/core/security.h"
 
+#include "client/core/login_callback.h"
 #include "common/os/file_ops.h"
 #include "protocol/link/address.h"
 
@@ -293,9 +294,12 @@ static pst_err_t open_credentials(const struct pst_config *config, struct sasl_c
     arena = arena_new(JAAS_ARENA_BYTES);
     if (arena == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
-    code = strcmp(settings.mechanism, "OAUTHBEARER") == 0
-               ? security_find_tokens(config, arena, &settings, error)
-               : find_user(config, arena, &user, error);
+    if (strcmp(settings.mechanism, "OAUTHBEARER") == 0)
+        code = security_find_tokens(config, arena, &settings, error);
+    else if (config->on_login != NULL)
+        code = login_callback_open(config, &settings.tokens, error);
+    else
+        code = find_user(config, arena, &user, error);
     settings.user = user.name;
     settings.password = user.password;
     if (code == PST_ERR_NONE && sasl_credentials_new(&settings, ret) != PST_OK)
@@ -312,6 +316,9 @@ static pst_err_t check_protocol_given(const struct pst_config *config, struct ps
 {
     if (config->given[OPTION_SECURITY_PROTOCOL])
         return PST_ERR_NONE;
+    if (config->on_login != NULL)
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "a login callback needs security.protocol=SASL_SSL or SASL_PLAINTEXT");
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
         const char *key = config_key(id);
 

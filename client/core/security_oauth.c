@@ -1,4 +1,5 @@
 /* Selects the source of OAUTHBEARER tokens from the settings. */
+#include "client/core/login_callback.h"
 #include "client/core/security.h"
 #include "client/oauth/token_endpoint.h"
 #include "client/oauth/tokens.h"
@@ -198,6 +199,8 @@ pst_err_t security_find_tokens(const struct pst_config *config, struct arena *ar
         code = find_extensions(config, &module, arena, &ret->extensions, error);
     if (code != PST_ERR_NONE)
         return code;
+    if (config->on_login != NULL)
+        return login_callback_open(config, &ret->tokens, error);
     if (source == OPTION_OAUTH_TOKEN)
         ret->tokens = token_fixed(config->text[OPTION_OAUTH_TOKEN]);
     else if (source == OPTION_OAUTH_URL && text_starts_with(url, "file:"))

@@ -27,6 +27,7 @@ struct share_client_session {
     struct request *current; /* at most one request is in flight */
     bool awaits_acks;        /* `current` has acknowledgements, or closes the session */
     int64_t fetch_at_us;     /* the backoff after an error */
+    unsigned failures;       /* requests in a row that had an error */
 };
 
 /* Owner: the reactor. */
@@ -40,6 +41,7 @@ struct share_client_member {
     int32_t topic_count;
     bool topics_are_new; /* the coordinator may not have them */
     int64_t heartbeat_at_us;
+    unsigned failures;     /* heartbeats in a row */
     struct buf assignment; /* struct share_target, sorted */
     struct coordinator coordinator;
 };
@@ -79,6 +81,10 @@ struct pst_share_consumer {
 void share_client_pump_at(struct pst_share_consumer *consumer, int64_t due_us);
 /* Makes a waiting poll, commit or close look at the state again. */
 void share_client_notify(struct pst_share_consumer *consumer);
+/* Passes an error to the next poll and to the event callback. It concerns the group if `topic` is NULL.
+ * `text` may be empty. A fatal error stays in `failure`. */
+void share_client_report(struct pst_share_consumer *consumer, pst_err_t code, const char *topic,
+                         struct str text);
 
 void share_client_member_init(struct pst_share_consumer *consumer);
 void share_client_member_pump(struct pst_share_consumer *consumer);

@@ -26,6 +26,22 @@ void share_client_notify(struct pst_share_consumer *consumer)
     pthread_mutex_unlock(&consumer->lock);
 }
 
+void share_client_report(struct pst_share_consumer *consumer, pst_err_t code, const char *topic,
+                         struct str text)
+{
+    struct pst_event event = {.type = pst_err_is_fatal(code) ? PST_EVENT_FATAL : PST_EVENT_REFUSED,
+                              .code = code,
+                              .topic = topic,
+                              .partition = -1};
+
+    if (pst_err_is_fatal(consumer->failure.code))
+        return;
+    error_set(&consumer->failure, code, "%s%.150s: %.*s", topic == NULL ? "share group " : "",
+              topic == NULL ? consumer->member.coordinator.key : topic,
+              STR_FORMAT(text.length > 0 ? text : str_of(pst_err_text(code))));
+    events_emit(&consumer->client->events, event, "%s", consumer->failure.text);
+}
+
 static void pump_share_consumer(struct pst_share_consumer *consumer)
 {
     share_client_member_pump(consumer);
@@ -49,7 +65,8 @@ static void share_connection_refused(struct cluster_listener *listener, pst_err_
 {
     struct pst_share_consumer *consumer = CONTAINER_OF(listener, struct pst_share_consumer, listener);
 
-    error_set(&consumer->failure, code, "%s", text);
+    if (!pst_err_is_fatal(consumer->failure.code))
+        error_set(&consumer->failure, code, "%s", text);
     share_client_notify(consumer);
 }
 
@@ -139,7 +156,8 @@ static void run_share_visit(void *arg)
                          (visit->purpose == VISIT_COMMIT || !consumer->member.has_asked);
     if (visit->is_done) {
         visit->error = *failure;
-        failure->code = PST_ERR_NONE;
+        if (!pst_err_is_fatal(failure->code))
+            failure->code = PST_ERR_NONE;
     }
 }
 

@@ -64,17 +64,13 @@ static void report_share_group_error(struct pst_share_consumer *consumer, pst_er
 {
     if (code == PST_ERR_UNSUPPORTED || code == KAFKA_UNSUPPORTED_VERSION)
         text = STR_LITERAL("the brokers do not serve share groups; they need the feature share.version=1");
-    else if (text.length == 0)
-        text = str_of(pst_err_text(code));
-    error_set(&consumer->failure, code, "share group %.100s: %.*s", consumer->member.coordinator.key,
-              STR_FORMAT(text));
+    share_client_report(consumer, code, NULL, text);
 }
 
 static void share_beat_failed(const struct share_beat *beat, pst_err_t code, struct str text)
 {
     struct pst_share_consumer *consumer = beat->consumer;
     struct share_client_member *member = &consumer->member;
-    enum option_id pause = OPTION_RETRY;
 
     member->topics_are_new = true; /* so the next response has the assignment, even if this one was lost */
     if (coordinator_is_lost(code)) {
@@ -83,11 +79,11 @@ static void share_beat_failed(const struct share_beat *beat, pst_err_t code, str
     } else if (beat->epoch > 0 && (code == KAFKA_UNKNOWN_MEMBER_ID || code == KAFKA_FENCED_MEMBER_EPOCH ||
                                    code == KAFKA_GROUP_ID_NOT_FOUND)) {
         forget_share_membership(member);
-    } else if (code != KAFKA_COORDINATOR_LOAD_IN_PROGRESS) {
+    } else if (error_action(code) != ERROR_RETRY) {
         report_share_group_error(consumer, code, text);
-        pause = OPTION_RETRY_MAX;
     }
-    member->heartbeat_at_us = client_now_us(consumer->client) + client_option(consumer->client, pause) * 1000;
+    member->heartbeat_at_us =
+        client_now_us(consumer->client) + config_backoff_us(consumer->client->config, member->failures++);
 }
 
 static void on_share_beat_response(struct request *request, pst_err_t code, const char *text,
@@ -102,6 +98,7 @@ static void on_share_beat_response(struct request *request, pst_err_t code, cons
     if (code == PST_ERR_NONE)
         code = response->error_code;
     if (code == PST_ERR_NONE && beat->epoch != EPOCH_LEAVE) {
+        member->failures = 0;
         member->epoch = response->member_epoch;
         member->heartbeat_at_us =
             client_now_us(consumer->client) + response->heartbeat_interval_ms * INT64_C(1000);
@@ -109,8 +106,7 @@ static void on_share_beat_response(struct request *request, pst_err_t code, cons
             member->heartbeat_at_us = 0;
         if (response->assignment != NULL)
             take_share_assignment(&member->assignment, response->assignment);
-    } else if (beat->epoch == EPOCH_LEAVE && !coordinator_is_lost(code) &&
-               code != KAFKA_COORDINATOR_LOAD_IN_PROGRESS) {
+    } else if (beat->epoch == EPOCH_LEAVE && error_action(code) != ERROR_RETRY) {
         member->has_asked = false;
         forget_share_membership(member);
     } else {
@@ -159,7 +155,8 @@ void share_client_member_pump(struct pst_share_consumer *consumer)
 {
     struct share_client_member *member = &consumer->member;
     int64_t now_us = client_now_us(consumer->client);
-    bool stays = !consumer->is_closing && member->topic_count > 0 && now_us < consumer->poll_by_us;
+    bool stays = !consumer->is_closing && !pst_err_is_fatal(consumer->failure.code) &&
+                 member->topic_count > 0 && now_us < consumer->poll_by_us;
 
     if (member->is_busy || (!stays && !member->has_asked))
         return;

@@ -17,6 +17,7 @@ struct session_request {
     struct share_client_session *session;
     int32_t epoch;
     int32_t max_records;
+    unsigned earlier_failures;
     struct buf acks;
     struct buf before; /* the session's partitions before this request */
 };
@@ -27,23 +28,26 @@ struct session_request {
 
 static void fail_share_acks(struct pst_share_consumer *consumer, pst_err_t code, struct str text)
 {
+    struct pst_error failure;
+
+    error_set(&failure, code, "an acknowledgement failed, so its record may come again: %.*s",
+              STR_FORMAT(text.length > 0 ? text : str_of(pst_err_text(code))));
+    events_emit(&consumer->client->events, (struct pst_event){.type = PST_EVENT_COMMIT_FAILED, .code = code},
+                "%s", failure.text);
     if (consumer->ack_failure.code == PST_ERR_NONE)
-        error_set(&consumer->ack_failure, code,
-                  "an acknowledgement failed, so its record may come again: %.*s",
-                  STR_FORMAT(text.length > 0 ? text : str_of(pst_err_text(code))));
+        consumer->ack_failure = failure;
 }
 
 /* An error that a retry will not cure goes to the next poll. */
-static void back_off_share_session(const struct session_request *sent, pst_err_t code, const char *subject)
+static void back_off_share_session(const struct session_request *sent, pst_err_t code, const char *topic)
 {
     struct pst_share_consumer *consumer = sent->consumer;
-    bool lasts = !error_is_transient(code) && code != PST_ERR_TIMED_OUT && code != PST_ERR_CLOSED;
 
-    if (lasts)
-        error_set(&consumer->failure, code, "%.200s: %s", subject, pst_err_text(code));
+    if (error_action(code) != ERROR_RETRY)
+        share_client_report(consumer, code, topic, str_null());
+    sent->session->failures = sent->earlier_failures + 1;
     sent->session->fetch_at_us =
-        client_now_us(consumer->client) +
-        client_option(consumer->client, lasts ? OPTION_RETRY_MAX : OPTION_RETRY) * 1000;
+        client_now_us(consumer->client) + config_backoff_us(consumer->client->config, sent->earlier_failures);
     cluster_refresh(&consumer->client->cluster);
 }
 
@@ -62,11 +66,12 @@ static bool end_session_request(const struct session_request *sent, pst_err_t co
 
     session->current = NULL;
     session->awaits_acks = false;
+    session->failures = 0;
     share_client_pump_at(sent->consumer, 0);
     if (code != PST_ERR_NONE && sent->acks.length + session->acks.length > 0)
         fail_share_acks(sent->consumer, code, text);
     if (code != PST_ERR_NONE && sent->epoch != EPOCH_CLOSE)
-        back_off_share_session(sent, code, sent->consumer->member.coordinator.key);
+        back_off_share_session(sent, code, NULL);
     if (code != PST_ERR_NONE || sent->epoch == EPOCH_CLOSE)
         lose_share_session(session);
     else
@@ -232,6 +237,7 @@ static void send_session_request(struct pst_share_consumer *consumer, struct sha
                                      .session = session,
                                      .epoch = consumer->is_closing ? EPOCH_CLOSE : session->epoch,
                                      .max_records = max_records,
+                                     .earlier_failures = session->failures,
                                      .acks = session->acks};
     sent->request.version_min = has_share_renewal(&sent->acks) ? 2 : 1;
     sent->request.version_max = 2;

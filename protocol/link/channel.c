@@ -3,7 +3,9 @@
 #include "protocol/api.h"
 #include "protocol/frame.h"
 #include "protocol/link/address.h"
+#include "protocol/link/backoff.h"
 #include "protocol/link/channel_internal.h"
+#include "protocol/message_throttle.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -34,8 +36,11 @@ void channel_move(struct channel *channel, const char *host, uint16_t port)
         free(address);
         return;
     }
-    if (channel->state == CHANNEL_DOWN && channel->address != NULL && strcmp(channel->address, address) != 0)
-        cancel_lookup(channel);
+    if (channel->address != NULL && strcmp(channel->address, address) != 0) {
+        channel_drop_addresses(channel);
+        if (channel->state == CHANNEL_DOWN)
+            cancel_lookup(channel);
+    }
     free(channel->host);
     free(channel->address);
     channel->host = name;
@@ -100,6 +105,7 @@ void channel_close_socket(struct channel *channel)
     channel->sasl = NULL;
     channel->sasl_in_progress = false;
     channel->reauthenticate_at_us = INT64_MAX;
+    channel->throttled_until_us = 0;
     channel->staged = 0;
     frame_ref_drop(channel->frame);
     channel->frame = NULL;
@@ -107,13 +113,9 @@ void channel_close_socket(struct channel *channel)
 
 static void set_backoff(struct channel *channel)
 {
-    int64_t pause_us = settings_of(channel)->backoff_us;
-    int64_t longest_us = settings_of(channel)->backoff_max_us;
+    int64_t pause_us =
+        backoff_us(settings_of(channel)->backoff_us, settings_of(channel)->backoff_max_us, channel->failures);
 
-    for (unsigned i = 0; i < channel->failures && pause_us < longest_us; i++)
-        pause_us *= 2;
-    if (pause_us > longest_us)
-        pause_us = longest_us;
     /* 20% jitter, as in Kafka */
     pause_us = pause_us * (int64_t)(80 + random_next(&channel->env->random) % 41) / 100;
     channel->not_before_us = reactor_now_us(channel->env->reactor) + pause_us;
@@ -136,8 +138,12 @@ void channel_down(struct channel *channel, link_err_t code, const char *why)
         return;
     snprintf(text, sizeof text, "%s: %s", channel->address, why);
     channel_close_socket(channel);
-    channel_drop_addresses(channel);
+    /* if this address has used up the time, the next attempt goes on with the remaining ones */
+    if (channel->next_address == NULL || reactor_now_us(channel->env->reactor) < channel->setup_by_us)
+        channel_drop_addresses(channel);
     channel->state = CHANNEL_DOWN;
+    channel->env->stats.open -= was_up;
+    channel->env->stats.failed += code != LINK_ERR_CLOSED;
     if (was_up)
         channel->failures = 0;
     set_backoff(channel);
@@ -221,10 +227,20 @@ static void note_use(struct channel *channel)
         channel->last_used_us = reactor_now_us(channel->env->reactor);
 }
 
+/* Returns when to close the connection for being idle, or INT64_MAX. */
+static int64_t idle_close_us(const struct channel *channel)
+{
+    bool is_idle = channel->state == CHANNEL_UP && list_is_empty(&channel->waiting) &&
+                   list_is_empty(&channel->sending) && list_is_empty(&channel->awaiting);
+
+    return is_idle && settings_of(channel)->idle_us >= 0
+               ? channel->last_used_us + settings_of(channel)->idle_us
+               : INT64_MAX;
+}
+
 void channel_set_timer(struct channel *channel)
 {
-    int64_t due_us = INT64_MAX;
-    bool idle = list_is_empty(&channel->sending) && list_is_empty(&channel->awaiting);
+    int64_t due_us = idle_close_us(channel);
 
     exchanges_find_earliest(&channel->waiting, &due_us);
     exchanges_find_earliest(&channel->sending, &due_us);
@@ -236,9 +252,8 @@ void channel_set_timer(struct channel *channel)
         due_us = channel->setup_by_us;
     if (channel->state == CHANNEL_CONNECTING && channel->connect_by_us < due_us)
         due_us = channel->connect_by_us;
-    if (channel->state == CHANNEL_UP && idle && settings_of(channel)->idle_us >= 0 &&
-        channel->last_used_us + settings_of(channel)->idle_us < due_us)
-        due_us = channel->last_used_us + settings_of(channel)->idle_us;
+    if (channel->throttled_until_us != 0 && channel->throttled_until_us < due_us)
+        due_us = channel->throttled_until_us;
     if (channel->state == CHANNEL_UP && channel->reauthenticate_at_us < due_us)
         due_us = channel->reauthenticate_at_us;
     if (due_us == INT64_MAX)
@@ -286,12 +301,14 @@ static void on_channel_timer(struct timer *timer)
         channel_down(channel, LINK_ERR_TIMED_OUT,
                      settings_of(channel)->no_hints ? "no response in time"
                                                     : "no response within request.timeout.ms");
-    else if (channel->state == CHANNEL_UP && list_is_empty(&channel->sending) &&
-             list_is_empty(&channel->awaiting) && settings_of(channel)->idle_us >= 0 &&
-             now_us >= channel->last_used_us + settings_of(channel)->idle_us)
+    else if (now_us >= idle_close_us(channel))
         channel_down(channel, LINK_ERR_CLOSED, "idle");
     else if (channel->state == CHANNEL_UP && now_us >= channel->reauthenticate_at_us)
         channel_reauthenticate(channel);
+    if (channel->throttled_until_us != 0 && now_us >= channel->throttled_until_us) {
+        channel->throttled_until_us = 0;
+        channel_flush(channel);
+    }
     if (channel->state == CHANNEL_DOWN && !list_is_empty(&channel->waiting))
         channel_open(channel);
     channel_set_timer(channel);
@@ -317,7 +334,17 @@ static link_err_t code_of(enum pst_status status)
 
 static bool may_send(const struct channel *channel, const struct exchange *exchange)
 {
-    return exchange->setup || (channel->state == CHANNEL_UP && !channel->sasl_in_progress);
+    return exchange->setup ||
+           (channel->state == CHANNEL_UP && !channel->sasl_in_progress && channel->throttled_until_us == 0);
+}
+
+static int64_t throttle_left_us(const struct channel *channel)
+{
+    int64_t left_us = channel->throttled_until_us == 0
+                          ? 0
+                          : channel->throttled_until_us - reactor_now_us(channel->env->reactor);
+
+    return left_us > 0 ? left_us : 0;
 }
 
 /* Encodes the waiting requests that may be sent now. */
@@ -345,7 +372,10 @@ static void encode_waiting(struct channel *channel)
             exchange_fail(exchange, code_of(status), pst_status_text(status));
             continue;
         }
-        exchange->response_by_us = reactor_now_us(channel->env->reactor) + settings_of(channel)->request_us;
+        channel->env->stats.requests++;
+        exchange->sent_us = reactor_now_us(channel->env->reactor);
+        exchange->response_by_us =
+            exchange->sent_us + throttle_left_us(channel) + settings_of(channel)->request_us;
         if (exchange->close_on_timeout && exchange->deadline_us < exchange->response_by_us)
             exchange->response_by_us = exchange->deadline_us;
         channel_wake_at(channel, exchange->response_by_us);
@@ -375,6 +405,7 @@ void channel_flush(struct channel *channel)
             break;
         }
         note_use(channel);
+        channel->env->stats.bytes_sent += (size_t)sent;
         exchanges_advance(&channel->sending, &channel->awaiting, (size_t)sent);
     }
     if (channel->state >= CHANNEL_NEGOTIATING &&
@@ -388,6 +419,7 @@ void channel_submit(struct channel *channel, struct exchange *exchange)
     buf_init(&exchange->head, REQUEST_HEAD_MAX);
     exchange->sent_bytes = 0;
     exchange->settled = false;
+    exchange_postpone(exchange, throttle_left_us(channel));
     list_push_back(&channel->waiting, &exchange->link);
     channel_wake_at(channel, exchange->deadline_us);
     if (channel->state == CHANNEL_UP)
@@ -420,6 +452,40 @@ void channel_withdraw(struct channel *channel, struct exchange *exchange)
 
 /* ---- receiving ---- */
 
+/* The broker reads nothing from the connection during the throttle time.  Brokers before Kafka 2.0, which
+ * introduced version 2 of ApiVersions, have delayed the response instead. */
+static void obey_throttle(struct channel *channel, int32_t throttle_ms)
+{
+    int64_t added_us = throttle_ms * INT64_C(1000) - throttle_left_us(channel);
+
+    if (added_us <= 0)
+        return;
+    channel->env->stats.throttled_us += (uint64_t)added_us;
+    channel->env->on_throttle(channel->env, channel->address, throttle_ms);
+    if (channel->versions.apis[API_API_VERSIONS].high < 2)
+        return;
+    channel->throttled_until_us = reactor_now_us(channel->env->reactor) + throttle_ms * INT64_C(1000);
+    exchanges_postpone(&channel->waiting, added_us);
+    exchanges_postpone(&channel->sending, added_us);
+    exchanges_postpone(&channel->awaiting, added_us);
+    channel_wake_at(channel, channel->throttled_until_us);
+}
+
+static void observe_response(struct channel *channel, const struct exchange *exchange,
+                             const struct exchange_result *result)
+{
+    struct channel_env *env = channel->env;
+
+    env->stats.responses++;
+    env->stats.bytes_received += FRAME_PREFIX_BYTES + result->frame->length;
+    env->stats.response_us += (uint64_t)(reactor_now_us(env->reactor) - exchange->sent_us);
+    if (env->on_response != NULL)
+        env->on_response(env, exchange, result);
+    if (env->on_throttle != NULL)
+        obey_throttle(channel, message_throttle_ms(api_find(exchange->api_key)->response, result->version,
+                                                   result->reader));
+}
+
 static bool take_response(struct channel *channel, struct frame_ref *frame)
 {
     struct wire_reader reader = wire_reader_of(frame->bytes, frame->length);
@@ -440,10 +506,12 @@ static bool take_response(struct channel *channel, struct frame_ref *frame)
     result = (struct exchange_result){.version = exchange->version,
                                       .text = "",
                                       .address = channel->address,
+                                      .channel = channel,
                                       .frame = frame,
                                       .reader = reader};
     channel->has_responded |= !exchange->setup;
     list_remove(&exchange->link);
+    observe_response(channel, exchange, &result);
     exchange_settle(exchange, &result);
     exchange_release(exchange);
     return channel->state >= CHANNEL_NEGOTIATING;

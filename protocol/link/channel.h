@@ -19,7 +19,7 @@ struct link_settings {
     const char *client_id;  /* borrowed */
     int64_t setup_us;       /* timeout of the first attempt to connect; each failure doubles it */
     int64_t setup_max_us;   /* up to this limit */
-    int64_t connect_us;     /* timeout of TCP's handshake with one address; 0: only setup_us applies */
+    int64_t connect_us;     /* timeout of TCP's handshake with one address; 0: a part of setup_us */
     int64_t backoff_us;     /* first backoff between two attempts; each failure doubles it */
     int64_t backoff_max_us; /* up to this limit */
     int64_t request_us;     /* the connection is closed if a response takes longer */
@@ -33,6 +33,18 @@ struct link_settings {
     struct tls_context *(*current_tls)(void *arg);
     void *current_tls_arg;
     struct sasl_credentials *credentials; /* borrowed; NULL without SASL */
+};
+
+struct link_stats {
+    uint64_t open; /* connections that are ready now */
+    uint64_t opened;
+    uint64_t failed; /* attempts that failed, and connections that broke */
+    uint64_t requests;
+    uint64_t responses;
+    uint64_t bytes_sent;
+    uint64_t bytes_received;
+    uint64_t response_us; /* the sum of the times from request to response */
+    uint64_t throttled_us;
 };
 
 /* The state that one owner's channels share.  Set all fields before creating the first channel. */
@@ -51,6 +63,13 @@ struct channel_env {
                      const char *text);
     /* Called when a connection is ready. */
     void (*on_up)(struct channel_env *env, const char *address);
+    /* Called when a broker asks for a pause (KIP-219).  The channel then holds new requests, and postpones
+     * the deadlines.  If NULL, channels ignore throttle times. */
+    void (*on_throttle)(struct channel_env *env, const char *address, int32_t throttle_ms);
+    /* Called before an exchange gets its response; may be NULL. */
+    void (*on_response)(struct channel_env *env, const struct exchange *exchange,
+                        const struct exchange_result *result);
+    struct link_stats stats; /* starts at zero */
 };
 
 struct channel;

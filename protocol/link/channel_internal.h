@@ -50,7 +50,8 @@ struct channel {
     int64_t setup_by_us;
     int64_t connect_by_us; /* in CHANNEL_CONNECTING; INT64_MAX for never */
     int64_t last_used_us;
-    bool has_responded; /* the broker has responded to a request after the setup */
+    int64_t throttled_until_us; /* 0 unless requests are held back */
+    bool has_responded;         /* the broker has responded to a request after the setup */
 
     struct sasl_client *sasl; /* authentication in progress */
     struct sasl_link sasl_link;

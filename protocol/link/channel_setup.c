@@ -3,6 +3,7 @@
 #include "common/random.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/link/backoff.h"
 #include "protocol/link/channel_internal.h"
 
 #include <errno.h>
@@ -16,6 +17,7 @@
 
 #define NEGOTIATION_ARENA   (256u * 1024u)
 #define API_VERSIONS_NEWEST 4
+#define NEXT_ADDRESS_US     1500000 /* allows for one lost SYN; each failed attempt doubles it */
 
 void channel_drop_addresses(struct channel *channel)
 {
@@ -31,6 +33,9 @@ static void channel_is_ready(struct channel *channel)
 {
     channel->state = CHANNEL_UP;
     channel->failures = 0;
+    channel->env->stats.open++;
+    channel->env->stats.opened++;
+    channel_drop_addresses(channel);
     channel->last_used_us = reactor_now_us(channel->env->reactor);
     channel->env->on_up(channel->env, channel->address);
     channel_flush(channel);
@@ -284,6 +289,9 @@ static void start_connect_timeout(struct channel *channel)
 {
     int64_t connect_us = settings_of(channel)->connect_us;
 
+    if (connect_us == 0 && channel->next_address != NULL)
+        connect_us = backoff_us(NEXT_ADDRESS_US, (channel->setup_by_us - channel->setup_from_us) / 2,
+                                channel->failures);
     channel->connect_by_us = INT64_MAX;
     if (connect_us == 0)
         return;
@@ -342,17 +350,10 @@ void channel_connected(struct channel *channel)
     }
     if (getpeername(channel->watch.fd, (struct sockaddr *)&peer, &peer_size) == 0)
         congestion_restore(&channel->congestion, channel->watch.fd, &peer);
-    channel_drop_addresses(channel);
     if (channel->transport.kind->handshake == NULL)
         begin_negotiation(channel);
     else
         start_channel_handshake(channel);
-}
-
-static void connect_first(struct channel *channel)
-{
-    channel->next_address = channel->addresses;
-    connect_next(channel, ENOENT);
 }
 
 static void on_resolved(struct resolution *resolution)
@@ -362,10 +363,10 @@ static void on_resolved(struct resolution *resolution)
 
     channel->resolution = NULL;
     channel_drop_addresses(channel);
-    channel->addresses = resolution->addresses;
+    channel->addresses = channel->next_address = resolution->addresses;
     resolution->addresses = NULL;
     if (channel->state == CHANNEL_RESOLVING && error == 0)
-        connect_first(channel);
+        connect_next(channel, ENOENT);
     else if (channel->state == CHANNEL_RESOLVING)
         channel_down(channel, LINK_ERR_TRANSPORT, gai_strerror(error));
     channel_set_timer(channel);
@@ -374,8 +375,8 @@ static void on_resolved(struct resolution *resolution)
 void channel_open(struct channel *channel)
 {
     int64_t now_us = reactor_now_us(channel->env->reactor);
-    int64_t setup_us = settings_of(channel)->setup_us;
-    int64_t setup_max_us = settings_of(channel)->setup_max_us;
+    int64_t setup_us =
+        backoff_us(settings_of(channel)->setup_us, settings_of(channel)->setup_max_us, channel->failures);
     int64_t request_us = settings_of(channel)->request_us; /* the setup ends with a request */
 
     if (channel->state != CHANNEL_DOWN)
@@ -384,15 +385,14 @@ void channel_open(struct channel *channel)
         channel_wake_at(channel, channel->not_before_us);
         return;
     }
-    for (unsigned i = 0; i < channel->failures && setup_us < setup_max_us; i++)
-        setup_us *= 2;
-    setup_us = setup_us < setup_max_us ? setup_us : setup_max_us;
     channel->setup_from_us = now_us;
     channel->setup_by_us = now_us + (setup_us < request_us ? setup_us : request_us);
     channel->state = CHANNEL_RESOLVING;
     channel_wake_at(channel, channel->setup_by_us);
-    if (channel->addresses != NULL || resolver_numeric(channel->host, channel->port, &channel->addresses))
-        connect_first(channel);
+    if (channel->addresses == NULL && resolver_numeric(channel->host, channel->port, &channel->addresses))
+        channel->next_address = channel->addresses;
+    if (channel->addresses != NULL)
+        connect_next(channel, ENOENT);
     else if (channel->resolution == NULL &&
              resolver_start(channel->env->reactor->tasks, channel->host, channel->port, on_resolved, channel,
                             &channel->resolution) != PST_OK)

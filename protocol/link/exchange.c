@@ -61,6 +61,19 @@ void exchanges_fail(struct list *from, link_err_t code, const char *text)
 
 /* ---- deadlines ---- */
 
+void exchange_postpone(struct exchange *exchange, int64_t by_us)
+{
+    if (!exchange->keeps_deadline && exchange->deadline_us < INT64_MAX - by_us)
+        exchange->deadline_us += by_us;
+    exchange->response_by_us += by_us;
+}
+
+void exchanges_postpone(struct list *list, int64_t by_us)
+{
+    LIST_FOR_EACH (link, list)
+        exchange_postpone(CONTAINER_OF(link, struct exchange, link), by_us);
+}
+
 void exchanges_find_earliest(const struct list *list, int64_t *due_us)
 {
     LIST_FOR_EACH (link, list) {

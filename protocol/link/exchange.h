@@ -16,12 +16,14 @@
 
 #include <sys/uio.h>
 
+struct channel;
 struct exchange;
 
 struct exchange_result {
     link_err_t code;         /* 0 on success, with `reader` at the response body */
     const char *text;        /* the error message; valid during the call */
     const char *address;     /* on success, the host:port that responded; valid during the call */
+    struct channel *channel; /* on success, the channel that got the response */
     int16_t version;         /* of the request and the response */
     struct frame_ref *frame; /* take a reference to keep the response's bytes */
     struct wire_reader reader;
@@ -43,6 +45,8 @@ struct exchange {
     int32_t correlation_id;
     int64_t deadline_us;    /* monotonic; afterwards it fails with LINK_ERR_TIMED_OUT */
     int64_t response_by_us; /* set when sent; the connection is closed if the response is later */
+    int64_t sent_us;        /* when it was encoded */
+    bool keeps_deadline;    /* throttling does not postpone deadline_us */
     bool one_way;           /* has no response (acks=0), so done() is called once it is written */
     bool close_on_timeout;  /* close the connection if the deadline passes without a response */
     bool setup;             /* ApiVersions or SASL, which the channel sends before other requests */
@@ -72,6 +76,9 @@ void exchanges_fail(struct list *from, link_err_t code, const char *text);
 /* Appends all of `from` to `to`. */
 void exchanges_move(struct list *from, struct list *to);
 
+/* Gives the exchange more time, because the broker throttles its connection. */
+void exchange_postpone(struct exchange *exchange, int64_t by_us);
+void exchanges_postpone(struct list *list, int64_t by_us);
 /* Lowers *due_us to the earliest deadline in the list. */
 void exchanges_find_earliest(const struct list *list, int64_t *due_us);
 /* Fails the exchanges whose deadline has passed.  Returns true if a sent request has waited so long for

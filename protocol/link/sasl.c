@@ -28,11 +28,14 @@ struct sasl_client *sasl_client_new(struct sasl_credentials *credentials, struct
     sasl->credentials = sasl_credentials_ref(credentials);
     sasl->link = link;
     sasl->holders = 1;
-    sasl->task = (struct blocking_task){.thread_name = "pst-sasl",
-                                        .brief = credentials->mechanism->brief,
-                                        .work = prepare_message,
-                                        .done = message_prepared,
-                                        .release = sasl_client_release};
+    sasl->user = credentials->user;
+    sasl->password = credentials->password;
+    sasl->task =
+        (struct blocking_task){.thread_name = "pst-sasl",
+                               .brief = credentials->tokens == NULL || credentials->tokens->is_awaited,
+                               .work = prepare_message,
+                               .done = message_prepared,
+                               .release = sasl_client_release};
     buf_init(&sasl->challenge, MESSAGE_BYTES_MAX);
     buf_init(&sasl->message, MESSAGE_BYTES_MAX);
     buf_init(&sasl->token, MESSAGE_BYTES_MAX);
@@ -146,6 +149,33 @@ static void send_message(struct sasl_client *sasl)
 
 /* ---- running the mechanism ---- */
 
+static bool needs_token(const struct sasl_client *sasl)
+{
+    return sasl->credentials->tokens != NULL && sasl->token.length == 0;
+}
+
+static enum pst_status fetch_token(struct sasl_client *sasl)
+{
+    struct sasl_credentials *credentials = sasl->credentials;
+    enum pst_status status;
+
+    pthread_mutex_lock(&credentials->slow);
+    status = credentials->tokens->get(credentials->tokens, atomic_exchange(&credentials->refused, false),
+                                      &sasl->token, &sasl->reason);
+    pthread_mutex_unlock(&credentials->slow);
+    if (status == PST_OK)
+        status = sasl->token.status;
+    if (status == PST_OK && sasl->token.length == 0) {
+        buf_append_text(&sasl->reason, "there is no token");
+        status = PST_DENIED;
+    }
+    if (status == PST_OK && credentials->mechanism != &sasl_client_oauth) {
+        sasl->user = (const char *)sasl->token.at;
+        sasl->password = sasl->user + strlen(sasl->user) + 1;
+    }
+    return status;
+}
+
 /* Ends the authentication after a failure on the client's side. */
 static void fail_sasl_client(struct sasl_client *sasl, enum pst_status status)
 {
@@ -169,7 +199,8 @@ static void run_sasl_step(struct sasl_client *sasl)
     enum pst_status status;
 
     buf_reset(&sasl->message);
-    status = sasl->credentials->mechanism->respond(sasl, challenge, &sasl->message);
+    status = needs_token(sasl) ? PST_AGAIN
+                               : sasl->credentials->mechanism->respond(sasl, challenge, &sasl->message);
     if (status == PST_AGAIN) {
         atomic_fetch_add(&sasl->holders, 1);
         sasl->preparing = true;
@@ -195,7 +226,7 @@ static void prepare_message(struct blocking_task *task)
 {
     struct sasl_client *sasl = CONTAINER_OF(task, struct sasl_client, task);
 
-    sasl->prepared = sasl->credentials->mechanism->prepare(sasl);
+    sasl->prepared = needs_token(sasl) ? fetch_token(sasl) : sasl->credentials->mechanism->prepare(sasl);
 }
 
 static void message_prepared(struct blocking_task *task)
@@ -260,9 +291,8 @@ static void explain_refusal(const struct sasl_client *sasl, struct str message, 
     const struct sasl_credentials *credentials = sasl->credentials;
 
     snprintf(text, TEXT_BYTES, "the broker refuses %s%.60s: %s: %.*s",
-             credentials->user == NULL ? "the token" : "user ",
-             credentials->user == NULL ? "" : credentials->user, credentials->mechanism->advice,
-             STR_FORMAT(message));
+             sasl->user == NULL ? "the token" : "user ", sasl->user == NULL ? "" : sasl->user,
+             credentials->mechanism->advice, STR_FORMAT(message));
 }
 
 static void on_authenticate_response(struct exchange *exchange, const struct exchange_result *result)
@@ -280,6 +310,7 @@ static void on_authenticate_response(struct exchange *exchange, const struct exc
                                         &response) != PST_OK) {
         sasl_client_end(sasl, LINK_ERR_BAD_RESPONSE, "its SaslAuthenticate response cannot be decoded");
     } else if (response.error_code != 0) {
+        sasl->credentials->refused = true;
         explain_refusal(sasl,
                         response.error_message.length > 0 ? response.error_message
                                                           : str_of(kafka_error_text(response.error_code)),

@@ -12,20 +12,22 @@
 
 struct sasl_credentials;
 
-/* A source of OAUTHBEARER tokens. */
+/* A source of OAUTHBEARER tokens.  For the other mechanisms, a token is a user name and a password, each
+ * followed by a NUL. */
 struct token_source {
     /* Appends a valid token, and may block on files and servers.  `refused` is true if a broker rejected
      * the last token.  PST_DENIED means that no token is available until something is changed, and
      * `reason` says what.  Other errors are retriable.  Any thread may call it, one at a time. */
     enum pst_status (*get)(struct token_source *source, bool refused, struct buf *token, struct buf *reason);
     void (*free)(struct token_source *source);
+    bool is_awaited; /* closing the reactor waits for get() */
 };
 
 struct sasl_credentials_settings {
     const char *mechanism; /* PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER */
-    const char *user;      /* not for OAUTHBEARER; user and password are copied */
+    const char *user;      /* only without `tokens`; user and password are copied */
     const char *password;
-    struct token_source *tokens; /* for OAUTHBEARER; owned by the callee, even on failure */
+    struct token_source *tokens; /* replaces user and password; owned by the callee, even on failure */
     /* for OAUTHBEARER: NAME=VALUE pairs, each ending in \001; copied; may be NULL */
     const char *extensions;
 };

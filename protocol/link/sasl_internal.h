@@ -14,9 +14,8 @@ struct sasl_client_mechanism {
      * run before the next call.  After PST_DENIED and other errors, the state's `reason` says why.  Runs
      * on the reactor's thread, so it must not block or hash a password. */
     enum pst_status (*respond)(struct sasl_client *sasl, struct str challenge, struct buf *out);
-    /* Does the slow work, on its own thread. */
+    /* Does the slow work, on its own thread.  It takes less than a second, whatever the broker does. */
     enum pst_status (*prepare)(struct sasl_client *sasl);
-    bool brief;         /* `prepare` takes less than a second, whatever the broker does */
     const char *advice; /* added to the error when the broker rejects the credentials */
 };
 
@@ -59,6 +58,8 @@ struct sasl_client {
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
     bool hashed; /* `salted` is set */
     struct buf token;
+    const char *user; /* borrowed from the credentials or the token; NULL for OAUTHBEARER */
+    const char *password;
 };
 
 #endif

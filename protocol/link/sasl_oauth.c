@@ -1,35 +1,14 @@
 /* OAUTHBEARER (RFC 7628) sends a token from an issuer that the broker trusts. */
 #include "protocol/link/sasl_internal.h"
 
-#include <stdatomic.h>
-
-static enum pst_status fetch_token(struct sasl_client *sasl)
-{
-    struct sasl_credentials *credentials = sasl->credentials;
-    enum pst_status status;
-
-    pthread_mutex_lock(&credentials->slow);
-    status = credentials->tokens->get(credentials->tokens, atomic_exchange(&credentials->refused, false),
-                                      &sasl->token, &sasl->reason);
-    pthread_mutex_unlock(&credentials->slow);
-    if (status == PST_OK && sasl->token.length == 0) {
-        buf_append_text(&sasl->reason, "there is no token");
-        status = PST_DENIED;
-    }
-    return status == PST_OK ? sasl->token.status : status;
-}
-
 static enum pst_status oauth_client_step(struct sasl_client *sasl, struct str challenge, struct buf *out)
 {
     if (challenge.length > 0) { /* an error challenge; the broker fails the authentication after this reply */
-        sasl->credentials->refused = true;
         buf_put_u8(out, 1);
         return out->status;
     }
     if (!str_is_null(challenge))
         return PST_OK;
-    if (sasl->token.length == 0)
-        return PST_AGAIN;
     buf_append_text(out, "n,,\001auth=Bearer ");
     buf_append_str(out, buf_view(&sasl->token));
     buf_put_u8(out, 1);
@@ -42,6 +21,5 @@ static enum pst_status oauth_client_step(struct sasl_client *sasl, struct str ch
 const struct sasl_client_mechanism sasl_client_oauth = {
     .name = "OAUTHBEARER",
     .respond = oauth_client_step,
-    .prepare = fetch_token,
     .advice = "it may have expired, or be for another cluster",
 };

@@ -6,9 +6,9 @@ static enum pst_status plain_client_step(struct sasl_client *sasl, struct str ch
     if (!str_is_null(challenge))
         return PST_OK;
     buf_put_u8(out, 0); /* no authorization identity */
-    buf_append_text(out, sasl->credentials->user);
+    buf_append_text(out, sasl->user);
     buf_put_u8(out, 0);
-    buf_append_text(out, sasl->credentials->password);
+    buf_append_text(out, sasl->password);
     return out->status;
 }
 

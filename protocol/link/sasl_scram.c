@@ -36,9 +36,9 @@ static enum pst_status hash_password(struct sasl_client *sasl)
 
     pthread_mutex_lock(&credentials->slow);
     if (!find_cached_hash(sasl)) {
-        sasl->hashed = scram_salt_password(sasl->scram.mechanism, str_of(credentials->password),
-                                           sasl->scram.salt, sasl->scram.iterations, sasl->salted);
-        if (sasl->hashed)
+        sasl->hashed = scram_salt_password(sasl->scram.mechanism, str_of(sasl->password), sasl->scram.salt,
+                                           sasl->scram.iterations, sasl->salted);
+        if (sasl->hashed && credentials->tokens == NULL) /* otherwise the password can change */
             cache_hash(sasl);
     }
     pthread_mutex_unlock(&credentials->slow);
@@ -51,7 +51,7 @@ static enum pst_status begin_scram(struct sasl_client *sasl, struct buf *out)
     enum pst_status status;
 
     (void)scram_mechanism_find(str_of(sasl->credentials->mechanism->name), &mechanism);
-    status = scram_client_begin(&sasl->scram, mechanism, str_of(sasl->credentials->user), str_null(), out);
+    status = scram_client_begin(&sasl->scram, mechanism, str_of(sasl->user), str_null(), out);
     if (status == PST_FULL)
         buf_append_text(&sasl->reason, "the user name is too long");
     return status;
@@ -101,10 +101,8 @@ static enum pst_status scram_client_step(struct sasl_client *sasl, struct str ch
 const struct sasl_client_mechanism sasl_client_scram_256 = {.name = "SCRAM-SHA-256",
                                                             .respond = scram_client_step,
                                                             .prepare = hash_password,
-                                                            .brief = true,
                                                             .advice = "check user name and password"};
 const struct sasl_client_mechanism sasl_client_scram_512 = {.name = "SCRAM-SHA-512",
                                                             .respond = scram_client_step,
                                                             .prepare = hash_password,
-                                                            .brief = true,
                                                             .advice = "check user name and password"};

@@ -51,7 +51,7 @@ enum pst_event_type {
     PST_EVENT_DISCONNECTED = 2,     /* a connection broke, or an attempt to connect failed */
     PST_EVENT_REFUSED = 3,          /* a login or a request failed, and may need a person's help */
     PST_EVENT_THROTTLED = 4,        /* a quota makes the client wait for duration_ms */
-    PST_EVENT_COMMIT_FAILED = 5,    /* an automatic commit failed */
+    PST_EVENT_COMMIT_FAILED = 5,    /* an automatic commit or an acknowledgement failed */
     PST_EVENT_OFFSET_RESET = 6,     /* auto.offset.reset moved a position from offset to new_offset */
     PST_EVENT_TRUNCATED = 7,        /* the log has lost the consumed records from new_offset up to offset */
     PST_EVENT_GROUP = 8,            /* a consumer's membership or assignment changed */
@@ -82,6 +82,28 @@ PST_PUBLIC void pst_config_on_event(struct pst_config *config, pst_event_fn on_e
 /* Returns a static name such as "connected" or "commit-failed", or "unknown". */
 PST_PUBLIC const char *pst_event_name(enum pst_event_type type);
 
+/* ---- credentials ---- */
+
+struct pst_login;
+
+/* Supplies the credentials for one SASL login, by calling one of the pst_login_* functions.  `login` is valid
+ * only during the call.  `refused` is true if a broker has rejected credentials since the last call.
+ *
+ * The client calls it for each new connection and before a session expires, so cache what is expensive to
+ * get.  It runs on a separate thread, one call at a time for each client.  It may block, but must not use the
+ * client.  pst_client_free waits for it. */
+typedef void (*pst_login_fn)(struct pst_login *login, bool refused, void *arg);
+
+/* Sets the callback of the clients that are created from this config, which then must not contain a password
+ * or a source of tokens.  security.protocol and sasl.mechanism are still required.  NULL removes it. */
+PST_PUBLIC void pst_config_on_login(struct pst_config *config, pst_login_fn on_login, void *arg);
+/* For PLAIN and SCRAM.  Copies the strings. */
+PST_PUBLIC void pst_login_password(struct pst_login *login, const char *user, const char *password);
+/* For OAUTHBEARER.  Copies the token. */
+PST_PUBLIC void pst_login_token(struct pst_login *login, const char *token);
+/* Fails this attempt to connect.  The client reports the reason, and retries as after a network error. */
+PST_PUBLIC void pst_login_fail(struct pst_login *login, const char *reason);
+
 /* ---- client ---- */
 
 struct pst_client;
@@ -99,6 +121,24 @@ PST_PUBLIC void pst_client_free(struct pst_client *client);
  * Returns PST_ERR_NONE if there is no such error or the client has not tried to connect yet.  Never
  * blocks. */
 PST_PUBLIC pst_err_t pst_client_trouble(struct pst_client *client, struct pst_error *error);
+
+/* Totals of all connections of a client.  Later releases may append fields. */
+struct pst_client_stats {
+    uint64_t connections_open; /* now */
+    uint64_t connections_opened;
+    uint64_t connections_failed; /* attempts that failed, and connections that broke */
+    uint64_t requests;
+    uint64_t responses;
+    uint64_t bytes_sent; /* without the overhead of TLS */
+    uint64_t bytes_received;
+    uint64_t
+        response_time_us;  /* the sum over all responses, including the time that a fetch waits for records */
+    uint64_t throttled_ms; /* the pauses that quotas have imposed */
+};
+
+/* Pass sizeof *ret as size_bytes.  Waits for the background thread to finish a callback; the callback itself
+ * may call this too. */
+PST_PUBLIC void pst_client_stats(struct pst_client *client, struct pst_client_stats *ret, size_t size_bytes);
 
 /* ---- shared by producers, consumers and administration ---- */
 

@@ -51,7 +51,7 @@ PST_PUBLIC pst_err_t pst_share_subscribe(struct pst_share_consumer *consumer, co
  * choose a number that the application can finish within the lock duration.  The records' bytes are valid
  * until the next poll or free.  Returns 0 with *ret_count > 0, or sets *ret_count to 0 and returns
  * PST_ERR_TIMED_OUT, PST_ERR_WOKEN_UP, or an error that retrying may not cure, such as a missing permission.
- * The consumer keeps trying, so the application may poll again after any error. */
+ * The consumer keeps trying, so the application may poll again after any error that is not fatal. */
 PST_PUBLIC pst_err_t pst_share_poll(struct pst_share_consumer *consumer, int64_t timeout_ms,
                                     struct pst_share_message *messages, size_t room, size_t *ret_count,
                                     struct pst_error *error);

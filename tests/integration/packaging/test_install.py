@@ -20,6 +20,7 @@ usr/include/penstock/penstock.h
 usr/include/penstock/producer.h
 usr/include/penstock/share.h
 usr/lib/cmake/Penstock/PenstockConfig.cmake
+usr/lib/cmake/Penstock/PenstockConfigVersion.cmake
 usr/lib/libpenstock.a
 usr/lib/libpenstock.so
 usr/lib/libpenstock.so.0
@@ -191,7 +192,8 @@ def the_c_example_works(source, port):
     project = os.path.join(TMP, "project")
     os.mkdir(project)
     with open(project + "/CMakeLists.txt", "w") as f:
-        f.write("cmake_minimum_required(VERSION 3.10)\nproject(greet C)\nfind_package(Penstock REQUIRED)\n"
+        f.write("cmake_minimum_required(VERSION 3.10)\nproject(greet C)\nfind_package(Penstock 99 QUIET)\n"
+                "if(Penstock_FOUND)\nmessage(FATAL_ERROR too-old)\nendif()\nfind_package(Penstock 0.4 REQUIRED)\n"
                 "add_executable(greet ../greet.c)\ntarget_link_libraries(greet Penstock::penstock)\n")
     output("cmake", "-S", project, "-B", project, "-DCMAKE_PREFIX_PATH=" + os.path.join(TREE, "usr"))
     subprocess.run(["cmake", "--build", project], check=True)
