@@ -1,8 +1,7 @@
 /* The HTTP side of fetching a schema: URLs, the login and TLS. */
 #include "broker/decode/schema_fetch.h"
 
-#include "common/base64.h"
-#include "common/hex.h"
+#include "common/http/http_basic.h"
 #include "common/http/http_client.h"
 #include "common/os/clock.h"
 
@@ -24,21 +23,10 @@ static bool has_setting(const char *text)
     return text != NULL && text[0] != '\0';
 }
 
-/* Returns the "USER:PASSWORD" of a URL, or a null string. */
-static struct str login_in_url(struct str url)
-{
-    const char *slashes = memmem(url.at, url.length, "://", 3);
-    const char *sign = memrchr(url.at, '@', url.length);
-
-    return slashes == NULL || sign == NULL || sign < slashes
-               ? str_null()
-               : str_of_bytes(slashes + 3, (size_t)(sign - slashes - 3));
-}
-
 /* Leaves out the login. The caller calls http_url_free in any case. */
 static bool parse_registry_url(struct str base, const char *path, struct http_url *ret)
 {
-    struct str login = login_in_url(base);
+    struct str login = http_login_in_url(base);
     struct buf text;
     bool is_valid;
 
@@ -58,37 +46,13 @@ static bool parse_registry_url(struct str base, const char *path, struct http_ur
     return is_valid;
 }
 
-static void append_basic_login(struct buf *to, struct str login, bool is_escaped)
-{
-    uint8_t group[3];
-    size_t count = 0;
-    char four[4];
-
-    buf_append_text(to, "Authorization: Basic ");
-    for (size_t i = 0; i < login.length; i++) {
-        group[count++] = (uint8_t)login.at[i];
-        if (is_escaped && login.at[i] == '%' && i + 2 < login.length &&
-            hex_digit_value(login.at[i + 1]) >= 0 && hex_digit_value(login.at[i + 2]) >= 0) {
-            group[count - 1] =
-                (uint8_t)(hex_digit_value(login.at[i + 1]) * 16 + hex_digit_value(login.at[i + 2]));
-            i += 2;
-        }
-        if (count == 3 || i + 1 == login.length) {
-            base64_encode(group, count, four);
-            buf_append(to, four, sizeof four);
-            count = 0;
-        }
-    }
-    buf_append_text(to, "\r\n");
-}
-
 static void append_registry_headers(const struct registry_settings *settings, struct str url, struct buf *to)
 {
     buf_append_text(to, "Accept: application/vnd.schemaregistry.v1+json, application/json\r\n");
-    if (!str_is_null(login_in_url(url)))
-        append_basic_login(to, login_in_url(url), true);
+    if (!str_is_null(http_login_in_url(url)))
+        http_append_basic(to, "Authorization", http_login_in_url(url), true);
     else if (has_setting(settings->user_info))
-        append_basic_login(to, str_of(settings->user_info), false);
+        http_append_basic(to, "Authorization", str_of(settings->user_info), false);
     else if (has_setting(settings->token))
         buf_printf(to, "Authorization: Bearer %s\r\n", settings->token);
     buf_put_u8(to, 0);

@@ -1,5 +1,8 @@
 #include "common/http/http_client.h"
 
+#include "common/http/http_basic.h"
+#include "common/http/http_proxy.h"
+#include "common/minmax.h"
 #include "common/os/clock.h"
 
 #include <errno.h>
@@ -12,7 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define READ_BYTES 16384u
+#define READ_BYTES      16384u
+#define NEXT_ADDRESS_US 3500000 /* allows for two lost SYNs */
 
 /* ---- URLs ---- */
 
@@ -92,6 +96,7 @@ struct http_client_connection {
     int64_t until_us;
     int cancel_fd; /* -1 if there is none */
     struct buf *reason;
+    bool is_opening_tunnel; /* the response ends with its headers */
 };
 
 /* Returns PST_TIMEOUT if the time is up or the request was cancelled. */
@@ -135,6 +140,16 @@ static bool connect_to(const struct http_client_connection *connection, const st
     return false;
 }
 
+/* Leaves time for the addresses after this one. */
+static int64_t address_deadline_us(const struct addrinfo *address, int64_t until_us)
+{
+    int64_t now_us = clock_monotonic_us(&real_clock), count = 1;
+
+    for (const struct addrinfo *at = address->ai_next; at != NULL; at = at->ai_next)
+        count++;
+    return count == 1 ? until_us : now_us + min_i64((until_us - now_us) / count, NEXT_ADDRESS_US);
+}
+
 static enum pst_status connect_to_any(struct http_client_connection *connection, const struct http_url *url,
                                       int *ret_fd)
 {
@@ -147,8 +162,11 @@ static enum pst_status connect_to_any(struct http_client_connection *connection,
         return status;
     }
     for (const struct addrinfo *at = addresses; at != NULL && status != PST_OK; at = at->ai_next) {
+        struct http_client_connection attempt = *connection;
+
+        attempt.until_us = address_deadline_us(at, connection->until_us);
         buf_reset(connection->reason);
-        if (connect_to(connection, at, ret_fd))
+        if (connect_to(&attempt, at, ret_fd))
             status = PST_OK;
         else if (connection->reason->length == 0)
             buf_printf(connection->reason, "cannot connect: %s", strerror(errno));
@@ -211,6 +229,9 @@ static enum pst_status receive_http_response(struct http_client_connection *conn
         } else if (count >= 0) {
             bytes.length += (size_t)count;
             status = http_response_read(buf_view(&bytes), count == 0, response, ret);
+            if (status == PST_AGAIN && connection->is_opening_tunnel &&
+                memmem(bytes.at, bytes.length, "\r\n\r\n", 4) != NULL)
+                status = PST_OK;
             if (status != PST_OK && status != PST_AGAIN)
                 buf_append_text(connection->reason, "the response is not HTTP, or is truncated");
         } else if (errno == EAGAIN || errno == EINTR) {
@@ -252,6 +273,77 @@ static enum pst_status exchange_http_request(struct http_client_connection *conn
     return status == PST_OK ? receive_http_response(connection, response, ret) : status;
 }
 
+/* ---- proxies ---- */
+
+/* Parses [http://][USER:PASSWORD@]HOST[:PORT]. The caller calls http_url_free in any case. */
+static bool parse_proxy(const char *text, struct http_url *ret, struct str *ret_login)
+{
+    const char *rest = strncasecmp(text, "http://", 7) == 0 ? text + 7 : text;
+    const char *sign = strrchr(rest, '@');
+    bool is_valid;
+    char *url;
+
+    *ret = (struct http_url){0};
+    *ret_login = sign == NULL ? str_null() : str_of_bytes(rest, (size_t)(sign - rest));
+    if (strstr(rest, "://") != NULL || asprintf(&url, "http://%s", sign == NULL ? rest : sign + 1) < 0)
+        return false;
+    is_valid = http_url_parse(url, ret);
+    free(url);
+    return is_valid;
+}
+
+static enum pst_status open_tunnel(struct http_client_connection connection, int fd,
+                                   const struct http_url *url, struct str login)
+{
+    bool is_ipv6 = strchr(url->host, ':') != NULL;
+    struct http_client_response response = {0};
+    enum pst_status status;
+    struct buf text;
+
+    connection.transport = transport_plain(fd);
+    connection.is_opening_tunnel = true;
+    buf_init(&text, HTTP_RESPONSE_BYTES_MAX);
+    buf_printf(&text, "CONNECT %s%s%s:%s HTTP/1.1\r\nHost: %s\r\n", is_ipv6 ? "[" : "", url->host,
+               is_ipv6 ? "]" : "", url->port, url->authority);
+    if (!str_is_null(login))
+        http_append_basic(&text, "Proxy-Authorization", login, true);
+    buf_append_text(&text, "\r\n");
+    status = text.status == PST_OK ? send_text(&connection, buf_view(&text)) : text.status;
+    OPENSSL_cleanse(text.at, text.length);
+    if (status == PST_OK)
+        status = receive_http_response(&connection, &response, &text);
+    buf_free(&text);
+    if (status != PST_OK || response.code / 100 == 2)
+        return status;
+    buf_printf(connection.reason, "status %d", response.code);
+    return PST_IO;
+}
+
+static enum pst_status connect_through_proxy(struct http_client_connection *connection, const char *proxy,
+                                             const struct http_url *url, int *ret_fd)
+{
+    struct http_url proxy_url;
+    enum pst_status status;
+    struct str login;
+
+    if (!parse_proxy(proxy, &proxy_url, &login)) {
+        buf_append_text(connection->reason, "https_proxy must be http://[USER:PASSWORD@]HOST:PORT");
+        http_url_free(&proxy_url);
+        return PST_IO;
+    }
+    status = connect_to_any(connection, &proxy_url, ret_fd);
+    if (status == PST_OK) {
+        status = open_tunnel(*connection, *ret_fd, url, login);
+        if (status != PST_OK)
+            close(*ret_fd);
+    }
+    if (status != PST_OK)
+        buf_printf(connection->reason, " (at the proxy %s; check https_proxy and no_proxy)",
+                   proxy_url.authority);
+    http_url_free(&proxy_url);
+    return status;
+}
+
 enum pst_status http_client_send(const struct http_client_request *request,
                                  struct http_client_response *response, struct buf *ret, struct buf *reason)
 {
@@ -260,9 +352,12 @@ enum pst_status http_client_send(const struct http_client_request *request,
         .cancel_fd = request->cancel_fd == NULL ? -1 : *request->cancel_fd,
         .reason = reason};
     enum pst_status status;
-    int fd;
+    const char *proxy =
+        request->url->encrypted && !request->is_direct ? http_proxy_for(request->url->host) : NULL;
+    int fd = -1;
 
-    status = connect_to_any(&connection, request->url, &fd);
+    status = proxy == NULL ? connect_to_any(&connection, request->url, &fd)
+                           : connect_through_proxy(&connection, proxy, request->url, &fd);
     if (status != PST_OK)
         return status;
     connection.transport = request->url->encrypted

@@ -33,6 +33,7 @@ struct http_client_request {
     int64_t timeout_ms;      /* covers everything but the DNS lookup */
     const int *cancel_fd;    /* the request fails when this descriptor becomes readable; may be NULL */
     const char *method;      /* replaces GET or POST; may be NULL */
+    bool is_direct;          /* ignores https_proxy; see http_proxy.h */
 };
 
 struct http_client_response {

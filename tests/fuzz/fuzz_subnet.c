@@ -1,8 +1,9 @@
-/* The host of an ACL: an accepted subnet must contain its own address.
+/* The host of an ACL: an accepted subnet must contain its own address. The input also serves as no_proxy.
  *
  * Input: the host. */
-#include "broker/security/acl/subnet.h"
 #include "common/bug.h"
+#include "common/http/http_proxy.h"
+#include "common/subnet.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <string.h>
@@ -12,6 +13,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct subnet subnet, address;
     const uint8_t *slash;
 
+    (void)http_proxy_list_covers(str_of_bytes(data, size), "login.example");
+    (void)http_proxy_list_covers(str_of_bytes(data, size), "10.1.2.3");
     if (!subnet_parse(str_of_bytes(data, size), &subnet))
         return 0;
     slash = memchr(data, '/', size);

@@ -1,8 +1,8 @@
 #include "broker/security/acl/acl_index.h"
 
-#include "broker/security/acl/subnet.h"
 #include "common/buf.h"
 #include "common/bug.h"
+#include "common/subnet.h"
 
 #include <stdlib.h>
 

@@ -99,8 +99,8 @@ int node_label_save(void *arg)
     struct node_request request = {.node = cli->argv[1], .arena = arena_new(HTTP_RESPONSE_BYTES_MAX)};
     bool is_saved;
 
-    request.http =
-        (struct http_client_request){.url = &request.url, .body = str_null(), .timeout_ms = TIMEOUT_MS};
+    request.http = (struct http_client_request){
+        .url = &request.url, .body = str_null(), .timeout_ms = TIMEOUT_MS, .is_direct = true};
     buf_init(&request.body, HTTP_RESPONSE_BYTES_MAX);
     buf_init(&request.reason, REASON_BYTES_MAX);
     is_saved = request.arena != NULL && find_api_server(&request) && read_service_account(&request) &&

@@ -6,7 +6,7 @@
 #include "broker/request/forward.h"
 #include "broker/security/acl/acl_authorizer.h"
 #include "broker/security/acl/acl_rules.h"
-#include "broker/security/acl/subnet.h"
+#include "common/subnet.h"
 #include "protocol/replica_log.h"
 #include "tests/sim/node/faults.h"
 

@@ -1,7 +1,7 @@
-/* IP address ranges in CIDR notation, which an ACL may have as its host (Kafka 4.4). The functions are
+/* IP address ranges in CIDR notation, for the host of an ACL (Kafka 4.4) and for no_proxy. The functions are
  * pure. */
-#ifndef PENSTOCK_BROKER_SECURITY_ACL_SUBNET_H
-#define PENSTOCK_BROKER_SECURITY_ACL_SUBNET_H
+#ifndef PENSTOCK_COMMON_SUBNET_H
+#define PENSTOCK_COMMON_SUBNET_H
 
 #include "common/str.h"
 

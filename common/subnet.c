@@ -1,4 +1,4 @@
-#include "broker/security/acl/subnet.h"
+#include "common/subnet.h"
 
 #include <arpa/inet.h>
 #include <string.h>
