@@ -32,8 +32,8 @@ class SingleNode(penstock.Broker):
     """A standalone broker with two log directories. For the clients it also stands in for a Cluster."""
 
     def __init__(self) -> None:
-        super().__init__("node", [*SETTINGS, "node.id=%d" % NODE, "auto.create.topics.enable=false", "log.retention.check.interval.ms=1000",
-                                  "log.initial.task.delay.ms=0"], faults=True)
+        super().__init__("node", [*SETTINGS, "node.id=%d" % NODE, "auto.create.topics.enable=false", "log.retention.check.interval.ms=1000"],
+                         faults=True)
         self.node_id, self.expected = NODE, False
         self.port = self.fixed_port = free_ports(1)[0]
         self.brokers, self.apache = {NODE: self}, {}

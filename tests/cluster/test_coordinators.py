@@ -2,10 +2,15 @@
 """Groups and transactions in a cluster: coordinators on all brokers, transactions over the partitions of several.
 
 With the argument "apache", one of the brokers is Apache Kafka."""
+import itertools
+import os
+import select
 import sys
+from collections.abc import Iterator
 
-from tests.cluster.nodes import Cluster, eventually
-from tests.cluster.routes import Producer, Routes, committed_offset
+from tests.cluster import disks
+from tests.cluster.nodes import Broker, Cluster, eventually
+from tests.cluster.routes import TXN, Producer, Routes, committed_offset
 from tests.harness.penstock import run
 from tests.harness.transactions import read_committed
 
@@ -34,11 +39,72 @@ def transactions_span_brokers() -> None:
         eventually(lambda client=client, partition=partition: read_committed(client, "t", partition) == wanted)
 
 
+def ids_of_broker_1(prefix: str) -> Iterator[str]:
+    return filter(lambda name: routes.coordinator(name, TXN) == 1, (prefix + str(number) for number in itertools.count()))
+
+
+def await_committed(topic: str, partition: int, wanted: list[bytes]) -> None:
+    def is_read() -> bool:
+        routes.forget()
+        found = read_committed(routes.to(routes.leader(topic, partition)), topic, partition)
+        assert found == wanted, (topic, partition, found)
+        return True
+    eventually(is_read, 90)
+
+
+def a_synced_commit_waits_for_the_other_broker() -> None:
+    """Apache Kafka ignores the request to sync, and must not take it for a marker."""
+    routes.create("synced", [[1]], {"flush.messages": "1"})
+    routes.create("plain", [[2]])
+    for passing in (0, 1):  # the sync of the records, and that of the marker
+        producer = Producer(routes, next(ids_of_broker_1("synced")), epochs=False)
+        for topic in ("synced", "plain"):
+            producer.send(topic, 0, [b"entry"])
+        if 2 in cluster.brokers:
+            client = cluster.brokers[1].client()
+            cluster.brokers[2].fail("fdatasync", "plain-0/*.log", "HOLD", after=passing)
+            client.send_request("EndTxn", 4, {**producer.who(), "committed": True})
+            assert bool(select.select([client.socket], [], [], 30 if passing else 1)[0]) == bool(passing)
+            (state,) = routes.ask(1, "DescribeTransactions", 0, {"transactionalIds": [producer.txn_id]})["transactionStates"]
+            assert state["transactionState"] == ("PrepareCommit" if passing else "Ongoing"), state
+            cluster.brokers[2].work()
+        producer.end()
+        await_committed("plain", 0, [b"entry"] * (passing + 1))
+
+
+def a_commit_covers_only_its_own_records_after_an_outage() -> None:
+    """The other broker is down when the coordinator decides. One of its partitions loses the transaction, and the abort before it."""
+    producers = {"outage%d" % epochs: Producer(routes, name, epochs) for epochs, name in zip((False, True), ids_of_broker_1("outage"))}
+    for topic, producer in producers.items():
+        routes.create(topic, [[2], [2]])
+        for value in (b"aborted", b"committed"):
+            for partition in (0, 1):
+                producer.send(topic, partition, [value])
+            if value == b"aborted":
+                producer.end(commit=False)
+    cluster.brokers[2].kill()
+    for topic, producer in producers.items():
+        producer.end()
+        (segment,) = disks.segments(os.path.join(cluster.brokers[2].dir, topic + "-1"))
+        os.truncate(segment, disks.batch_positions(segment)[1])
+    cluster.brokers[1].restart()
+    cluster.brokers[2].start()
+    for topic, producer in producers.items():
+        await_committed(topic, 0, [b"committed"])
+        again = Producer(routes, producer.txn_id, producer.epochs)
+        again.send(topic, 1, [b"again"])
+        again.end()
+        await_committed(topic, 1, [b"again"])
+
+
 with Cluster() as cluster:
     cluster.add(1, ONE_REPLICA).start()
     if "apache" in sys.argv:
         cluster.add_apache(2, ONE_REPLICA)
     else:
-        cluster.add(2, ONE_REPLICA).start()
+        cluster.brokers[2] = Broker(cluster, 2, [*ONE_REPLICA, "replica.high.watermark.checkpoint.interval.ms=3600000"], faults=True)
+        cluster.brokers[2].start()
     routes = Routes(cluster)
-    run(transactions_span_brokers)
+    run(transactions_span_brokers, a_synced_commit_waits_for_the_other_broker)
+    if not cluster.apache:
+        run(a_commit_covers_only_its_own_records_after_an_outage)

@@ -9,14 +9,15 @@ from tests.harness.penstock import Broker, run, wait_for
 from tests.harness.transactions import Producer, fetch, patient, read_committed
 
 STATE, OFFSETS = "__transaction_state", "__consumer_offsets"
+CLUSTER_AUTHORIZATION_FAILED = 31
 HISTORY = [(b"first", True), (b"aborted", False), (b"second", True), (b"open", None)]
 STATE_BATCHES, TOPIC_BATCHES = 11, 7  # that the history writes
 
 
-def start(name, *settings, shards=1):
+def start(name, *settings, shards=1, http=True):
     return Broker(name, ["transaction.state.log.num.partitions=%d" % shards, "offsets.topic.num.partitions=1", "penstock.log.append.mode=write",
                          "log.flush.offset.checkpoint.interval.ms=3600000", "replica.high.watermark.checkpoint.interval.ms=3600000", *settings],
-                  http=True, faults=True).start()
+                  http=http, faults=True).start()
 
 
 def keep_batches(broker, partition, count):
@@ -197,7 +198,35 @@ def health_reports_a_transaction_that_the_broker_may_not_abort():
     broker.stop()
 
 
+def a_new_epoch_does_not_continue_a_transaction_without_a_marker():
+    broker = start("epoch", "transaction.partition.verification.enable=false")
+    producer = Producer(broker.client(), "app", False)
+    create(producer.client, "t")
+    producer.added.add(("t", 0))
+    send(producer, "t", b"unfinished")
+    producer.begin_again()
+    send(producer, "t", b"again")
+    assert end(producer) == 0 and settled(producer.client, "t") == [b"again"]
+    broker.stop()
+
+
+def only_a_broker_may_have_a_producer_fenced():
+    broker = start("acls", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true", http=False)
+    client = broker.client()
+    create(client, "t")
+    producer = Producer(client, "app")
+    send(producer, "t", b"debit")
+    rule = {"resourceType": 4, "resourceName": "kafka-cluster", "resourcePatternType": 3, "principal": "User:broker", "host": "*", "operation": 2,
+            "permissionType": 3}
+    assert ask(client, "CreateAcls", 2, {"creations": [rule]})["results"][0]["errorCode"] == 0
+    asked = {"producerId": producer.id, "producerEpoch": producer.epoch, "topic": "t", "partition": 0, "fence": True}
+    assert ask(client, "ListTransactions", 0, {"openTxns": [asked]})["errorCode"] == CLUSTER_AUTHORIZATION_FAILED
+    assert end(producer) == 0
+    broker.stop()
+
+
 run(no_pair_of_lost_tails_commits_an_unfinished_transaction, forgotten_offsets_are_not_committed_by_the_next_transaction,
     a_producer_cannot_commit_the_rest_of_a_forgotten_transaction, only_a_power_loss_aborts_an_open_transaction_and_only_on_unsynced_topics,
     a_commit_on_a_synced_topic_waits_for_the_sync_of_every_log, a_transaction_on_unsynced_topics_syncs_nothing,
-    health_reports_a_transaction_that_the_broker_may_not_abort)
+    health_reports_a_transaction_that_the_broker_may_not_abort, a_new_epoch_does_not_continue_a_transaction_without_a_marker,
+    only_a_broker_may_have_a_producer_fenced)
