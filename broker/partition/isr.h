@@ -51,6 +51,8 @@ struct follower {
     int64_t leader_end_at_fetch; /* the leader's log end offset at its last fetch */
     int64_t fetched_ms;          /* time of its last fetch */
     int64_t caught_up_ms;        /* when it last had the leader's whole log */
+    int64_t ticked_offset;       /* end_offset at the last tick; this and the next belong to partition_tick */
+    unsigned stuck_ticks;
 };
 
 enum isr_state {

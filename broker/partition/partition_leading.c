@@ -1,5 +1,6 @@
 /* Leadership changes of a partition, and the leader's view of its followers. */
 #include "broker/log/compaction/compaction.h"
+#include "broker/log/damage.h"
 #include "broker/partition/isr_counts.h"
 #include "broker/partition/partition_internal.h"
 #include "common/os/logger.h"
@@ -521,10 +522,30 @@ static void drop_lagging_followers(struct partition *partition, int64_t end_offs
 }
 
 /* This runs for thousands of partitions per tick, so it pins and locks only once. */
+#define STUCK_TICKS 5
+
+/* A follower refuses a batch that has changed in this broker's page cache, but cannot say so. Returns the
+ * offset at which a follower has just turned out to be stuck, or -1. The caller holds `lock`. */
+static int64_t find_stuck_offset(struct replication *replication)
+{
+    for (int32_t i = 0; i < replication->follower_count; i++) {
+        struct follower *follower = &replication->followers[i];
+
+        if (follower->end_offset != follower->ticked_offset ||
+            follower->end_offset >= follower->leader_end_at_fetch)
+            follower->stuck_ticks = 0;
+        else if (++follower->stuck_ticks == STUCK_TICKS)
+            return follower->end_offset;
+        follower->ticked_offset = follower->end_offset;
+    }
+    return -1;
+}
+
 void partition_tick(struct partition *partition)
 {
     bool has_start = false; /* the log start offset has changed */
     bool has_advanced = false;
+    int64_t stuck_offset = -1;
     struct list ended;
     unsigned pin;
     struct log *log;
@@ -542,9 +563,12 @@ void partition_tick(struct partition *partition)
         has_advanced = advance_high_watermark_locked(partition, log, &ended);
         has_start = offsets.start != partition->notified_start;
         partition->notified_start = offsets.start;
+        stuck_offset = find_stuck_offset(&partition->replication);
     }
     partition_expire_acks(partition, &ended);
     pthread_mutex_unlock(&partition->lock);
+    if (stuck_offset >= 0 && !partition_is_stalled(partition))
+        log_report_damage(log, stuck_offset, false);
     if (log != NULL)
         partition_unpin_log(partition, pin);
     partition_run_ack_callbacks(&ended);

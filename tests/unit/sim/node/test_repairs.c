@@ -230,6 +230,26 @@ static void a_leader_with_damage_above_the_high_watermark_goes_on_leading(void *
     assert_true(is_damaged("t", 0));
 }
 
+static void a_leader_checks_the_batch_at_which_a_follower_is_stuck(void **state)
+{
+    struct follower_fetch fetch = {
+        .replica_id = 2, .leader_epoch = -1, .last_epoch = -1, .broker_epoch = BROKER_EPOCH(2), .offset = 2};
+    struct epoch_end diverging;
+
+    (void)state;
+    node_produce("t", 0, RECORDS);
+    node_assign("t", 0, "12", "1");
+    node_damage("t", 0, 2);
+    for (int i = 0; i < 6; i++) {
+        assert_false(log_damage_is_reported());
+        assert_int_equal(partition_handle_follower_fetch(node_partition("t", 0), &fetch, &diverging),
+                         KAFKA_NONE);
+        partition_tick(node_partition("t", 0));
+    }
+    await_first_attempt();
+    assert_true(is_damaged("t", 0));
+}
+
 static void equal_damage_in_other_replicas_is_repaired_too(void **state)
 {
     (void)state;
@@ -332,6 +352,7 @@ int main(void)
         TEST(readers_wait_only_while_a_copy_may_exist),
         TEST(the_only_replica_stays_as_it_is),
         TEST(a_leader_with_damage_above_the_high_watermark_goes_on_leading),
+        TEST(a_leader_checks_the_batch_at_which_a_follower_is_stuck),
         TEST(equal_damage_in_other_replicas_is_repaired_too),
         TEST(a_replica_is_damaged_until_all_its_segments_are_repaired),
         TEST(a_deleted_replica_ends_its_repair),
