@@ -174,6 +174,13 @@ groups:
           summary: "A partition on {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for its compaction"
           action: Raise log.cleaner.threads or log.cleaner.io.max.bytes.per.second.
 
+      - alert: PenstockTransactionForgotten
+        expr: penstock_health_problems{check="hanging_transaction"} > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} partitions have a transaction that no coordinator ends"
+          action: Bring back offline partitions. If it stays, run `penstock transactions hanging --older-than 0s --execute`.
       - alert: PenstockTransactionHangs
         expr: penstock_transaction_oldest_open_seconds > 1800
         labels: {severity: ticket}

@@ -358,6 +358,8 @@ tests:
         values: 2+0x10
       - series: 'penstock_health_problems{instance="b", check="damaged"}'
         values: 2+0x10
+      - series: 'penstock_health_problems{instance="a", check="hanging_transaction"}'
+        values: 2+0x10
       - series: 'penstock_health_problems{instance="a", check="broker_silent"}'
         values: 2+0x10
     alert_rule_test:
@@ -389,6 +391,13 @@ tests:
             exp_annotations:
               summary: 2 partitions on a have records that cannot be read
               action: log.damaged in the broker's log names the file. A cluster repairs it from another replica. On a single node, restore it from a backup, or move the consumers past the damage.
+      - alertname: PenstockTransactionForgotten
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, check: hanging_transaction}
+            exp_annotations:
+              summary: 2 partitions have a transaction that no coordinator ends
+              action: Bring back offline partitions. If it stays, run `penstock transactions hanging --older-than 0s --execute`.
       - alertname: PenstockBrokerSilent
         eval_time: 10m
         exp_alerts:
