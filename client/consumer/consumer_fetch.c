@@ -9,17 +9,18 @@
 
 #include <stdlib.h>
 
-#define RESPONSE_ARENA_BYTES  (256u * 1024u * 1024u)
-#define PARTS_PER_REQUEST     10000u
+#define RESPONSE_ARENA_BYTES (256u * 1024u * 1024u)
+#define PARTS_PER_REQUEST    10000u
 /* A fetch that omits partitions at their prefetch limit must not wait long for the others. */
-#define BESIDE_FULL_WAIT_MS   10
+#define BESIDE_FULL_WAIT_MS  10
 
 /* Small responses stay in the CPU's caches and reuse their memory, while large ones cost a page fault for
  * every page.  So fetches start small, and grow only if the round trip keeps the application waiting. */
-#define FETCH_FIRST_BYTES     ((size_t)1 << 20)
-#define FETCH_PARTITION_BYTES ((size_t)1 << 10) /* more for each partition, which both sides have to visit   \
-                                                 */
-#define FETCH_BYTES_PER_US    4000              /* of the round trip; more would not make a fetch faster */
+#define FETCH_FIRST_BYTES    ((size_t)1 << 20)
+#define FETCH_PARTITION_BYTES                                                                                \
+    ((size_t)1 << 10)           /* more for each partition, which both sides have to visit                   \
+                                 */
+#define FETCH_BYTES_PER_US 4000 /* of the round trip; more would not make a fetch faster */
 
 struct fetching {
     struct exchange exchange;

@@ -2,6 +2,7 @@
 
 #include "common/os/clock.h"
 #include "protocol/error_codes.h"
+#include "protocol/frame.h"
 
 #include <err.h>
 #include <stdio.h>
@@ -61,6 +62,8 @@ int stage_reset(void **state)
 {
     struct stage *stage = *state;
 
+    for (int type = 0; type < STAGE_EVENT_TYPES; type++)
+        stage_events[type].count = 0;
     if (stage->daemon == NULL)
         return 0;
     proxy_set_hook(stage->proxy, NULL, NULL);
@@ -92,7 +95,46 @@ void must_be(pst_err_t code, pst_err_t wanted, const struct pst_error *error, co
     _fail(file, line);
 }
 
+void rewrite_frame(struct proxy_frame *frame, const struct message_schema *schema, void *message,
+                   void (*change)(void *message, struct arena *arena, void *arg), void *arg)
+{
+    struct wire_reader reader = wire_reader_of(frame->bytes, frame->length);
+    struct arena *arena = arena_new((size_t)1 << 26);
+    struct request_header header;
+    int32_t correlation_id;
+    struct buf out;
+
+    buf_init(&out, (size_t)1 << 26);
+    if (frame->is_response)
+        assert_int_equal(response_header_decode(frame->api_key, frame->api_version, &reader, &correlation_id),
+                         PST_OK);
+    else
+        assert_int_equal(request_header_decode(&reader, &header), PST_OK);
+    buf_append(&out, frame->bytes, frame->length - wire_left(&reader));
+    assert_int_equal(message_decode(schema, frame->api_version, &reader, arena, message), PST_OK);
+    change(message, arena, arg);
+    assert_int_equal(message_encode(schema, frame->api_version, message, &out), PST_OK);
+    free(frame->bytes);
+    frame->length = out.length;
+    frame->bytes = (uint8_t *)str_dup(buf_view(&out));
+    buf_free(&out);
+    arena_free(arena);
+}
+
 /* ---- clients and topics ---- */
+
+struct stage_event stage_events[STAGE_EVENT_TYPES];
+
+static void note_stage_event(const struct pst_event *event, void *arg)
+{
+    struct stage_event *noted = &stage_events[event->type];
+
+    (void)arg;
+    noted->code = event->code;
+    noted->offset = event->offset;
+    noted->new_offset = event->new_offset;
+    noted->count++;
+}
 
 static void set_pair(struct pst_config *config, const char *pair)
 {
@@ -113,6 +155,7 @@ struct pst_client *client_open(const struct stage *stage, ...)
     va_list pairs;
 
     assert_non_null(config);
+    pst_config_on_event(config, note_stage_event, NULL);
     MUST(pst_config_set(config, "bootstrap.servers", stage->bootstrap, &error));
     va_start(pairs, stage);
     while ((pair = va_arg(pairs, const char *)) != NULL)

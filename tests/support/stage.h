@@ -8,6 +8,7 @@
 #define PENSTOCK_TESTS_SUPPORT_STAGE_H
 
 #include "client/include/penstock/penstock.h"
+#include "protocol/message.h"
 #include "tests/support/daemon.h"
 #include "tests/support/proxy.h"
 
@@ -35,6 +36,22 @@ int stage_reset(void **state);
 void stage_needs_own(const struct stage *stage);
 /* Restarts the daemon after a stop or kill. Clients keep using the proxy's address. */
 void stage_restart(struct stage *stage);
+
+/* For a proxy's hook: decodes the request or response into `message`, applies `change`, and encodes it again.
+ */
+void rewrite_frame(struct proxy_frame *frame, const struct message_schema *schema, void *message,
+                   void (*change)(void *message, struct arena *arena, void *arg), void *arg);
+
+/* The events of all clients from client_open since the last stage_reset, by type, with the last one's fields.
+ */
+struct stage_event {
+    _Atomic unsigned count;
+    _Atomic pst_err_t code;
+    _Atomic int64_t offset;
+    _Atomic int64_t new_offset;
+};
+#define STAGE_EVENT_TYPES 32
+extern struct stage_event stage_events[STAGE_EVENT_TYPES];
 
 #define STAGE_WAIT_MS 60000 /* timeout for expected events; the machine may be busy */
 

@@ -24,35 +24,6 @@ static int open_stage(void **state)
     return stage_open(state, settings);
 }
 
-/* ---- rewriting frames ---- */
-
-/* Decodes the request or response, applies `change`, and encodes it again. */
-static void rewrite(struct proxy_frame *frame, const struct message_schema *schema, void *message,
-                    void (*change)(void *message, struct arena *arena, void *arg), void *arg)
-{
-    struct wire_reader reader = wire_reader_of(frame->bytes, frame->length);
-    struct arena *arena = arena_new((size_t)1 << 26);
-    struct request_header header;
-    int32_t correlation_id;
-    struct buf out;
-
-    buf_init(&out, (size_t)1 << 26);
-    if (frame->is_response)
-        assert_int_equal(response_header_decode(frame->api_key, frame->api_version, &reader, &correlation_id),
-                         PST_OK);
-    else
-        assert_int_equal(request_header_decode(&reader, &header), PST_OK);
-    buf_append(&out, frame->bytes, frame->length - wire_left(&reader));
-    assert_int_equal(message_decode(schema, frame->api_version, &reader, arena, message), PST_OK);
-    change(message, arena, arg);
-    assert_int_equal(message_encode(schema, frame->api_version, message, &out), PST_OK);
-    free(frame->bytes);
-    frame->length = out.length;
-    frame->bytes = (uint8_t *)str_dup(buf_view(&out));
-    buf_free(&out);
-    arena_free(arena);
-}
-
 /* ---- racks ---- */
 
 #define OTHER_BROKER 1000
@@ -82,7 +53,7 @@ static enum proxy_verdict report_racks(struct proxy_frame *frame, void *arg)
     struct metadata_response response;
 
     if (frame->is_response && frame->api_key == API_METADATA)
-        rewrite(frame, &metadata_response_schema, &response, add_broker, arg);
+        rewrite_frame(frame, &metadata_response_schema, &response, add_broker, arg);
     return PROXY_PASS;
 }
 
@@ -166,7 +137,7 @@ static enum proxy_verdict hide_leaders(struct proxy_frame *frame, void *arg)
     struct metadata_response response;
 
     if (frame->is_response && frame->api_key == API_METADATA)
-        rewrite(frame, &metadata_response_schema, &response, take_leaders, arg);
+        rewrite_frame(frame, &metadata_response_schema, &response, take_leaders, arg);
     return PROXY_PASS;
 }
 
@@ -389,15 +360,16 @@ static enum proxy_verdict elect(struct proxy_frame *frame, void *arg)
     } message;
 
     if (frame->is_response && frame->api_key == API_METADATA) {
-        rewrite(frame, &metadata_response_schema, &message, raise_epochs, arg);
+        rewrite_frame(frame, &metadata_response_schema, &message, raise_epochs, arg);
     } else if (!frame->is_response && frame->api_key == API_FETCH) {
-        rewrite(frame, &fetch_request_schema, &message, lower_fetch, arg);
+        rewrite_frame(frame, &fetch_request_schema, &message, lower_fetch, arg);
     } else if (!frame->is_response && frame->api_key == API_LIST_OFFSETS) {
-        rewrite(frame, &list_offsets_request_schema, &message, lower_list_offsets, arg);
+        rewrite_frame(frame, &list_offsets_request_schema, &message, lower_list_offsets, arg);
     } else if (!frame->is_response && frame->api_key == API_OFFSET_FOR_LEADER_EPOCH) {
-        rewrite(frame, &offset_for_leader_epoch_request_schema, &message, lower_offset_for_leader_epoch, arg);
+        rewrite_frame(frame, &offset_for_leader_epoch_request_schema, &message, lower_offset_for_leader_epoch,
+                      arg);
     } else if (frame->is_response && frame->api_key == API_OFFSET_FOR_LEADER_EPOCH) {
-        rewrite(frame, &offset_for_leader_epoch_response_schema, &message, truncate_log, arg);
+        rewrite_frame(frame, &offset_for_leader_epoch_response_schema, &message, truncate_log, arg);
         election->checks++;
     }
     return PROXY_PASS;
@@ -486,6 +458,9 @@ static void a_truncated_log_is_read_from_where_it_differs(void **state)
     start_reading(&reader, *state, "auto.offset.reset=latest", RECORDS);
     change_leader(&reader, 6, 1);
     expect_values(reader.consumer, 6, 4, VALUE_BYTES, 6);
+    WAIT_FOR(stage_events[PST_EVENT_TRUNCATED].count == 1);
+    assert_int_equal(stage_events[PST_EVENT_TRUNCATED].offset, RECORDS);
+    assert_int_equal(stage_events[PST_EVENT_TRUNCATED].new_offset, 6);
     stop_reading(&reader);
 }
 
@@ -572,9 +547,10 @@ static enum proxy_verdict spoil(struct proxy_frame *frame, void *arg)
     } message;
 
     if (frame->is_response && frame->api_key == API_FETCH && spoiling->fetches < spoiling->count)
-        rewrite(frame, &fetch_response_schema, &message, spoil_fetch, &spoiling->fetches);
+        rewrite_frame(frame, &fetch_response_schema, &message, spoil_fetch, &spoiling->fetches);
     if (frame->is_response && frame->api_key == API_LIST_OFFSETS && spoiling->list_offsets < spoiling->count)
-        rewrite(frame, &list_offsets_response_schema, &message, spoil_list_offsets, &spoiling->list_offsets);
+        rewrite_frame(frame, &list_offsets_response_schema, &message, spoil_list_offsets,
+                      &spoiling->list_offsets);
     return PROXY_PASS;
 }
 

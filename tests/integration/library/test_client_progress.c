@@ -1,0 +1,383 @@
+/* What a consumer commits, and how it reports and survives failures. */
+#include "tests/support/stage.h"
+
+#include "protocol/api.h"
+
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+
+#define VALUE_BYTES    20
+#define MARKS          "enable.auto.offset.store=false"
+#define SELDOM_COMMITS "auto.commit.interval.ms=3600000"
+
+static const char *const settings[] = {
+    "auto.create.topics.enable=false",
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "allow.everyone.if.no.acl.found=true",
+    "group.initial.rebalance.delay.ms=0",
+    "group.min.session.timeout.ms=100",
+    "group.consumer.min.heartbeat.interval.ms=50",
+    "group.consumer.heartbeat.interval.ms=50",
+    "group.consumer.assignment.interval.ms=0",
+    NULL};
+static const char *const protocols[] = {"group.protocol=classic", "group.protocol=consumer"};
+
+static int open_stage(void **state)
+{
+    return stage_open(state, settings);
+}
+
+/* A topic of one partition, and a consumer in a group of the same name. */
+struct run {
+    struct pst_client *admin;
+    struct pst_client *client;
+    struct pst_consumer *consumer;
+    const char *topic;
+    unsigned rebalances[3];
+    const struct pst_message *marked_at_revocation;
+};
+
+static struct pst_error error;
+
+static struct run begin(void **state, unsigned records, const char *setting, const char *another)
+{
+    struct run run = {0};
+    char group[80];
+
+    stage_needs_own(*state);
+    stage_reset(state);
+    run.admin = client_open(*state, NULL);
+    run.topic = topic_make(run.admin, 1, NULL);
+    put_all(run.admin, run.topic, 0, 0, records, VALUE_BYTES);
+    snprintf(group, sizeof group, "group.id=%s", run.topic);
+    run.client = client_open(*state, group, "auto.offset.reset=earliest", "auto.commit.interval.ms=20",
+                             "heartbeat.interval.ms=50", "retry.backoff.ms=5", "retry.backoff.max.ms=20",
+                             "fetch.max.wait.ms=20", setting, another, NULL);
+    MUST(pst_consumer_new(run.client, &run.consumer, &error));
+    return run;
+}
+
+static void end(struct run *run)
+{
+    pst_consumer_free(run->consumer);
+    pst_client_free(run->client);
+    pst_client_free(run->admin);
+}
+
+static void on_rebalance(struct pst_consumer *consumer, enum pst_rebalance event,
+                         const struct pst_partition_name *partitions, size_t count, void *arg)
+{
+    struct run *run = arg;
+
+    (void)partitions;
+    (void)count;
+    run->rebalances[event]++;
+    if (event == PST_REBALANCE_REVOKED && run->marked_at_revocation != NULL)
+        MUST(pst_consumer_mark(consumer, run->marked_at_revocation, &error));
+}
+
+static void join(struct run *run)
+{
+    MUST(pst_consumer_subscribe(run->consumer, &run->topic, 1, on_rebalance, run, &error));
+}
+
+static void take(struct run *run, struct pst_message *messages, int64_t first, int64_t last)
+{
+    for (int64_t offset = first; offset <= last; offset++) {
+        MUST(pst_consumer_poll(run->consumer, STAGE_WAIT_MS, &messages[offset], &error));
+        assert_int_equal(messages[offset].offset, offset);
+    }
+}
+
+static void poll_nothing(struct run *run)
+{
+    struct pst_message message;
+
+    MUST_FAIL(PST_ERR_TIMED_OUT, pst_consumer_poll(run->consumer, 0, &message, &error));
+}
+
+static int64_t committed(struct run *run)
+{
+    struct pst_partition_name name = {run->topic, 0};
+    const struct pst_group_offsets *offsets;
+    int64_t offset;
+
+    MUST(pst_group_offsets(run->admin, run->topic, &name, 1, STAGE_WAIT_MS, &offsets, &error));
+    offset = offsets->offsets[0].offset;
+    pst_result_free(offsets);
+    return offset;
+}
+
+static int64_t commit_now(struct run *run)
+{
+    MUST(pst_consumer_commit(run->consumer, NULL, 0, STAGE_WAIT_MS, &error));
+    return committed(run);
+}
+
+/* ---- marks ---- */
+
+static void commits_stop_at_the_first_unmarked_record(void **state)
+{
+    struct run run = begin(state, 10, MARKS, NULL);
+    const struct pst_consumer_stats *stats;
+    struct pst_message messages[10];
+
+    join(&run);
+    take(&run, messages, 0, 7);
+    for (int i = 4; i >= 0; i--)
+        if (i != 2)
+            MUST(pst_consumer_mark(run.consumer, &messages[i], &error));
+    WAIT_FOR(committed(&run) == 2); /* without a poll */
+    MUST(pst_consumer_mark(run.consumer, &messages[2], &error));
+    WAIT_FOR(committed(&run) == 5);
+    MUST(pst_consumer_mark_through(run.consumer, &messages[6], &error));
+    assert_int_equal(commit_now(&run), 7);
+    MUST(pst_consumer_stats(run.consumer, &stats, &error));
+    assert_true(stats->records == 8 && stats->rebalances == 1 && stats->commits >= 3 &&
+                stats->partition_count == 1);
+    assert_int_equal(stats->partitions[0].committed, 7);
+    assert_int_equal(stats->partitions[0].lag, 2);
+    assert_int_equal(stats->partitions[0].unfinished, 1);
+    pst_result_free(stats);
+    MUST(pst_consumer_close(run.consumer, STAGE_WAIT_MS, &error));
+    assert_int_equal(committed(&run), 7);
+    end(&run);
+}
+
+static void marks_survive_seeks_and_rebalances_without_skipping(void **state)
+{
+    struct run run = begin(state, 10, MARKS, SELDOM_COMMITS);
+    struct pst_message first[10], second[10], third[10];
+
+    join(&run);
+    take(&run, first, 0, 9);
+    MUST(pst_consumer_seek(run.consumer, run.topic, 0, 5, &error));
+    take(&run, second, 5, 9);
+    MUST(pst_consumer_mark(run.consumer, &second[5], &error));
+    assert_int_equal(commit_now(&run), 0);
+    MUST(pst_consumer_mark_through(run.consumer, &first[9], &error));
+    assert_int_equal(commit_now(&run), 6);
+    run.marked_at_revocation = &second[6];
+    join(&run); /* an eager rebalance */
+    take(&run, third, 7, 9);
+    MUST(pst_consumer_mark(run.consumer, &second[7], &error));
+    MUST(pst_consumer_subscribe(run.consumer, NULL, 0, NULL, NULL, &error));
+    MUST_FAIL(PST_ERR_UNKNOWN_PARTITION, pst_consumer_mark(run.consumer, &third[7], &error));
+    assert_int_equal(committed(&run), 7);
+    end(&run);
+}
+
+#define WORKERS 4
+#define JOBS    500
+
+struct worker {
+    pthread_t thread;
+    struct pst_consumer *consumer;
+    const struct pst_message *jobs[JOBS];
+};
+
+static void *finish_backwards(void *arg)
+{
+    struct worker *worker = arg;
+
+    for (int i = JOBS; i-- > 0;) {
+        pst_consumer_mark(worker->consumer, worker->jobs[i], NULL);
+        pst_message_release(worker->jobs[i]);
+    }
+    return NULL;
+}
+
+static void workers_mark_while_the_consumer_polls(void **state)
+{
+    struct run run = begin(state, WORKERS * JOBS, MARKS, NULL);
+    struct worker workers[WORKERS];
+    struct pst_message message;
+
+    join(&run);
+    for (int w = 0; w < WORKERS; w++) {
+        workers[w].consumer = run.consumer;
+        for (int i = 0; i < JOBS; i++) {
+            MUST(pst_consumer_poll(run.consumer, STAGE_WAIT_MS, &message, &error));
+            MUST(pst_consumer_keep(run.consumer, &message, &workers[w].jobs[i], &error));
+        }
+        assert_int_equal(pthread_create(&workers[w].thread, NULL, finish_backwards, &workers[w]), 0);
+    }
+    for (int w = 0; w < WORKERS; w++)
+        pthread_join(workers[w].thread, NULL);
+    WAIT_FOR(committed(&run) == WORKERS * JOBS);
+    end(&run);
+}
+
+static void a_forgotten_mark_is_reported(void **state)
+{
+    struct run run = begin(state, 1, MARKS, "max.poll.interval.ms=100");
+    struct pst_message message;
+
+    MUST(pst_consumer_assign(run.consumer, &(struct pst_assignment){run.topic, 0, 0}, 1, &error));
+    take(&run, &message, 0, 0);
+    WAIT_FOR(stage_events[PST_EVENT_COMMIT_FAILED].count == 1);
+    assert_int_equal(stage_events[PST_EVENT_COMMIT_FAILED].offset, 0);
+    end(&run);
+}
+
+/* ---- without marks ---- */
+
+static void the_background_never_commits_the_record_in_hand(void **state)
+{
+    struct run run = begin(state, 3, NULL, NULL);
+    struct pst_message messages[3];
+
+    join(&run);
+    take(&run, messages, 0, 2);
+    MUST_FAIL(PST_ERR_INVALID_CONFIG, pst_consumer_mark(run.consumer, &messages[2], &error));
+    WAIT_FOR(committed(&run) == 2);
+    poll_nothing(&run);
+    WAIT_FOR(committed(&run) == 3);
+    end(&run);
+}
+
+static void the_descriptor_asks_for_a_poll_before_the_member_expires(void **state)
+{
+    struct run run = begin(state, 0, "max.poll.interval.ms=8000", NULL);
+    struct pollfd ready = {.events = POLLIN};
+
+    join(&run);
+    MUST(pst_consumer_fd(run.consumer, &ready.fd, &error));
+    WAIT_FOR((poll_nothing(&run), committed(&run) == 0));
+    assert_int_equal(poll(&ready, 1, 0), 0);
+    assert_int_equal(poll(&ready, 1, STAGE_WAIT_MS), 1);
+    poll_nothing(&run);
+    assert_int_equal(run.rebalances[PST_REBALANCE_LOST], 0);
+    end(&run);
+}
+
+/* ---- failures ---- */
+
+/* The first ACL of a resource forbids everything else. */
+static void allow(struct run *run, int resource, const char *principal, int operation)
+{
+    struct pst_new_acl acl = {
+        .acl = {resource, PST_ACL_LITERAL, run->topic, principal, "*", operation, PST_ACL_ALLOW}};
+
+    MUST(pst_create_acls(run->admin, &acl, 1, STAGE_WAIT_MS, &error));
+    assert_int_equal(acl.outcome.code, 0);
+}
+
+static void survive_refusal(void **state, const char *protocol, int resource, const char *describer)
+{
+    pst_err_t refusal = resource == PST_ACL_TOPIC ? PST_KAFKA_TOPIC_AUTHORIZATION_FAILED
+                                                  : PST_KAFKA_GROUP_AUTHORIZATION_FAILED;
+    struct run run = begin(state, 1, protocol, NULL);
+    struct pst_message message;
+    pst_err_t code;
+
+    allow(&run, resource, describer, PST_ACL_DESCRIBE);
+    join(&run);
+    MUST_FAIL(refusal, pst_consumer_poll(run.consumer, STAGE_WAIT_MS, &message, &error));
+    WAIT_FOR(stage_events[PST_EVENT_REFUSED].count > 0);
+    allow(&run, resource, "User:*", PST_ACL_READ);
+    code = pst_consumer_poll(run.consumer, STAGE_WAIT_MS, &message, &error);
+    if (code == refusal) /* Metadata and the heartbeat may both have been refused */
+        code = pst_consumer_poll(run.consumer, STAGE_WAIT_MS, &message, &error);
+    MUST(code);
+    assert_int_equal(message.offset, 0);
+    end(&run);
+}
+
+static void a_missing_permission_is_reported_and_waited_for(void **state)
+{
+    for (int i = 0; i < 8; i++)
+        survive_refusal(state, protocols[i % 2], i / 2 % 2 ? PST_ACL_GROUP : PST_ACL_TOPIC,
+                        i / 4 ? "User:*" : "User:other");
+}
+
+static void failed_commits_are_reported_also_by_close(void **state)
+{
+    struct run run = begin(state, 1, MARKS, NULL);
+    struct pst_message message;
+
+    join(&run);
+    take(&run, &message, 0, 0);
+    allow(&run, PST_ACL_TOPIC, "User:*", PST_ACL_DESCRIBE);
+    MUST(pst_consumer_mark(run.consumer, &message, &error));
+    WAIT_FOR(stage_events[PST_EVENT_COMMIT_FAILED].count > 0);
+    assert_int_equal(stage_events[PST_EVENT_COMMIT_FAILED].code, PST_KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    MUST_FAIL(PST_KAFKA_TOPIC_AUTHORIZATION_FAILED, pst_consumer_close(run.consumer, STAGE_WAIT_MS, &error));
+    end(&run);
+}
+
+static void a_missing_topic_gives_an_empty_assignment_and_an_event(void **state)
+{
+    for (int i = 0; i < 2; i++) {
+        struct run run = begin(state, 0, protocols[i], NULL);
+
+        run.topic = topic_name();
+        join(&run);
+        WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_ASSIGNED] == 1));
+        WAIT_FOR(stage_events[PST_EVENT_REFUSED].count == 1);
+        assert_int_equal(stage_events[PST_EVENT_REFUSED].code, PST_KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+        end(&run);
+    }
+}
+
+static void every_poll_repeats_a_fatal_error(void **state)
+{
+    struct run run = begin(state, 0, "session.timeout.ms=99", NULL);
+    struct pst_message message;
+
+    join(&run);
+    for (int i = 0; i < 3; i++)
+        MUST_FAIL(PST_KAFKA_INVALID_SESSION_TIMEOUT,
+                  pst_consumer_poll(run.consumer, STAGE_WAIT_MS, &message, &error));
+    end(&run);
+    assert_int_equal(stage_events[PST_EVENT_FATAL].count, 1);
+}
+
+static enum proxy_verdict lose_heartbeats(struct proxy_frame *frame, void *arg)
+{
+    (void)arg;
+    if (frame->api_key == API_CONSUMER_GROUP_HEARTBEAT)
+        return PROXY_BREAK;
+    return frame->api_key == API_HEARTBEAT ? PROXY_LOSE : PROXY_PASS;
+}
+
+static void a_member_that_is_cut_off_loses_its_partitions_and_returns(void **state)
+{
+    struct stage *stage = *state;
+
+    for (int i = 0; i < 2; i++) {
+        struct run run = begin(state, 0, protocols[i], "session.timeout.ms=1500");
+
+        join(&run);
+        WAIT_FOR((poll_nothing(&run), committed(&run) == 0));
+        proxy_set_hook(stage->proxy, lose_heartbeats, NULL);
+        WAIT_FOR((poll_nothing(&run), run.rebalances[PST_REBALANCE_LOST] > 0));
+        proxy_set_hook(stage->proxy, NULL, NULL);
+        put_all(run.admin, run.topic, 0, 0, 1, VALUE_BYTES);
+        expect_values(run.consumer, 0, 1, VALUE_BYTES, 0);
+        end(&run);
+    }
+}
+
+int main(int argc, char **argv)
+{
+#define TEST(f) cmocka_unit_test_teardown(f, stage_reset)
+    const struct CMUnitTest tests[] = {
+        TEST(commits_stop_at_the_first_unmarked_record),
+        TEST(marks_survive_seeks_and_rebalances_without_skipping),
+        TEST(workers_mark_while_the_consumer_polls),
+        TEST(a_forgotten_mark_is_reported),
+        TEST(the_background_never_commits_the_record_in_hand),
+        TEST(the_descriptor_asks_for_a_poll_before_the_member_expires),
+        TEST(a_missing_permission_is_reported_and_waited_for),
+        TEST(failed_commits_are_reported_also_by_close),
+        TEST(a_missing_topic_gives_an_empty_assignment_and_an_event),
+        TEST(every_poll_repeats_a_fatal_error),
+        TEST(a_member_that_is_cut_off_loses_its_partitions_and_returns),
+    };
+
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests(tests, open_stage, stage_close);
+}
