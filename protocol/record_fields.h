@@ -22,8 +22,11 @@ static inline struct record_fields record_fields_of(struct str bytes)
 static inline int64_t take_record_number(struct record_fields *fields, size_t bytes_max)
 {
     uint64_t value = 0;
-    size_t length = uvarint_load(fields->at, fields->end, bytes_max, &value);
+    size_t length;
 
+    if (fields->at < fields->end && fields->at[0] < 0x80)
+        return zigzag_decode(*fields->at++);
+    length = uvarint_load(fields->at, fields->end, bytes_max, &value);
     if (length == 0)
         fields->is_malformed = true;
     fields->at += length;

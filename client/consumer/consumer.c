@@ -110,6 +110,7 @@ static bool wait_arrival(struct pst_consumer *consumer, int64_t deadline_us)
 {
     if (consumer->wakeup_pending)
         return false;
+    consumer->dry_spells++;
     ready_fd_set(&consumer->ready, false);
     if (client_now_us(consumer->client) >= deadline_us)
         return false;

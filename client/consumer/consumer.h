@@ -44,8 +44,12 @@ struct fetch_channel {
     struct channel *channel;
     bool busy; /* a fetch is in flight */
     struct consumer_session session;
-    size_t fetch_bytes; /* how much a fetch asks for */
-    int64_t fastest_us; /* the duration of its fastest fetch */
+    size_t fetch_bytes;    /* how much a fetch asks for */
+    int64_t round_trip_us; /* the shortest so far */
+    unsigned starved;      /* full responses in a row for which the application had to wait */
+    /* The last response.  If all were freed at once, malloc would return their pages to the kernel, and the
+     * next response would fault them in again. */
+    struct frame_ref *last_frame;
 };
 
 struct group_client;
@@ -77,6 +81,7 @@ struct pst_consumer {
     size_t queued_bytes;
     size_t paused_bytes;             /* the part of queued_bytes that belongs to paused partitions */
     size_t prefetch_bytes;           /* the sum of the channels' fetch_bytes */
+    unsigned dry_spells;             /* how often a poll has found no records */
     bool throttled;                  /* nothing is fetched, because the prefetch limit is reached */
     struct pst_consumer_stats stats; /* only the counters */
     _Atomic bool wake_posted;

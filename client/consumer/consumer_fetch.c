@@ -18,9 +18,11 @@
  * every page.  So fetches start small, and grow only if the round trip keeps the application waiting. */
 #define FETCH_FIRST_BYTES    ((size_t)1 << 20)
 #define FETCH_PARTITION_BYTES                                                                                \
-    ((size_t)1 << 10)           /* more for each partition, which both sides have to visit                   \
-                                 */
-#define FETCH_BYTES_PER_US 4000 /* of the round trip; more would not make a fetch faster */
+    ((size_t)1 << 10)              /* more for each partition, which both sides have to visit                \
+                                    */
+#define LINK_BYTES_PER_US     1000 /* the speed that fetches aim for */
+#define ROUND_TRIPS_PER_FETCH 4    /* a transfer of this length hides most of the round trip */
+#define STARVED_BEFORE_GROWTH 4
 
 struct fetching {
     struct exchange exchange;
@@ -29,6 +31,7 @@ struct fetching {
     struct node *node;
     struct parts parts;
     int64_t sent_us;
+    unsigned dry_spells; /* the consumer's, when the request was built */
     bool beside_full;
 };
 
@@ -74,14 +77,18 @@ static void adapt_fetch_size(const struct fetching *fetching, size_t response_by
 {
     struct pst_consumer *consumer = fetching->consumer;
     struct fetch_channel *channel = &consumer->channels[fetching->channel];
-    bool is_first = channel->fastest_us == INT64_MAX;
+    int64_t round_trip_us =
+        client_now_us(consumer->client) - fetching->sent_us - (int64_t)(response_bytes / LINK_BYTES_PER_US);
+    bool is_starved =
+        consumer->dry_spells != fetching->dry_spells || consumer->queued_bytes == consumer->paused_bytes;
     size_t bytes = channel->fetch_bytes;
 
-    channel->fastest_us = min_i64(channel->fastest_us, client_now_us(consumer->client) - fetching->sent_us);
-    if (!is_first && response_bytes > bytes / 2 && consumer->queued_bytes == consumer->paused_bytes)
+    channel->round_trip_us = clamp_i64(round_trip_us, 0, channel->round_trip_us);
+    channel->starved = is_starved && response_bytes > bytes / 2 ? channel->starved + 1 : 0;
+    if (channel->starved > 0 && channel->starved % STARVED_BEFORE_GROWTH == 0)
         bytes *= 2;
-    resize_fetches(consumer, channel, min_size(bytes, (size_t)channel->fastest_us * FETCH_BYTES_PER_US),
-                   fetching->parts.count);
+    bytes = min_size(bytes, (size_t)channel->round_trip_us * ROUND_TRIPS_PER_FETCH * LINK_BYTES_PER_US);
+    resize_fetches(consumer, channel, bytes, fetching->parts.count);
 }
 
 /* ---- the request ---- */
@@ -306,6 +313,7 @@ static void fetch_done(struct exchange *exchange, const struct exchange_result *
     struct wire_reader reader = result->reader;
     struct fetch_response response = {0};
     pst_err_t code = error_is_refusal(result->code) ? PST_ERR_TRANSPORT : result->code;
+    struct fetch_channel *channel = &consumer->channels[fetching->channel];
     bool is_incremental, is_session_lost;
 
     if (code == PST_ERR_NONE && (arena == NULL || message_decode(&fetch_response_schema, result->version,
@@ -313,8 +321,9 @@ static void fetch_done(struct exchange *exchange, const struct exchange_result *
         code = PST_ERR_BAD_RESPONSE;
     if (code == PST_ERR_NONE)
         code = response.error_code;
-    is_incremental = consumer_session_advance(&consumer->channels[fetching->channel].session,
-                                              code == PST_ERR_NONE ? &response : NULL);
+    frame_ref_drop(channel->last_frame);
+    channel->last_frame = code == PST_ERR_NONE ? frame_ref_share(result->frame) : NULL;
+    is_incremental = consumer_session_advance(&channel->session, code == PST_ERR_NONE ? &response : NULL);
     is_session_lost = code == KAFKA_FETCH_SESSION_ID_NOT_FOUND || code == KAFKA_INVALID_FETCH_SESSION_EPOCH;
     pthread_mutex_lock(&consumer->lock);
     consumer->stats.fetches++;
@@ -364,7 +373,7 @@ static struct fetch_channel *find_channel(struct pst_consumer *consumer, struct 
     if (channel == NULL)
         return NULL;
     channels[consumer->channel_count] =
-        (struct fetch_channel){.node = node, .channel = channel, .fastest_us = INT64_MAX};
+        (struct fetch_channel){.node = node, .channel = channel, .round_trip_us = INT64_MAX};
     return &channels[consumer->channel_count++];
 }
 
@@ -431,6 +440,7 @@ static struct fetching *collect_fetch(struct pst_consumer *consumer, int64_t now
         struct fetch_channel *channel = &consumer->channels[fetching->channel];
 
         fetching->beside_full = full;
+        fetching->dry_spells = consumer->dry_spells;
         resize_fetches(consumer, channel, channel->fetch_bytes, fetching->parts.count);
     }
     return fetching;
@@ -585,6 +595,7 @@ void consumer_detach(void *arg)
     consumer_cancel_lookups(consumer);
     for (size_t i = 0; i < consumer->channel_count; i++) {
         channel_free(consumer->channels[i].channel);
+        frame_ref_drop(consumer->channels[i].last_frame);
         consumer_session_close(consumer, &consumer->channels[i].session, consumer->channels[i].node);
     }
     free(consumer->channels);

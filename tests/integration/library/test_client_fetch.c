@@ -214,7 +214,7 @@ static void fetches_grow_for_a_distant_broker(void **state)
     add(0, PARTITIONS - 1);
     WAIT_FOR(seen.max_bytes > 0);
     assert_in_range(seen.max_bytes, 1 << 20, 3 << 19);
-    while (seen.max_bytes < 4 << 20)
+    while (seen.max_bytes < 2 << 20)
         MUST(pst_consumer_poll(consumer, STAGE_WAIT_MS, &message, &error));
     end();
 }
