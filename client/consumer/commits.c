@@ -274,7 +274,7 @@ int64_t group_client_auto_commit(struct group_client *group, int64_t now_us)
     group->auto_commit_at_us =
         now_us +
         max_i64(client_option(group->client, OPTION_AUTO_COMMIT_INTERVAL), AUTO_COMMIT_MS_MIN) * 1000;
-    if (is_first || consumer->is_revoking || !list_is_empty(&group->commits) ||
+    if (is_first || consumer->is_rebalancing || !list_is_empty(&group->commits) ||
         (consumer->is_member && !membership_is_in(&group->membership)))
         return group->auto_commit_at_us;
     pending = pending_commit_of_progress(consumer);

@@ -103,10 +103,10 @@ struct pst_consumer {
     struct group_client *group; /* NULL without a group.id */
     struct consumer_events events;
     _Atomic bool has_events;
-    _Atomic bool is_member;   /* subscribed, and no pst_consumer_assign since */
-    _Atomic bool has_left;    /* the consumer has left the group, and no commit is pending */
-    _Atomic bool is_absent;   /* max.poll.interval.ms expired; the next poll must wake the reactor */
-    _Atomic bool is_revoking; /* the application's thread makes the last commit of some partitions */
+    _Atomic bool is_member;      /* subscribed, and no pst_consumer_assign since */
+    _Atomic bool has_left;       /* the consumer has left the group, and no commit is pending */
+    _Atomic bool is_absent;      /* max.poll.interval.ms expired; the next poll must wake the reactor */
+    _Atomic bool is_rebalancing; /* a callback may commit or seek, so periodic commits wait */
     _Atomic uint64_t polls; /* counts the starts and ends of polls, so that a poll need not read the clock */
 
     /* used only by the reactor */

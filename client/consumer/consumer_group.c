@@ -244,7 +244,7 @@ static pst_err_t give_up_partitions(struct pst_consumer *consumer, const struct 
 
     if (gone->count == 0)
         return PST_ERR_NONE;
-    consumer->is_revoking = true;
+    consumer->is_rebalancing = true;
     consumer_finish_committed(consumer, NULL, 0);
     if (commits_first)
         code = consumer_commit_last(consumer, timeout_ms, error);
@@ -252,7 +252,7 @@ static pst_err_t give_up_partitions(struct pst_consumer *consumer, const struct 
     if (!commits_first)
         code = consumer_commit_last(consumer, timeout_ms, error);
     consumer_unassign(consumer, gone->items, gone->count);
-    consumer->is_revoking = false;
+    consumer->is_rebalancing = false;
     return code;
 }
 
@@ -280,8 +280,10 @@ static void apply_assignment_change(struct pst_consumer *consumer, enum membersh
         give_up_partitions(consumer, &gone, change == CHANGE_LOSE,
                            client_option(consumer->client, OPTION_REQUEST_TIMEOUT), NULL);
         if (change == CHANGE_TAKE) {
+            consumer->is_rebalancing = true;
             add_fresh_partitions(consumer, &fresh);
             call_rebalance(consumer, PST_REBALANCE_ASSIGNED, &fresh);
+            consumer->is_rebalancing = false;
         }
     }
     partition_list_free(&assigned);

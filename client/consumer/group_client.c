@@ -350,6 +350,7 @@ static void init_membership(struct group_client *group)
     const struct pst_config *config = group->client->config;
     struct membership_config membership = {
         .classic = config->number[OPTION_GROUP_PROTOCOL] == 0,
+        .is_static = group->instance_id != NULL,
         .heartbeat_interval_us = config->number[OPTION_HEARTBEAT_INTERVAL] * 1000,
         .retry_us = config->number[OPTION_RETRY] * 1000,
         .retry_us_max = config->number[OPTION_RETRY_MAX] * 1000,

@@ -149,7 +149,8 @@ void membership_leave(struct membership *membership)
 /* Returns true if the coordinator knows this member, or soon will. */
 static bool is_known_to_coordinator(const struct membership *membership)
 {
-    return membership_is_in(membership) || (membership->config.classic && membership->id[0] != '\0');
+    return membership_is_in(membership) || membership->must_leave ||
+           (membership->config.classic && membership->id[0] != '\0');
 }
 
 bool membership_is_out(const struct membership *membership)
@@ -223,7 +224,7 @@ static enum membership_step rest(int64_t until_us, int64_t *ret_wake_us)
 
 enum membership_step membership_next(struct membership *membership, int64_t now_us, int64_t *ret_wake_us)
 {
-    if ((membership->leaving || membership->absent) && !membership->left) {
+    if ((membership->leaving || membership->absent || membership->must_leave) && !membership->left) {
         if (!is_known_to_coordinator(membership))
             return rest(INT64_MAX, ret_wake_us);
         return now_us >= membership->not_before_us ? MEMBERSHIP_LEAVE
@@ -331,7 +332,7 @@ void membership_retarget(struct membership *membership, struct partition_list *t
 void membership_left(struct membership *membership)
 {
     succeeded(membership);
-    membership->left = false;
+    membership->left = membership->must_leave = false;
     lose_all(membership);
     if (membership->config.classic)
         membership->id[0] = '\0';
@@ -342,6 +343,11 @@ void membership_stop(struct membership *membership, pst_err_t code)
     membership->fatal = code;
     membership->wanted = membership->in_flight = membership->left = false;
     lose_all(membership);
+}
+
+static void doubt_membership(struct membership *membership)
+{
+    membership->must_leave = membership->config.is_static && !membership->config.classic;
 }
 
 bool membership_check_session(struct membership *membership, int64_t now_us, int64_t *ret_wake_us)
@@ -360,6 +366,7 @@ bool membership_check_session(struct membership *membership, int64_t now_us, int
         return true;
     }
     membership->in_flight = membership->left = false;
+    doubt_membership(membership);
     lose_all(membership);
     return false;
 }
@@ -402,6 +409,8 @@ enum membership_verdict membership_refused(struct membership *membership, enum m
     case PST_ERR_TRANSPORT:
     case PST_ERR_CLOSED:
     case PST_ERR_TIMED_OUT:
+        if (step == MEMBERSHIP_JOIN)
+            doubt_membership(membership);
         try_step_later(membership, now_us);
         return MEMBERSHIP_SEEKS_COORDINATOR;
     default:

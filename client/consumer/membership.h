@@ -43,6 +43,7 @@ enum membership_change {
 
 struct membership_config {
     bool classic;
+    bool is_static;
     bool cooperative;              /* classic: all offered assignors are cooperative */
     int64_t heartbeat_interval_us; /* consumer protocol: used until the coordinator sets it */
     int64_t retry_us;              /* the first backoff; it doubles up to retry_us_max */
@@ -69,6 +70,9 @@ struct membership {
     pst_err_t fatal; /* the error that has stopped the member until the next subscribe, or 0 */
     bool confirmed;  /* the coordinator has confirmed the membership since membership_check_session */
     int64_t session_ends_us;
+    /* Consumer protocol: the coordinator may still count this static member, and would then refuse its join
+     * with UNRELEASED_INSTANCE_ID. */
+    bool must_leave;
     bool knows_target; /* consumer protocol: the owner sets it if `target` lacks no topic */
     bool announced;    /* consumer protocol: this membership has had an assignment, perhaps an empty one */
 

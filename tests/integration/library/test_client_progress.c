@@ -28,7 +28,7 @@ static int open_stage(void **state)
     return stage_open(state, settings);
 }
 
-/* A topic of one partition, and a consumer in a group of the same name. */
+/* A topic of one partition, and a static member of a group of the same name. */
 struct run {
     struct pst_client *admin;
     struct pst_client *client;
@@ -53,7 +53,7 @@ static struct run begin(void **state, unsigned records, const char *setting, con
     snprintf(group, sizeof group, "group.id=%s", run.topic);
     run.client = client_open(*state, group, "auto.offset.reset=earliest", "auto.commit.interval.ms=20",
                              "heartbeat.interval.ms=50", "retry.backoff.ms=5", "retry.backoff.max.ms=20",
-                             "fetch.max.wait.ms=20", setting, another, NULL);
+                             "fetch.max.wait.ms=20", "group.instance.id=only", setting, another, NULL);
     MUST(pst_consumer_new(run.client, &run.consumer, &error));
     return run;
 }
